@@ -29,6 +29,7 @@ use super::lanes::{Lanes, Slot, Urgency, Verdict};
 use super::limit::{Concurrency, Limit};
 use super::metrics::{LaneMetrics, RequestMetrics};
 use super::validity::Validity;
+use super::window::{Permit, Window, WriteKind};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
 use crate::model::ApiFailure;
@@ -87,6 +88,7 @@ pub struct ApiClient {
 struct Inner {
     client: Client,
     clock: Clock,
+    window: Arc<Window>,
     lanes: Arc<Lanes>,
     rate: Option<Turnstile>,
     metrics: RequestMetrics,
@@ -111,7 +113,8 @@ impl ApiClient {
     ) -> Self {
         let lanes = Lanes::new(Limit::new(options.concurrency), metrics.lanes.clone());
         let rate = options.rate.map(|rate| Turnstile::new(&clock, rate));
-        Self { inner: Arc::new(Inner { client, clock, lanes, rate, metrics, options, gate }) }
+        let window = Window::new(clock.clone(), metrics.lanes.clone());
+        Self { inner: Arc::new(Inner { client, clock, window, lanes, rate, metrics, options, gate }) }
     }
 
     /// Sends `request` when its turn has come, and returns the body of the answer.
@@ -128,10 +131,20 @@ impl ApiClient {
     /// # Errors
     /// A write before a shut gate is [withheld](ApiFailure::withheld).
     pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
+        self.turn_for(urgency, is_write, None).await
+    }
+
+    /// Like [`Self::turn`]. A write with a `kind` passes admission webhooks, and first waits for the write window.
+    pub(crate) async fn turn_for<'a>(
+        &'a self,
+        urgency: &'a Urgency,
+        is_write: bool,
+        kind: Option<WriteKind>,
+    ) -> Result<Turn<'a>, ApiFailure> {
         // Also before the queue, so that what cannot be sent takes no slot from anybody.
         self.inner.pass_gate(is_write)?;
-        let slot = self.inner.enter(urgency).await;
-        Ok(Turn { client: &self.inner, urgency, slot })
+        let slot = self.inner.enter(urgency, kind).await;
+        Ok(Turn { client: &self.inner, urgency, kind, slot })
     }
 }
 
@@ -139,8 +152,12 @@ impl ApiClient {
 pub struct Turn<'a> {
     client: &'a Inner,
     urgency: &'a Urgency,
-    slot: Slot,
+    kind: Option<WriteKind>,
+    slot: Admitted,
 }
+
+/// What one attempt holds while it is in flight.
+type Admitted = (Slot, Option<Box<Permit>>);
 
 impl<'a> Turn<'a> {
     /// Sends `request`, and returns the body of the answer.
@@ -149,13 +166,13 @@ impl<'a> Turn<'a> {
     /// As [`ApiClient::send`].
     pub fn send(self, request: ApiRequest) -> BoxFuture<'a, Result<Bytes, ApiFailure>> {
         // On the heap, so that those who still wait are small.
-        Box::pin(self.client.attempts(self.urgency, request, self.slot))
+        Box::pin(self.client.attempts(self.urgency, self.kind, request, self.slot))
     }
 }
 
 impl Inner {
     /// Sends until there is an answer to keep.
-    async fn attempts(&self, urgency: &Urgency, request: ApiRequest, slot: Slot) -> Result<Bytes, ApiFailure> {
+    async fn attempts(&self, urgency: &Urgency, kind: Option<WriteKind>, request: ApiRequest, slot: Admitted) -> Result<Bytes, ApiFailure> {
         let until = self.clock.mono() + self.options.deadline;
         let mut result = self.attempt(&request, slot, until).await;
         for attempt in 0..self.options.retries {
@@ -165,24 +182,28 @@ impl Inner {
                 break;
             }
             sleep(wait).await;
-            let Ok(slot) = timeout_at(until, self.enter(urgency)).await else { break };
+            let Ok(slot) = timeout_at(until, self.enter(urgency, kind)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
             result = self.attempt(&request, slot, until).await;
         }
         result
     }
 
-    async fn enter(&self, urgency: &Urgency) -> Slot {
+    async fn enter(&self, urgency: &Urgency, kind: Option<WriteKind>) -> Admitted {
+        // Boxed, because the thousands of status writes that wait in a burst need neither the window nor a rate limit.
+        let permit = match kind {
+            Some(kind) => Some(Box::new(Box::pin(self.window.enter(kind, urgency)).await)),
+            None => None,
+        };
         let slot = self.lanes.enter(urgency).await;
         match &self.rate {
-            // On the heap, slot and all, since mostly there is no limit.
-            Some(rate) => Box::pin(rate.pass(urgency, slot)).await,
-            None => slot,
+            Some(rate) => (Box::pin(rate.pass(urgency, slot)).await, permit),
+            None => (slot, permit),
         }
     }
 
     /// Sends once; gives the slot back with what the answer says about the server's load.
-    async fn attempt(&self, request: &ApiRequest, slot: Slot, until: Instant) -> Result<Bytes, ApiFailure> {
+    async fn attempt(&self, request: &ApiRequest, (slot, permit): Admitted, until: Instant) -> Result<Bytes, ApiFailure> {
         let begun = self.clock.mono();
         let shut_at = self.shut_at(request.is_write())?;
         let answer = self.answer(request, shut_at, until).await;
@@ -193,6 +214,9 @@ impl Inner {
         };
         slot.finish(verdict);
         let took = self.clock.mono().saturating_duration_since(begun);
+        if let Some(permit) = permit {
+            permit.finish(code, took);
+        }
         self.metrics.on_attempt(code, &request.method, &self.options.host, took);
         answer.unwrap_or_else(|_late| Err(too_late(self.options.deadline))).map(|(_, body)| body)
     }
@@ -234,8 +258,8 @@ impl Inner {
     }
 }
 
-/// What a refusal says about load. An answer that is late, to the server (504) or to us, says nothing: more often than not a webhook of one
-/// namespace hangs, and fewer requests would only hold up the others.
+/// What a rejection says about the load of the API server. A timeout usually comes from a webhook and concerns only
+/// some writes, so the write window handles it.
 fn verdict(code: u16) -> Verdict {
     match code {
         0 | 504 => Verdict::Unknown,

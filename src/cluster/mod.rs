@@ -19,6 +19,7 @@ mod status;
 mod testing;
 mod token_file;
 mod validity;
+mod window;
 
 pub use api_client::{ApiClient, ApiClientOptions, RateLimit, Turn};
 pub use api_request::ApiRequest;
@@ -32,3 +33,4 @@ pub use reflector::{Cached, Change, Phase, Reflector, ReflectorHealth, Reflector
 pub use reviews::Reviews;
 pub use stack::{Clients, Protocol, StackError, clients, load_config};
 pub use validity::Validity;
+pub(crate) use window::WriteKind;

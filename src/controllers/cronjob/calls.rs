@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::Method;
 
 use crate::api::{decode_cronjob, decode_job, decode_list_version, delete_body, job_body, status_patch, wire};
-use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency};
+use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
 use crate::controllers::requests::{JSON, MERGE_PATCH, answer_about, answer_of, deleted, request};
 use crate::model::{ApiFailure, CronJob, CronJobStatus, Flavor, Job, ObjectKey, Uid, WallTime};
 use crate::reconcile::{Answer, Call};
@@ -38,7 +38,8 @@ impl Calls {
         let urgency = Urgency { lane, due: pending, tenant: tenant.clone() };
         let is_write = own_lane(call) != Lane::Read;
         // The request is made once it can go: those of a herd would fill the memory while they wait.
-        let turn = self.api.turn(&urgency, is_write).await;
+        let kind = matches!(call, Call::CreateJob { .. }).then_some(WriteKind::CreateJob(self.flavor));
+        let turn = self.api.turn_for(&urgency, is_write, kind).await;
         let sent = match turn.and_then(|turn| Ok(turn.send(self.request(call)?))) {
             Ok(sending) => sending.await,
             Err(failure) => Err(failure),

@@ -9,7 +9,7 @@ use crate::api::{
     NewPod, adopt_patch, decode_batch_job, decode_pod, decode_pod_list, delete_body, job_status_patch, pod_body,
     pod_path, pods_path, pods_query, release_patch, untrack_patch, wire,
 };
-use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency};
+use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
 use crate::controllers::requests::{
     JSON, MERGE_PATCH, STRATEGIC_MERGE_PATCH, answer_about, answer_of, deleted, request, unusable,
 };
@@ -34,19 +34,19 @@ impl Calls {
             Call::GetJob { key } => Answer::Job(self.read(lane, key).await),
             Call::ListPods { namespace, selector } => Answer::Pods(self.list_pods(lane, namespace, selector).await),
             Call::CreatePod { job, additions } => {
-                let sent = self.write(lane, tenant, || create_pod(job, additions)).await;
+                let sent = self.write(lane, Some(WriteKind::CreatePod), tenant, || create_pod(job, additions)).await;
                 Answer::Pod(sent.and_then(|body| pod(&body)))
             }
             Call::PatchPod { key, patch } => {
-                let sent = self.write(lane, tenant, || patch_pod(key, patch)).await;
+                let sent = self.write(lane, Some(WriteKind::PatchPod), tenant, || patch_pod(key, patch)).await;
                 Answer::Pod(sent.and_then(|body| patched(&body, key)))
             }
             Call::DeletePod { key, uid } => {
-                let sent = self.write(lane, tenant, || delete_pod(key, uid)).await;
+                let sent = self.write(lane, Some(WriteKind::DeletePod), tenant, || delete_pod(key, uid)).await;
                 Answer::Deleted(sent.and_then(|body| deleted("Pod", &body)))
             }
             Call::PatchStatus { base, status } => {
-                let sent = self.write(lane, tenant, || patch_status(base, status)).await;
+                let sent = self.write(lane, None, tenant, || patch_status(base, status)).await;
                 Answer::Job(sent.and_then(|body| job(&body, &base.key)))
             }
         }
@@ -56,11 +56,12 @@ impl Calls {
     async fn write(
         &self,
         lane: Lane,
+        kind: Option<WriteKind>,
         tenant: &Arc<str>,
         make: impl FnOnce() -> Result<ApiRequest, ApiFailure>,
     ) -> Result<Bytes, ApiFailure> {
         let urgency = Urgency { lane, due: None, tenant: tenant.clone() };
-        let turn = self.api.turn(&urgency, true).await?;
+        let turn = self.api.turn_for(&urgency, true, kind).await?;
         turn.send(make()?).await
     }
 
@@ -97,8 +98,9 @@ impl Calls {
     /// Deletes a Job with this body.
     pub(in crate::controllers) async fn delete_job(&self, key: &ObjectKey, body: Vec<u8>) -> Result<(), ApiFailure> {
         let path = wire(Flavor::Kubernetes).job_path(&key.namespace, &key.name);
-        let urgency = Urgency { lane: Lane::Delete, due: None, tenant: key.namespace.clone() };
-        self.api.send(urgency, request(Method::DELETE, path, JSON, body)?).await.and_then(|body| deleted("Job", &body))
+        let kind = Some(WriteKind::DeleteJob(Flavor::Kubernetes));
+        let sent = self.write(Lane::Delete, kind, &key.namespace, || request(Method::DELETE, path, JSON, body)).await;
+        deleted("Job", &sent?)
     }
 }
 

@@ -1,0 +1,110 @@
+use futures::future::join_all;
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+
+use super::*;
+
+const JOBS: WriteKind = WriteKind::CreateJob(Flavor::Kubernetes);
+const PODS: WriteKind = WriteKind::CreatePod;
+const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Handles `workers` requests at a time, in order of arrival.
+struct Webhook {
+    workers: Semaphore,
+    each: Duration,
+}
+
+fn webhook(workers: usize, each_ms: u64) -> Webhook {
+    Webhook { workers: Semaphore::new(workers), each: Duration::from_millis(each_ms) }
+}
+
+fn window() -> Arc<Window> {
+    Window::new(Clock::starting_at(WallTime::UNIX_EPOCH), LaneMetrics::default())
+}
+
+/// Sends `count` writes at once, spread over `namespaces`. Returns the highest latency and the total virtual time.
+async fn burst(
+    window: &Arc<Window>,
+    kind: WriteKind,
+    webhook: &Webhook,
+    count: usize,
+    namespaces: std::ops::Range<usize>,
+) -> (Duration, Duration) {
+    let start = window.clock.mono();
+    let writes = namespaces.cycle().take(count).map(async |namespace| {
+        let urgency = Urgency { lane: Lane::Create, due: None, tenant: namespace.to_string().into() };
+        let permit = window.enter(kind, &urgency).await;
+        let sent = window.clock.mono();
+        let _worker = webhook.workers.acquire().await;
+        sleep(webhook.each).await;
+        let latency = window.clock.mono() - sent;
+        permit.finish(201, latency);
+        latency
+    });
+    (join_all(writes).await.into_iter().max().unwrap(), window.clock.mono() - start)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_serial_webhook_for_jobs_and_pods_stays_busy_and_never_times_out() {
+    for each_ms in [100, 250, 500, 900, 1000] {
+        for namespaces in [1, 3, 20, 150] {
+            let (window, serial) = (window(), webhook(1, each_ms));
+            let (jobs, pods) = tokio::join!(
+                burst(&window, JOBS, &serial, 150, 0..namespaces),
+                burst(&window, PODS, &serial, 150, 0..namespaces)
+            );
+            assert!(jobs.0.max(pods.0) < WEBHOOK_TIMEOUT, "{each_ms} ms, {namespaces} namespaces: {jobs:?} {pods:?}");
+            assert_eq!(jobs.1.max(pods.1), serial.each * 300);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn fast_writes_of_another_kind_or_namespace_do_not_raise_the_limit() {
+    for (kind, namespaces) in [(JOBS, 0..10), (PODS, 10..11)] {
+        let (window, fast, serial) = (window(), webhook(64, 5), webhook(1, 1000));
+        let (_, (latency, _)) =
+            tokio::join!(burst(&window, kind, &fast, 2000, namespaces), burst(&window, PODS, &serial, 100, 0..10));
+        assert!(latency < WEBHOOK_TIMEOUT, "{kind:?}: {latency:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_after_an_idle_period_starts_slowly_again() {
+    let window = window();
+    burst(&window, JOBS, &webhook(64, 5), 1000, 0..1).await;
+    sleep(Duration::from_secs(5)).await;
+    assert!(burst(&window, JOBS, &webhook(1, 1000), 100, 0..1).await.0 < WEBHOOK_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_healthy_server_is_saturated_within_a_few_round_trips() {
+    for namespaces in [1, 20, 400, 3200] {
+        let server = webhook(64, 20);
+        let (_, total) = burst(&window(), JOBS, &server, 3200, 0..namespaces).await;
+        assert!(total <= server.each * (3200 / 64 + 4), "{namespaces} namespaces: {total:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn namespaces_that_are_known_to_hang_delay_no_other() {
+    let (window, hanging, healthy) = (window(), webhook(1000, 10_000), webhook(64, 10));
+    let other = async {
+        sleep(Duration::from_secs(45)).await;
+        burst(&window, JOBS, &healthy, 1, 10..11).await
+    };
+    let (_, (_, total)) = tokio::join!(burst(&window, JOBS, &hanging, 200, 0..10), other);
+    assert_eq!(total, healthy.each);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_writes_leave_no_permit_or_flow_behind() {
+    let window = window();
+    timeout(Duration::from_secs(3), burst(&window, JOBS, &webhook(1, 100), 5000, 0..7)).await.unwrap_err();
+    sleep(SLOW_FOR).await;
+    let mut state = window.lock();
+    state.sweep(window.clock.mono());
+    let Flows { flows, waiting, credits } = &state.kinds[&JOBS];
+    assert_eq!((state.probes, flows.len(), waiting.len(), credits.used), (0, 0, 0, 0));
+    assert_eq!(window.metrics.queued(Lane::Create).get(), 0);
+}
