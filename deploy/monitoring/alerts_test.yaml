@@ -352,3 +352,48 @@ tests:
         exp_samples:
           - labels: '{cronjob="late"}'
             value: 1
+  - name: CronJobBlocked names the CronJob
+    interval: 1m
+    input_series:
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup", reason="Forbid"}'
+        values: '60x60'
+    alert_rule_test:
+      - {eval_time: 15m, alertname: CronJobBlocked, exp_alerts: []}
+      - eval_time: 25m
+        alertname: CronJobBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup, reason: Forbid}
+            exp_annotations:
+              summary: CronJob shop/backup is blocked (Forbid).
+              description: No run has started since a scheduled time more than 15 minutes ago.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobblocked
+  - name: CronJobFailingRepeatedly names the CronJob
+    interval: 1m
+    input_series:
+      - series: 'cron_consecutive_failures{namespace="s", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup"}'
+        values: '2x10 3x50'
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CronJobFailingRepeatedly, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CronJobFailingRepeatedly
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup}
+            exp_annotations:
+              summary: CronJob shop/backup keeps failing.
+              description: At least three runs have failed since the last success.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobfailingrepeatedly
+  - name: CronJobNoRecentSuccess names the CronJob
+    interval: 1m
+    input_series:
+      - series: 'cron_success_expected_timestamp_seconds{namespace="s", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup"}'
+        values: '600x60'
+    alert_rule_test:
+      - {eval_time: 20m, alertname: CronJobNoRecentSuccess, exp_alerts: []}
+      - eval_time: 30m
+        alertname: CronJobNoRecentSuccess
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup}
+            exp_annotations:
+              summary: CronJob shop/backup has not succeeded for longer than its schedule implies.
+              description: Two scheduled times and the usual duration of a run have passed since the last success.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess

@@ -1,19 +1,31 @@
 //! Bodies to send.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use super::history::encode_history;
 use super::time::rfc3339;
 use super::wire::wire;
-use crate::model::{CronJob, CronJobStatus, Flavor, ObjectReference, WallTime, job_name};
+use crate::model::{
+    CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference, RUN_FINALIZER, WallTime,
+    job_name,
+};
 
 /// The Job that a CronJob starts for the due instant `at` (POST to [`super::Wire::jobs_path`]). `offset_s` is the offset of the zone
 /// `spec.timeZone` at that instant, in seconds east of Greenwich; the annotation shows the instant in it. The body names no
 /// namespace. Template parts that are not the JSON texts they should be are left out; decoding never lets such texts in.
 /// `managed_by` becomes `spec.managedBy` unless the template has one.
 pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, managed_by: Option<&str>) -> Vec<u8> {
+    let (name, cronjob) = (job_name(&cronjob.key.name, at).into(), Arc::new(cronjob.clone()));
+    new_job_body(flavor, &NewJob { cronjob, name, at, offset_s, finalizer: false }, managed_by)
+}
+
+/// Like [`job_body`], with the name and metadata that the reconcile chose.
+pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str>) -> Vec<u8> {
+    let NewJob { ref cronjob, ref name, at, offset_s, finalizer } = *job;
     let wire = wire(flavor);
     let template = &cronjob.spec.template;
     let scheduled = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();
@@ -27,7 +39,8 @@ pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, 
         api_version: wire.api_version,
         kind: "Job",
         metadata: JobMeta {
-            name: job_name(&cronjob.key.name, at),
+            name,
+            finalizers: finalizer.then_some([RUN_FINALIZER]),
             creation_timestamp: wire.sends_creation_time.then(|| rfc3339(at, 0)),
             labels: raw(template.labels_json.as_deref()),
             annotations,
@@ -79,7 +92,9 @@ struct JobBody<'a> {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct JobMeta<'a> {
-    name: String,
+    name: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    finalizers: Option<[&'a str; 1]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     creation_timestamp: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -103,10 +118,20 @@ struct Owner<'a> {
 /// version, so that a stale one is answered with a conflict, and only the fields that changed, so that nothing else is touched;
 /// what became empty is `null`, which removes it.
 pub fn status_patch(before: &CronJobStatus, after: &CronJobStatus, resource_version: &str) -> Vec<u8> {
+    patch(before, after, PatchMeta { resource_version, annotations: None })
+}
+
+/// Like [`status_patch`], with the run history in the same request.
+pub(crate) fn status_and_history_patch(base: &CronJob, status: &CronJobStatus, history: Option<&History>) -> Vec<u8> {
+    let annotations = history.map(|history| [(HISTORY_ANNOTATION, encode_history(history, &base.uid))].into());
+    patch(&base.status, status, PatchMeta { resource_version: &base.resource_version, annotations })
+}
+
+fn patch(before: &CronJobStatus, after: &CronJobStatus, metadata: PatchMeta<'_>) -> Vec<u8> {
     let time = |at: Option<WallTime>| at.map(|at| rfc3339(at, 0));
     let active = || (!after.active.is_empty()).then(|| after.active.iter().map(Reference::of).collect());
     to_vec(&StatusPatch {
-        metadata: PatchMeta { resource_version },
+        metadata,
         status: PatchStatus {
             active: (before.active != after.active).then(active),
             last_schedule_time: (before.last_schedule_time != after.last_schedule_time)
@@ -127,6 +152,8 @@ struct StatusPatch<'a> {
 #[serde(rename_all = "camelCase")]
 struct PatchMeta<'a> {
     resource_version: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    annotations: Option<BTreeMap<&'a str, String>>,
 }
 
 /// `None` outside: not in the patch. `Some(None)`: removed.

@@ -6,7 +6,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::decode::{DecodeError, Meta, Time, decode, wrong};
-use crate::model::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectKey, ObjectReference, Policy, Uid};
+use super::history::decode_history;
+use crate::model::{
+    CronJob, CronJobObject, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobTemplate, METRICS_LABEL, ObjectKey,
+    ObjectReference, Policy, Uid,
+};
 
 const KIND: &str = "CronJob";
 
@@ -15,10 +19,15 @@ const KIND: &str = "CronJob";
 /// # Errors
 /// The text is not JSON, a field has the wrong type, or a part of the Job template is not an object.
 pub fn decode_cronjob(text: &str) -> Result<CronJob, DecodeError> {
+    decode_cronjob_object(text).map(|object| Arc::unwrap_or_clone(object.cronjob))
+}
+
+/// Like [`decode_cronjob`], with our labels and annotations. A bad value in one of those is not an error here.
+pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeError> {
     let WireCronJob { metadata, spec, status } = decode(KIND, text)?;
     let mut metadata = metadata.unwrap_or_default();
     let key = metadata.key();
-    Ok(CronJob {
+    let cronjob = CronJob {
         uid: metadata.uid(),
         resource_version: metadata.take_resource_version(),
         creation_time: metadata.creation_timestamp.map(|t| t.0),
@@ -26,7 +35,25 @@ pub fn decode_cronjob(text: &str) -> Result<CronJob, DecodeError> {
         spec: spec.unwrap_or_default().into_model(&key)?,
         status: status.unwrap_or_default().into_model(),
         key,
+    };
+    Ok(CronJobObject {
+        history: metadata
+            .annotation(HISTORY_ANNOTATION)
+            .map(|text| decode_history(text, &cronjob.uid))
+            .unwrap_or_default(),
+        job_ttl_s: cronjob.spec.template.spec_json.as_deref().and_then(job_ttl_s),
+        metrics: metadata.label(METRICS_LABEL).and_then(|value| value.parse().ok()),
+        cronjob: Arc::new(cronjob),
     })
+}
+
+fn job_ttl_s(job_spec: &str) -> Option<u32> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct JobSpec {
+        ttl_seconds_after_finished: Option<u32>,
+    }
+    serde_json::from_str::<JobSpec>(job_spec).ok()?.ttl_seconds_after_finished
 }
 
 #[derive(Deserialize)]

@@ -1,8 +1,8 @@
 //! What the kinds share when they are decoded: the error, lenient times, and the metadata.
 
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::time::parse_rfc3339;
+use super::time::{parse_rfc3339, rfc3339};
 use crate::model::{ObjectKey, OwnerReference, Uid, WallTime};
 
 /// An object that could not be read.
@@ -70,9 +70,23 @@ pub(super) struct Meta {
     owner_references: Option<Vec<Owner>>,
     /// Values that are not texts are the annotation's own trouble, not the object's.
     pub(super) annotations: Option<std::collections::BTreeMap<String, serde_json::Value>>,
+    labels: serde_json::Value,
+    finalizers: serde_json::Value,
 }
 
 impl Meta {
+    pub(super) fn annotation(&self, key: &str) -> Option<&str> {
+        self.annotations.as_ref()?.get(key)?.as_str()
+    }
+
+    pub(super) fn label(&self, key: &str) -> Option<&str> {
+        self.labels.get(key)?.as_str()
+    }
+
+    pub(super) fn finalizer_index(&self, name: &str) -> Option<u32> {
+        self.finalizers.as_array()?.iter().position(|finalizer| finalizer == name)?.try_into().ok()
+    }
+
     pub(super) fn key(&self) -> ObjectKey {
         ObjectKey::new(self.namespace.as_deref().unwrap_or_default(), self.name.as_deref().unwrap_or_default())
     }
@@ -122,6 +136,12 @@ pub(super) struct Owner {
 /// A `metav1.Time`.
 #[derive(Clone, Copy)]
 pub(super) struct Time(pub(super) WallTime);
+
+impl Serialize for Time {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&rfc3339(self.0, 0))
+    }
+}
 
 impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -1,19 +1,25 @@
 //! Job of either API, from JSON to the summary that its CronJob's decision needs.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use serde::Deserialize;
 
 use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
-use crate::model::{Finish, Flavor, Job, WallTime};
+use crate::model::{Finish, Flavor, Job, JobObject, RUN_FINALIZER, WallTime};
 
 /// Reads one Job from its JSON text (also `RawValue::get`).
 ///
 /// # Errors
 /// The text is not JSON, or a field that is read has the wrong type.
 pub fn decode_job(flavor: Flavor, text: &str) -> Result<Job, DecodeError> {
+    decode_job_object(flavor, text).map(|object| Arc::unwrap_or_clone(object.job))
+}
+
+/// Like [`decode_job`], with our metadata.
+pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject, DecodeError> {
     let (metadata, end) = match flavor {
         Flavor::Kubernetes => {
             let WireJob { metadata, status } = decode("Job", text)?;
@@ -25,8 +31,8 @@ pub fn decode_job(flavor: Flavor, text: &str) -> Result<Job, DecodeError> {
         }
     };
     let mut metadata: Meta = metadata.unwrap_or_default();
-    let scheduled = metadata.annotations.as_ref().and_then(|all| all.get(wire(flavor).scheduled_annotation)?.as_str());
-    Ok(Job {
+    let scheduled = metadata.annotation(wire(flavor).scheduled_annotation);
+    let job = Job {
         scheduled_time: scheduled.and_then(parse_rfc3339),
         key: metadata.key(),
         uid: metadata.uid(),
@@ -38,7 +44,8 @@ pub fn decode_job(flavor: Flavor, text: &str) -> Result<Job, DecodeError> {
         finish: end.finish,
         succeeded: end.succeeded,
         completion_time: end.completion_time,
-    })
+    };
+    Ok(JobObject { job: Arc::new(job), finalizer: metadata.finalizer_index(RUN_FINALIZER) })
 }
 
 #[derive(Deserialize)]

@@ -172,7 +172,13 @@ impl<'a> Turn<'a> {
 
 impl Inner {
     /// Sends until there is an answer to keep.
-    async fn attempts(&self, urgency: &Urgency, kind: Option<WriteKind>, request: ApiRequest, slot: Admitted) -> Result<Bytes, ApiFailure> {
+    async fn attempts(
+        &self,
+        urgency: &Urgency,
+        kind: Option<WriteKind>,
+        request: ApiRequest,
+        slot: Admitted,
+    ) -> Result<Bytes, ApiFailure> {
         let until = self.clock.mono() + self.options.deadline;
         let mut result = self.attempt(&request, slot, until).await;
         for attempt in 0..self.options.retries {
@@ -203,7 +209,12 @@ impl Inner {
     }
 
     /// Sends once; gives the slot back with what the answer says about the server's load.
-    async fn attempt(&self, request: &ApiRequest, (slot, permit): Admitted, until: Instant) -> Result<Bytes, ApiFailure> {
+    async fn attempt(
+        &self,
+        request: &ApiRequest,
+        (slot, permit): Admitted,
+        until: Instant,
+    ) -> Result<Bytes, ApiFailure> {
         let begun = self.clock.mono();
         let shut_at = self.shut_at(request.is_write())?;
         let answer = self.answer(request, shut_at, until).await;

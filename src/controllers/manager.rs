@@ -9,13 +9,13 @@ use tokio_util::task::TaskTracker;
 
 use super::controller::{Controller, initialize};
 use super::terms::Terms;
-use super::{Counts, Deps, Metrics, Observer, Options, Registration, Serves};
+use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves};
 use crate::clock::Clock;
 use crate::cluster::{
     ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
     LeaderMetrics, Leadership, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
 };
-use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, Scope};
+use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, RunMetrics, Scope};
 use crate::{engine, workqueue};
 
 /// How often the runtime proves that its timers and tasks move.
@@ -65,6 +65,16 @@ struct Candidate {
 impl Manager {
     /// Builds `controllers`; nothing runs yet.
     pub fn new(setup: Setup, options: Options, controllers: &[&Registration]) -> Self {
+        Self::with_run_options(setup, options, RunOptions::default(), controllers)
+    }
+
+    /// Like [`Self::new`], with options for how runs are recorded and reported.
+    pub fn with_run_options(
+        setup: Setup,
+        options: Options,
+        run_options: RunOptions,
+        controllers: &[&Registration],
+    ) -> Self {
         let Setup { clients, client_options, clock, seed, registry, health, observer, election } = setup;
         let client_options = ApiClientOptions { host: clients.host, ..client_options };
         let requests = registry.register(RequestMetrics::register);
@@ -96,11 +106,23 @@ impl Manager {
             controllers: registry.register(ControllerMetrics::register),
             engine: registry.register(engine::Metrics::register),
             queues: registry.register(workqueue::Metrics::register),
+            runs: registry.register(|to| RunMetrics::register(to, clock.clone(), run_options.metrics_limit)),
             reflectors,
             jobs: job_metrics(&registry, controllers),
         };
         let leadership = candidate.as_ref().map(|candidate| candidate.elector.leadership());
-        let deps = Deps { api, watches: clients.watches, recorder, clock, seed, metrics, health, observer, leadership };
+        let deps = Deps {
+            api,
+            watches: clients.watches,
+            recorder,
+            clock,
+            seed,
+            run_options,
+            metrics,
+            health,
+            observer,
+            leadership,
+        };
         let controllers = controllers.iter().map(|r| initialize(r, &deps, &options)).collect();
         Self { deps, options, controllers, events, candidate }
     }

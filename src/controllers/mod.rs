@@ -18,6 +18,7 @@ mod readiness;
 mod reflectors;
 mod registry;
 mod requests;
+mod run_options;
 pub mod shadow;
 mod term;
 mod terms;
@@ -28,6 +29,7 @@ use std::time::Duration;
 
 pub use self::manager::{Manager, Setup};
 pub use self::registry::{Gate, REGISTRY, Registration, Serves};
+pub use self::run_options::{MetricsSelection, RunOptions};
 
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, EventRecorder, Leadership, ReflectorMetrics};
@@ -36,7 +38,7 @@ use crate::jobs::Mandate;
 use crate::jobs::names::MANAGED_BY_US;
 use crate::model::{EventContent, ObjectKey, WallTime};
 use crate::schedule::Zone;
-use crate::telemetry::{ControllerMetrics, Health, JobMetrics};
+use crate::telemetry::{ControllerMetrics, Health, JobMetrics, RunMetrics};
 use crate::workqueue::{self, RateLimiterConfig};
 
 /// What every controller gets.
@@ -49,6 +51,7 @@ struct Deps {
     recorder: EventRecorder,
     clock: Clock,
     seed: u64,
+    run_options: RunOptions,
     metrics: Metrics,
     health: Health,
     observer: Option<Arc<dyn Observer>>,
@@ -64,6 +67,7 @@ struct Metrics {
     queues: workqueue::Metrics,
     reflectors: ReflectorMetrics,
     jobs: JobMetrics,
+    runs: RunMetrics,
 }
 
 /// How the controllers work.

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde_json::value::RawValue;
 
 use super::Deps;
-use crate::api::{ALL_PODS_PATH, decode_batch_job, decode_cronjob, decode_job, decode_pod, wire};
+use crate::api::{ALL_PODS_PATH, DecodeError, decode_batch_job, decode_cronjob_object, decode_pod, wire};
 use crate::clock::Clock;
-use crate::cluster::{Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
-use crate::model::{BatchJob, CronJob, Flavor, Job, Pod, PodTemplate};
+use crate::cluster::{Cached, Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
+use crate::model::{BatchJob, CronJobObject, Flavor, Pod, PodTemplate};
 
 /// What reflectors are made from.
 pub(super) struct Source<'a> {
@@ -26,21 +26,27 @@ impl<'a> Source<'a> {
     }
 
     /// The reflector of CronJobs in all namespaces: fills `store` and tells `sink`.
-    pub(super) fn cronjobs<S: Sink<CronJob>>(
+    pub(super) fn cronjobs<S: Sink<CronJobObject>>(
         &self,
         flavor: Flavor,
-        store: &Store<CronJob>,
+        store: &Store<CronJobObject>,
         sink: S,
-    ) -> Reflector<CronJob, S> {
+    ) -> Reflector<CronJobObject, S> {
         let resource = format!("cronjobs.{}", wire(flavor).group);
         let options = ReflectorOptions::new(wire(flavor).cronjobs_path(None), resource, self.seed);
-        let decode = move |raw: &RawValue| decode_cronjob(raw.get()).map_err(|error| error.told());
+        let decode = move |raw: &RawValue| decode_cronjob_object(raw.get()).map_err(|error| error.told());
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
     /// The reflector of Jobs in all namespaces: fills `store` and tells `sink`.
-    pub(super) fn jobs<S: Sink<Job>>(&self, flavor: Flavor, store: &Store<Job>, sink: S) -> Reflector<Job, S> {
+    pub(super) fn jobs<T: Cached, S: Sink<T>>(
+        &self,
+        flavor: Flavor,
+        decode_job: fn(Flavor, &str) -> Result<T, DecodeError>,
+        store: &Store<T>,
+        sink: S,
+    ) -> Reflector<T, S> {
         let seed = self.seed.wrapping_add(1);
         let options = ReflectorOptions::new(wire(flavor).jobs_path(None), wire(flavor).jobs_resource, seed);
         let decode = move |raw: &RawValue| decode_job(flavor, raw.get()).map_err(|error| error.told());

@@ -13,6 +13,7 @@ use crate::engine::Retry;
 use crate::model::{ApiFailure, ObjectKey};
 
 pub(super) const JSON: &str = "application/json";
+pub(super) const JSON_PATCH: &str = "application/json-patch+json";
 pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
 pub(super) const STRATEGIC_MERGE_PATCH: &str = "application/strategic-merge-patch+json";
 

@@ -10,12 +10,16 @@ mod batch_job;
 mod cronjob;
 mod event;
 mod failure;
+mod history;
+mod invalid;
 mod job;
 mod job_policy;
 mod key;
 mod labels;
+mod object;
 mod pod;
 mod rules;
+mod run;
 mod run_result;
 
 pub use batch_job::{
@@ -24,15 +28,21 @@ pub use batch_job::{
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;
+pub(crate) use history::{Blocked, Cutoff, History, StoredHistory};
+pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
+pub(crate) use object::{
+    CronJobHealth, CronJobObject, HISTORY_ANNOTATION, JobObject, METRICS_LABEL, NewJob, RUN_FINALIZER,
+};
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,
     PodCondition, PodPhase, TRACKING_FINALIZER, Termination,
 };
 pub(crate) use rules::named_rules;
+pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunRecord, SkippedRuns};
 pub use run_result::RunResult;
 
 /// An instant on the wall clock, in UTC.

@@ -4,9 +4,10 @@ use std::borrow::Cow;
 
 use chrono::TimeDelta;
 
-use crate::model::{CronJob, CronJobSpec, WallTime, unix_minutes};
+use crate::model::{CronJob, CronJobSpec, Cutoff, WallTime, unix_minutes};
 use crate::schedule::{
-    GO_DURATION_MAX_S, Missed, NeverTwice, ParseError, Schedule, Timing, Zone, ZoneError, missed_since, next_start,
+    GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, ParseError, Schedule, Timing, Zone, ZoneError, missed_since,
+    next_start,
 };
 
 /// Added to every wake-up for a due instant, so that a timer that fires a little early still finds it due.
@@ -52,7 +53,7 @@ pub fn can_run(spec: &CronJobSpec, local: Zone, now: WallTime) -> bool {
 }
 
 /// A CronJob's schedule, ready to be asked.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timetable {
     schedule: Schedule,
     /// For a schedule whose text names no zone.
@@ -64,6 +65,8 @@ pub struct Timetable {
     deadline_s: Option<i64>,
     /// Nothing due at or before it starts (rule `edit-floor`).
     floor: Option<WallTime>,
+    /// The run before `floor` that can still start (rule `edit-keeps-pending`).
+    kept: Option<WallTime>,
     now: WallTime,
 }
 
@@ -79,15 +82,48 @@ impl Timetable {
         floor: Option<WallTime>,
         now: WallTime,
     ) -> Result<Self, ParseError> {
-        Ok(Self {
-            schedule: Schedule::parse(&effective_schedule(&cronjob.spec, local))?,
-            local,
-            taken: last_schedule_time.map(unix_minutes),
-            anchor: last_schedule_time.or(cronjob.creation_time),
-            deadline_s: cronjob.spec.starting_deadline_s,
-            floor,
-            now,
-        })
+        let schedule = Schedule::parse(&effective_schedule(&cronjob.spec, local))?;
+        Ok(Self { floor, ..Self::of(schedule, cronjob, last_schedule_time, local, None, now) })
+    }
+
+    pub(super) fn of(
+        schedule: Schedule,
+        cronjob: &CronJob,
+        last_run: Option<WallTime>,
+        local: Zone,
+        cutoff: Option<Cutoff>,
+        now: WallTime,
+    ) -> Self {
+        let (anchor, deadline_s) = (cronjob.creation_time, cronjob.spec.starting_deadline_s);
+        let timetable = Self { schedule, local, taken: None, anchor, deadline_s, floor: None, kept: None, now };
+        timetable.after_run(last_run).with_cutoff(cutoff)
+    }
+
+    /// The timetable of `cronjob` as its status shows it, if it can start runs.
+    pub(crate) fn runnable(cronjob: &CronJob, local: Zone, cutoff: Option<Cutoff>, now: WallTime) -> Option<Self> {
+        let schedule = schedule_of(&cronjob.spec, local).filter(|_| !cronjob.spec.suspend && !cronjob.deleting)?;
+        Some(Self::of(schedule, cronjob, cronjob.status.last_schedule_time, local, cutoff, now))
+    }
+
+    /// A cutoff in the future comes from a wrong clock and is ignored.
+    pub(super) fn with_cutoff(self, cutoff: Option<Cutoff>) -> Self {
+        let cutoff = cutoff.filter(|cutoff| cutoff.at <= self.now);
+        // The cutoff may come from an annotation, which must not be able to start an unscheduled run.
+        let is_scheduled = |at: &WallTime| self.as_of(*at).newest() == Some(*at);
+        let kept = cutoff.and_then(|cutoff| cutoff.pending).filter(is_scheduled);
+        Self { floor: cutoff.map(|cutoff| cutoff.at), kept, ..self }
+    }
+
+    pub(super) fn after_run(self, last_run: Option<WallTime>) -> Self {
+        Self { taken: last_run.map(unix_minutes), anchor: last_run.or(self.anchor), ..self }
+    }
+
+    pub(super) fn as_of(self, now: WallTime) -> Self {
+        Self { now, ..self }
+    }
+
+    pub(super) fn last_run(&self) -> Option<WallTime> {
+        self.taken.and(self.anchor)
     }
 
     /// What is pending within the deadline; its newest is the run to start.
@@ -103,7 +139,30 @@ impl Timetable {
     /// # Errors
     /// As [`due`](Self::due).
     pub fn pending(&self, since: Option<WallTime>) -> Result<Missed, NeverTwice> {
-        missed_since(&self.schedule, self.local, self.since(since), self.now)
+        let missed = missed_since(&self.schedule, self.local, self.since(since), self.now)?;
+        Ok(match self.kept_after(since).filter(|_| missed.newest.is_none()) {
+            Some(kept) => Missed { newest: Some(kept), count: MissedCount::Exactly(1), ..missed },
+            None => missed,
+        })
+    }
+
+    fn kept_after(&self, since: Option<WallTime>) -> Option<WallTime> {
+        self.kept.filter(|kept| Some(*kept) > since.max(self.anchor) && *kept <= self.now)
+    }
+
+    /// The newest pending run, whatever the deadline.
+    pub(crate) fn newest(&self) -> Option<WallTime> {
+        self.pending(None).ok()?.newest
+    }
+
+    /// The scheduled times after `since`, the last run and the edit cutoff. The sequence continues into the future.
+    pub(crate) fn pending_times(&self, since: Option<WallTime>) -> impl Iterator<Item = WallTime> {
+        self.kept_after(since).into_iter().chain(self.times_after(self.since(since))).filter(|at| !self.is_taken(*at))
+    }
+
+    /// The times of the schedule after `start`.
+    pub(crate) fn times_after(&self, start: WallTime) -> impl Iterator<Item = WallTime> {
+        std::iter::successors(Some(start), |at| next_start(&self.schedule, self.local, *at)).skip(1)
     }
 
     /// The start of the window in which a run may still start; it is open there (due > start). `None`: never too late.
@@ -166,7 +225,8 @@ impl Timetable {
     }
 
     fn first_after(&self, window: Option<WallTime>) -> Option<WallTime> {
-        next_start(&self.schedule, self.local, self.since(window)).and_then(|first| self.in_a_free_minute(first))
+        let first = self.kept_after(window).or_else(|| next_start(&self.schedule, self.local, self.since(window)));
+        first.and_then(|first| self.in_a_free_minute(first))
     }
 
     /// What is pending, within `window` if one is given, lies after this: anchor, window or floor, whichever is latest.

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::call::{Answer, Call, Next, Outcome};
-use super::memory::{JobCache, Memory};
-use super::step::{Settings, Step};
+use super::{JobCache, Memory, Settings, Step};
 use crate::model::{
     ApiFailure, CronJob, CronJobSpec, CronJobStatus, Finish, Flavor, Job, JobTemplate, ObjectKey, ObjectReference,
     OwnerReference, Policy, Uid, WallTime, compare_versions, job_name,

@@ -7,28 +7,45 @@
 //! - Forbid never creates a Job while `active` holds one; lastScheduleTime never moves back; the name of a Job follows from its due instant.
 //! - Every deviation from the peers is a [`Rule`].
 
+mod adapter;
+mod cache;
 mod call;
+mod cleanup;
 mod due;
+mod edits;
+pub(crate) mod finalizer;
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]
 mod guard_tests;
+mod health;
+mod journal;
+mod ledger;
 mod memory;
 mod profile;
 #[cfg(test)]
 mod record_tests;
+mod request;
 #[cfg(test)]
 mod rule_tests;
 mod rules;
 mod step;
+pub(crate) mod triggers;
 mod watch;
+mod writes;
 
+pub use adapter::Step;
+pub use cache::JobCache;
 pub use call::{Answer, Call, Next, Outcome, Retry, StepError};
 pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY, can_run, effective_schedule};
-pub use memory::{BELIEVED_FOR, JobCache, Memory};
+pub(crate) use edits::{Edit, ScheduleState};
+pub use memory::Memory;
+pub(crate) use request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
 pub use rules::Rule;
-pub use step::{PORTION, Settings, Step};
+pub(crate) use step::Reconcile;
+pub use step::{PORTION, Settings};
 pub use watch::{
     Operation, Owners, Reaction, on_cronjob_added, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated,
     on_name_freed,
 };
+pub use writes::BELIEVED_FOR;

@@ -37,6 +37,8 @@ pub(super) struct Profile {
     pub checks_returned_owner: bool,
     /// An existing Job of ours is taken into `active` even if it has finished already.
     pub adopts_finished: bool,
+    /// A patch of the status subresource also stores annotations. Custom resources drop them.
+    pub status_takes_annotations: bool,
     /// The time that orders history; absent is the newest.
     pub history_key: fn(&Job) -> Option<WallTime>,
     /// Reasons and messages.
@@ -87,6 +89,7 @@ static KUBERNETES: Profile = Profile {
     asks_live_about_active: true,
     checks_returned_owner: false,
     adopts_finished: true,
+    status_takes_annotations: true,
     history_key: |job| job.start_time,
     words: Words {
         saw_completed: |job, finish| {
@@ -136,6 +139,7 @@ static VOLCANO: Profile = Profile {
     asks_live_about_active: false,
     checks_returned_owner: true,
     adopts_finished: false,
+    status_takes_annotations: false,
     history_key: |job| job.creation_time,
     words: Words {
         saw_completed: |job, _| format!("Saw completed job: {} in active, remove", job.key.name),

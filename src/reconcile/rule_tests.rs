@@ -7,8 +7,8 @@ use chrono::TimeDelta;
 use super::call::{Answer, Call, Next, Retry};
 use super::fixtures::{Scene, at, child_of, cronjob, failure, finished, reference, run};
 use super::memory::Memory;
-use super::step::{Settings, Step};
 use super::watch::on_name_freed;
+use super::{Settings, Step};
 use crate::model::{
     ApiFailure, CronJob, CronJobStatus, Finish, Flavor, Job, ObjectKey, OwnerReference, Policy, RunResult,
 };

@@ -1,34 +1,46 @@
-//! One step of one CronJob, as a machine: it is asked for its next request, given the answer, and so on until it is done.
+//! One reconcile of one CronJob as a state machine: it returns a request, takes the response, and so on until it is done.
 //!
-//! Invariants
-//! - The machine does nothing but decide: no I/O, no clock; `now` is one instant for the whole step.
-//! - What is still to do is `todo`; what an answer is awaited for is `awaiting`. Between two calls nothing else is in flight, so
-//!   every gap is a state that a test can cut at.
-//! - One copy of the CronJob (`base`) is decided on and written, with `status` as it is edited (rule `consistent-live-copy`).
-//! - Calls are bounded by three per child and active entry, and a handful more.
+//! - It does no I/O and reads no clock. All decisions use the same `now`.
+//! - Nothing is in flight between two requests, so a test can interrupt it at each gap.
+//! - One copy of the CronJob (`base`) is decided on and written (rule `consistent-live-copy`).
+//! - It sends at most three requests for each Job and active entry, and a few more.
 
 mod active;
 mod create;
 mod entries;
 mod gates;
+mod outcomes;
+mod persist;
 mod portion;
+mod recover;
+mod skips;
 mod upkeep;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use self::active::ActiveList;
 pub use self::portion::PORTION;
 use self::portion::Portion;
-use super::call::{Answer, Call, Next, Outcome, Retry, StepError};
-use super::due::{Timetable, WAKE_DELAY, schedule_of, zone_of};
-use super::memory::{JobCache, Memory};
+use super::cache::JobCache;
+use super::call::{Outcome, StepError};
+use super::due::{Timetable, WAKE_DELAY, zone_of};
+use super::edits::Edit;
+use super::health::health;
+use super::ledger::Observation;
+use super::memory::Memory;
 use super::profile::{Profile, Stage, profile};
+use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
 use crate::model::{
-    ApiFailure, CronJob, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, RunResult, Uid,
-    WallTime, unix_minutes,
+    ApiFailure, CronJob, CronJobObject, CronJobStatus, EventContent, EventType, Flavor, History, Job, ObjectReference,
+    Reason, RunResult, Uid, WallTime, unix_minutes,
 };
-use crate::schedule::{MissedCount, ParseError, Zone};
+use crate::schedule::{ParseError, Zone};
+
+/// How long a request that can be repeated later may keep a run waiting in the client's queue.
+const PATIENCE: TimeDelta = TimeDelta::seconds(1);
 
 /// What is the same for every step of one controller.
 #[derive(Clone, Copy, Debug)]
@@ -39,15 +51,23 @@ pub struct Settings {
     pub local_zone: Zone,
 }
 
-/// A step under way. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance).
-pub struct Step<'a> {
+/// A reconcile in progress. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance).
+pub(crate) struct Reconcile<'a> {
     profile: &'static Profile,
     local: Zone,
     now: WallTime,
+    /// The latest time that the driver has passed in. Only retry delays use it.
+    time: WallTime,
+    edit: Option<Arc<Edit>>,
+    reads_history: bool,
+    writes_history: bool,
+    protection: Protection,
     memory: &'a mut Memory,
     cache: &'a dyn JobCache,
+    /// The CronJob as the watch shows it.
+    cached: Arc<CronJobObject>,
     /// The copy decided on.
-    base: Arc<CronJob>,
+    base: Arc<CronJobObject>,
     /// Its status as edited so far, but for `active`, which is the next field.
     status: CronJobStatus,
     /// `status.active` as edited so far.
@@ -58,22 +78,28 @@ pub struct Step<'a> {
     dropped: BTreeSet<Uid>,
     children: Vec<Arc<Job>>,
     /// The CronJob as the server showed it in this step.
-    live: Option<Arc<CronJob>>,
+    live: Option<Arc<CronJobObject>>,
     /// How much history this step cleans.
     portion: Portion,
-    /// How many instants are pending and not counted as lost, the one to start included.
-    pending: MissedCount,
     /// Whether an active Job was deleted in favour of the run.
     has_replaced: bool,
     todo: VecDeque<Task>,
     awaiting: Option<Task>,
     /// Whether the peers would arm a timer for the next due instant.
     requeue: bool,
-    outcome: Outcome,
+    outcome: Box<Outcome>,
+    notices: Vec<Notice>,
+    validity: Validity,
 }
 
-/// Something still to do. Tasks that make a call come back, with its answer, in [`Step::on_answer`].
+/// Something still to do. Tasks that make a call come back, with its answer, in [`Reconcile::on_response`].
 enum Task {
+    /// Find out what the previous leader left.
+    Recover(Box<Failover>),
+    /// Read the CronJob again after a conflict.
+    Refresh,
+    /// Collect the Jobs and plan the other tasks.
+    Prepare,
     Stage(Stage),
     /// Delete a finished child beyond its limit.
     DeleteOld(Arc<Job>),
@@ -87,8 +113,8 @@ enum Task {
     Forgotten(Arc<Job>),
     /// Check an entry of `active` that is no child.
     Reference(Box<ObjectReference>),
-    /// Ask for the Job whose creation was not answered.
-    Unanswered(WallTime),
+    /// Look up the Job of an unconfirmed run.
+    Lookup(WallTime),
     /// Decide whether a run starts.
     Gates,
     /// Fetch an active Job that the due run replaces.
@@ -101,124 +127,155 @@ enum Task {
     GetExisting(WallTime),
     /// Delete the Job that came back without our owner reference.
     Disown(Arc<Job>),
-    /// Write the status, if it is to be written.
+    /// Decide what to write.
     Write,
+    WriteStatus(Option<Arc<History>>),
+    WriteHistory,
 }
 
-impl<'a> Step<'a> {
-    /// Begins a step on `cronjob` as the watch shows it. `memory` is that CronJob's own, and must be kept for its next step.
-    pub fn begin(
+impl<'a> Reconcile<'a> {
+    /// Begins to reconcile `cached`. Keep `memory` for the next reconcile of the same CronJob.
+    pub(crate) fn begin(
         settings: Settings,
-        cronjob: Arc<CronJob>,
+        context: Context,
+        cached: Arc<CronJobObject>,
         cache: &'a dyn JobCache,
         memory: &'a mut Memory,
         now: WallTime,
     ) -> Self {
-        let profile = profile(settings.flavor);
-        let local = settings.local_zone;
-        let base = memory.newest(cronjob.clone(), now);
-        if memory.goes_by_nothing() && !Arc::ptr_eq(&cronjob, &base) {
-            // A read may have shown an edit already that the watch has yet to tell.
-            memory.go_by(schedule_of(&cronjob.spec, local), local, now);
+        let Context { edit, failover, reads_history, writes_history, protection } = context;
+        let newest = memory.newest(&cached, now);
+        let mut todo = VecDeque::new();
+        if newest.is_some() {
+            todo.extend(failover.filter(|_| !memory.recovered).map(Box::new).map(Task::Recover));
+            todo.extend([Task::Refresh, Task::Prepare]);
         }
-        memory.drop_floor_ahead(now);
-        memory.heed_correction(base.status.last_schedule_time, now);
-        memory.go_by(schedule_of(&base.spec, local), local, now);
-        let idle = base.deleting && !profile.upkeep_while_deleting || memory.is_gone(&base, now);
-        let mut step = Self {
-            profile,
-            local,
+        let base = newest.unwrap_or_else(|| cached.clone());
+        let mut reconcile = Self {
+            profile: profile(settings.flavor),
+            local: settings.local_zone,
             now,
+            time: now,
+            edit,
+            reads_history,
+            writes_history,
+            protection,
             cache,
             active: ActiveList::default(),
-            status: CronJobStatus { active: Vec::new(), ..base.status },
+            status: CronJobStatus::default(),
             changed: false,
             dropped: BTreeSet::new(),
             children: Vec::new(),
-            live: memory.take_read().then(|| base.clone()),
+            live: None,
             portion: Portion::new(now),
-            pending: MissedCount::Exactly(0),
             has_replaced: false,
-            todo: VecDeque::new(),
+            todo,
             awaiting: None,
             requeue: false,
-            outcome: Outcome::default(),
-            base,
+            outcome: Box::default(),
+            notices: Vec::new(),
+            validity: Validity::Unknown,
+            cached,
+            base: base.clone(),
             memory,
         };
-        if !idle {
-            step.prepare();
-        }
-        step
+        reconcile.set_base(base);
+        reconcile
     }
 
-    /// Gathers what is decided on and what is to do.
     fn prepare(&mut self) {
-        // What is known of runs is recorded, however often its record could not be written.
-        self.changed = self.memory.remind(&mut self.status);
-        let children = self.memory.children(self.cache, &self.base, self.now);
+        self.memory.accept_reset(self.base.status.last_schedule_time, self.now);
+        if self.base.deleting && !self.profile.upkeep_while_deleting {
+            return;
+        }
+        // Add what earlier reconciles could not write.
+        let (started, success) = (self.memory.started(), self.memory.writes.unwritten_success());
+        self.changed = self.status.last_schedule_time < started || self.status.last_successful_time < success;
+        self.status.last_schedule_time = self.status.last_schedule_time.max(started);
+        self.status.last_successful_time = self.status.last_successful_time.max(success);
+        let (children, never_shown) = self.memory.writes.children(self.cache, &self.base, self.now);
+        if let Some(at) = never_shown {
+            self.observe(at, Observation::Unconfirmed);
+        }
         self.children = children.into_iter().filter(|job| is_child(job, &self.base, self.profile)).collect();
         self.list_active();
         self.list_unrecorded();
+        // Before any of them is deleted for the history limits.
+        self.children.clone().iter().for_each(|job| self.observe_end(job));
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
-        self.todo.extend(self.memory.doubtful().iter().copied().map(Task::Unanswered));
+        self.todo.extend(self.memory.runs.lookups().map(Task::Lookup));
         self.todo.extend([Task::Gates, Task::Write]);
     }
 
-    /// The next request, or the outcome. `answer` is the one to the request returned last; `None` only the first time. An answer
-    /// that does not fit the request counts as a failed call.
-    pub fn advance(&mut self, answer: Option<Answer>) -> Next {
+    /// Takes the response to the previous request and returns the next request. After `None`, call [`Self::finish`].
+    pub(crate) fn advance(&mut self, response: Option<Response>) -> Option<Request> {
         if let Some(task) = self.awaiting.take() {
-            self.on_answer(task, answer.unwrap_or_else(|| Answer::Deleted(Err(ApiFailure::no_answer()))));
+            self.on_response(task, response.unwrap_or_else(|| Response::Deleted(Err(ApiFailure::no_answer()))));
         }
         while let Some(task) = self.todo.pop_front() {
-            if let Some(call) = self.start(&task) {
+            if let Some(request) = self.start(&task) {
                 self.awaiting = Some(task);
-                return Next::Call(call);
+                return Some(request);
             }
         }
-        Next::Done(Box::new(self.finish()))
+        None
     }
 
-    /// Tells what the clock shows by now. Only the end of a clean-up goes by it (rule `history-in-portions`); whoever never
-    /// tells it gets one portion in a step.
-    pub fn tell_time(&mut self, time: WallTime) {
+    pub(crate) fn set_time(&mut self, time: WallTime) {
+        self.time = time;
         self.portion.tell_time(time);
     }
 
-    /// The copy of the CronJob that is decided on.
-    pub fn base(&self) -> &CronJob {
+    pub(crate) fn base(&self) -> &CronJobObject {
         &self.base
     }
 
-    /// Whether the run of `at` waited for another one to end, as Forbid asks.
-    pub fn was_held_back(&self, at: WallTime) -> bool {
-        self.memory.was_skipped(at)
+    /// Whether the concurrency policy made the run wait.
+    pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
+        self.memory.runs.was_blocked(at, Reason::Forbid)
     }
 
-    /// What is to be told so far; whoever takes it early can tell it before the step ends.
-    pub fn take_events(&mut self) -> Vec<EventContent> {
+    pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
         std::mem::take(&mut self.outcome.events)
     }
 
-    /// The newest run that is known by now to have started.
-    pub fn started(&self) -> Option<WallTime> {
+    pub(crate) fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.notices)
+    }
+
+    pub(crate) fn started(&self) -> Option<WallTime> {
         self.memory.started()
     }
 
-    /// The due instant for which this step may still create a Job: requests up to there travel with the urgency of that
-    /// creation. `None` once there is nothing to create.
-    pub fn pending_run(&self) -> Option<WallTime> {
-        // From the end, where these stand: thousands of children may come before.
+    /// The scheduled time for which this reconcile may still create a Job.
+    pub(crate) fn pending_run(&self) -> Option<WallTime> {
+        // Search from the end: thousands of Jobs may come first.
         for task in self.awaiting.iter().chain(self.todo.iter().rev()) {
             match task {
                 Task::Create(at) => return Some(*at),
-                Task::Gates if self.base.deleting || self.base.spec.suspend => return None,
-                Task::Gates => return self.timetable().ok()?.due().ok()?.newest,
+                Task::Prepare | Task::Gates if self.base.deleting || self.base.spec.suspend => return None,
+                Task::Prepare | Task::Gates => {
+                    return self.timetable().ok()?.due().ok()?.newest.filter(|at| Some(*at) > self.started());
+                }
                 _ => {}
             }
         }
         None
+    }
+
+    /// The priority of the request that [`Self::advance`] returned last.
+    pub(crate) fn priority(&self) -> Priority {
+        let soon = self.time.checked_add_signed(PATIENCE);
+        let records_start = self.status.last_schedule_time > self.base.status.last_schedule_time;
+        let (run, give_up_at) = match self.awaiting {
+            Some(Task::WriteStatus(_)) if records_start && self.protection == Protection::RecordAtOnce => {
+                (Some(WallTime::UNIX_EPOCH), None)
+            }
+            Some(Task::WriteHistory) => (None, soon),
+            Some(Task::DeleteOld(_)) => (self.pending_run(), self.first_due().and_then(|due| soon.max(Some(due)))),
+            _ => (self.pending_run(), None),
+        };
+        Priority { run, give_up_at }
     }
 
     /// Whether a child is, or has the name of, the run of `at`.
@@ -228,90 +285,88 @@ impl<'a> Step<'a> {
     }
 
     /// Does a task up to its call, or wholly if it makes none.
-    fn start(&mut self, task: &Task) -> Option<Call> {
+    fn start(&mut self, task: &Task) -> Option<Request> {
         match task {
+            Task::Recover(failover) => return self.recover(failover),
+            Task::Refresh => return self.refresh(),
+            Task::Prepare => self.prepare(),
             Task::Stage(stage) => self.start_stage(*stage),
             Task::Child { job, finished, unknown } => return self.look_at_child(job, *finished, *unknown),
-            Task::Forgotten(job) => return Some(Call::GetJob { key: job.key.clone() }),
+            Task::Forgotten(job) => return Some(Request::GetJob { key: job.key.clone() }),
             Task::Reference(reference) => return self.check_reference(reference),
             Task::Gates => self.pass_gates(),
             Task::DeleteOld(_) if !self.portion.take_one() => {}
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::Disown(job) => {
-                return Some(Call::DeleteJob { key: job.key.clone(), uid: job.uid.clone() });
+                return Some(Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone() });
             }
-            Task::Replace(reference) => return Some(Call::GetJob { key: self.key_of(reference) }),
+            Task::Replace(reference) => return Some(Request::GetJob { key: self.key_of(reference) }),
             Task::Create(at) => return Some(self.create(*at)),
             // An earlier answer settled it.
-            Task::Unanswered(at) if !self.memory.doubtful().contains(at) => {}
+            Task::Lookup(at) if !self.memory.runs.needs_lookup(*at) => {}
             // The cache shows it, and it was looked at as a child.
-            Task::Unanswered(at) if self.shows_run(*at) => self.memory.clear_doubts(),
-            Task::Unanswered(at) | Task::GetExisting(at) => return Some(Call::GetJob { key: self.job_key(*at) }),
-            Task::Write => return self.write(),
+            Task::Lookup(at) if self.shows_run(*at) => _ = self.observe(*at, Observation::Found),
+            Task::Lookup(at) | Task::GetExisting(at) => return Some(Request::GetJob { key: self.job_key(*at) }),
+            Task::Write => self.plan_writes(),
+            Task::WriteStatus(history) => return Some(self.write_status(history.clone())),
+            Task::WriteHistory => return self.write_history(),
         }
         None
     }
 
-    fn on_answer(&mut self, task: Task, answer: Answer) {
+    fn on_response(&mut self, task: Task, response: Response) {
         match task {
-            Task::DeleteOld(job) => self.on_old_deleted(&job, answer),
-            Task::Child { job, .. } => self.on_live_cronjob(&job, answer),
-            Task::Forgotten(job) => self.on_forgotten_run(&job, answer),
-            Task::Reference(reference) => self.on_referenced_job(&reference, answer),
-            Task::Replace(reference) => self.on_replaced_job(&reference, answer),
-            Task::DeleteReplaced(job) => self.on_replaced_deleted(&job, answer),
-            Task::Create(at) => self.on_created(at, answer),
-            Task::Unanswered(at) => self.on_unanswered(at, answer),
-            Task::GetExisting(at) => self.on_existing(at, answer),
-            Task::Disown(_) => self.on_disowned(),
-            Task::Write => self.on_written(answer),
-            Task::Stage(_) | Task::Gates => {}
-        }
-    }
-
-    /// The last request of a step. In a herd thousands wait for their turn with it, so what only decisions needed is let go.
-    fn write(&mut self) -> Option<Call> {
-        (self.todo, self.children, self.live) = (VecDeque::new(), Vec::new(), None);
-        let mut status = CronJobStatus { active: std::mem::take(&mut self.active).into_vec(), ..self.status };
-        if self.memory.unrecorded().is_some_and(|at| self.memory.doubtful().contains(&at)) {
-            // Its Job was to be asked for, and the step failed before. Recorded without its entry, the run would pass for ended.
-            status.last_schedule_time = self.base.status.last_schedule_time;
-        }
-        self.changed.then(|| Call::PatchStatus { base: self.base.clone(), status })
-    }
-
-    fn on_written(&mut self, answer: Answer) {
-        match cronjob_of(answer) {
-            Ok(cronjob) => self.memory.on_written(&self.base, cronjob, self.now),
-            Err(failure) => {
-                if failure.is_not_found() {
-                    self.memory.on_gone(&self.base, self.now);
+            Task::Recover(failover) => {
+                if self.on_refreshed(response) {
+                    self.on_recovered(&failover);
                 }
-                self.memory.on_untold_success(self.status.last_successful_time);
-                let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
-                self.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
             }
+            Task::Refresh => _ = self.on_refreshed(response),
+            Task::DeleteOld(job) => self.on_old_deleted(&job, response),
+            Task::Child { job, .. } => self.on_live_cronjob(&job, response),
+            Task::Forgotten(job) => self.on_forgotten_run(&job, response),
+            Task::Reference(reference) => self.on_referenced_job(&reference, response),
+            Task::Replace(reference) => self.on_replaced_job(&reference, response),
+            Task::DeleteReplaced(job) => self.on_replaced_deleted(&job, response),
+            Task::Create(at) => self.on_created(at, response),
+            Task::Lookup(at) => self.on_lookup(at, response),
+            Task::GetExisting(at) => self.on_existing(at, response),
+            Task::Disown(_) => self.on_disowned(),
+            Task::WriteStatus(history) => self.on_status_written(history.is_some(), response),
+            Task::WriteHistory => self.on_history_written(response),
+            Task::Prepare | Task::Stage(_) | Task::Gates | Task::Write => {}
         }
     }
 
-    fn finish(&mut self) -> Outcome {
-        let mut outcome = std::mem::take(&mut self.outcome);
-        outcome.next_due = self.next_due();
+    pub(crate) fn finish(&mut self) -> Report {
+        let mut outcome = std::mem::take(&mut *self.outcome);
+        let timetable = self.valid_timetable();
+        outcome.next_due = timetable.as_ref().and_then(Timetable::next_due);
         if self.requeue && outcome.error.is_none() {
             let wake = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
             outcome.requeue = wake.map(|wake| wake.signed_duration_since(self.now).to_std().unwrap_or_default());
         }
-        outcome
+        let expiry = timetable.as_ref().and_then(|timetable| self.expiry(timetable)?.checked_add_signed(WAKE_DELAY));
+        let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
+        let journal = &self.memory.runs.journal;
+        Report {
+            outcome,
+            validity: self.validity,
+            requeue_at: [expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
+            health: health(&self.base, journal.history(), timetable.as_ref()),
+        }
     }
 
     fn next_due(&self) -> Option<WallTime> {
-        if self.base.deleting || zone_of(&self.base.spec, self.local).is_err() {
-            return None;
-        }
-        self.timetable().ok()?.next_due()
+        self.valid_timetable()?.next_due()
+    }
+
+    fn valid_timetable(&self) -> Option<Timetable> {
+        self.timetable().ok().filter(|_| !self.base.deleting && zone_of(&self.base.spec, self.local).is_ok())
     }
 
     fn timetable(&self) -> Result<Timetable, ParseError> {
-        Timetable::new(&self.base, self.status.last_schedule_time, self.local, self.memory.floor(self.now), self.now)
+        let timetable = Timetable::new(&self.base, self.status.last_schedule_time, self.local, None, self.now)?;
+        Ok(timetable.with_cutoff(self.memory.schedule.cutoff()))
     }
 
     /// Whether a Job names this CronJob as its controller. Whether its kind and group are right as well is for [`is_child`] to say.
@@ -375,16 +430,22 @@ impl<'a> Step<'a> {
         });
         self.know_run(at);
         if job.finish.is_none() {
-            self.memory.on_running(at);
+            self.observe(at, Observation::Started { running: true });
         }
     }
 
     /// The run of `at` has, or had, its Job: lastScheduleTime is to say so, and this actor remembers it until the server knows, even if
     /// the Job vanishes before.
     fn know_run(&mut self, at: WallTime) {
-        self.status.last_schedule_time = self.status.last_schedule_time.max(Some(at));
+        if self.status.last_schedule_time < Some(at) {
+            let timetable = self.timetable();
+            self.status.last_schedule_time = Some(at);
+            if let Ok(timetable) = timetable {
+                self.skip_before(&timetable, at);
+            }
+        }
         self.changed = true;
-        self.memory.on_started(at);
+        self.observe(at, Observation::Started { running: false });
     }
 }
 
@@ -404,14 +465,14 @@ fn group(api_version: &str) -> &str {
     api_version.rsplit_once('/').map_or("", |(group, _)| group)
 }
 
-fn cronjob_of(answer: Answer) -> Result<Arc<CronJob>, ApiFailure> {
-    if let Answer::CronJob(result) = answer { result } else { Err(ApiFailure::no_answer()) }
+fn cronjob_of(response: Response) -> Result<Arc<CronJobObject>, ApiFailure> {
+    if let Response::CronJob(result) = response { result } else { Err(ApiFailure::no_answer()) }
 }
 
-fn job_of(answer: Answer) -> Result<Arc<Job>, ApiFailure> {
-    if let Answer::Job(result) = answer { result } else { Err(ApiFailure::no_answer()) }
+fn job_of(response: Response) -> Result<Arc<Job>, ApiFailure> {
+    if let Response::Job(result) = response { result } else { Err(ApiFailure::no_answer()) }
 }
 
-fn deleted_of(answer: Answer) -> Result<(), ApiFailure> {
-    if let Answer::Deleted(result) = answer { result } else { Err(ApiFailure::no_answer()) }
+fn deleted_of(response: Response) -> Result<(), ApiFailure> {
+    if let Response::Deleted(result) = response { result } else { Err(ApiFailure::no_answer()) }
 }

@@ -14,9 +14,16 @@ use super::status::Refusal;
 /// The text form of metrics that every scraper reads.
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
+/// The sandbox has no authorization, so every access review passes.
+const ALLOWED: &str =
+    r#"{"apiVersion":"authorization.k8s.io/v1","kind":"SelfSubjectAccessReview","spec":{},"status":{"allowed":true}}"#;
+
 pub(super) fn respond(counters: &Counters, uri: &Uri, headers: &HeaderMap) -> Response<SandboxBody> {
     if uri.path() == "/metrics" {
         return response(200, TEXT, SandboxBody::whole(counters.exposition()));
+    }
+    if uri.path() == "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews" {
+        return response(201, "application/json", SandboxBody::whole(Bytes::from_static(ALLOWED.as_bytes())));
     }
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     match discovery::respond(uri.path(), accept) {

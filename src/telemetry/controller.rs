@@ -14,7 +14,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-use crate::model::RunResult;
+use crate::model::{InvalidReason, RunResult};
 
 /// The built-in controller's buckets (1 s to 512 s, doubling), with finer ones below: a healthy controller lives there.
 const SKEW_BUCKETS_S: [f64; 19] = [
@@ -27,30 +27,6 @@ pub const CROWD: usize = 100;
 type Label = (&'static str, &'static str);
 type ByController<M> = Family<[Label; 1], M, fn() -> M>;
 type ByControllerAnd<M> = Family<[Label; 2], M, fn() -> M>;
-
-/// Why a CronJob cannot run: label `reason` of `cron_invalid`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InvalidReason {
-    /// `spec.schedule` does not parse or never comes due.
-    Schedule,
-    /// `spec.timeZone` is not a zone.
-    TimeZone,
-    /// `status.lastScheduleTime` lies ahead of the clock, so that nothing is due.
-    LastScheduleTime,
-}
-
-impl InvalidReason {
-    const ALL: [Self; 3] = [Self::Schedule, Self::TimeZone, Self::LastScheduleTime];
-
-    /// The text of the label.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Schedule => "schedule",
-            Self::TimeZone => "time_zone",
-            Self::LastScheduleTime => "last_schedule_time",
-        }
-    }
-}
 
 /// What must never be, and was about to be done: label `invariant` of `cron_broken_invariants_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,11 +89,11 @@ impl ControllerMetrics {
             skew: Histogram::new(SKEW_BUCKETS_S),
         };
         let all = metrics.clone();
-        let help = "Due instants by what became of them; failed and already_exists count every attempt";
+        let help = "Attempts to start a run, by result. A run can count several times; see cron_run_outcomes_total";
         registry.register("cron_runs", help, all.runs);
         registry.register(
             "cron_missed_runs",
-            "Due instants that passed without a Job and will get none, but for those that Forbid held back",
+            "Scheduled times that will get no Job, except those that Forbid blocked",
             all.missed,
         );
         registry.register("cron_invalid", "CronJobs that cannot run, by reason", all.invalid);
@@ -129,7 +105,7 @@ impl ControllerMetrics {
         );
         registry.register(
             "cron_schedule_lag_seconds",
-            "Time from a due instant to the answer to its Job's creation, but for runs that Forbid held back",
+            "Time from the scheduled time until the Job is created, except for runs that Forbid blocked",
             all.lag,
         );
         registry.register(

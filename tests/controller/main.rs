@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod apis;
 mod basics;
 mod blocked;
 mod cleanup;
@@ -12,6 +13,7 @@ mod edits;
 mod election;
 mod forged;
 mod herd;
+mod history;
 mod hostile;
 mod missed;
 mod replicas;

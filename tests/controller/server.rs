@@ -26,7 +26,7 @@ async fn labels_annotations_and_finalizers_of_others_survive_every_status_write(
     let stored = world.sandbox.get(cronjobs(), "default", "k").unwrap();
     assert_eq!(stored["status"]["lastScheduleTime"], "2026-03-01T10:04:00Z");
     assert_eq!(stored["metadata"]["labels"], marks);
-    assert_eq!(stored["metadata"]["annotations"], marks);
+    assert_eq!(stored["metadata"]["annotations"]["example.com/mark"], "kept");
     assert_eq!(stored["metadata"]["finalizers"], json!(["example.com/hold"]));
     assert_eq!(stored["spec"]["schedule"], "* * * * *");
     world.end().await;

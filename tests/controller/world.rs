@@ -11,7 +11,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Counts, Manager, Observer, Options, Registration, Setup};
+use cronjob_controller::controllers::{Counts, Manager, Observer, Options, Registration, RunOptions, Setup};
 use cronjob_controller::latest::Latest;
 use cronjob_controller::model::{EventContent, ObjectKey, WallTime};
 use cronjob_controller::sandbox::body::SandboxBody;
@@ -82,6 +82,9 @@ pub(crate) struct World {
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
+    pub(crate) run_options: RunOptions,
+    /// Whether access reviews deny the optional permissions.
+    pub(crate) denies_reviews: bool,
     /// Whether a webhook gives the Jobs that they create other names.
     pub(crate) renames_jobs: bool,
     ear: Ear,
@@ -114,6 +117,7 @@ impl Silent {
 struct Line {
     inner: SandboxService,
     renames_jobs: bool,
+    denies_reviews: bool,
     silent: Latest<Silent>,
     shut: CancellationToken,
 }
@@ -128,12 +132,15 @@ impl Service<Request<Body>> for Line {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let Line { mut inner, renames_jobs, silent, shut } = self.clone();
+        let Line { mut inner, renames_jobs, denies_reviews, silent, shut } = self.clone();
         let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
         let of_jobs = request.method() == Method::GET && request.uri().path() == "/apis/batch/v1/jobs";
         Box::pin(async move {
             let deadly = of_jobs && silent.get() == Silent::DeadlyJobWatches;
             assert!(!deadly, "a watch of Jobs, to be died of");
+            if denies_reviews && request.uri().path().ends_with("/selfsubjectaccessreviews") {
+                return Ok(Response::new(SandboxBody::whole(r#"{"status":{"allowed":false}}"#)));
+            }
             let makes_job = request.method() == Method::POST && request.uri().path().ends_with("/jobs");
             let request = if renames_jobs && makes_job { renamed(request).await } else { request };
             let answer = tokio::select! {
@@ -199,7 +206,18 @@ impl World {
         let (server, cancel) = (sandbox.clone(), background.clone());
         tasks.spawn(async move { server.run_background(cancel).await });
         let options = Options::default();
-        Self { sandbox, clock, options, renames_jobs: false, ear: Ear::default(), background, tasks, running: None }
+        Self {
+            sandbox,
+            clock,
+            options,
+            run_options: RunOptions::default(),
+            denies_reviews: false,
+            renames_jobs: false,
+            ear: Ear::default(),
+            background,
+            tasks,
+            running: None,
+        }
     }
 
     /// Starts the stand-in that runs the Jobs, steered by the annotations of each.
@@ -213,7 +231,13 @@ impl World {
         let (line, silent) = (CancellationToken::new(), Latest::new(Silent::Nothing));
         let (registry, health) = (Registry::new(), Health::default());
         let (inner, renames_jobs) = (self.sandbox.service(), self.renames_jobs);
-        let way = Line { inner, renames_jobs, silent: silent.clone(), shut: line.clone() };
+        let way = Line {
+            inner,
+            renames_jobs,
+            denies_reviews: self.denies_reviews,
+            silent: silent.clone(),
+            shut: line.clone(),
+        };
         let client = kube::Client::new(way, "default");
         let setup = Setup {
             clients: Clients {
@@ -231,7 +255,7 @@ impl World {
             election: None,
         };
         let controllers = Registration::by_default();
-        let manager = Manager::new(setup, self.options.clone(), &controllers);
+        let manager = Manager::with_run_options(setup, self.options.clone(), self.run_options.clone(), &controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();
         let task = self.tasks.spawn(manager.run(stop.clone()));
@@ -278,6 +302,10 @@ impl World {
     /// A metric of the running controllers, by its name and labels as in the text form.
     pub(crate) fn metric(&self, series: &str) -> f64 {
         metric_of(&self.running.as_ref().unwrap().registry, series)
+    }
+
+    pub(crate) fn metrics(&self) -> String {
+        self.running.as_ref().unwrap().registry.encode(Exposition::PrometheusText).unwrap()
     }
 
     /// Whether a probe (`livez`, `readyz`) of the running controllers succeeds.

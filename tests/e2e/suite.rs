@@ -8,7 +8,7 @@ use futures::future::{LocalBoxFuture, join_all};
 use crate::api::{Api, JOBS, K8S, VOLCANO};
 use crate::cluster::Cluster;
 use crate::scenarios::jobs::{conformance, ends, life, numbers};
-use crate::scenarios::{change, deletion, foreign, history, invalid, limits, policies, template, time};
+use crate::scenarios::{change, deletion, foreign, history, invalid, limits, outcomes, policies, template, time};
 use crate::stage::Stage;
 
 type Play = for<'a> fn(&'a Stage) -> LocalBoxFuture<'a, anyhow::Result<()>>;
@@ -65,6 +65,12 @@ pub(crate) static SCENARIOS: &[Scenario] = &[
     row!(VOLCANO "runs-complete" history::runs_complete),
     row!(K8S "run-fails" history::run_fails),
     row!(VOLCANO "run-fails" history::run_fails),
+    row!(K8S "short-ttl" outcomes::short_ttl),
+    row!(VOLCANO "short-ttl" outcomes::short_ttl),
+    row!(K8S "edit-keeps-pending" outcomes::edit_keeps_pending),
+    row!(VOLCANO "edit-keeps-pending" outcomes::edit_keeps_pending),
+    row!(K8S "disowned-job" outcomes::disowned_job),
+    row!(VOLCANO "disowned-job" outcomes::disowned_job),
     row!(K8S "forgotten-run" history::forgotten_run),
     row!(VOLCANO "forgotten-run" history::forgotten_run),
     row!(K8S "deleted-with-its-jobs" deletion::deleted_with_its_jobs),

@@ -106,8 +106,12 @@ impl Deed {
             Self::Hold { cron, held } => {
                 // What is being deleted gets no more finalizers.
                 let fits = |job: &Value| !held || job["metadata"]["deletionTimestamp"].is_null();
-                let finalizers = if held { json!(["example.com/archived"]) } else { Value::Null };
                 for name in jobs_named_after(world, &cron, fits) {
+                    let Some(job) = world.sandbox.get(jobs(cron.api), &cron.namespace, &name) else { continue };
+                    let own = json!("example.com/archived");
+                    let others =
+                        job["metadata"]["finalizers"].as_array().into_iter().flatten().filter(|name| **name != own);
+                    let finalizers: Vec<_> = others.chain(held.then_some(&own)).collect();
                     let path = format!("{}/{name}", collection(jobs(cron.api), &cron.namespace));
                     world.request(Method::PATCH, &path, json!({"metadata": {"finalizers": finalizers}})).await;
                 }

@@ -8,7 +8,11 @@ use crate::people::CronSpec;
 /// The manifest of a CronJob.
 pub(crate) fn manifest(cron: &CronSpec) -> Value {
     let api_version = api_version(cron.named.api);
-    let job = job_spec(cron.named.api, "registry.example.com/c:1");
+    let mut job = job_spec(cron.named.api, "registry.example.com/c:1");
+    // By name, so that the rest of a seed's plan does not depend on it.
+    if cron.named.name.starts_with('c') && cron.named.name.ends_with(['1', '4', '7']) {
+        job["ttlSecondsAfterFinished"] = json!(if cron.named.name.ends_with('7') { 30 } else { 0 });
+    }
     let mut spec = cron.spec.clone();
     let labels = json!({"example.com/of": cron.named.name});
     spec["jobTemplate"] = json!({"metadata": {"labels": labels, "annotations": cron.annotations}, "spec": job});

@@ -9,7 +9,7 @@ rules:
   - apiGroups: ["batch"]
     resources: ["cronjobs"]
     verbs: ["get", "list", "watch"]
-  # active, lastScheduleTime, lastSuccessfulTime; a merge patch.
+  # active, lastScheduleTime, lastSuccessfulTime and the run history annotation; a merge patch.
   - apiGroups: ["batch"]
     resources: ["cronjobs/status"]
     verbs: ["patch"]
@@ -17,10 +17,10 @@ rules:
   - apiGroups: ["batch"]
     resources: ["cronjobs/finalizers"]
     verbs: ["update"]
-  # Runs; get is for a name that is taken, deletion for policy Replace and for history.
+  # Runs; get is for a name that is taken, deletion for policy Replace and for history, patch for removing our finalizer.
   - apiGroups: ["batch"]
     resources: ["jobs"]
-    verbs: ["get", "list", "watch", "create", "delete"]
+    verbs: ["get", "list", "watch", "create", "patch", "delete"]
   # What happened; a repetition patches its count.
   - apiGroups: [""]
     resources: ["events"]

@@ -38,7 +38,7 @@ use self::store::Store;
 use self::wire::Requests;
 use super::metrics::{ReflectorMetrics, ResourceMetrics};
 use crate::clock::Clock;
-use crate::model::{BatchJob, CronJob, Job, ObjectKey, Pod, Uid};
+use crate::model::{BatchJob, CronJob, CronJobObject, Job, JobObject, ObjectKey, Pod, Uid};
 
 /// What the cache must know of an object.
 pub trait Cached: Send + Sync + 'static {
@@ -87,6 +87,28 @@ impl Cached for Job {
         self.controller.as_ref().map(|owner| &owner.uid)
     }
 }
+
+/// Caches a wrapper like the object that it dereferences to.
+macro_rules! cached_as_target {
+    ($($wrapper:ty),*) => {$(
+        impl Cached for $wrapper {
+            fn key(&self) -> &ObjectKey {
+                (**self).key()
+            }
+            fn uid(&self) -> &Uid {
+                (**self).uid()
+            }
+            fn resource_version(&self) -> &str {
+                (**self).resource_version()
+            }
+            fn owner(&self) -> Option<&Uid> {
+                (**self).owner()
+            }
+        }
+    )*};
+}
+
+cached_as_target!(CronJobObject, JobObject);
 
 impl Cached for BatchJob {
     fn key(&self) -> &ObjectKey {

@@ -1,147 +1,124 @@
-//! The caches of CronJobs and Jobs, and how their changes reach the actors.
+//! Passes the watch events of CronJobs and Jobs to the actors.
 
-use super::actor::News;
-use super::jobs::Jobs;
-use super::reporter::Reporter;
-use super::term::CronJobBlueprint;
-use crate::cluster::{Change, Reflector, Sink, Store};
-use crate::controllers::Deps;
-use crate::controllers::reflectors::Source;
+use std::sync::Arc;
+
+use super::actor::Message;
+use super::finalizers::looks_releasable;
+use super::shared::Shared;
+use super::term::{CronJobBlueprint, FinalizerBlueprint};
+use crate::cluster::Change;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
-use crate::model::{CronJob, Job, ObjectKey, Uid, WallTime};
+use crate::model::{CronJob, CronJobObject, JobObject, ObjectKey};
+use crate::reconcile::triggers::{lists_disowned, may_wait_for, named_after, needs_relist_check, unrecorded_run};
 use crate::reconcile::{
-    Operation, Reaction, Settings, can_run, on_cronjob_added, on_cronjob_updated, on_job_added, on_job_deleted,
-    on_job_updated, on_name_freed,
+    Edit, Operation, Reaction, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated, on_name_freed,
 };
 
-/// What both caches' changes have in common: whom they concern, and where they go.
 #[derive(Clone)]
 pub(super) struct Feed {
-    pub(super) settings: Settings,
+    pub(super) shared: Arc<Shared>,
     pub(super) term: Term<CronJobBlueprint>,
-    pub(super) reporter: Reporter,
-    pub(super) cronjobs: Store<CronJob>,
-    pub(super) jobs: Jobs,
+    pub(super) finalizers: Term<FinalizerBlueprint>,
 }
 
 impl Feed {
-    /// The reflector of CronJobs; its changes go to this feed.
-    pub(super) fn cronjob_reflector(&self, deps: &Deps) -> Reflector<CronJob, impl Sink<CronJob> + use<>> {
-        let (feed, clock) = (self.clone(), deps.clock.clone());
-        Source::of(deps)
-            .cronjobs(self.settings.flavor, &self.cronjobs, move |change| feed.on_cronjob(change, clock.wall()))
-    }
-
-    /// The reflector of Jobs; its changes go to this feed.
-    pub(super) fn job_reflector(&self, deps: &Deps) -> Reflector<Job, impl Sink<Job> + use<>> {
-        let (feed, clock) = (self.clone(), deps.clock.clone());
-        Source::of(deps).jobs(self.settings.flavor, &self.jobs.store, move |change| feed.on_job(change, clock.wall()))
-    }
-
-    fn on_cronjob(&self, change: Change<CronJob>, now: WallTime) {
-        let (about, reaction, initial) = match change {
-            Change::Synced | Change::Relisted | Change::UnreadableGone { .. } => return,
-            Change::Unreadable { key, uid, error } => return self.report_unreadable(&key, uid, error),
-            Change::Applied { old: None, new, initial } => (new.clone(), on_cronjob_added(&new), initial),
-            Change::Applied { old: Some(old), new, initial } => (
-                new.clone(),
-                self.step_if_unrunnable(&old, &new, on_cronjob_updated(self.settings, &old, &new, now), now),
-                initial,
-            ),
+    /// Every change is reconciled at once. That includes an edit of the schedule, whose cutoff has to be stored.
+    pub(super) fn on_cronjob(&self, change: Change<CronJobObject>) {
+        let Shared { settings, reporter, clock, jobs, .. } = &*self.shared;
+        // Standby replicas emit no events; the leader reports the same object.
+        let is_leader = || !self.term.is_standing_by();
+        let changed = match change {
+            Change::Unreadable { key, uid, error } if is_leader() => {
+                return reporter.report_unreadable(&key, uid, error);
+            }
+            Change::Applied { old, new, initial } => {
+                let edit = old.and_then(|old| {
+                    if is_leader() {
+                        reporter.report_events(&new, &on_cronjob_updated(*settings, &old, &new, clock.wall()).events);
+                    }
+                    Edit::between(&old, &new, settings.local_zone, clock.wall()).map(Box::new)
+                });
+                self.term.send(new.key.clone(), edit.map_or(Message::Changed(wake(initial)), Message::Edited));
+                new
+            }
             Change::Deleted { last } => {
-                let news = News { edited: None, is_old: false, wake: Wake::Now };
-                return self.term.send_gone(last.key.clone(), news);
+                self.term.send_gone(last.key.clone(), Message::Changed(Wake::Now));
+                last
             }
+            _ => return,
         };
-        if !self.term.is_standing_by() {
-            self.reporter.report_events(&about, &reaction.events);
-        }
-        self.wake(&reaction, initial);
+        jobs.store.children(&changed.uid).iter().for_each(|job| self.check_finalizer(job));
     }
 
-    /// An edit of what could not run, or cannot any more, is looked at at once, and not only at the next due instant, a year away perhaps:
-    /// until then the CronJob would be counted as what it was. So every edit wants a step, by which its actor learns of it.
-    fn step_if_unrunnable(&self, old: &CronJob, new: &CronJob, mut reaction: Reaction, now: WallTime) -> Reaction {
-        let can_run = |cronjob: &CronJob| can_run(&cronjob.spec, self.settings.local_zone, now);
-        if reaction.edited.is_some() && !(can_run(old) && can_run(new)) {
-            reaction.operations = vec![Operation::Add(new.key.clone())];
-        }
-        reaction
-    }
-
-    /// While standing by the leader speaks, who sees the same.
-    fn report_unreadable(&self, key: &ObjectKey, uid: Uid, error: String) {
-        if !self.term.is_standing_by() {
-            self.reporter.report_unreadable(key, uid, error);
-        }
-    }
-
-    fn on_job(&self, change: Change<Job>, now: WallTime) {
-        let flavor = self.settings.flavor;
-        let owners = |key: &ObjectKey| self.cronjobs.get(key).map(|cronjob| cronjob.uid.clone());
-        let (reaction, initial) = match change {
-            Change::Relisted => return self.look_at_active(),
-            Change::UnreadableGone { key } => return self.look_at_waiting(&key),
-            // A Job that cannot be read was told as deleted; its name still keeps its run from starting twice.
-            Change::Synced | Change::Unreadable { .. } => return,
-            Change::Applied { old: None, new, initial } => (on_job_added(flavor, &new, &owners), initial),
-            Change::Applied { old: Some(old), new, initial } => (on_job_updated(flavor, &old, &new, &owners), initial),
+    pub(super) fn on_job(&self, change: Change<JobObject>) {
+        let Shared { settings, cronjobs, .. } = &*self.shared;
+        let owners = |key: &ObjectKey| cronjobs.get(key).map(|cronjob| cronjob.uid.clone());
+        match change {
+            Change::Relisted => self.enqueue_if(cronjobs.list(), needs_relist_check, Wake::Listed),
+            Change::UnreadableGone { key } => {
+                self.enqueue_if(cronjobs.in_namespace(&key.namespace), |it| may_wait_for(it, &key), Wake::Now);
+            }
+            // An unreadable Job was reported as deleted. Its name still keeps its run from starting twice.
+            Change::Synced | Change::Unreadable { .. } => {}
+            Change::Applied { old, new, initial } => {
+                let reaction = match old {
+                    None => on_job_added(settings.flavor, &new, &owners),
+                    Some(old) => on_job_updated(settings.flavor, &old, &new, &owners),
+                };
+                self.enqueue(reaction, wake(initial));
+                self.enqueue_former_owner(&new, wake(initial));
+                self.check_finalizer(&new);
+            }
             Change::Deleted { last } => {
-                self.remember_vanished(&last, now);
-                self.wake(&on_name_freed(flavor, &last, &owners), false);
-                (on_job_deleted(flavor, &last, &owners), false)
-            }
-        };
-        self.wake(&reaction, initial);
-    }
-
-    /// Notes that a run had its Job, if no status tells. An instant to come was due on a wrong clock, and whoever sets that right wants the
-    /// run.
-    fn remember_vanished(&self, job: &Job, now: WallTime) {
-        let Some(owner) = &job.controller else { return };
-        let Some(at) = job.run_of(&owner.name).filter(|at| *at <= now) else { return };
-        let cronjob = self.cronjobs.get(&ObjectKey::new(job.key.namespace.clone(), &*owner.name));
-        let is_untold = match cronjob.filter(|cronjob| cronjob.uid == owner.uid) {
-            Some(cronjob) => cronjob.status.last_schedule_time < Some(at),
-            None => !self.cronjobs.has_synced(),
-        };
-        if is_untold {
-            self.jobs.on_vanished(&owner.uid, at);
-        }
-    }
-
-    /// All Jobs were listed anew. One that came and went while the watch was silent is in no cache and in no event; only its entry in
-    /// `active` tells of it.
-    fn look_at_active(&self) {
-        for cronjob in self.cronjobs.list() {
-            if !cronjob.status.active.is_empty() {
-                self.term.send(cronjob.key.clone(), News { edited: None, is_old: false, wake: Wake::Listed });
+                self.remember_deleted(&last);
+                self.enqueue(on_name_freed(settings.flavor, &last, &owners), Wake::Now);
+                self.enqueue(on_job_deleted(settings.flavor, &last, &owners), Wake::Now);
+                self.enqueue_former_owner(&last, Wake::Now);
             }
         }
     }
 
-    /// A Job is gone that could not be read, nor whose it was: a CronJob that counts it as active, or has a run of its name, may have waited
-    /// for that.
-    fn look_at_waiting(&self, job: &ObjectKey) {
-        let run_of = job.name.rsplit_once('-').map(|(cronjob, _)| cronjob);
-        for cronjob in self.cronjobs.in_namespace(&job.namespace) {
-            let is_active = || cronjob.status.active.iter().any(|entry| *entry.name == *job.name);
-            if run_of == Some(&*cronjob.key.name) || is_active() {
-                self.term.send(cronjob.key.clone(), News { edited: None, is_old: false, wake: Wake::Now });
-            }
+    pub(super) fn check_finalizer(&self, job: &JobObject) {
+        if looks_releasable(&self.shared, job) && !self.finalizers.is_standing_by() {
+            self.finalizers.send(job.key.clone(), ());
         }
     }
 
-    /// Hands a reaction to the actors.
-    fn wake(&self, reaction: &Reaction, initial: bool) {
-        for operation in &reaction.operations {
-            let (key, wake) = match operation {
-                Operation::Add(key) if initial => (key, Wake::Listed),
-                Operation::Add(key) => (key, Wake::Now),
-                Operation::AddAfter(key, delay) => (key, Wake::After(*delay)),
-            };
-            self.term.send(key.clone(), News { edited: reaction.edited, is_old: false, wake });
+    /// Keeps a deleted Job whose start or end its CronJob has not recorded.
+    fn remember_deleted(&self, job: &JobObject) {
+        let Shared { cronjobs, jobs, clock, .. } = &*self.shared;
+        let owner = self.shared.owner(job).map(|owner| owner.cronjob.clone());
+        let unrecorded = unrecorded_run(job, owner.as_deref(), cronjobs.has_synced(), clock.wall());
+        let is_listed = owner.is_some_and(|owner| owner.status.active.iter().any(|entry| entry.uid == job.uid));
+        if is_listed || unrecorded.is_some() {
+            jobs.on_deleted(&job.job, unrecorded);
         }
     }
+
+    fn enqueue_former_owner(&self, job: &JobObject, wake: Wake) {
+        let cronjob = named_after(&job.key).and_then(|key| self.shared.cronjobs.get(&key));
+        self.enqueue_if(cronjob, |cronjob| lists_disowned(cronjob, job), wake);
+    }
+
+    fn enqueue_if(
+        &self,
+        cronjobs: impl IntoIterator<Item = Arc<CronJobObject>>,
+        test: impl Fn(&CronJob) -> bool,
+        wake: Wake,
+    ) {
+        for cronjob in cronjobs.into_iter().filter(|cronjob| test(cronjob)) {
+            self.term.send(cronjob.key.clone(), Message::Changed(wake));
+        }
+    }
+
+    fn enqueue(&self, reaction: Reaction, wake: Wake) {
+        for Operation::Add(key) | Operation::AddAfter(key, _) in reaction.operations {
+            self.term.send(key, Message::Changed(wake));
+        }
+    }
+}
+
+fn wake(initial: bool) -> Wake {
+    if initial { Wake::Listed } else { Wake::Now }
 }

@@ -1,20 +1,29 @@
-//! Sends what a step asks for and turns the answers into what the step expects. Nothing is decided here.
+//! Sends the requests of a reconcile and decodes the responses.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
+use tokio::time::timeout;
 
-use crate::api::{decode_cronjob, decode_job, decode_list_version, delete_body, job_body, status_patch, wire};
+use crate::api::{
+    decode_cronjob_object, decode_job, decode_list_version, delete_body, finalizer_patch, history_patch, new_job_body,
+    status_and_history_patch, wire,
+};
+use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
-use crate::controllers::requests::{JSON, MERGE_PATCH, answer_about, answer_of, deleted, request};
-use crate::model::{ApiFailure, CronJob, CronJobStatus, Flavor, Job, ObjectKey, Uid, WallTime};
-use crate::reconcile::{Answer, Call};
+use crate::controllers::requests::{JSON, JSON_PATCH, MERGE_PATCH, answer_about, answer_of, deleted, request};
+use crate::model::{ApiFailure, CronJob, CronJobObject, Flavor, Job, JobObject, ObjectKey, WallTime};
+use crate::reconcile::{Priority, Request, Response};
 
-/// The requests of one CronJob's steps.
+/// The shortest wait in the client's queue, in real time. The sandbox's clock can run much faster.
+const SHORTEST_WAIT: Duration = Duration::from_millis(100);
+
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
+    clock: Clock,
     flavor: Flavor,
     /// `spec.managedBy` of the Jobs made, where their template has none.
     managed_by: Option<Arc<str>>,
@@ -22,29 +31,52 @@ pub(in crate::controllers) struct Calls {
 
 impl Calls {
     /// `managed_by` counts for `batch/v1` only: Jobs of Volcano have no such field.
-    pub(in crate::controllers) fn new(api: ApiClient, flavor: Flavor, managed_by: Option<Arc<str>>) -> Self {
-        Self { api, flavor, managed_by: managed_by.filter(|_| flavor == Flavor::Kubernetes) }
+    pub(in crate::controllers) fn new(
+        api: ApiClient,
+        clock: Clock,
+        flavor: Flavor,
+        managed_by: Option<Arc<str>>,
+    ) -> Self {
+        Self { api, clock, flavor, managed_by: managed_by.filter(|_| flavor == Flavor::Kubernetes) }
     }
 
-    /// Sends one call. `pending` is the due instant for which this step may still create a Job: until then its requests travel
-    /// as urgently as that creation.
     pub(in crate::controllers) async fn perform(
         &self,
         tenant: &Arc<str>,
-        pending: Option<WallTime>,
-        call: &Call,
-    ) -> Answer {
-        let lane = if pending.is_some() { Lane::Create } else { own_lane(call) };
-        let urgency = Urgency { lane, due: pending, tenant: tenant.clone() };
-        let is_write = own_lane(call) != Lane::Read;
-        // The request is made once it can go: those of a herd would fill the memory while they wait.
-        let kind = matches!(call, Call::CreateJob { .. }).then_some(WriteKind::CreateJob(self.flavor));
-        let turn = self.api.turn_for(&urgency, is_write, kind).await;
-        let sent = match turn.and_then(|turn| Ok(turn.send(self.request(call)?))) {
+        priority: Priority,
+        request: &Request,
+    ) -> Response {
+        let (lane, kind) = self.classify(request);
+        let is_write = lane != Lane::Read;
+        let lane = if priority.run.is_some() { Lane::Create } else { lane };
+        let urgency = Urgency { lane, due: priority.run, tenant: tenant.clone() };
+        let turn = match priority.give_up_at.map(|at| self.clock.until(at).max(SHORTEST_WAIT)) {
+            None => self.api.turn_for(&urgency, is_write, kind).await,
+            Some(wait) => Box::pin(timeout(wait, self.api.turn_for(&urgency, is_write, kind)))
+                .await
+                .unwrap_or_else(|_| Err(ApiFailure::withheld())),
+        };
+        // The body is built only now: those of a burst would fill the memory while they wait.
+        let sent = match turn.and_then(|turn| Ok(turn.send(self.encode(request)?))) {
             Ok(sending) => sending.await,
             Err(failure) => Err(failure),
         };
-        self.answer(call, sent)
+        self.decode(request, sent)
+    }
+
+    pub(super) async fn read_cronjob(&self, key: &ObjectKey) -> Result<Arc<CronJobObject>, ApiFailure> {
+        let urgency = Urgency { lane: Lane::Read, due: None, tenant: key.namespace.clone() };
+        self.cronjob(&self.api.send(urgency, self.encode(&Request::GetCronJob { key: key.clone() })?).await?, key)
+    }
+
+    pub(super) async fn remove_finalizer(&self, job: &JobObject) -> Result<(), ApiFailure> {
+        // The Pods of a replaced Job keep running until the Job is gone.
+        let lane = if job.finish.is_none() { Lane::Create } else { Lane::Delete };
+        let urgency = Urgency { lane, due: job.scheduled_time, tenant: job.key.namespace.clone() };
+        let turn = self.api.turn_for(&urgency, true, Some(WriteKind::PatchJob(self.flavor))).await?;
+        let path = wire(self.flavor).job_path(&job.key.namespace, &job.key.name);
+        let body = turn.send(request(Method::PATCH, path, JSON_PATCH, finalizer_patch(job))?).await?;
+        self.job(&body, &job.key).map(drop)
     }
 
     /// The version that the server's CronJobs have by now.
@@ -56,54 +88,59 @@ impl Calls {
         answer_of("CronJobList", &body, decode_list_version)
     }
 
-    fn request(&self, call: &Call) -> Result<ApiRequest, ApiFailure> {
-        match call {
-            Call::GetCronJob { key } => self.get_cronjob(key),
-            Call::GetJob { key } => self.get_job(key),
-            Call::CreateJob { cronjob, at, offset_s, .. } => self.create_job(cronjob, *at, *offset_s),
-            Call::DeleteJob { key, uid } => self.delete_job(key, uid),
-            Call::PatchStatus { base, status } => self.patch_status(base, status),
+    /// The lane of a request that no creation waits for, and its kind if admission webhooks commonly see it.
+    fn classify(&self, request: &Request) -> (Lane, Option<WriteKind>) {
+        match request {
+            Request::CreateJob(_) => (Lane::Create, Some(WriteKind::CreateJob(self.flavor))),
+            Request::PatchStatus { .. } => (Lane::Status, None),
+            Request::DeleteJob { .. } => (Lane::Delete, Some(WriteKind::DeleteJob(self.flavor))),
+            Request::PatchHistory { .. } => (Lane::Delete, Some(WriteKind::PatchCronJob(self.flavor))),
+            Request::GetCronJob { .. } | Request::GetJob { .. } => (Lane::Read, None),
         }
     }
 
-    fn answer(&self, call: &Call, sent: Result<Bytes, ApiFailure>) -> Answer {
-        match call {
-            Call::GetCronJob { key } => Answer::CronJob(sent.and_then(|body| self.cronjob(&body, key))),
-            Call::GetJob { key } => Answer::Job(sent.and_then(|body| self.job(&body, key))),
-            Call::CreateJob { cronjob, name, at, .. } => {
-                Answer::Job(sent.and_then(|body| self.new_job(&body, cronjob, name, *at)))
-            }
-            Call::DeleteJob { .. } => Answer::Deleted(sent.and_then(|body| deleted("Job", &body))),
-            Call::PatchStatus { base, .. } => Answer::CronJob(sent.and_then(|body| self.cronjob(&body, &base.key))),
-        }
-    }
-
-    fn get_cronjob(&self, key: &ObjectKey) -> Result<ApiRequest, ApiFailure> {
-        request(Method::GET, wire(self.flavor).cronjob_path(&key.namespace, &key.name), JSON, Vec::new())
-    }
-
-    fn get_job(&self, key: &ObjectKey) -> Result<ApiRequest, ApiFailure> {
-        request(Method::GET, wire(self.flavor).job_path(&key.namespace, &key.name), JSON, Vec::new())
-    }
-
-    fn delete_job(&self, key: &ObjectKey, uid: &Uid) -> Result<ApiRequest, ApiFailure> {
+    fn encode(&self, wanted: &Request) -> Result<ApiRequest, ApiFailure> {
         let wire = wire(self.flavor);
-        let path = wire.job_path(&key.namespace, &key.name);
-        request(Method::DELETE, path, JSON, delete_body(uid.as_str(), wire.propagation))
+        let cronjob = |key: &ObjectKey| wire.cronjob_path(&key.namespace, &key.name);
+        let status_of = |key: &ObjectKey| wire.cronjob_status_path(&key.namespace, &key.name);
+        let job = |key: &ObjectKey| wire.job_path(&key.namespace, &key.name);
+        match wanted {
+            Request::GetCronJob { key } => request(Method::GET, cronjob(key), JSON, Vec::new()),
+            Request::GetJob { key } => request(Method::GET, job(key), JSON, Vec::new()),
+            Request::CreateJob(new) => {
+                let path = wire.jobs_path(Some(&new.cronjob.key.namespace));
+                request(Method::POST, path, JSON, new_job_body(self.flavor, new, self.managed_by.as_deref()))
+            }
+            Request::DeleteJob { key, uid } => {
+                request(Method::DELETE, job(key), JSON, delete_body(uid.as_str(), wire.propagation))
+            }
+            Request::PatchStatus { base, status, history } => {
+                let patch = status_and_history_patch(base, status, history.as_deref());
+                request(Method::PATCH, status_of(&base.key), MERGE_PATCH, patch)
+            }
+            Request::PatchHistory { base, history } => {
+                let path = if self.flavor == Flavor::Kubernetes { status_of(&base.key) } else { cronjob(&base.key) };
+                request(Method::PATCH, path, MERGE_PATCH, history_patch(base, history))
+            }
+        }
     }
 
-    fn create_job(&self, cronjob: &CronJob, at: WallTime, offset_s: i32) -> Result<ApiRequest, ApiFailure> {
-        let path = wire(self.flavor).jobs_path(Some(&cronjob.key.namespace));
-        request(Method::POST, path, JSON, job_body(self.flavor, cronjob, at, offset_s, self.managed_by.as_deref()))
+    fn decode(&self, request: &Request, sent: Result<Bytes, ApiFailure>) -> Response {
+        match request {
+            Request::GetCronJob { key } => Response::CronJob(sent.and_then(|body| self.cronjob(&body, key))),
+            Request::GetJob { key } => Response::Job(sent.and_then(|body| self.job(&body, key))),
+            Request::CreateJob(new) => {
+                Response::Job(sent.and_then(|body| self.new_job(&body, &new.cronjob, &new.name, new.at)))
+            }
+            Request::DeleteJob { .. } => Response::Deleted(sent.and_then(|body| deleted("Job", &body))),
+            Request::PatchStatus { base, .. } | Request::PatchHistory { base, .. } => {
+                Response::CronJob(sent.and_then(|body| self.cronjob(&body, &base.key)))
+            }
+        }
     }
 
-    fn patch_status(&self, base: &CronJob, status: &CronJobStatus) -> Result<ApiRequest, ApiFailure> {
-        let path = wire(self.flavor).cronjob_status_path(&base.key.namespace, &base.key.name);
-        request(Method::PATCH, path, MERGE_PATCH, status_patch(&base.status, status, &base.resource_version))
-    }
-
-    fn cronjob(&self, body: &Bytes, key: &ObjectKey) -> Result<Arc<CronJob>, ApiFailure> {
-        answer_about("CronJob", key, body, decode_cronjob).map(Arc::new)
+    fn cronjob(&self, body: &Bytes, key: &ObjectKey) -> Result<Arc<CronJobObject>, ApiFailure> {
+        answer_about("CronJob", key, body, decode_cronjob_object).map(Arc::new)
     }
 
     /// The Job that was made for the run of `at`. A webhook may have given it another name than `name`, which was asked for: then its
@@ -120,15 +157,5 @@ impl Calls {
 
     fn job(&self, body: &Bytes, key: &ObjectKey) -> Result<Arc<Job>, ApiFailure> {
         answer_about("Job", key, body, |text| decode_job(self.flavor, text)).map(Arc::new)
-    }
-}
-
-/// The lane of a call that no creation waits for.
-fn own_lane(call: &Call) -> Lane {
-    match call {
-        Call::CreateJob { .. } => Lane::Create,
-        Call::PatchStatus { .. } => Lane::Status,
-        Call::DeleteJob { .. } => Lane::Delete,
-        Call::GetCronJob { .. } | Call::GetJob { .. } => Lane::Read,
     }
 }

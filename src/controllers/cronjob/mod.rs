@@ -3,36 +3,44 @@
 //! Invariants
 //! - The reflectors live as long as the process, a supervisor as long as a term of leadership.
 //! - No step runs before both caches have synced; a kind that the server does not know is waited for, and found when it appears.
-//! - What a watch event means is decided in `reconcile::watch`, what a step does in `reconcile::step`; here is only the wiring.
+//! - `reconcile` makes the decisions. This module supplies its inputs and sends its requests.
 //! - Everything said about a CronJob goes through [`reporter::Reporter`], everything sent through [`calls::Calls`].
 
 mod actor;
 mod caches;
 mod calls;
 mod checks;
+mod failover;
+mod finalizers;
 mod jobs;
+mod permissions;
 mod reporter;
+mod shared;
 mod term;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
 use self::jobs::Jobs;
+use self::permissions::Permissions;
 use self::reporter::Reporter;
-pub(super) use self::reporter::invalid_by;
-use self::term::CronJobBlueprint;
+use self::shared::Shared;
+use self::term::{CronJobBlueprint, FinalizerBlueprint};
 use super::controller::{Controller, run_once_begun};
 use super::readiness::Readiness;
+use super::reflectors::Source;
 use super::term::{EngineSetup, Term};
 use super::{Counts, Deps, Options, Registration};
+use crate::api::decode_job_object;
 use crate::cluster::Store;
-use crate::model::{CronJob, Flavor};
+use crate::model::Flavor;
 use crate::reconcile::Settings;
 
 /// One CronJob controller.
@@ -44,32 +52,40 @@ pub(super) struct CronJobController {
 impl CronJobController {
     /// Builds the controller. Nothing runs yet.
     pub(super) fn initialize(registration: &Registration, flavor: Flavor, deps: &Deps, options: &Options) -> Self {
-        let (cronjobs, jobs): (Store<CronJob>, Jobs) = Default::default();
-        let settings = Settings { flavor, local_zone: options.local_zone };
-        let reporter = Reporter::new(registration, flavor, deps);
-        let term = Term::new(CronJobBlueprint {
-            settings,
-            cronjobs: cronjobs.clone(),
-            jobs: jobs.clone(),
-            calls: Calls::new(deps.api.clone(), flavor, options.job_managed_by.clone()),
-            reporter: reporter.clone(),
+        let shared = Arc::new(Shared {
+            settings: Settings { flavor, local_zone: options.local_zone },
+            options: deps.run_options.clone(),
+            cronjobs: Store::default(),
+            jobs: Jobs::default(),
+            calls: Calls::new(deps.api.clone(), deps.clock.clone(), flavor, options.job_managed_by.clone()),
+            permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor),
+            reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
             leadership: deps.leadership.clone(),
-            engine: EngineSetup::new(registration, deps, options),
         });
-        Self { name: registration.name, feed: Feed { settings, term, reporter, cronjobs, jobs } }
+        let engine = EngineSetup::new(registration, deps, options);
+        let term = Term::new(CronJobBlueprint(shared.clone(), engine.clone()));
+        let queue = match flavor {
+            Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
+            Flavor::Volcano => "volcano-cronjob-finalizers",
+        };
+        let finalizers = Term::new(FinalizerBlueprint(shared.clone(), engine.named(queue)));
+        Self { name: registration.name, feed: Feed { shared, term, finalizers } }
     }
 
     /// Lets the steps of the term run once the caches have synced, and finds out meanwhile what the caches must reach to show all that
     /// the leader before did.
     async fn begin_when_synced(&self) {
-        let Feed { cronjobs, jobs: Jobs { store: jobs, .. }, term, .. } = &self.feed;
+        let Feed { shared, term, finalizers } = &self.feed;
+        let (cronjobs, jobs) = (&shared.cronjobs, &shared.jobs.store);
         cronjobs.synced().await;
         jobs.synced().await;
         let (cronjobs, jobs) = (cronjobs.len(), jobs.len());
         tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; work begins");
         term.begin();
-        term.supervisor().reconciler().ask_what_was_left().await;
+        finalizers.begin();
+        shared.jobs.store.list().iter().for_each(|job| self.feed.check_finalizer(job));
+        term.supervisor().reconciler().failover.fetch_version(shared).await;
     }
 }
 
@@ -79,8 +95,11 @@ impl Controller for CronJobController {
     }
 
     fn watch(&self, deps: &Deps, tasks: &TaskTracker, stop: &CancellationToken) -> Readiness {
-        let cronjobs = self.feed.cronjob_reflector(deps);
-        let jobs = self.feed.job_reflector(deps);
+        let (Shared { settings, cronjobs, jobs, .. }, source) = (&*self.feed.shared, Source::of(deps));
+        let feed = self.feed.clone();
+        let cronjobs = source.cronjobs(settings.flavor, cronjobs, move |change| feed.on_cronjob(change));
+        let feed = self.feed.clone();
+        let jobs = source.jobs(settings.flavor, decode_job_object, &jobs.store, move |change| feed.on_job(change));
         let readiness = Readiness::new(&deps.clock).and("CronJobs", &cronjobs).and("Jobs", &jobs);
         tasks.spawn(cronjobs.run(stop.clone()));
         tasks.spawn(jobs.run(stop.clone()));
@@ -89,16 +108,19 @@ impl Controller for CronJobController {
 
     fn stand_by(&self) {
         self.feed.term.supervisor().stand_by();
+        self.feed.finalizers.supervisor().stand_by();
     }
 
     fn end_term(&self) {
         self.feed.term.replace();
+        self.feed.finalizers.replace();
     }
 
     fn work(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'_, ()> {
-        let supervisor = self.feed.term.supervisor();
+        let (cronjobs, finalizers) = (self.feed.term.supervisor(), self.feed.finalizers.supervisor());
         async move {
-            let steps = supervisor.run_until_cut(stop, budget, cut);
+            let cronjobs = cronjobs.run_until_cut(stop.clone(), budget, cut.clone());
+            let steps = join(cronjobs, finalizers.run_until_cut(stop, budget, cut)).map(|(one, other)| one + other);
             let cut_off = run_once_begun(steps, self.begin_when_synced()).await;
             tracing::info!(controller = self.name, cut_off, "stopped");
         }
@@ -108,10 +130,10 @@ impl Controller for CronJobController {
     fn counts(&self) -> Counts {
         Counts {
             engine: self.feed.term.supervisor().counts(),
-            cronjobs: self.feed.cronjobs.len(),
-            jobs: self.feed.jobs.store.len(),
+            cronjobs: self.feed.shared.cronjobs.len(),
+            jobs: self.feed.shared.jobs.store.len(),
             pods: 0,
-            owners: self.feed.jobs.store.owners(),
+            owners: self.feed.shared.jobs.store.owners(),
         }
     }
 }

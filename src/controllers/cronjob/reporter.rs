@@ -2,13 +2,13 @@
 
 use chrono::TimeDelta;
 
-use crate::api::wire;
+use crate::api::{rfc3339, wire};
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::controllers::{Deps, Registration};
-use crate::model::{CronJob, EventContent, Flavor, ObjectKey, Uid};
-use crate::reconcile::{Call, Outcome, Retry};
+use crate::model::{CronJob, CronJobHealth, EventContent, Flavor, ObjectKey, RunRecord, Uid, job_name};
+use crate::reconcile::{Call, Notice, Outcome, Reconcile, Retry};
 use crate::schedule::{COUNTED, MissedCount};
-use crate::telemetry::{Breach, CronMetrics, InvalidReason};
+use crate::telemetry::{Breach, CronMetrics, RunMetrics};
 
 /// Speaks for one controller. Cheap to clone.
 #[derive(Clone)]
@@ -17,6 +17,7 @@ pub(super) struct Reporter {
     flavor: Flavor,
     recorder: ObjectRecorder,
     metrics: CronMetrics,
+    runs: RunMetrics,
 }
 
 impl Reporter {
@@ -27,11 +28,66 @@ impl Reporter {
         };
         let controller = registration.name;
         let recorder = ObjectRecorder::new(controller, component, (wire(flavor).api_version, "CronJob"), deps);
-        Self { controller, flavor, recorder, metrics: deps.metrics.controllers.cron(controller) }
+        let runs = deps.metrics.runs.clone();
+        runs.add_controller(controller);
+        Self { controller, flavor, recorder, runs, metrics: deps.metrics.controllers.cron(controller) }
     }
 
     pub(super) fn metrics(&self) -> &CronMetrics {
         &self.metrics
+    }
+
+    pub(super) fn set_health(&self, key: &ObjectKey, health: Option<CronJobHealth>) {
+        self.runs.set_health(self.controller, key, health);
+    }
+
+    /// Only the leader exports gauges about CronJobs.
+    pub(super) fn reset_gauges(&self) {
+        self.metrics.nobody_is_counted();
+        self.runs.clear_health(self.controller);
+    }
+
+    /// Reports the events and outcomes that `reconcile` has produced so far.
+    pub(super) fn report_progress(&self, reconcile: &mut Reconcile<'_>) {
+        let (notices, events) = (reconcile.take_notices(), reconcile.take_events());
+        for notice in notices {
+            match notice {
+                Notice::Event(event) => self.report_events(reconcile.base(), &[event]),
+                Notice::Final { record, counted_before } => {
+                    self.log_outcome(&reconcile.base().key, &record);
+                    if !counted_before {
+                        self.runs.count(self.controller, &record);
+                    }
+                }
+            }
+        }
+        self.report_events(reconcile.base(), &events);
+    }
+
+    fn log_outcome(&self, cronjob: &ObjectKey, record: &RunRecord) {
+        match record {
+            RunRecord::Finished(run) => tracing::info!(
+                controller = self.controller,
+                %cronjob,
+                scheduled_time = rfc3339(run.at, 0),
+                outcome = run.result.as_str(),
+                job = job_name(&cronjob.name, run.at),
+                delay_s = run.delay_s,
+                duration_s = run.duration_s,
+                "run finished"
+            ),
+            RunRecord::Skipped(runs) => tracing::info!(
+                controller = self.controller,
+                %cronjob,
+                scheduled_time = rfc3339(runs.first, 0),
+                through = (runs.count > 1).then(|| rfc3339(runs.last, 0)),
+                count = runs.count,
+                outcome = "skipped",
+                reason = runs.cause.reason.as_str(),
+                blocking_job = runs.cause.job.as_deref(),
+                "run skipped"
+            ),
+        }
     }
 
     /// Tells what happened to a CronJob.
@@ -51,7 +107,7 @@ impl Reporter {
     pub(super) fn report(&self, cronjob: &CronJob, outcome: &Outcome) {
         // Where the namespace is being deleted nothing is to be done, and a herd may be in it.
         if let Some(error) = outcome.error.as_ref().filter(|error| error.retry != Retry::NextDue) {
-            tracing::warn!(controller = self.controller, cronjob = %cronjob.key, %error, retry = ?error.retry, "step failed");
+            tracing::warn!(controller = self.controller, cronjob = %cronjob.key, %error, retry = ?error.retry, "reconcile failed");
         }
         for result in &outcome.results {
             self.metrics.run(*result);
@@ -71,15 +127,5 @@ impl Reporter {
     pub(super) fn report_breach(&self, cronjob: &CronJob, breach: Breach, call: &Call) {
         tracing::error!(controller = self.controller, cronjob = %cronjob.key, breach = breach.as_str(), ?call, "this is a bug");
         self.metrics.broken(breach);
-    }
-}
-
-/// Whether an event says that its CronJob cannot run, and why.
-pub(in crate::controllers) fn invalid_by(event: &EventContent) -> Option<InvalidReason> {
-    match event.reason {
-        "UnknownTimeZone" | "InvalidTimeZone" => Some(InvalidReason::TimeZone),
-        "UnparseableSchedule" | "InvalidSchedule" => Some(InvalidReason::Schedule),
-        "LastScheduleTimeAhead" => Some(InvalidReason::LastScheduleTime),
-        _ => None,
     }
 }

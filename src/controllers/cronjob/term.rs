@@ -1,50 +1,46 @@
-//! What the supervisors of a CronJob controller are made of.
+//! What the supervisors of a CronJob controller are built from.
 
-use super::actor::{CronJobs, News};
-use super::calls::Calls;
-use super::jobs::Jobs;
-use super::reporter::Reporter;
-use crate::clock::Clock;
-use crate::cluster::{Leadership, Store};
+use std::sync::Arc;
+
+use super::actor::{CronJobs, Message};
+use super::failover::FailoverState;
+use super::finalizers::Finalizers;
+use super::shared::Shared;
 use crate::controllers::term::{Blueprint, EngineSetup};
-use crate::engine::{Supervisor, Wake};
-use crate::model::CronJob;
-use crate::reconcile::Settings;
+use crate::engine::Supervisor;
 
-/// Everything that a supervisor of one controller is made of.
-#[derive(Clone)]
-pub(super) struct CronJobBlueprint {
-    pub(super) settings: Settings,
-    pub(super) cronjobs: Store<CronJob>,
-    pub(super) jobs: Jobs,
-    pub(super) calls: Calls,
-    pub(super) reporter: Reporter,
-    pub(super) clock: Clock,
-    pub(super) leadership: Option<Leadership>,
-    pub(super) engine: EngineSetup,
-}
+pub(super) struct CronJobBlueprint(pub(super) Arc<Shared>, pub(super) EngineSetup);
 
 impl Blueprint for CronJobBlueprint {
     type Reconciler = CronJobs;
 
     fn supervisor(&self) -> Supervisor<CronJobs> {
-        let Self { settings, cronjobs, jobs, calls, reporter, clock, leadership, engine } = self.clone();
-        let (taken_over, left_at) = Default::default();
-        let cronjobs = CronJobs { settings, cronjobs, jobs, calls, reporter, clock, leadership, taken_over, left_at };
-        Supervisor::new(cronjobs, engine.options())
+        Supervisor::new(CronJobs { shared: self.0.clone(), failover: FailoverState::default() }, self.1.options())
     }
 
     /// Edits are facts about the objects and stay known.
     fn refill(&self, last: &Supervisor<CronJobs>, next: &Supervisor<CronJobs>) {
-        self.reporter.metrics().nobody_is_counted();
-        for cronjob in self.cronjobs.list() {
-            let edited = last.mail(&cronjob.key).and_then(|edits| edits.last);
-            let news = News { edited, is_old: true, wake: Wake::Listed };
-            next.send_existing(cronjob.key.clone(), news, |key| self.cronjobs.get(key).is_some());
+        self.0.reporter.reset_gauges();
+        for cronjob in self.0.cronjobs.list() {
+            let message = Message::Inherited(last.mail(&cronjob.key).flatten());
+            next.send_existing(cronjob.key.clone(), message, |key| self.0.cronjobs.get(key).is_some());
         }
     }
 
     fn on_take_over(&self, supervisor: &Supervisor<CronJobs>) {
-        supervisor.reconciler().on_take_over();
+        supervisor.reconciler().failover.begin(&self.0);
     }
+}
+
+pub(super) struct FinalizerBlueprint(pub(super) Arc<Shared>, pub(super) EngineSetup);
+
+impl Blueprint for FinalizerBlueprint {
+    type Reconciler = Finalizers;
+
+    fn supervisor(&self) -> Supervisor<Finalizers> {
+        Supervisor::new(Finalizers(self.0.clone()), self.1.options())
+    }
+
+    /// A standby replica queues nothing. The held Jobs are listed when a term begins.
+    fn refill(&self, _last: &Supervisor<Finalizers>, _next: &Supervisor<Finalizers>) {}
 }

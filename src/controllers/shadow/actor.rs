@@ -16,7 +16,7 @@ use super::plan::{Ask, PUNCTUAL, Plan, Planner};
 use super::view::View;
 use crate::cluster::{Phase, ReflectorHealth, Store};
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
-use crate::model::{CronJob, ObjectKey, WallTime};
+use crate::model::{CronJobObject, ObjectKey, WallTime};
 use crate::reconcile::{Timetable, WAKE_DELAY};
 
 /// An instant is opened this long before it comes, so that no act for it can be part of what is decided on.
@@ -33,7 +33,7 @@ const CATCH_UP: TimeDelta = TimeDelta::seconds(10);
 pub(super) struct Shadows {
     pub(super) planner: Planner,
     pub(super) judge: Judge,
-    pub(super) cronjobs: Store<CronJob>,
+    pub(super) cronjobs: Store<CronJobObject>,
     /// Both watches, once they run.
     pub(super) watches: OnceLock<[ReflectorHealth; 2]>,
 }
@@ -94,7 +94,7 @@ impl Reconciler for Shadows {
             ledger.blind_until = Some(now + CATCH_UP);
         }
         let wake = if ledger.blind_until > Some(now) {
-            ledger.overlook(&mail.changes, self.planner.settings.flavor);
+            ledger.overlook(&mail.changes, self.planner.settings);
             // A kind that was away is listed as at the start, and nobody is told of its Jobs.
             ledger.view.jobs = self.planner.jobs.children(&ledger.view.cronjob.uid);
             ledger.blind_until.min(Some(now + BLIND_WAIT))
@@ -112,7 +112,7 @@ impl Shadows {
     /// A step while both watches run; when the next one is due.
     async fn follow(&self, ledger: &mut Ledger, mail: &Mail, now: WallTime) -> Option<WallTime> {
         self.open_due(ledger, now).await;
-        if ledger.take_in(&mail.changes, self.planner.settings.flavor) {
+        if ledger.take_in(&mail.changes, self.planner.settings) {
             self.decide(ledger, now).await;
         }
         self.open_overdue(ledger, now).await;
@@ -121,7 +121,7 @@ impl Shadows {
     }
 
     /// What is known before the first mail is taken in.
-    fn first_view(&self, cached: Arc<CronJob>, mail: &Mail) -> View {
+    fn first_view(&self, cached: Arc<CronJobObject>, mail: &Mail) -> View {
         let first = mail.changes.iter().find_map(|heard| match &heard.news {
             News::CronJob { old, new, .. } => Some(old.clone().unwrap_or_else(|| new.clone())),
             _ => None,
@@ -138,7 +138,7 @@ impl Shadows {
             if ledger.knows(due) {
                 continue;
             }
-            let plan = self.planner.plan(&ledger.view, ledger.floor, at, Ask::Server).await;
+            let plan = self.planner.plan(&ledger.view, ledger.schedule.cutoff(), at, Ask::Server).await;
             // After a jump of the clock what counts is the newest instant that has passed.
             let due = if late { plan.start.unwrap_or(due) } else { due };
             ledger.open(due, plan, now);
@@ -159,7 +159,7 @@ impl Shadows {
             return None;
         }
         let (last, local) = (cronjob.status.last_schedule_time, self.planner.settings.local_zone);
-        Timetable::new(cronjob, last, local, ledger.floor, now).ok()?.next_due()
+        Timetable::new(cronjob, last, local, ledger.floor(), now).ok()?.next_due()
     }
 
     /// Something changed: what would we do now?
@@ -190,7 +190,7 @@ impl Shadows {
     }
 
     async fn plan(&self, ledger: &Ledger, view: &View, now: WallTime) -> Plan {
-        self.planner.plan(view, ledger.floor, now, Ask::Copy).await
+        self.planner.plan(view, ledger.schedule.cutoff(), now, Ask::Copy).await
     }
 
     /// Whether both watches run, each on a complete list; else what is not seen may have happened all the same.

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::actor::Shadows;
 use crate::cluster::{Change, Store};
 use crate::engine::{Supervisor, Wake};
-use crate::model::{CronJob, Job, ObjectKey, WallTime};
-use crate::reconcile::{Settings, on_cronjob_updated};
+use crate::model::{CronJobObject, Job, ObjectKey, WallTime};
+use crate::reconcile::Settings;
 
 /// Most changes that wait for one actor. Beyond, the oldest are dropped, and the actor begins anew with what the caches show.
 const MOST_WAITING: usize = 1024;
@@ -20,7 +20,7 @@ pub(super) enum News {
     /// The CronJob was listed at the start.
     Listed,
     /// The CronJob is new or another version.
-    CronJob { old: Option<Arc<CronJob>>, new: Arc<CronJob>, edited: Option<WallTime> },
+    CronJob { old: Option<Arc<CronJobObject>>, new: Arc<CronJobObject> },
     /// The CronJob is gone.
     Gone,
     /// A Job whose controller has the CronJob's name is new or another version.
@@ -96,19 +96,16 @@ impl Inbox {
 pub(super) struct Feed {
     pub(super) settings: Settings,
     pub(super) supervisor: Supervisor<Shadows>,
-    pub(super) cronjobs: Store<CronJob>,
+    pub(super) cronjobs: Store<CronJobObject>,
 }
 
 impl Feed {
-    pub(super) fn on_cronjob(&self, change: Change<CronJob>, now: WallTime) {
+    pub(super) fn on_cronjob(&self, change: Change<CronJobObject>) {
         let (key, news) = match change {
             Change::Relisted => return self.on_relisted(),
             Change::Synced | Change::Unreadable { .. } | Change::UnreadableGone { .. } => return,
             Change::Applied { new, initial: true, .. } => (new.key.clone(), News::Listed),
-            Change::Applied { old, new, .. } => {
-                let edited = old.as_ref().and_then(|old| on_cronjob_updated(self.settings, old, &new, now).edited);
-                (new.key.clone(), News::CronJob { old, new, edited })
-            }
+            Change::Applied { old, new, .. } => (new.key.clone(), News::CronJob { old, new }),
             Change::Deleted { last } => (last.key.clone(), News::Gone),
         };
         self.supervisor.send(key, news);

@@ -209,7 +209,7 @@ fn on_missing(ledger: &mut Ledger, planner: &Planner, case: &Case) -> Finding {
 }
 
 fn question<'a>(ledger: &Ledger, planner: &'a Planner, plan: &'a Plan) -> Question<'a> {
-    Question { settings: planner.settings, jobs: &planner.jobs, plan, floor: ledger.floor }
+    Question { settings: planner.settings, jobs: &planner.jobs, plan, floor: ledger.floor() }
 }
 
 impl Finding {

@@ -13,7 +13,8 @@ use super::case::{Case, SETTLE};
 use super::feed::{Heard, Mail, News};
 use super::plan::{PUNCTUAL, Plan};
 use super::view::View;
-use crate::model::{CronJob, Flavor, Job, Policy, Uid, WallTime, job_name};
+use crate::model::{CronJobObject, Flavor, Job, Policy, Uid, WallTime, job_name};
+use crate::reconcile::{ScheduleState, Settings};
 
 /// How many refused instants are remembered.
 const MOST_REFUSED: usize = 8;
@@ -39,8 +40,7 @@ pub(super) struct Gone {
 /// Kept by the actor of one CronJob.
 pub(super) struct Ledger {
     pub(super) view: View,
-    /// Nothing due at or before it starts: schedule or zone were edited then.
-    pub(super) floor: Option<WallTime>,
+    pub(super) schedule: ScheduleState,
     /// The next instant to open.
     pub(super) next_due: Option<WallTime>,
     /// What came due or was done by then is not judged: a watch was broken.
@@ -82,7 +82,7 @@ impl Ledger {
     fn on(view: View) -> Self {
         Self {
             view,
-            floor: None,
+            schedule: ScheduleState::default(),
             next_due: None,
             blind_until: None,
             opened: None,
@@ -99,23 +99,23 @@ impl Ledger {
     }
 
     /// Takes in what was heard, in its order; whether it may change what is decided.
-    pub(super) fn take_in(&mut self, changes: &[Heard], flavor: Flavor) -> bool {
+    pub(super) fn take_in(&mut self, changes: &[Heard], settings: Settings) -> bool {
         let mut moved = false;
         for Heard { news, at } in changes {
             moved |= match news {
                 News::Listed => true,
                 News::Gone | News::Relisted => false,
-                News::CronJob { new, edited, .. } => self.on_cronjob(new, *edited),
+                News::CronJob { new, .. } => self.on_cronjob(new, settings, *at),
                 News::Job(job) => self.on_job(job, *at),
-                News::JobGone(job) => self.on_job_gone(job, *at, flavor),
+                News::JobGone(job) => self.on_job_gone(job, *at, settings.flavor),
             };
         }
         moved
     }
 
     /// Takes in what was heard while a watch was broken. That is only a part of what was done, so nothing is judged by it.
-    pub(super) fn overlook(&mut self, changes: &[Heard], flavor: Flavor) {
-        self.take_in(changes, flavor);
+    pub(super) fn overlook(&mut self, changes: &[Heard], settings: Settings) {
+        self.take_in(changes, settings);
         self.next_due = None;
         self.cases.clear();
         self.standing.retain(|standing| standing.reported);
@@ -125,16 +125,23 @@ impl Ledger {
         self.late_deletions.clear();
     }
 
-    fn on_cronjob(&mut self, new: &Arc<CronJob>, edited: Option<WallTime>) -> bool {
+    /// When the schedule was last edited.
+    pub(super) fn floor(&self) -> Option<WallTime> {
+        self.schedule.cutoff().map(|cutoff| cutoff.at)
+    }
+
+    fn on_cronjob(&mut self, new: &Arc<CronJobObject>, settings: Settings, at: WallTime) -> bool {
         if new.uid != self.view.cronjob.uid {
-            let (floor, blind_until) = (self.floor, self.blind_until);
-            *self = Self { floor, blind_until, ..Self::on(View { cronjob: new.clone(), jobs: Vec::new() }) };
+            let blind_until = self.blind_until;
+            *self = Self { blind_until, ..Self::on(View { cronjob: new.clone(), jobs: Vec::new() }) };
         }
         let last = self.view.cronjob.status.last_schedule_time;
         if new.status.last_schedule_time > last {
             self.earlier_last = last;
         }
-        self.floor = self.floor.max(edited);
+        for version in [&self.view.cronjob, new] {
+            self.schedule.follow(version, None, settings.local_zone, at);
+        }
         self.view.cronjob = new.clone();
         true
     }
@@ -303,7 +310,7 @@ impl Ledger {
 
     /// An edit about the time of an instant leaves open whether it counted; nothing can be held against anybody.
     pub(super) fn drop_edited(&mut self) {
-        let Some(floor) = self.floor else { return };
+        let Some(floor) = self.floor() else { return };
         self.cases.retain(|case| {
             let at_its_time = floor + SETTLE >= case.due && floor <= case.due + PUNCTUAL;
             !(at_its_time && case.seen.is_none() && case.plan.start.is_none())

@@ -39,10 +39,11 @@ use super::manager::{LOOP_TIMEOUT, beat};
 use super::readiness::is_ready;
 use super::reflectors::Source;
 use super::{Options, Registration, Serves, Setup};
+use crate::api::decode_job;
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics, Store};
 use crate::engine::{self, Supervisor};
-use crate::model::{CronJob, Job};
+use crate::model::{CronJobObject, Job};
 use crate::reconcile::Settings;
 use crate::telemetry::{Health, Scope};
 use crate::workqueue;
@@ -101,7 +102,7 @@ impl Shadow {
                 ..engine::Options::new(shared.clock.clone())
             };
             let settings = Settings { flavor, local_zone: options.local_zone };
-            let calls = Calls::new(api.clone(), flavor, options.job_managed_by.clone());
+            let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, options.job_managed_by.clone());
             let judge = Judge { controller: registration.name, tally: tally.clone(), open: open.clone() };
             Some(Controller::new(settings, calls, judge, engine_options))
         };
@@ -130,7 +131,7 @@ impl Shadow {
 impl Controller {
     fn new(settings: Settings, calls: Calls, judge: Judge, engine: engine::Options) -> Self {
         let name = judge.controller;
-        let (cronjobs, jobs): (Store<CronJob>, Store<Job>) = Default::default();
+        let (cronjobs, jobs): (Store<CronJobObject>, Store<Job>) = Default::default();
         let planner = Planner { settings, jobs: jobs.clone(), calls };
         let kind = Shadows { planner, judge, cronjobs: cronjobs.clone(), watches: OnceLock::new() };
         let supervisor = Supervisor::new(kind, engine);
@@ -141,10 +142,10 @@ impl Controller {
     async fn run(self, shared: &Shared, budget: Duration, stop: CancellationToken) {
         let Shared { watches, clock, seed, health, reflectors } = shared;
         let (flavor, source) = (self.feed.settings.flavor, Source { watches, clock, seed: *seed, metrics: reflectors });
-        let (told, now) = (self.feed.clone(), clock.clone());
-        let cronjobs = source.cronjobs(flavor, &self.feed.cronjobs, move |change| told.on_cronjob(change, now.wall()));
         let told = self.feed.clone();
-        let jobs = source.jobs(flavor, &self.jobs, move |change| told.on_job(change));
+        let cronjobs = source.cronjobs(flavor, &self.feed.cronjobs, move |change| told.on_cronjob(change));
+        let told = self.feed.clone();
+        let jobs = source.jobs(flavor, decode_job, &self.jobs, move |change| told.on_job(change));
         let watching = [cronjobs.health(), jobs.health()];
         // Set once, as `run` takes the value.
         drop(self.feed.supervisor.reconciler().watches.set(watching.clone()));

@@ -1,4 +1,4 @@
-//! What we would do now: the production machine ([`Step`]), driven to rest over a copy of what is seen.
+//! What we would do now: the production machine ([`Reconcile`]), driven to rest over a copy of what is seen.
 //!
 //! Invariants
 //! - No request leaves here but GETs. Every write is answered by what the server would most likely say, and acts on the copy.
@@ -11,11 +11,14 @@ use chrono::TimeDelta;
 use super::view::{Scene, View};
 use crate::api::wire;
 use crate::cluster::Store;
-use crate::controllers::cronjob::{Calls, invalid_by};
+use crate::controllers::cronjob::Calls;
 use crate::model::{
-    ApiFailure, CronJob, CronJobStatus, Job, ObjectKey, ObjectReference, OwnerReference, Policy, RunResult, WallTime,
+    ApiFailure, CronJob, CronJobStatus, Cutoff, Job, NewJob, ObjectKey, ObjectReference, OwnerReference, Policy,
+    RunResult, WallTime,
 };
-use crate::reconcile::{Answer, Call, JobCache, Memory, Next, Outcome, PORTION, Settings, Step};
+use crate::reconcile::{
+    Context, JobCache, Memory, PORTION, Priority, Reconcile, Report, Request, Response, Settings, Validity,
+};
 use crate::telemetry::InvalidReason;
 
 /// Steps in one decision beyond those that history needs: create, record, delete, rest.
@@ -122,12 +125,12 @@ impl Writes {
 }
 
 impl Planner {
-    /// What we would do about `view` at `now`; nothing due at or before `floor` starts.
-    pub(super) async fn plan(&self, view: &View, floor: Option<WallTime>, now: WallTime, ask: Ask) -> Plan {
+    /// What we would do about `view` at `now`; nothing due at or before `cutoff` starts.
+    pub(super) async fn plan(&self, view: &View, cutoff: Option<Cutoff>, now: WallTime, ask: Ask) -> Plan {
         let mut plan = Plan::nothing(view.clone(), now);
         let mut scratch = view.clone();
         for _ in 0..ROUNDS + view.jobs.len() / PORTION {
-            let (outcome, writes) = self.step(&scratch, floor, &mut plan, ask).await;
+            let (outcome, writes) = self.step(&scratch, cutoff, &mut plan, ask).await;
             plan.note(&scratch.cronjob, &outcome);
             if writes.is_empty() {
                 break;
@@ -147,52 +150,58 @@ impl Planner {
     }
 
     /// One step, its writes kept back.
-    async fn step(&self, view: &View, floor: Option<WallTime>, plan: &mut Plan, ask: Ask) -> (Outcome, Writes) {
+    async fn step(&self, view: &View, cutoff: Option<Cutoff>, plan: &mut Plan, ask: Ask) -> (Report, Writes) {
         let scene = Scene { view, cache: &self.jobs };
         let mut memory = Memory::default();
-        if let Some(floor) = floor {
-            memory.set_floor(floor);
+        memory.set_cutoff(cutoff);
+        let context = Context::default();
+        let mut reconcile =
+            Reconcile::begin(self.settings, context, view.cronjob.clone(), &scene, &mut memory, plan.now);
+        let (mut response, mut writes) = (None, Writes::default());
+        while let Some(request) = reconcile.advance(response.take()) {
+            response = Some(self.answer(&request, &scene, &mut writes, plan, ask).await);
         }
-        let mut step = Step::begin(self.settings, view.cronjob.clone(), &scene, &mut memory, plan.now);
-        let (mut answer, mut writes) = (None, Writes::default());
-        loop {
-            match step.advance(answer.take()) {
-                Next::Done(outcome) => return (*outcome, writes),
-                Next::Call(call) => answer = Some(self.answer(&call, &scene, &mut writes, plan, ask).await),
-            }
-        }
+        (reconcile.finish(), writes)
     }
 
-    async fn answer(&self, call: &Call, scene: &Scene<'_>, writes: &mut Writes, plan: &mut Plan, ask: Ask) -> Answer {
+    async fn answer(
+        &self,
+        call: &Request,
+        scene: &Scene<'_>,
+        writes: &mut Writes,
+        plan: &mut Plan,
+        ask: Ask,
+    ) -> Response {
         match call {
-            Call::GetCronJob { .. } | Call::GetJob { .. } => self.read(call, scene, &mut plan.touched, ask).await,
-            Call::CreateJob { cronjob, name, at, .. } => {
+            Request::GetCronJob { .. } | Request::GetJob { .. } => self.read(call, scene, &mut plan.touched, ask).await,
+            Request::CreateJob(NewJob { cronjob, name, at, .. }) => {
                 let job = made_up(scene, wire(self.settings.flavor).api_version, cronjob, name, *at);
                 writes.created = job.as_ref().ok().cloned();
-                Answer::Job(job)
+                Response::Job(job)
             }
-            Call::DeleteJob { key, .. } => {
+            Request::DeleteJob { key, .. } => {
                 writes.deleted.extend(scene.view.jobs.iter().find(|job| job.key == *key).cloned());
-                Answer::Deleted(Ok(()))
+                Response::Deleted(Ok(()))
             }
-            Call::PatchStatus { base, status } => {
+            Request::PatchStatus { status, .. } => {
                 writes.status = Some(status.clone());
-                Answer::CronJob(Ok(Arc::new(CronJob { status: status.clone(), ..CronJob::clone(base) })))
+                Response::CronJob(Ok(Arc::new(scene.view.cronjob.with_status(status.clone()))))
             }
+            Request::PatchHistory { .. } => copy_of(call, scene),
         }
     }
 
     /// A GET: answered by the copy where it can, else by the server if that may be asked.
-    async fn read(&self, call: &Call, scene: &Scene<'_>, touched: &mut Touched, ask: Ask) -> Answer {
+    async fn read(&self, call: &Request, scene: &Scene<'_>, touched: &mut Touched, ask: Ask) -> Response {
         let known = match call {
-            Call::GetJob { key } => scene.get(key).map(|job| Answer::Job(Ok(job))),
+            Request::GetJob { key } => scene.get(key).map(|job| Response::Job(Ok(job))),
             _ => None,
         };
         let answer = match (known, ask) {
             (Some(answer), _) => answer,
             (None, Ask::Copy) => copy_of(call, scene),
             (None, Ask::Server) => {
-                let answer = self.calls.perform(&scene.view.cronjob.key.namespace, None, call).await;
+                let answer = self.calls.perform(&scene.view.cronjob.key.namespace, Priority::default(), call).await;
                 if is_answered(&answer) { answer } else { copy_of(call, scene) }
             }
         };
@@ -202,17 +211,17 @@ impl Planner {
 }
 
 /// What the copy says itself.
-fn copy_of(call: &Call, scene: &Scene<'_>) -> Answer {
+fn copy_of(call: &Request, scene: &Scene<'_>) -> Response {
     match call {
-        Call::GetJob { .. } => Answer::Job(Err(refusal(404, "NotFound"))),
-        _ => Answer::CronJob(Ok(scene.view.cronjob.clone())),
+        Request::GetJob { .. } => Response::Job(Err(refusal(404, "NotFound"))),
+        _ => Response::CronJob(Ok(scene.view.cronjob.clone())),
     }
 }
 
 /// Whether the server said something that a decision can be made on: an object, or that there is none.
-fn is_answered(answer: &Answer) -> bool {
+fn is_answered(answer: &Response) -> bool {
     match answer {
-        Answer::CronJob(Err(failure)) | Answer::Job(Err(failure)) | Answer::Deleted(Err(failure)) => {
+        Response::CronJob(Err(failure)) | Response::Job(Err(failure)) | Response::Deleted(Err(failure)) => {
             failure.is_not_found()
         }
         _ => true,
@@ -276,7 +285,7 @@ impl Plan {
     }
 
     /// Takes note of what a step said; the first that says something decides.
-    fn note(&mut self, cronjob: &CronJob, outcome: &Outcome) {
+    fn note(&mut self, cronjob: &CronJob, Report { outcome, validity, .. }: &Report) {
         if self.action != Action::None {
             return;
         }
@@ -292,7 +301,7 @@ impl Plan {
             Action::Missed
         } else if has(RunResult::AlreadyExists) {
             Action::Exists
-        } else if outcome.events.iter().filter_map(invalid_by).any(is_invalid) {
+        } else if matches!(validity, Validity::Invalid(why) if is_invalid(*why)) {
             Action::Invalid
         } else if cronjob.spec.suspend {
             Action::Suspended
@@ -330,14 +339,14 @@ impl Plan {
 
 impl Touched {
     /// What an answer shows.
-    fn see(&mut self, answer: &Answer, view: &View) {
+    fn see(&mut self, answer: &Response, view: &View) {
         match answer {
-            Answer::CronJob(Ok(live)) => {
+            Response::CronJob(Ok(live)) => {
                 let cached = &view.cronjob.status.active;
                 let is_newer = |entry: &ObjectReference| !cached.iter().any(|old| old.uid == entry.uid);
                 self.live_copy |= live.uid == view.cronjob.uid && live.status.active.iter().any(is_newer);
             }
-            Answer::Job(Ok(job)) => {
+            Response::Job(Ok(job)) => {
                 let active = &view.cronjob.status.active;
                 let named = active.iter().find(|reference| *reference.name == *job.key.name);
                 self.other_uid |= named.is_some_and(|reference| reference.uid != job.uid);

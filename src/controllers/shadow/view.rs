@@ -5,20 +5,20 @@
 use std::sync::Arc;
 
 use crate::cluster::Store;
-use crate::model::{CronJob, CronJobStatus, Job, ObjectKey, Uid, WallTime};
+use crate::model::{CronJobObject, CronJobStatus, Job, ObjectKey, Uid, WallTime};
 use crate::reconcile::JobCache;
 
 /// A CronJob and the Jobs that its uid controls.
 #[derive(Clone, Debug)]
 pub(super) struct View {
-    pub(super) cronjob: Arc<CronJob>,
+    pub(super) cronjob: Arc<CronJobObject>,
     /// Sorted by name, as in the cache.
     pub(super) jobs: Vec<Arc<Job>>,
 }
 
 impl View {
     /// What the caches show.
-    pub(super) fn of(cronjob: Arc<CronJob>, jobs: &Store<Job>) -> Self {
+    pub(super) fn of(cronjob: Arc<CronJobObject>, jobs: &Store<Job>) -> Self {
         let jobs = jobs.children(&cronjob.uid);
         Self { cronjob, jobs }
     }
@@ -45,7 +45,7 @@ impl View {
 
     pub(super) fn set_status(&mut self, status: CronJobStatus) {
         if self.cronjob.status != status {
-            self.cronjob = Arc::new(CronJob { status, ..CronJob::clone(&self.cronjob) });
+            self.cronjob = Arc::new(self.cronjob.with_status(status));
         }
     }
 

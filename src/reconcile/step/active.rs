@@ -89,8 +89,10 @@ impl ActiveList {
         self.entries.iter().enumerate().filter(|(_, entry)| is_of_uid(entry)).map(|(place, _)| place).collect()
     }
 
-    pub(super) fn into_vec(self) -> Vec<ObjectReference> {
-        self.entries.into_iter().flatten().collect()
+    pub(super) fn to_vec(&self) -> Vec<ObjectReference> {
+        let mut entries = Vec::with_capacity(self.len);
+        entries.extend(self.iter().cloned());
+        entries
     }
 }
 
@@ -132,7 +134,7 @@ mod tests {
         assert_eq!((names(&list).as_str(), list.holds(&"1".into()), list.holds(&"2".into())), ("b d", false, true));
         list.push(entry("1", "e"));
         assert_eq!((names(&list).as_str(), list.holds(&"1".into())), ("b d e", true));
-        assert_eq!(list.into_vec(), [entry("2", "b"), entry("3", "d"), entry("1", "e")]);
+        assert_eq!(list.to_vec(), [entry("2", "b"), entry("3", "d"), entry("1", "e")]);
     }
 
     #[test]
@@ -140,6 +142,6 @@ mod tests {
         let mut list = ActiveList::new(vec![entry("", "a")]);
         assert!(!list.is_empty() && list.holds(&Uid::default()));
         list.remove(&Uid::default());
-        assert!(list.is_empty() && list.into_vec().is_empty());
+        assert!(list.is_empty() && list.to_vec().is_empty());
     }
 }

@@ -3,23 +3,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Step, Task, is_child, job_of};
-use crate::model::{EventType, Job, ObjectKey, ObjectReference, Policy, RunResult, WallTime, job_name, unix_minutes};
-use crate::reconcile::call::{Answer, Call, Retry, StepError};
+use super::{Reconcile, Task, is_child, job_of};
+use crate::model::{
+    Cause, EventType, Job, JobResult, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult, WallTime, job_name,
+};
+use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::zone_of;
-use crate::reconcile::memory::Once;
-use crate::schedule::MissedCount;
+use crate::reconcile::ledger::Observation;
+use crate::reconcile::request::{Protection, Request, Response};
 
 /// How often a creation is tried again whose name a Job holds that the cache does not show.
 const UNSEEN_JOB_RETRY: Duration = Duration::from_secs(10);
 
-impl Step<'_> {
+impl Reconcile<'_> {
     /// The active Job that a run replaces was fetched: it is deleted if it is this CronJob's. Anybody may have written the entry, and
     /// named somebody else's (rule `only-own-deleted`).
-    pub(super) fn on_replaced_job(&mut self, reference: &ObjectReference, answer: Answer) {
-        match job_of(answer) {
+    pub(super) fn on_replaced_job(&mut self, reference: &ObjectReference, response: Response) {
+        match job_of(response) {
             Ok(job) if !self.controls(&job) => {
                 self.report_stale_entry(format!("Active job {} is not of this CronJob, and not replaced", job.key));
+                self.observe_entry_gone(reference);
                 self.drop_active(&reference.uid);
             }
             Ok(job) => self.todo.push_front(Task::DeleteReplaced(job)),
@@ -30,7 +33,8 @@ impl Step<'_> {
             }
             // Rule `delete-notfound-ok`.
             Err(failure) if failure.is_not_found() => {
-                self.memory.on_deleted(&reference.uid);
+                self.memory.writes.on_deleted(&reference.uid);
+                self.observe_entry_gone(reference);
                 self.drop_active(&reference.uid);
             }
             Err(failure) => {
@@ -40,9 +44,12 @@ impl Step<'_> {
         }
     }
 
-    pub(super) fn on_replaced_deleted(&mut self, job: &Job, answer: Answer) {
-        match self.on_deleted(job, answer) {
-            Ok(()) => self.has_replaced = true,
+    pub(super) fn on_replaced_deleted(&mut self, job: &Job, response: Response) {
+        match self.on_deleted(job, response) {
+            Ok(()) => {
+                self.has_replaced = true;
+                self.observe_deleted(job, JobResult::Replaced);
+            }
             Err(failure) => {
                 let text = format!("could not replace job {}", job.key).into();
                 self.fail(StepError { text, ..StepError::of(&failure) });
@@ -51,23 +58,24 @@ impl Step<'_> {
     }
 
     /// The request that creates the Job of a run.
-    pub(super) fn create(&self, at: WallTime) -> Call {
+    pub(super) fn create(&self, at: WallTime) -> Request {
         // The annotation shows UTC where no zone is set, whatever zone the schedule runs in.
         let zone = zone_of(&self.base.spec, self.local).ok().flatten();
-        Call::CreateJob {
-            cronjob: self.base.clone(),
+        Request::CreateJob(NewJob {
+            cronjob: self.base.cronjob.clone(),
             name: job_name(&self.base.key.name, at).into(),
             at,
             offset_s: zone.map_or(0, |zone| zone.offset_s(at)),
-        }
+            finalizer: self.protection == Protection::Finalizer,
+        })
     }
 
     pub(super) fn job_key(&self, at: WallTime) -> ObjectKey {
         ObjectKey::new(self.base.key.namespace.clone(), job_name(&self.base.key.name, at))
     }
 
-    pub(super) fn on_created(&mut self, at: WallTime, answer: Answer) {
-        let failure = match job_of(answer) {
+    pub(super) fn on_created(&mut self, at: WallTime, response: Response) {
+        let failure = match job_of(response) {
             Ok(job) => return self.on_new_job(at, job),
             Err(failure) => failure,
         };
@@ -77,7 +85,7 @@ impl Step<'_> {
         }
         let words = &self.profile.words;
         if failure.may_have_created() {
-            self.memory.doubt(at);
+            self.observe(at, Observation::Unconfirmed);
         }
         if failure.namespace_terminating {
             if let Some(terminating) = words.namespace_terminating {
@@ -85,19 +93,22 @@ impl Step<'_> {
                 self.emit(EventType::Warning, reason, message);
             }
             self.note(RunResult::Failed);
+            self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
+            // The CronJob is about to be deleted, and the watch event of a write would trigger another attempt.
+            self.writes_history = false;
             let error = StepError { retry: Retry::NextDue, ..StepError::of(&failure) };
             return self.fail(error);
         }
         if failure.is_already_exists() {
             self.note(RunResult::AlreadyExists);
             // Until it is read, it may be the run's own: an earlier creation may have been applied late.
-            self.memory.doubt(at);
+            self.observe(at, Observation::Unconfirmed);
             return self.todo.push_front(Task::GetExisting(at));
         }
         self.note(RunResult::Failed);
         let message = (words.failed_create)(&failure.message);
         // Each run has its reason told once, whatever its repetitions use up of what may be told of the CronJob.
-        if self.memory.first(Once::Refused, unix_minutes(at)) {
+        if self.observe(at, Observation::Blocked(Reason::CreateFailed.into())) {
             self.emit_for_run(EventType::Warning, "FailedCreate", message, at);
         } else {
             self.emit(EventType::Warning, "FailedCreate", message);
@@ -107,6 +118,7 @@ impl Step<'_> {
 
     fn on_new_job(&mut self, at: WallTime, job: Arc<Job>) {
         if self.profile.checks_returned_owner && !self.controls(&job) {
+            self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
             return self.todo.push_front(Task::Disown(job));
         }
         self.outcome.skew_s = job.creation_time.map(|created| created.signed_duration_since(at).num_seconds());
@@ -124,11 +136,11 @@ impl Step<'_> {
     }
 
     /// The Job that has the run's name already: ours (the run was started before, and its record lost), or foreign.
-    pub(super) fn on_existing(&mut self, at: WallTime, answer: Answer) {
-        let job = match job_of(answer) {
+    pub(super) fn on_existing(&mut self, at: WallTime, response: Response) {
+        let job = match job_of(response) {
             Ok(job) => job,
             Err(failure) if failure.is_unreadable() => {
-                self.memory.rule_out(at);
+                self.rule_out(at);
                 self.report_unreadable(failure);
                 return self.stop_with_timer();
             }
@@ -137,7 +149,7 @@ impl Step<'_> {
                 return self.fail(StepError { text: text.into(), ..StepError::of(&failure) });
             }
         };
-        self.memory.rule_out(at);
+        self.rule_out(at);
         // One that is no child would be in `active` for ever: nobody hears of its end.
         if !is_child(&job, &self.base, self.profile) {
             self.report_foreign(at, &job);
@@ -146,7 +158,8 @@ impl Step<'_> {
         if self.is_active(&job.uid) || (job.finish.is_some() && !self.profile.adopts_finished) {
             if job.finish.is_some() {
                 // It may be gone before the cache shows it.
-                self.memory.on_started(at);
+                self.observe_end(&job);
+                self.observe(at, Observation::Started { running: false });
             }
             return self.stop_with_timer();
         }
@@ -155,11 +168,11 @@ impl Step<'_> {
 
     /// A creation that was not answered, or with 5xx, may have made its Job all the same. No other run starts before that is known,
     /// lest Forbid overlook it; the Job is taken up if it is ours (rule `own-run-readopted`).
-    pub(super) fn on_unanswered(&mut self, at: WallTime, answer: Answer) {
-        match job_of(answer) {
+    pub(super) fn on_lookup(&mut self, at: WallTime, response: Response) {
+        match job_of(response) {
             Ok(job) if is_child(&job, &self.base, self.profile) => self.take_up(at, job),
-            Ok(_) => return self.memory.rule_out(at),
-            Err(failure) if failure.is_not_found() => return self.memory.rule_out(at),
+            Ok(_) => return self.rule_out(at),
+            Err(failure) if failure.is_not_found() => return self.rule_out(at),
             Err(failure) if failure.is_unreadable() => {
                 self.report_unreadable(failure);
                 // Without the Job no entry of `active` can hold back what must not run beside it.
@@ -170,7 +183,11 @@ impl Step<'_> {
             }
             Err(failure) => return self.fail(StepError::of(&failure)),
         }
-        self.memory.clear_doubts();
+        self.observe(at, Observation::Found);
+    }
+
+    fn rule_out(&mut self, at: WallTime) {
+        self.observe(at, Observation::NotFound);
     }
 
     /// A run of ours that was started and not recorded, asked for by the name of the run of `at`.
@@ -180,7 +197,7 @@ impl Step<'_> {
         match job.finish {
             None if !self.is_active(&job.uid) => {
                 self.add_active(&job, at);
-                self.memory.on_created(job, self.now);
+                self.memory.writes.on_created(job, self.now);
             }
             // It may be gone before the cache shows it.
             Some(finish) => {
@@ -196,7 +213,8 @@ impl Step<'_> {
     /// Rule `foreign-requeues`: said by both controllers, and the timer is kept. Where the cache does not show that Job, it may never show its
     /// end either, which is to wake us (rule `freed-name-wakes`): then we come back by ourselves.
     fn report_foreign(&mut self, at: WallTime, job: &Job) {
-        if self.memory.first(Once::Foreign, unix_minutes(at)) {
+        let cause = Cause { reason: Reason::NameTaken, job: Some(job.key.name.clone()) };
+        if self.observe(at, Observation::Blocked(cause)) {
             let owner = job.controller.as_ref().map_or("none", |owner| &*owner.name);
             let name = &job.key.name;
             let message = format!("Job {name} exists but is not owned by this CronJob (current owner: {owner})");
@@ -209,15 +227,10 @@ impl Step<'_> {
         }
     }
 
-    /// The run has its Job: into `active`, with its instant. Older pending runs are lost by that.
+    /// The run has its Job: into `active`, with its instant.
     fn record(&mut self, at: WallTime, job: Arc<Job>) {
         self.add_active(&job, at);
-        self.memory.on_created(job, self.now);
-        self.outcome.missed = match self.pending {
-            MissedCount::Exactly(0 | 1) => None,
-            MissedCount::Exactly(count) => Some(MissedCount::Exactly(count - 1)),
-            MissedCount::More => Some(MissedCount::More),
-        };
+        self.memory.writes.on_created(job, self.now);
         self.stop_with_timer();
     }
 }

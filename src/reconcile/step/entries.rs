@@ -4,18 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::active::ActiveList;
-use super::{Step, job_of};
+use super::{Reconcile, job_of};
 use crate::model::{ApiFailure, EventType, Job, ObjectKey, ObjectReference, Uid};
-use crate::reconcile::call::{Answer, Call, StepError};
+use crate::reconcile::call::StepError;
+use crate::reconcile::request::{Request, Response};
 use crate::schedule::quote;
 
-impl Step<'_> {
+impl Reconcile<'_> {
     /// Takes `active` from the copy decided on, but for entries that can refer to nothing (rule `nameless-entry-dropped`): to ask for
     /// a Job without a name is to ask for all of them.
     pub(super) fn list_active(&mut self) {
         let mut entries = self.base.status.active.clone();
         // The status that was to say that they are gone may have been refused.
-        entries.retain(|entry| !self.memory.has_deleted(&entry.uid));
+        entries.retain(|entry| !self.memory.writes.has_deleted(&entry.uid));
         self.changed |= entries.len() < self.base.status.active.len();
         if entries.iter().any(|entry| entry.name.is_empty()) {
             self.name_children(&mut entries);
@@ -32,7 +33,7 @@ impl Step<'_> {
     /// Puts the Job back into `active` whose run no status tells of yet. Whatever is written next tells of the run, and without its entry it
     /// would pass for one that has ended, so that whoever leads next starts another beside it.
     pub(super) fn list_unrecorded(&mut self) {
-        let Some(at) = self.memory.unrecorded() else { return };
+        let Some(at) = self.memory.runs.unpersisted_active() else { return };
         let is_run = |job: &&Arc<Job>| job.finish.is_none() && self.run_of(job) == Some(at);
         let unlisted = self.children.iter().find(is_run).filter(|job| !self.is_active(&job.uid)).cloned();
         if let Some(job) = unlisted {
@@ -53,20 +54,21 @@ impl Step<'_> {
 
     /// An entry of `active` that is no child: on the server, or in the cache, is it still there? Nobody is asked about a Job whose end
     /// the watch has shown.
-    pub(super) fn check_reference(&mut self, reference: &ObjectReference) -> Option<Call> {
+    pub(super) fn check_reference(&mut self, reference: &ObjectReference) -> Option<Request> {
         let key = self.key_of(reference);
         let asks = self.profile.asks_live_about_active;
-        let cached = if asks { None } else { self.memory.job(self.cache, &key).map(|job| job.uid.clone()) };
-        if cached.as_ref() == Some(&reference.uid) {
+        let cached = if asks { None } else { self.memory.writes.job(self.cache, &key) };
+        if let Some(job) = cached.as_ref().filter(|job| job.uid == reference.uid) {
+            self.end_if_disowned(job);
             return None;
         }
         // Rule `late-cache-asks`: the Job that a late cache shows under the name may be an earlier one. A cache that never tells how new it
         // is must be believed.
         let may_ask = asks || self.cache.version().is_some();
         if may_ask && !self.cache.knows_gone(&key, &reference.uid, &reference.resource_version) {
-            return Some(Call::GetJob { key });
+            return Some(Request::GetJob { key });
         }
-        match cached {
+        match cached.map(|job| job.uid.clone()) {
             None => self.drop_missing(reference),
             Some(actual) => {
                 self.report_stale_entry(format!(
@@ -74,6 +76,7 @@ impl Step<'_> {
                     quote(&reference.name),
                     reference.uid
                 ));
+                self.observe_entry_gone(reference);
                 self.drop_active(&reference.uid);
             }
         }
@@ -81,17 +84,31 @@ impl Step<'_> {
     }
 
     /// Gone, or its name belongs to another uid by now (rule `same-name-other-uid`): the entry is dropped.
-    pub(super) fn on_referenced_job(&mut self, reference: &ObjectReference, answer: Answer) {
-        let found: Option<Uid> = match job_of(answer) {
-            Ok(job) => Some(job.uid.clone()),
+    pub(super) fn on_referenced_job(&mut self, reference: &ObjectReference, response: Response) {
+        let found = match job_of(response) {
+            Ok(job) => Some(job),
             Err(failure) if failure.is_not_found() => None,
             // Rule `unreadable-job-stays`: it is there, and how it fares nobody can tell; the runs of others must not wait for it.
             Err(failure) if failure.is_unreadable() => return self.report_unreadable(failure),
             Err(failure) => return self.fail(StepError::of(&failure)),
         };
-        if found.as_ref() != Some(&reference.uid) {
-            self.drop_missing(reference);
+        match found.filter(|job| job.uid == reference.uid) {
+            Some(job) => self.end_if_disowned(&job),
+            None => self.drop_missing(reference),
         }
+    }
+
+    /// Rule `disowned-job-ends`: a run whose Job has lost its owner reference blocks other runs only until it finishes.
+    fn end_if_disowned(&mut self, job: &Job) {
+        let is_disowned = job.key.namespace == self.base.key.namespace && !self.controls(job);
+        if let Some(finish) = job.finish.filter(|_| is_disowned && self.own_run(job).is_some()) {
+            self.note_finished(job, finish);
+        }
+    }
+
+    /// Returns whether the watch showed the Job finish before it was deleted.
+    pub(super) fn observe_entry_gone(&mut self, reference: &ObjectReference) -> bool {
+        self.scheduled_time(reference).is_some_and(|at| self.observe_gone(at))
     }
 
     /// Rule `unreadable-job-stays`: a Job is there, and its message says what is wrong with it.
@@ -100,7 +117,9 @@ impl Step<'_> {
     }
 
     fn drop_missing(&mut self, reference: &ObjectReference) {
-        self.report_stale_entry((self.profile.words.gone_from_active)(reference));
+        if !self.observe_entry_gone(reference) {
+            self.report_stale_entry((self.profile.words.gone_from_active)(reference));
+        }
         self.drop_active(&reference.uid);
     }
 

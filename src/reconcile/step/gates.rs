@@ -2,31 +2,34 @@
 
 use chrono::TimeDelta;
 
-use super::{Step, Task};
-use crate::model::{EventType, Job, ObjectReference, Policy, RunResult, WallTime, job_name, unix_minutes};
+use super::outcomes::RFC_3339;
+use super::{Reconcile, Task};
+use crate::model::{Cause, EventType, InvalidReason, ObjectReference, Policy, Reason, WallTime, job_name};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::{Timetable, zone_of};
-use crate::reconcile::memory::Once;
-use crate::schedule::{Missed, MissedCount, MissedKind, quote};
-
-/// RFC 1123 with a numeric zone, as the peers write it.
-const MISS_TIME: &str = "%a, %d %b %Y %H:%M:%S %z";
+use crate::reconcile::ledger::Observation;
+use crate::reconcile::request::Validity;
+use crate::schedule::{Missed, MissedKind, quote};
 
 /// A clock that has run ahead by no more than this is nobody's concern.
 const AHEAD_BY: TimeDelta = TimeDelta::minutes(1);
 
-impl Step<'_> {
+impl Reconcile<'_> {
     /// One gate after the other; the first that is shut ends the step but for its status.
     pub(super) fn pass_gates(&mut self) {
+        self.validity = Validity::Valid;
         if self.base.deleting {
             return self.stop();
         }
         self.heed_vanished();
+        self.observe_unlisted();
+        self.skip_replaced_schedule();
         let zone_first = self.profile.zone_before_suspend;
         if zone_first && !self.zone_is_usable() {
             return;
         }
         if self.base.spec.suspend {
+            self.block_suspended();
             return self.stop();
         }
         if !zone_first && !self.zone_is_usable() {
@@ -41,7 +44,7 @@ impl Step<'_> {
                 let error = never.to_string();
                 let message = (self.profile.words.never_fires)(&self.base.spec.schedule, &error);
                 self.emit(EventType::Warning, "InvalidSchedule", message);
-                self.on_bad_input(error);
+                self.on_bad_input(InvalidReason::Schedule, error);
             }
         }
     }
@@ -51,6 +54,7 @@ impl Step<'_> {
         let vanished = self.cache.vanished(&self.base.uid).filter(|at| *at <= self.now);
         if let Some(at) = vanished.filter(|at| self.status.last_schedule_time < Some(*at)) {
             self.know_run(at);
+            self.observe_gone(at);
         }
     }
 
@@ -60,7 +64,7 @@ impl Step<'_> {
         let zone = self.base.spec.time_zone.as_deref().unwrap_or_default();
         let (reason, message) = (self.profile.words.bad_zone)(zone, &error);
         self.emit(EventType::Warning, reason, message);
-        self.on_bad_input(error);
+        self.on_bad_input(InvalidReason::TimeZone, error);
         false
     }
 
@@ -77,7 +81,7 @@ impl Step<'_> {
                 let error = error.to_string();
                 let message = format!("unparseable schedule: {} : {error}", quote(&self.base.spec.schedule));
                 self.emit(EventType::Warning, "UnparseableSchedule", message);
-                self.on_bad_input(error);
+                self.on_bad_input(InvalidReason::Schedule, error);
                 None
             }
         }
@@ -87,17 +91,18 @@ impl Step<'_> {
     fn report_status_ahead(&mut self) {
         let Some(last) = self.status.last_schedule_time else { return };
         if last.signed_duration_since(self.now) > AHEAD_BY {
-            let shown = last.format("%Y-%m-%dT%H:%M:%SZ");
+            let shown = last.format(RFC_3339);
             let message =
                 format!("Nothing starts before status.lastScheduleTime, which lies ahead of the clock: {shown}");
             self.emit(EventType::Warning, "LastScheduleTimeAhead", message);
+            self.validity = Validity::Invalid(InvalidReason::LastScheduleTime);
         }
     }
 
     /// Rule `minute-taken`: told once for an `@every`, not for each instant that it costs.
     fn report_taken_minutes(&mut self, timetable: &Timetable) {
         let Some(delay_s) = timetable.within_a_minute_s() else { return };
-        if self.memory.first_of_interval(delay_s) {
+        if self.memory.reported_interval_s.replace(delay_s) != Some(delay_s) {
             let message = format!(
                 "The schedule comes every {delay_s} s, but a Job is named after its minute: one run starts in a minute, the others do not"
             );
@@ -106,7 +111,8 @@ impl Step<'_> {
     }
 
     /// No retry mends an unusable zone or schedule; only an edit does.
-    fn on_bad_input(&mut self, error: String) {
+    fn on_bad_input(&mut self, reason: InvalidReason, error: String) {
+        self.validity = Validity::Invalid(reason);
         if self.profile.bad_input_is_error {
             self.fail(StepError::new(error, Retry::NextEdit));
         } else {
@@ -114,56 +120,61 @@ impl Step<'_> {
         }
     }
 
+    /// Notes since when runs are suspended. They get their outcome as one range when the CronJob is resumed.
+    fn block_suspended(&mut self) {
+        let blocked = self.memory.runs.journal.history().blocked.as_ref();
+        if blocked.is_none_or(|blocked| blocked.cause.reason != Reason::Suspended)
+            && let Some(at) = self.first_unsettled()
+        {
+            self.observe(at, Observation::Blocked(Reason::Suspended.into()));
+        }
+    }
+
     fn on_due(&mut self, timetable: &Timetable, due: Missed) {
         let Some(at) = due.newest else {
             self.report_miss(timetable);
+            self.end_block();
             return self.stop_with_timer();
         };
-        if due.kind == MissedKind::Many && self.memory.first(Once::TooMany, unix_minutes(at)) {
-            let message =
-                "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew";
-            self.emit_for_run(EventType::Warning, "TooManyMissedTimes", message.to_owned(), at);
+        if due.kind == MissedKind::Many {
+            self.observe(at, Observation::Backlog);
         }
         if self.is_recorded(at) || timetable.is_taken(at) {
             return self.stop_with_timer();
         }
-        match self.base.spec.policy {
-            Policy::Forbid if !self.active.is_empty() => self.skip(at),
-            Policy::Replace => self.start_after_replacing(at, self.uncounted(timetable)),
-            _ => self.start_run(at, self.uncounted(timetable)),
+        self.skip_before(timetable, at);
+        if let Some(cause) = self.forbidden() {
+            self.observe(at, Observation::Blocked(cause));
+            return self.stop_with_timer();
+        }
+        self.todo.push_front(Task::Create(at));
+        if self.base.spec.policy == Policy::Replace {
+            self.replace_active();
         }
     }
 
-    /// Rule `miss-speaks`: what is pending lies outside the deadline altogether. Said once for the newest; but if Forbid
-    /// holds it back, or did, that is what is said.
+    fn forbidden(&self) -> Option<Cause> {
+        let entry = self.active.iter().next().filter(|_| self.base.spec.policy == Policy::Forbid)?;
+        Some(Cause { reason: Reason::Forbid, job: Some((&*entry.name).into()) })
+    }
+
+    /// Rule `miss-speaks`: all pending runs are past their deadline. The newest is reported as missed, unless Forbid
+    /// blocked it.
     fn report_miss(&mut self, timetable: &Timetable) {
-        let pending = timetable.pending(None).ok().and_then(|pending| pending.newest);
-        let Some(at) = pending.filter(|at| !timetable.is_taken(*at)) else { return };
-        if self.base.spec.policy == Policy::Forbid && (!self.active.is_empty() || self.was_overlapped(at)) {
-            return self.skip(at);
-        }
-        let lost = self.uncounted(timetable);
-        // What a leader before us has counted is not counted again, lest an alert fire again. Still he may not have come to saying it.
-        let is_untold = pending_after(timetable, self.memory.told_until(self.now)) != MissedCount::Exactly(0);
-        if is_untold && self.memory.first(Once::Miss, unix_minutes(at)) {
-            let message = format!("Missed scheduled time to start a job: {}", at.format(MISS_TIME));
-            self.emit_for_run(EventType::Warning, "MissSchedule", message, at);
-            if lost != MissedCount::Exactly(0) {
-                self.note(RunResult::MissedDeadline);
-                self.outcome.missed = Some(lost);
-            }
-        }
+        let Some(at) = timetable.newest().filter(|at| !timetable.is_taken(*at)) else { return };
+        self.skip_through(timetable, at);
+        let recorded = self.memory.runs.journal.history().skipped_at(at).map(|runs| runs.cause.clone());
+        let blocked = self.forbidden().or(recorded.filter(|cause| cause.reason == Reason::Forbid));
+        self.observe(at, blocked.map_or(Observation::Expired, Observation::Blocked));
     }
 
-    /// Whether a run before it went on beyond `at`: then Forbid held this one back, whoever led at the time.
-    fn was_overlapped(&self, at: WallTime) -> bool {
-        let began_before = |job: &Job| job.scheduled_time.is_some_and(|run| run < at);
-        self.children.iter().any(|job| began_before(job) && job.completion_time > Some(at))
-    }
-
-    /// How many instants are pending that were not counted as lost, whatever the deadline says.
-    fn uncounted(&self, timetable: &Timetable) -> MissedCount {
-        pending_after(timetable, self.memory.counted_until(self.now))
+    /// No run is pending. A failed creation still counts as a block, because only the next run can show that it is over.
+    fn end_block(&mut self) {
+        let blocked = self.memory.runs.journal.history().blocked.as_ref();
+        let remains = |reason| reason == Reason::CreateFailed || reason == Reason::Forbid && self.forbidden().is_some();
+        if blocked.is_some_and(|blocked| !remains(blocked.cause.reason)) {
+            self.memory.runs.journal.set_blocked(None);
+        }
     }
 
     /// Whether the status holds this run already: by the name of its Job, or by its instant.
@@ -174,36 +185,15 @@ impl Step<'_> {
         self.active.iter().any(is_its_own) || self.status.last_schedule_time >= Some(at)
     }
 
-    fn skip(&mut self, at: WallTime) {
-        if self.memory.first(Once::Skip, unix_minutes(at)) {
-            let (event_type, reason, message) = self.profile.words.forbidden;
-            self.emit_for_run(event_type, reason, message.to_owned(), at);
-            self.note(RunResult::SkippedForbid);
-        }
-        self.stop_with_timer();
-    }
-
     /// Every active Job is fetched and deleted first (rule `snapshot-iteration`: those that are active now).
-    fn start_after_replacing(&mut self, at: WallTime, pending: MissedCount) {
+    fn replace_active(&mut self) {
         if !self.active.is_empty()
             && let Some((reason, message)) = self.profile.words.replacing
         {
             self.emit(EventType::Warning, reason, message.to_owned());
         }
-        let active = self.active.iter().cloned().map(Box::new).map(Task::Replace).collect::<Vec<_>>();
-        self.start_run(at, pending);
-        for task in active.into_iter().rev() {
-            self.todo.push_front(task);
+        for entry in self.active.to_vec().into_iter().rev() {
+            self.todo.push_front(Task::Replace(Box::new(entry)));
         }
     }
-
-    fn start_run(&mut self, at: WallTime, pending: MissedCount) {
-        self.pending = pending;
-        self.todo.push_front(Task::Create(at));
-    }
-}
-
-/// How many instants after `since` are pending, whatever the deadline says.
-fn pending_after(timetable: &Timetable, since: Option<WallTime>) -> MissedCount {
-    timetable.pending(since).map_or(MissedCount::Exactly(0), |pending| pending.count)
 }

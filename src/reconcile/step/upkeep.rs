@@ -3,19 +3,20 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Step, Task, cronjob_of, deleted_of, job_of};
-use crate::model::{ApiFailure, CronJob, CronJobStatus, EventType, Finish, Job, ObjectReference, Uid, WallTime};
-use crate::reconcile::call::{Answer, Call, Retry, StepError};
-use crate::reconcile::due::{CLOCKS_DIFFER_BY, schedule_of};
+use super::{Reconcile, Task, cronjob_of, deleted_of, job_of};
+use crate::model::{ApiFailure, CronJobObject, EventType, Finish, Job, ObjectReference, Uid, WallTime};
+use crate::reconcile::call::{Retry, StepError};
+use crate::reconcile::due::CLOCKS_DIFFER_BY;
 use crate::reconcile::profile::Stage;
+use crate::reconcile::request::{Request, Response};
 
-impl Step<'_> {
+impl Reconcile<'_> {
     /// Puts the tasks of a stage in front of what is still to do.
     pub(super) fn start_stage(&mut self, stage: Stage) {
         let tasks: Vec<Task> = match stage {
             Stage::History => {
                 let mut beyond = self.beyond_limits();
-                self.memory.put_failed_last(&mut beyond);
+                self.memory.cleanup.put_failed_last(&mut beyond);
                 if !beyond.is_empty() {
                     self.portion.heed(self.first_due());
                 }
@@ -64,7 +65,7 @@ impl Step<'_> {
     }
 
     /// When this CronJob may be due, or has been since.
-    fn first_due(&self) -> Option<WallTime> {
+    pub(super) fn first_due(&self) -> Option<WallTime> {
         if self.base.deleting || self.base.spec.suspend {
             return None;
         }
@@ -78,24 +79,24 @@ impl Step<'_> {
     }
 
     /// A child beyond its limit was to be deleted (rule `history-retried`).
-    pub(super) fn on_old_deleted(&mut self, job: &Job, answer: Answer) {
+    pub(super) fn on_old_deleted(&mut self, job: &Job, response: Response) {
         // The step may fail before it notes the end, and the Job be gone whatever the answer was.
-        self.memory.on_untold_success(job.completion_time.filter(|_| job.succeeded));
-        let Err(failure) = self.on_deleted(job, answer) else { return };
+        self.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
+        let Err(failure) = self.on_deleted(job, response) else { return };
         self.portion.on_failure();
         if failure.is_retriable() {
             self.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));
         }
-        self.memory.on_failed_deletion();
+        self.memory.cleanup.on_failed_deletion();
     }
 
     /// Takes note of a deletion that succeeded, or found the Job gone.
     ///
     /// # Errors
     /// The Job still stands; said already where the server refused.
-    pub(super) fn on_deleted(&mut self, job: &Job, answer: Answer) -> Result<(), ApiFailure> {
+    pub(super) fn on_deleted(&mut self, job: &Job, response: Response) -> Result<(), ApiFailure> {
         let words = &self.profile.words;
-        let by_us = match deleted_of(answer) {
+        let by_us = match deleted_of(response) {
             Ok(()) => true,
             // Rule `delete-notfound-ok`.
             Err(failure) if failure.is_not_found() => false,
@@ -109,7 +110,7 @@ impl Step<'_> {
                 return Err(failure);
             }
         };
-        self.memory.on_deleted(&job.uid);
+        self.memory.writes.on_deleted(&job.uid);
         self.drop_active(&job.uid);
         if by_us {
             self.emit(EventType::Normal, "SuccessfulDelete", (words.deleted)(&job.key.name));
@@ -119,13 +120,13 @@ impl Step<'_> {
 
     /// One child: a finished one is noted at once; an unfinished one missing from `active` needs the live CronJob, which is read once for
     /// all of them (rule `strangers-read-once`).
-    pub(super) fn look_at_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<Call> {
+    pub(super) fn look_at_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<Request> {
         match job.finish {
             Some(finish) if finished => self.note_finished(job, finish),
             None if unknown && !self.is_active(&job.uid) => match self.live.clone() {
                 Some(live) => self.look_for_child(job, live),
-                None if self.own_run(job).is_none() && self.memory.has_looked_into(&job.uid) => {}
-                None => return Some(Call::GetCronJob { key: self.base.key.clone() }),
+                None if self.own_run(job).is_none() && self.memory.writes.was_checked(&job.uid) => {}
+                None => return Some(Request::GetCronJob { key: self.base.key.clone() }),
             },
             _ => {}
         }
@@ -133,6 +134,7 @@ impl Step<'_> {
     }
 
     pub(super) fn note_finished(&mut self, job: &Job, finish: Finish) {
+        self.observe_end(job);
         if self.is_active(&job.uid) {
             self.drop_active(&job.uid);
             self.emit(EventType::Normal, "SawCompletedJob", (self.profile.words.saw_completed)(job, finish));
@@ -150,8 +152,8 @@ impl Step<'_> {
     }
 
     /// The live CronJob was read for the sake of a child.
-    pub(super) fn on_live_cronjob(&mut self, job: &Arc<Job>, answer: Answer) {
-        let live = match cronjob_of(answer) {
+    pub(super) fn on_live_cronjob(&mut self, job: &Arc<Job>, response: Response) {
+        let live = match cronjob_of(response) {
             Ok(live) => live,
             Err(failure) => {
                 if failure.is_not_found() {
@@ -171,16 +173,16 @@ impl Step<'_> {
 
     /// The live CronJob knows the Job (then the cached copy was stale), or the Job is a run of ours that the status forgot, or it
     /// is nobody's.
-    fn look_for_child(&mut self, job: &Arc<Job>, live: Arc<CronJob>) {
+    fn look_for_child(&mut self, job: &Arc<Job>, live: Arc<CronJobObject>) {
         if live.status.active.iter().any(|reference| reference.uid == job.uid) {
             self.adopt(live);
         } else if let Some(at) = self.own_run(job) {
-            if self.memory.has_looked_into(&job.uid) {
+            if self.memory.writes.was_checked(&job.uid) {
                 self.add_active(job, at);
             } else {
                 self.todo.push_front(Task::Forgotten(job.clone()));
             }
-        } else if self.memory.on_looked_into(&job.uid) {
+        } else if self.memory.writes.on_checked(&job.uid) {
             let (reason, message) = (self.profile.words.unknown_job)(job);
             self.emit(EventType::Warning, reason, message);
         }
@@ -188,9 +190,9 @@ impl Step<'_> {
 
     /// The server was asked, once, for a run that the status does not list, since the cache may be late: one that has ended was rightly
     /// taken out of `active`, and holds back no other.
-    pub(super) fn on_forgotten_run(&mut self, job: &Arc<Job>, answer: Answer) {
+    pub(super) fn on_forgotten_run(&mut self, job: &Arc<Job>, response: Response) {
         let Some(at) = self.own_run(job) else { return };
-        let found = match job_of(answer) {
+        let found = match job_of(response) {
             Ok(found) => Some(found).filter(|found| found.uid == job.uid),
             Err(failure) if failure.is_not_found() => None,
             // Rule `unreadable-job-stays`.
@@ -204,14 +206,15 @@ impl Step<'_> {
             Some(run) => match run.finish {
                 Some(finish) => self.note_finished(&run, finish),
                 None => {
-                    self.memory.on_looked_into(&job.uid);
+                    self.memory.writes.on_checked(&job.uid);
                     self.add_active(&run, at);
                 }
             },
             None => {
-                self.memory.on_deleted(&job.uid);
+                self.memory.writes.on_deleted(&job.uid);
                 if self.status.last_schedule_time < Some(at) {
                     self.know_run(at);
+                    self.observe_gone(at);
                 }
             }
         }
@@ -220,14 +223,14 @@ impl Step<'_> {
     /// The due instant of a Job that we may well have created (rules `own-run-readopted`, `own-run-recorded`). An instant that
     /// no clock of a replica can have shown was never due, whatever the Job says: to record it would hold back runs (ADR 0087). What
     /// this actor started itself under a clock that was further ahead stays its own.
-    fn own_run(&self, job: &Job) -> Option<WallTime> {
+    pub(super) fn own_run(&self, job: &Job) -> Option<WallTime> {
         let latest = self.memory.started().max(self.now.checked_add_signed(CLOCKS_DIFFER_BY));
         self.run_of(job).filter(|at| Some(*at) <= latest)
     }
 
     /// The due instant named by a child. A webhook may have given another name to the Job of a run that this actor has tried to start.
     pub(super) fn run_of(&self, job: &Job) -> Option<WallTime> {
-        let renamed = || job.scheduled_time.filter(|at| self.memory.is_untold(*at));
+        let renamed = || job.scheduled_time.filter(|at| self.memory.runs.may_be_unrecorded(*at));
         job.run_of(&self.base.key.name).or_else(renamed)
     }
 
@@ -238,12 +241,11 @@ impl Step<'_> {
     }
 
     /// Goes on with the live copy (rule `consistent-live-copy`): what this step did to the status so far is done to it too.
-    fn adopt(&mut self, live: Arc<CronJob>) {
-        let earlier = std::mem::replace(&mut self.status, CronJobStatus { active: Vec::new(), ..live.status });
+    fn adopt(&mut self, live: Arc<CronJobObject>) {
+        let earlier = self.status.clone();
         let added = self.added();
         let before = self.base.status.last_schedule_time;
-        self.base = live;
-        self.memory.go_by(schedule_of(&self.base.spec, self.local), self.local, self.now);
+        self.set_base(live);
         self.list_active();
         for uid in &self.dropped {
             self.active.remove(uid);

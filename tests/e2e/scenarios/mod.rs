@@ -10,6 +10,7 @@ pub(crate) mod history;
 pub(crate) mod invalid;
 pub(crate) mod jobs;
 pub(crate) mod limits;
+pub(crate) mod outcomes;
 pub(crate) mod policies;
 pub(crate) mod template;
 pub(crate) mod time;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Oracle;
-use super::facts::{Version, Wall, text};
+use super::facts::{Version, Wall, newest, text};
 use super::owed::CONDITIONS;
 use super::scene::{Cron, Key};
 use crate::engine::{Changed, Ms, Versions};
@@ -35,6 +35,8 @@ impl Oracle {
                 named: BTreeMap::new(),
                 taken: BTreeSet::new(),
                 completions: BTreeSet::new(),
+                fates: BTreeMap::new(),
+                kept: None,
                 cleaned: None,
                 floor,
                 edited: None,
@@ -56,6 +58,8 @@ impl Oracle {
         // An edit of schedule or zone only sets the timer anew.
         let stepped = before.timetable == version.timetable;
         if !stepped && !before.is_due_like(&version) {
+            let pending = before.schedule.and_then(|schedule| newest(&schedule, before.base(), latest));
+            cron.kept = pending.filter(|due| cron.calm_edit.is_none_or(|(_, floor)| *due > floor)).or(cron.kept);
             cron.edited = Some(at);
             cron.calm_edit = calm.then_some((at, slowest));
             // Seen at once when all is calm, and at any time until it is otherwise.
@@ -71,6 +75,9 @@ impl Oracle {
         cron.versions.push(at, version.clone(), window);
         cron.may_wait |= cron.versions.since(window).any(|seen| seen.timetable != version.timetable);
         self.judge_edit(at, &key, (&before, &version), changed.by.is_some());
+        if version.history != before.history {
+            self.judge_history(at, &uid);
+        }
         self.look(&uid, at, stepped);
     }
 

@@ -43,6 +43,7 @@ pub(super) struct Version {
     pub(super) active: Vec<String>,
     pub(super) last_schedule: Option<Wall>,
     pub(super) last_success: Option<Wall>,
+    pub(super) history: Option<Rc<str>>,
 }
 
 /// A place in the order of history.
@@ -67,7 +68,11 @@ pub(super) struct Job {
     pub(super) end: Option<End>,
     /// By what history is ordered: batch/v1 its start, Volcano its creation.
     since: Option<Wall>,
+    pub(super) created: Option<Wall>,
     pub(super) completed: Option<Wall>,
+    pub(super) has_ttl: bool,
+    /// Whether it has the controller's finalizer.
+    pub(super) is_held: bool,
     /// When the store first showed its end, or that it went before.
     pub(super) over: Option<Ms>,
 }
@@ -82,6 +87,8 @@ struct Meta {
     annotations: BTreeMap<String, String>,
     #[serde(default)]
     owner_references: Vec<Owner>,
+    #[serde(default)]
+    finalizers: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -126,8 +133,15 @@ struct Reference {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct JobSpec {
+    ttl_seconds_after_finished: Option<u32>,
+}
+
+#[derive(Deserialize)]
 struct WireJob {
     metadata: Meta,
+    spec: JobSpec,
     #[serde(default)]
     status: JobStatus,
 }
@@ -192,6 +206,7 @@ impl Version {
             failure_limit: spec.failed_jobs_history_limit,
             active: status.active.into_iter().map(|reference| reference.uid).collect(),
             last_schedule: wall(status.last_schedule_time),
+            history: metadata.annotations.get("cronjob-controller.dev/history").map(|text| text.as_str().into()),
             last_success: wall(status.last_successful_time),
         }
     }
@@ -219,7 +234,7 @@ impl Version {
 
 impl Job {
     pub(super) fn read(api: Api, object: &Object) -> Self {
-        let WireJob { metadata, status } = serde_json::from_slice(&object.bytes).unwrap();
+        let WireJob { metadata, spec, status } = serde_json::from_slice(&object.bytes).unwrap();
         let annotation = match api {
             Api::Kubernetes => "batch.kubernetes.io/cronjob-scheduled-timestamp",
             Api::Volcano => "volcano.sh/cronjob-scheduled-timestamp",
@@ -243,6 +258,9 @@ impl Job {
             owner: owner.map(|owner| owner.uid),
             end,
             completed,
+            created: wall(metadata.creation_timestamp),
+            has_ttl: spec.ttl_seconds_after_finished.is_some(),
+            is_held: metadata.finalizers.iter().any(|name| name == "cronjob-controller.dev/record-run"),
             over: None,
         }
     }

@@ -13,8 +13,15 @@ impl Oracle {
         let before = if gone { self.scene.jobs.remove(&key) } else { self.scene.jobs.insert(key.clone(), job.clone()) };
         let owner = job.owner.clone();
         self.register(&key, &job);
+        self.note_fate(at, &job, gone);
         match (before, changed.by) {
             (None, Some(replica)) => self.on_start(at, &key, &job, replica),
+            // The replica removed its finalizer.
+            (Some(before), Some(_)) if before.is_held && (gone || !job.is_held) => {
+                if gone {
+                    self.on_left(at, &key, &before);
+                }
+            }
             (Some(before), Some(replica)) if gone || (job.deleting && !before.deleting) => {
                 self.on_removed(at, &key, &before, replica);
                 // The answer may be lost, and the old cache count it all the same.
@@ -76,9 +83,9 @@ impl Oracle {
             wrongs.push((3, "its CronJob is gone".to_owned()));
         }
         // The Job before had this name, so it is gone. Nobody can know of it once the term of whoever made it is over, nor if it came
-        // without an answer and went while no watch may have shown it.
+        // without an answer and went while no watch may have shown it. That excuses only a Job that a user deleted: one with a TTL is held.
         let unseen = |first: &Started| self.scene.may_hide(first.at, first.over.unwrap_or(at));
-        let is_forgotten = |first: &Started| first.term != term || !first.answered && unseen(first);
+        let is_forgotten = |first: &Started| !job.has_ttl && (first.term != term || !first.answered && unseen(first));
         let first = cron.run_in(due / 60_000).and_then(|first| cron.started.get(&first));
         if let Some(first) = first.filter(|first| !is_forgotten(first)) {
             wrongs.push((1, format!("the run of {text} was started before, by r{}: {}", first.by, first.job)));
@@ -121,7 +128,7 @@ impl Oracle {
         }
         // Who acts in the moment of the edit may not have seen it.
         let calm_since_edit = cron.calm_edit.filter(|(edit, _)| (scene.times.calm_from..at).contains(edit));
-        if calm_since_edit.is_some_and(|(_, floor)| due <= floor) {
+        if calm_since_edit.is_some_and(|(_, floor)| due <= floor) && cron.kept != Some(due) {
             wrongs.push((3, format!("the run of {text} lies before the edit of the schedule")));
         }
     }

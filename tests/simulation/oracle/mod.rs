@@ -11,6 +11,7 @@ mod content;
 mod crons;
 mod facts;
 mod jobs;
+mod outcomes;
 mod owed;
 mod removals;
 mod scene;
@@ -74,6 +75,9 @@ pub(crate) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> (Vec<Violation>
     for entry in entries.iter().filter(|entry| !is_of_herd(&entry.what)) {
         oracle.pass_until(entry.at);
         oracle.take_in(entry);
+    }
+    for uid in oracle.scene.crons.keys().cloned().collect::<Vec<_>>() {
+        oracle.judge_history(oracle.scene.times.now, &uid);
     }
     let Scene { times, crons, .. } = &oracle.scene;
     let sum = |count: fn(&Cron) -> usize| crons.values().map(|cron| count(cron) as u64).sum();

@@ -24,8 +24,10 @@ pub(super) const MISS: usize = 7;
 pub(super) const FOREIGN: usize = 8;
 /// A Job that nobody knows was spoken of.
 pub(super) const UNKNOWN: usize = 9;
+/// No finished or deleted Job keeps the finalizer.
+pub(super) const RELEASED: usize = 10;
 /// How many there are.
-pub(super) const CONDITIONS: usize = 10;
+pub(super) const CONDITIONS: usize = 11;
 
 /// Each condition's invariant, and what is wrong.
 pub(super) const MEANING: [(u8, &str); CONDITIONS] = [
@@ -39,6 +41,7 @@ pub(super) const MEANING: [(u8, &str); CONDITIONS] = [
     (9, "a run is missed and nothing is said of it"),
     (9, "somebody else's Job has the name of a run and nothing is said of it"),
     (9, "a Job that the controller did not create stands and nothing is said of it"),
+    (7, "a Job keeps the finalizer after its end"),
 ];
 
 /// Conditions that only the next step mends, whenever it comes (see rule `history-retried`).
@@ -80,6 +83,7 @@ pub(super) fn wrongs(scene: &Scene, cron: &Cron, now: Wall) -> [Option<Wall>; CO
     }
     let mut unknown = children.iter().filter(|(_, job)| job.run.is_none() && job.end.is_none() && !job.deleting);
     wrongs[UNKNOWN] = unknown.any(|(key, _)| !cron.unknown_said.contains(&key.2)).then_some(now);
+    wrongs[RELEASED] = jobs().any(|job| job.is_held && (job.end.is_some() || job.deleting)).then_some(now);
     let runs_on = jobs().any(|job| job.run.is_some() && job.end.is_none());
     if let Some((condition, due)) = pending(scene, cron, runs_on, now) {
         wrongs[condition] = Some(due);

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{End, Job, Order, Version, Wall, newest, next};
+use super::outcomes::Fates;
 use super::owed::CONDITIONS;
 use crate::CronJobs;
 use crate::deeds::Api;
@@ -24,6 +25,9 @@ pub(super) struct Cron {
     pub(super) named: BTreeMap<i64, BTreeSet<Wall>>,
     /// The minutes of those names that a creation found taken, as far as is known: such a run takes up the Job that is there.
     pub(super) taken: BTreeSet<i64>,
+    pub(super) fates: Fates,
+    /// The run that was pending at the last edit of the schedule, and may still start.
+    pub(super) kept: Option<Wall>,
     /// When Jobs of its own succeeded.
     pub(super) completions: BTreeSet<Wall>,
     /// The newest success whose Job a leader deleted, who therefore knows of it; and the term.

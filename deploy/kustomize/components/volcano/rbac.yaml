@@ -3,10 +3,10 @@ kind: ClusterRole
 metadata:
   name: cronjob-controller-volcano
 rules:
-  # As in base/rbac.yaml, reason by reason.
+  # As in base/rbac.yaml, reason by reason. Patch on CronJobs stores the run history, which the status of a custom resource cannot carry.
   - apiGroups: ["batch.volcano.sh"]
     resources: ["cronjobs"]
-    verbs: ["get", "list", "watch"]
+    verbs: ["get", "list", "watch", "patch"]
   - apiGroups: ["batch.volcano.sh"]
     resources: ["cronjobs/status"]
     verbs: ["patch"]
@@ -15,7 +15,7 @@ rules:
     verbs: ["update"]
   - apiGroups: ["batch.volcano.sh"]
     resources: ["jobs"]
-    verbs: ["get", "list", "watch", "create", "delete"]
+    verbs: ["get", "list", "watch", "create", "patch", "delete"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

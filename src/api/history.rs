@@ -1,0 +1,213 @@
+//! The JSON of the run history annotation. `docs/history.md` describes the format.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::decode::Time;
+use crate::model::{
+    Blocked, Cause, Cutoff, FinishedRun, History, JobResult, Reason, RunRecord, SkippedRuns, StoredHistory, Uid,
+    shortened,
+};
+
+const VERSION: u32 = 1;
+const SKIPPED: &str = "skipped";
+/// Several times the size of any record that the controller writes.
+const LONGEST_BYTES: usize = 16 * 1024;
+
+/// The fields that every version has.
+#[derive(Deserialize)]
+struct Header {
+    v: u32,
+    uid: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Record<'a> {
+    v: u32,
+    #[serde(borrow)]
+    uid: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cutoff: Option<WireCutoff>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    blocked: Option<Entry<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failures: Option<u32>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    last_failure: Option<Entry<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trimmed: Option<Time>,
+    #[serde(borrow)]
+    runs: Vec<Entry<'a>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WireCutoff {
+    at: Time,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pending: Option<Time>,
+    schedule: u32,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Entry<'a> {
+    at: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    count: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at_least: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    job: Option<Arc<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delay: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    duration: Option<u32>,
+}
+
+/// Reads the annotation of the CronJob with this `uid`.
+pub(super) fn decode_history(text: &str, uid: &Uid) -> StoredHistory {
+    let decode = || {
+        let header: Header = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        if header.uid.is_some_and(|owner| owner != uid.as_str()) {
+            return Ok(StoredHistory::Missing);
+        }
+        if header.v > VERSION {
+            return Ok(StoredHistory::Newer);
+        }
+        if text.len() > LONGEST_BYTES {
+            return Err(format!("longer than {LONGEST_BYTES} bytes"));
+        }
+        let record: Record<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let history = record.into_model().ok_or("an entry has no valid time, result or reason")?;
+        Ok(StoredHistory::Valid(Arc::new(history)))
+    };
+    decode().unwrap_or_else(|error: String| StoredHistory::Corrupt(shortened(error, 200).into()))
+}
+
+/// The annotation for the CronJob with this `uid`.
+pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
+    let record = Record {
+        v: VERSION,
+        uid: uid.as_str().into(),
+        next: history.next.map(Time),
+        cutoff: history.cutoff.map(|(Cutoff { at, pending }, schedule)| WireCutoff {
+            at: Time(at),
+            pending: pending.map(Time),
+            schedule,
+        }),
+        blocked: history.blocked.as_ref().map(|blocked| Entry::with_cause(Time(blocked.since), &blocked.cause)),
+        failures: Some(history.consecutive_failures).filter(|count| *count > 0),
+        last_failure: history.last_failure.as_ref().map(Entry::of_finished),
+        trimmed: history.trimmed_through.map(Time),
+        runs: history.runs.iter().map(Entry::of).collect(),
+    };
+    serde_json::to_string(&record).unwrap_or_default()
+}
+
+impl Record<'_> {
+    fn into_model(self) -> Option<History> {
+        let mut runs = self.runs.iter().map(Entry::record).collect::<Option<Vec<_>>>()?;
+        runs.shrink_to_fit();
+        Some(History {
+            runs,
+            trimmed_through: self.trimmed.map(|time| time.0),
+            last_failure: self.last_failure.and_then(|entry| entry.finished()),
+            consecutive_failures: self.failures.unwrap_or(0),
+            blocked: self.blocked.and_then(|entry| Some(Blocked { since: entry.at?.0, cause: entry.cause()? })),
+            next: self.next.map(|time| time.0),
+            cutoff: self.cutoff.map(|WireCutoff { at, pending, schedule }| {
+                (Cutoff { at: at.0, pending: pending.map(|time| time.0) }, schedule)
+            }),
+        })
+    }
+}
+
+impl Entry<'_> {
+    fn of(record: &RunRecord) -> Self {
+        match record {
+            RunRecord::Finished(run) => Self::of_finished(run),
+            RunRecord::Skipped(runs) => Self {
+                result: Some(SKIPPED),
+                to: (runs.last != runs.first).then_some(Time(runs.last)),
+                count: (runs.count != 1).then_some(runs.count),
+                at_least: runs.at_least.then_some(true),
+                ..Self::with_cause(Time(runs.first), &runs.cause)
+            },
+        }
+    }
+
+    fn of_finished(run: &FinishedRun) -> Self {
+        let (at, result) = (Some(Time(run.at)), Some(run.result.as_str()));
+        Self { at, result, delay: run.delay_s, duration: run.duration_s, ..Self::default() }
+    }
+
+    fn with_cause(at: Time, cause: &Cause) -> Self {
+        Self { at: Some(at), reason: Some(cause.reason.as_str()), job: cause.job.clone(), ..Self::default() }
+    }
+
+    fn record(&self) -> Option<RunRecord> {
+        if self.result != Some(SKIPPED) {
+            return self.finished().map(RunRecord::Finished);
+        }
+        Some(RunRecord::Skipped(SkippedRuns {
+            first: self.at?.0,
+            last: self.to.or(self.at)?.0,
+            count: self.count.unwrap_or(1),
+            at_least: self.at_least.unwrap_or(false),
+            cause: self.cause()?,
+        }))
+    }
+
+    fn finished(&self) -> Option<FinishedRun> {
+        let result = JobResult::parse(self.result?)?;
+        Some(FinishedRun { at: self.at?.0, result, delay_s: self.delay, duration_s: self.duration })
+    }
+
+    fn cause(&self) -> Option<Cause> {
+        Some(Cause { reason: Reason::parse(self.reason?)?, job: self.job.clone() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Users have records like this stored. Add to it, but never change it.
+    const VERSION_1: &str = concat!(
+        r#"{"v":1,"uid":"u","next":"2026-03-01T15:00:00Z","#,
+        r#""cutoff":{"at":"2026-03-01T09:10:11Z","pending":"2026-03-01T09:00:00Z","schedule":7},"#,
+        r#""blocked":{"at":"2026-03-01T11:00:00Z","reason":"Forbid","job":"c-1"},"failures":2,"#,
+        r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
+        r#""trimmed":"2026-03-01T07:00:00Z","runs":[{"at":"2026-03-01T08:00:00Z","result":"unknown"},"#,
+        r#"{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
+        r#"{"at":"2026-03-01T11:00:00Z","to":"2026-03-01T13:00:00Z","count":3,"atLeast":true,"#,
+        r#""result":"skipped","reason":"Forbid","job":"c-1"}]}"#,
+    );
+
+    #[test]
+    fn version_1_is_read_and_written_without_loss() {
+        let StoredHistory::Valid(history) = decode_history(VERSION_1, &"u".into()) else { panic!("not valid") };
+        assert_eq!(encode_history(&history, &"u".into()), VERSION_1);
+    }
+
+    #[test]
+    fn copied_newer_and_corrupt_records_are_told_apart() {
+        let decode = |text: &str| decode_history(text, &"other".into());
+        assert_eq!(decode(VERSION_1), StoredHistory::Missing);
+        assert_eq!(decode(r#"{"v":2,"uid":"other","runs":"anything"}"#), StoredHistory::Newer);
+        for text in ["", "null", "{}", r#"{"v":1,"uid":"other","runs":[{"result":"failed"}]}"#] {
+            assert!(matches!(decode(text), StoredHistory::Corrupt(_)), "{text}");
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! What a new leader knows about the failover.
+
+use std::cmp::Ordering;
+use std::sync::OnceLock;
+
+use chrono::TimeDelta;
+use tokio::time::Instant;
+
+use super::shared::Shared;
+use crate::cluster::Leadership;
+use crate::model::compare_versions;
+use crate::reconcile::Failover;
+
+#[derive(Default)]
+pub(super) struct FailoverState {
+    /// Unset without leader election. Monotonic, because the wall clock may have been wrong then.
+    at: OnceLock<Instant>,
+    /// The `resourceVersion` of the CronJob list after the failover.
+    version: OnceLock<Box<str>>,
+}
+
+impl FailoverState {
+    pub(super) fn begin(&self, shared: &Shared) {
+        self.at.get_or_init(|| shared.clock.mono());
+    }
+
+    /// One list request that saves a GET for each CronJob that is due soon.
+    pub(super) async fn fetch_version(&self, shared: &Shared) {
+        if self.at.get().is_none() {
+            return;
+        }
+        let cached = shared.cronjobs.version().unwrap_or_default();
+        match shared.calls.version_of_cronjobs().await {
+            // After a restore from a backup, versions start lower and the cache has not noticed yet.
+            Ok(version) if compare_versions(&cached, &version).is_some_and(Ordering::is_gt) => {}
+            Ok(version) => _ = self.version.set(version),
+            Err(failure) => tracing::debug!(error = %failure, "each CronJob due soon will be read"),
+        }
+    }
+
+    pub(super) fn cache_is_current(&self, shared: &Shared) -> bool {
+        let (Some(needed), Some(cached)) = (self.version.get(), shared.cronjobs.version()) else { return false };
+        compare_versions(&cached, needed).is_some_and(Ordering::is_ge)
+    }
+
+    pub(super) fn describe(&self, shared: &Shared, cache_is_current: bool) -> Option<Failover> {
+        let elapsed = shared.clock.mono().saturating_duration_since(*self.at.get()?);
+        let at = shared.clock.wall().checked_sub_signed(TimeDelta::from_std(elapsed).ok()?)?;
+        let previous_renewal = shared.leadership.as_ref().and_then(Leadership::previous_renewal);
+        Some(Failover { at, previous_renewal, cache_is_current })
+    }
+}

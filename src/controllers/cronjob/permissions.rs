@@ -1,0 +1,76 @@
+//! Optional RBAC permissions, checked with a SelfSubjectAccessReview when they are first needed.
+
+use std::time::Duration;
+
+use http::Method;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+use crate::api::wire;
+use crate::clock::Clock;
+use crate::cluster::{ApiClient, Lane, Urgency};
+use crate::controllers::requests::{JSON, request};
+use crate::model::{Flavor, WallTime};
+
+const PATH: &str = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+const VALID_FOR: Duration = Duration::from_secs(60);
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+/// Runs wait for the review.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The resource to patch.
+#[derive(Clone, Copy)]
+pub(super) enum Patch {
+    Jobs,
+    CronJobs,
+}
+
+#[derive(Default)]
+struct Review {
+    allowed: Option<bool>,
+    valid_until: Option<Instant>,
+}
+
+pub(super) struct Permissions {
+    api: ApiClient,
+    clock: Clock,
+    group: &'static str,
+    reviews: [Mutex<Review>; 2],
+}
+
+impl Permissions {
+    pub(super) fn new(api: ApiClient, clock: Clock, flavor: Flavor) -> Self {
+        Self { api, clock, group: wire(flavor).group, reviews: Default::default() }
+    }
+
+    /// If the review fails, the previous result stands. Without one the permission counts as missing.
+    pub(super) async fn allows(&self, patch: Patch) -> bool {
+        let mut review = self.reviews[patch as usize].lock().await;
+        if review.valid_until <= Some(self.clock.mono()) {
+            let (resource, effect) = match patch {
+                Patch::Jobs => ("jobs", "a crash can repeat runs with a short ttlSecondsAfterFinished"),
+                Patch::CronJobs => ("cronjobs", "their run history is not stored"),
+            };
+            let allowed = Box::pin(timeout(TIMEOUT, self.review(resource))).await.ok().flatten();
+            if allowed == Some(false) && review.allowed != allowed {
+                tracing::warn!("no permission to patch {resource}.{}: {effect}", self.group);
+            }
+            review.valid_until = Some(self.clock.mono() + if allowed.is_some() { VALID_FOR } else { RETRY_AFTER });
+            review.allowed = allowed.or(review.allowed);
+        }
+        review.allowed == Some(true)
+    }
+
+    async fn review(&self, resource: &str) -> Option<bool> {
+        let attributes = json!({"verb": "patch", "group": self.group, "resource": resource});
+        let body = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes}});
+        let request = request(Method::POST, PATH.to_owned(), JSON, body.to_string().into_bytes()).ok()?;
+        let urgency = Urgency { lane: Lane::Create, due: Some(WallTime::UNIX_EPOCH), tenant: "".into() };
+        let response = self.api.send(urgency, request).await;
+        let response =
+            response.inspect_err(|error| tracing::warn!(resource, %error, "cannot check a permission")).ok()?;
+        serde_json::from_slice::<Value>(&response).ok()?["status"]["allowed"].as_bool()
+    }
+}

@@ -1,0 +1,34 @@
+//! The parts of a CronJob controller that live as long as the process.
+
+use std::sync::Arc;
+
+use super::calls::Calls;
+use super::jobs::Jobs;
+use super::permissions::Permissions;
+use super::reporter::Reporter;
+use crate::clock::Clock;
+use crate::cluster::{Leadership, Store};
+use crate::controllers::RunOptions;
+use crate::model::{CronJobObject, Job};
+use crate::reconcile::Settings;
+use crate::reconcile::finalizer::owner_of;
+
+pub(super) struct Shared {
+    pub(super) settings: Settings,
+    pub(super) options: RunOptions,
+    pub(super) cronjobs: Store<CronJobObject>,
+    pub(super) jobs: Jobs,
+    pub(super) calls: Calls,
+    pub(super) permissions: Permissions,
+    pub(super) reporter: Reporter,
+    pub(super) clock: Clock,
+    /// `None` without leader election.
+    pub(super) leadership: Option<Leadership>,
+}
+
+impl Shared {
+    /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.
+    pub(super) fn owner(&self, job: &Job) -> Option<Arc<CronJobObject>> {
+        self.cronjobs.get(&owner_of(job)?)
+    }
+}

@@ -1,0 +1,42 @@
+//! Options for how the CronJob controllers record and report runs.
+
+use std::time::Duration;
+
+/// How runs are recorded and reported.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RunOptions {
+    /// Whether the run history annotation is read and written (`--run-history`).
+    pub history: bool,
+    /// Jobs with a shorter `ttlSecondsAfterFinished` get a finalizer (`--hold-jobs-below-ttl`).
+    pub hold_jobs_below_ttl: Duration,
+    /// Which CronJobs have metrics of their own (`--per-cronjob-metrics`).
+    pub metrics: MetricsSelection,
+    /// How many CronJobs have them at most (`--per-cronjob-metrics-limit`).
+    pub metrics_limit: usize,
+}
+
+impl Default for RunOptions {
+    fn default() -> Self {
+        let hold_jobs_below_ttl = Duration::from_secs(3600);
+        Self { history: true, hold_jobs_below_ttl, metrics: MetricsSelection::All, metrics_limit: 1000 }
+    }
+}
+
+/// Selects CronJobs by the label `cronjob-controller.dev/metrics`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MetricsSelection {
+    /// All, except where the label is `false`.
+    All,
+    /// Only where the label is `true`.
+    Labelled,
+    /// No CronJob.
+    None,
+}
+
+impl MetricsSelection {
+    pub(super) fn selects(self, label: Option<bool>) -> bool {
+        self != Self::None && label.unwrap_or(self == Self::All)
+    }
+}

@@ -1,0 +1,157 @@
+//! The run history of one CronJob, as stored in its annotation.
+
+use std::sync::Arc;
+
+use super::{Cause, FinishedRun, JobResult, RunRecord, SkippedRuns, WallTime};
+
+/// What the history annotation of a CronJob holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum StoredHistory {
+    /// No annotation, or a copy from a CronJob with another uid.
+    #[default]
+    Missing,
+    Valid(Arc<History>),
+    /// Cannot be parsed; the text says why.
+    Corrupt(Box<str>),
+    /// Written by a newer release. It is neither read nor overwritten.
+    Newer,
+}
+
+/// Scheduled times up to an edit of the schedule do not start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Cutoff {
+    /// When the edit was seen.
+    pub(crate) at: WallTime,
+    /// The exception: a run that was pending at the edit and that the new schedule includes too.
+    pub(crate) pending: Option<WallTime>,
+}
+
+/// Why runs are not starting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Blocked {
+    /// The first scheduled time that was affected.
+    pub(crate) since: WallTime,
+    pub(crate) cause: Cause,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct History {
+    /// In the order in which the outcomes became final.
+    pub(crate) runs: Vec<RunRecord>,
+    /// The latest scheduled time among the entries that were dropped from `runs`.
+    pub(crate) trimmed_through: Option<WallTime>,
+    pub(crate) last_failure: Option<FinishedRun>,
+    pub(crate) consecutive_failures: u32,
+    pub(crate) blocked: Option<Blocked>,
+    pub(crate) next: Option<WallTime>,
+    /// The cutoff, and the fingerprint of the schedule that it belongs to.
+    pub(crate) cutoff: Option<(Cutoff, u32)>,
+}
+
+impl History {
+    /// The number of entries that are stored.
+    pub(crate) const KEPT: usize = 10;
+
+    pub(crate) fn empty() -> &'static Self {
+        static EMPTY: History = History {
+            runs: Vec::new(),
+            trimmed_through: None,
+            last_failure: None,
+            consecutive_failures: 0,
+            blocked: None,
+            next: None,
+            cutoff: None,
+        };
+        &EMPTY
+    }
+
+    pub(crate) fn finished(&self) -> impl DoubleEndedIterator<Item = &FinishedRun> {
+        self.runs.iter().filter_map(|record| if let RunRecord::Finished(run) = record { Some(run) } else { None })
+    }
+
+    pub(crate) fn skipped(&self) -> impl DoubleEndedIterator<Item = &SkippedRuns> {
+        self.runs.iter().filter_map(|record| if let RunRecord::Skipped(runs) = record { Some(runs) } else { None })
+    }
+
+    pub(crate) fn finished_at(&self, at: WallTime) -> Option<&FinishedRun> {
+        self.finished().find(|run| run.is_at(at))
+    }
+
+    pub(crate) fn skipped_at(&self, at: WallTime) -> Option<&SkippedRuns> {
+        self.skipped().find(|runs| runs.covers(at))
+    }
+
+    /// Whether `run` adds anything. A known result is final; an unknown one can still be corrected.
+    pub(crate) fn lacks(&self, run: &FinishedRun) -> bool {
+        self.finished_at(run.at).is_none_or(|old| old.result == JobResult::Unknown && run.result != old.result)
+    }
+
+    /// Adds a run that the history [lacks](Self::lacks), and removes what contradicts it.
+    pub(crate) fn add_finished(&mut self, run: FinishedRun) {
+        self.runs.retain(|record| match record {
+            RunRecord::Finished(old) => !old.is_at(run.at),
+            RunRecord::Skipped(runs) => !runs.covers(run.at),
+        });
+        match run.result {
+            JobResult::Succeeded => self.consecutive_failures = 0,
+            JobResult::Failed => {
+                self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+                self.last_failure = Some(run.clone());
+            }
+            JobResult::Replaced | JobResult::Unknown => {}
+        }
+        self.push(RunRecord::Finished(run));
+    }
+
+    /// Adds skipped runs. `previous` is the scheduled time before them: a range that ends there is extended.
+    pub(crate) fn add_skipped(&mut self, runs: SkippedRuns, previous: Option<WallTime>) {
+        for record in &mut self.runs {
+            if let RunRecord::Skipped(old) = record
+                && Some(old.last) == previous
+                && old.cause == runs.cause
+            {
+                return old.extend(&runs);
+            }
+        }
+        self.push(RunRecord::Skipped(runs));
+    }
+
+    fn push(&mut self, record: RunRecord) {
+        self.runs.reserve_exact(1);
+        self.runs.push(record);
+    }
+
+    /// Replaces the range that covers `at` by `rest`.
+    pub(crate) fn split_skipped(&mut self, at: WallTime, rest: Vec<SkippedRuns>) {
+        let covers = |record: &RunRecord| matches!(record, RunRecord::Skipped(runs) if runs.covers(at));
+        if let Some(index) = self.runs.iter().position(covers) {
+            self.runs.splice(index..=index, rest.into_iter().map(RunRecord::Skipped));
+        }
+    }
+
+    /// Drops the oldest entries beyond `kept`.
+    pub(crate) fn trim(&mut self, kept: usize) {
+        let dropped = self.runs.drain(..self.runs.len().saturating_sub(kept));
+        self.trimmed_through = self.trimmed_through.max(dropped.map(|record| record.last()).max());
+        self.runs.shrink_to_fit();
+    }
+
+    /// Adds the outcomes that only `local` has. Where the two disagree, this one wins.
+    pub(crate) fn merge(&mut self, local: &Self) {
+        let through = self.runs.iter().map(RunRecord::last).max().max(self.trimmed_through);
+        for record in &local.runs {
+            match record {
+                RunRecord::Finished(run) if Some(run.at) > self.trimmed_through && self.lacks(run) => {
+                    self.add_finished(run.clone());
+                }
+                RunRecord::Skipped(runs) if Some(runs.first) > through => self.push(record.clone()),
+                RunRecord::Skipped(runs) if Some(runs.last) > through => {
+                    if self.skipped().any(|old| old.first == runs.first && Some(old.last) == through) {
+                        self.split_skipped(runs.first, vec![runs.clone()]);
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The final outcome of a run.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::{Finish, Job, WallTime, unix_minutes};
+
+/// Defines an enum whose variants have names in annotations, labels and logs.
+macro_rules! named {
+    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident $text:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum $name { $($(#[$variant_doc])* $variant,)* }
+
+        impl $name {
+            pub(crate) const ALL: &[Self] = &[$(Self::$variant),*];
+
+            pub(crate) fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $text,)* }
+            }
+
+            pub(crate) fn parse(text: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|value| value.as_str() == text)
+            }
+        }
+    };
+}
+
+named! {
+    /// How a run with a Job ended.
+    JobResult {
+        Succeeded "succeeded",
+        Failed "failed",
+        /// Deleted for a newer run by `concurrencyPolicy: Replace`.
+        Replaced "replaced",
+        /// The Job was deleted before the controller saw it finish.
+        Unknown "unknown",
+    }
+}
+
+named! {
+    /// Why a run has not started.
+    Reason {
+        /// `concurrencyPolicy: Forbid`, and another Job was active.
+        Forbid "Forbid",
+        /// `spec.suspend` was true.
+        Suspended "Suspended",
+        /// The API server rejected the Job or did not respond.
+        CreateFailed "CreateFailed",
+        /// A Job of another owner had the run's name.
+        NameTaken "NameTaken",
+        /// The controller reached the run only after its starting deadline.
+        Deadline "Deadline",
+        /// The controller reached the run only after a newer one was due.
+        Superseded "Superseded",
+        /// The schedule was edited and no longer includes the run.
+        ScheduleChanged "ScheduleChanged",
+    }
+}
+
+/// A [`Reason`], and the name of the blocking Job if there is one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Cause {
+    pub(crate) reason: Reason,
+    pub(crate) job: Option<Arc<str>>,
+}
+
+impl From<Reason> for Cause {
+    fn from(reason: Reason) -> Self {
+        Self { reason, job: None }
+    }
+}
+
+/// A run that had a Job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FinishedRun {
+    /// The scheduled time.
+    pub(crate) at: WallTime,
+    pub(crate) result: JobResult,
+    /// From the scheduled time to the creation of the Job.
+    pub(crate) delay_s: Option<u32>,
+    /// From the creation of the Job to its end.
+    pub(crate) duration_s: Option<u32>,
+}
+
+impl FinishedRun {
+    /// The outcome of `job`, if it has finished.
+    pub(crate) fn of(at: WallTime, job: &Job) -> Option<Self> {
+        let result = if job.finish? == Finish::Complete { JobResult::Succeeded } else { JobResult::Failed };
+        Some(Self::new(at, result, job.creation_time, job.completion_time))
+    }
+
+    pub(crate) fn new(at: WallTime, result: JobResult, created: Option<WallTime>, ended: Option<WallTime>) -> Self {
+        let seconds = |from: Option<WallTime>, to: Option<WallTime>| {
+            u32::try_from(to?.signed_duration_since(from?).num_seconds().max(0)).ok()
+        };
+        Self { at, result, delay_s: seconds(Some(at), created), duration_s: seconds(created, ended) }
+    }
+
+    pub(crate) fn end(&self) -> Option<WallTime> {
+        self.at.checked_add_signed(TimeDelta::seconds(i64::from(self.delay_s?) + i64::from(self.duration_s?)))
+    }
+
+    /// Scheduled times in the same minute share a Job name, and so are the same run.
+    pub(crate) fn is_at(&self, at: WallTime) -> bool {
+        unix_minutes(self.at) == unix_minutes(at)
+    }
+}
+
+/// Consecutive scheduled times that were skipped for the same cause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SkippedRuns {
+    pub(crate) first: WallTime,
+    pub(crate) last: WallTime,
+    pub(crate) count: u32,
+    /// The range was too long to count, and `count` is a lower bound.
+    pub(crate) at_least: bool,
+    pub(crate) cause: Cause,
+}
+
+impl SkippedRuns {
+    pub(crate) fn one(at: WallTime, cause: Cause) -> Self {
+        Self { first: at, last: at, count: 1, at_least: false, cause }
+    }
+
+    pub(crate) fn covers(&self, at: WallTime) -> bool {
+        (self.first..=self.last).contains(&at)
+    }
+
+    /// Appends the range that directly follows this one.
+    pub(crate) fn extend(&mut self, next: &Self) {
+        self.last = next.last;
+        self.count = self.count.saturating_add(next.count);
+        self.at_least |= next.at_least;
+    }
+}
+
+/// One entry of the run history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RunRecord {
+    Finished(FinishedRun),
+    Skipped(SkippedRuns),
+}
+
+impl RunRecord {
+    /// The latest scheduled time that the entry covers.
+    pub(crate) fn last(&self) -> WallTime {
+        match self {
+            Self::Finished(run) => run.at,
+            Self::Skipped(runs) => runs.last,
+        }
+    }
+}

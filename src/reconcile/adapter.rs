@@ -1,0 +1,69 @@
+//! The public interface to one reconcile: the decisions that need none of our annotations.
+
+use std::sync::Arc;
+
+use super::cache::JobCache;
+use super::call::{Answer, Next};
+use super::memory::Memory;
+use super::request::{Context, Request};
+use super::step::{Reconcile, Settings};
+use crate::model::{CronJob, CronJobObject, EventContent, WallTime};
+
+/// A reconcile in progress. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance).
+pub struct Step<'a>(Reconcile<'a>);
+
+impl<'a> Step<'a> {
+    /// Begins to reconcile `cronjob` as the watch shows it. Keep `memory` for the next reconcile of the same CronJob.
+    pub fn begin(
+        settings: Settings,
+        cronjob: Arc<CronJob>,
+        cache: &'a dyn JobCache,
+        memory: &'a mut Memory,
+        now: WallTime,
+    ) -> Self {
+        // The caller decides whether to read the CronJob after a conflict; see `Memory::on_read`.
+        memory.conflicted = None;
+        let cronjob = Arc::new(CronJobObject::plain(cronjob));
+        Self(Reconcile::begin(settings, Context::default(), cronjob, cache, memory, now))
+    }
+
+    /// The next request, or the outcome. `answer` is the response to the previous request, and `None` only the first
+    /// time. A response of the wrong type counts as a failed request.
+    pub fn advance(&mut self, answer: Option<Answer>) -> Next {
+        match self.0.advance(answer.map(Into::into)).and_then(Request::into_call) {
+            Some(call) => Next::Call(call),
+            None => Next::Done(Box::new(self.0.finish().outcome)),
+        }
+    }
+
+    /// Passes in the current time, which limits how long history is cleaned (rule `history-in-portions`). Without it,
+    /// a reconcile deletes one batch.
+    pub fn tell_time(&mut self, time: WallTime) {
+        self.0.set_time(time);
+    }
+
+    /// The copy of the CronJob that is being reconciled.
+    pub fn base(&self) -> &CronJob {
+        self.0.base()
+    }
+
+    /// Whether Forbid made the run scheduled at `at` wait.
+    pub fn was_held_back(&self, at: WallTime) -> bool {
+        self.0.was_held_back(at)
+    }
+
+    /// Takes the events so far, so that they can be emitted before the reconcile ends.
+    pub fn take_events(&mut self) -> Vec<EventContent> {
+        self.0.take_events()
+    }
+
+    /// The newest run that is known to have started.
+    pub fn started(&self) -> Option<WallTime> {
+        self.0.started()
+    }
+
+    /// The scheduled time for which this reconcile may still create a Job.
+    pub fn pending_run(&self) -> Option<WallTime> {
+        self.0.pending_run()
+    }
+}

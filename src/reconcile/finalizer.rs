@@ -1,0 +1,26 @@
+//! When a Job no longer needs the run finalizer (rule `short-ttl-held`).
+
+use crate::model::{CronJob, Job, ObjectKey};
+
+/// The key of the CronJob that controls `job`.
+pub(crate) fn owner_of(job: &Job) -> Option<ObjectKey> {
+    let owner = job.controller.as_ref().filter(|owner| &*owner.kind == "CronJob")?;
+    Some(ObjectKey::new(job.key.namespace.clone(), &*owner.name))
+}
+
+pub(crate) fn owns(cronjob: &CronJob, job: &Job) -> bool {
+    job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid)
+}
+
+/// Whether the finalizer can be removed. `owner` is the CronJob at [`owner_of`], if there is one.
+pub(crate) fn can_release(job: &Job, owner: Option<&CronJob>) -> bool {
+    if job.finish.is_none() && !job.deleting {
+        return false;
+    }
+    let Some(CronJob { status, .. }) = owner.filter(|owner| owns(owner, job) && !owner.deleting) else { return true };
+    let end_is_recorded = || {
+        !status.active.iter().any(|entry| entry.uid == job.uid)
+            && (!job.succeeded || status.last_successful_time >= job.completion_time)
+    };
+    status.last_schedule_time >= job.scheduled_time && (job.finish.is_none() || end_is_recorded())
+}

@@ -1,0 +1,30 @@
+//! The health of a CronJob, from its status and run history.
+
+use chrono::TimeDelta;
+
+use super::due::Timetable;
+use crate::model::{CronJob, CronJobHealth, History, JobResult, Reason, WallTime};
+
+/// `timetable` is `None` if the schedule is invalid.
+pub(super) fn health(cronjob: &CronJob, history: &History, timetable: Option<&Timetable>) -> CronJobHealth {
+    let timetable = timetable.filter(|_| !cronjob.spec.suspend);
+    let blocked = history.blocked.as_ref().filter(|_| !cronjob.spec.suspend);
+    CronJobHealth {
+        next_run: timetable.and_then(Timetable::next_due),
+        last_success: cronjob.status.last_successful_time,
+        success_expected: timetable.and_then(|timetable| success_expected(cronjob, history, timetable)),
+        consecutive_failures: history.consecutive_failures,
+        blocked: blocked.map(|blocked| (blocked.since, blocked.cause.reason)),
+    }
+}
+
+/// The second scheduled time after the last success, plus the longest recent successful run. So one failure is
+/// tolerated. An edit or a suspension restarts the count.
+fn success_expected(cronjob: &CronJob, history: &History, timetable: &Timetable) -> Option<WallTime> {
+    let suspended = history.skipped().filter(|runs| runs.cause.reason == Reason::Suspended).map(|runs| runs.last).max();
+    let edited = history.cutoff.map(|(cutoff, _)| cutoff.at);
+    let since = cronjob.status.last_successful_time.max(cronjob.creation_time).max(suspended).max(edited)?;
+    let successes = history.finished().filter(|run| run.result == JobResult::Succeeded);
+    let longest_s = successes.filter_map(|run| run.duration_s).max().unwrap_or(0);
+    timetable.times_after(since).nth(1)?.checked_add_signed(TimeDelta::seconds(longest_s.into()))
+}

@@ -1,0 +1,143 @@
+//! The working copy of the run history, and whether it needs a write.
+
+use std::sync::Arc;
+
+use chrono::{SubsecRound, TimeDelta};
+
+use crate::model::{Blocked, Cutoff, FinishedRun, History, Reason, RunRecord, StoredHistory, WallTime};
+
+/// While status writes fail, more entries are kept, so that Jobs that stay in `status.active` are reported only once.
+const UNWRITTEN_LIMIT: usize = 100;
+const RETRY_AFTER: TimeDelta = TimeDelta::seconds(5);
+const RETRY_REJECTED_AFTER: TimeDelta = TimeDelta::minutes(10);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Journal {
+    /// Shares its memory with the cached CronJob while the two are equal.
+    working: Option<Arc<History>>,
+    /// The annotation as last seen on the API server.
+    stored: Option<Arc<History>>,
+    /// The working copy has a change that is worth a request of its own.
+    dirty: bool,
+    /// The API server rejected the annotation, so status writes leave it out until `retry_at`.
+    rejected: bool,
+    retry_at: Option<WallTime>,
+}
+
+impl Journal {
+    pub(super) fn history(&self) -> &History {
+        self.working.as_deref().unwrap_or(History::empty())
+    }
+
+    pub(super) fn is_stored(&self) -> bool {
+        self.stored.is_some()
+    }
+
+    /// Takes in the annotation. Returns whether it differs from the one seen before.
+    pub(super) fn load(&mut self, stored: &StoredHistory) -> bool {
+        let StoredHistory::Valid(stored) = stored else { return false };
+        let is_new = self.stored.replace(stored.clone()).as_ref() != Some(stored);
+        if is_new {
+            let local = self.working.replace(stored.clone());
+            if let Some(local) = local.filter(|local| local != stored) {
+                self.edit().merge(&local);
+            }
+        }
+        if self.history() == &**stored {
+            (self.working, self.dirty) = (Some(stored.clone()), false);
+        }
+        is_new
+    }
+
+    /// For changes that can wait for the next write.
+    fn edit(&mut self) -> &mut History {
+        Arc::make_mut(self.working.get_or_insert_default())
+    }
+
+    /// For changes that need a write.
+    pub(super) fn change(&mut self) -> &mut History {
+        self.trim(UNWRITTEN_LIMIT);
+        self.dirty = true;
+        self.edit()
+    }
+
+    /// Returns false if the outcome is known already.
+    pub(super) fn add_finished(&mut self, run: &FinishedRun, needs_write: bool) -> bool {
+        let is_new = self.history().lacks(run);
+        if is_new {
+            self.trim(UNWRITTEN_LIMIT);
+            self.dirty |= needs_write;
+            self.edit().add_finished(run.clone());
+        }
+        is_new
+    }
+
+    /// Only a suspension needs a write: a new leader can find the other causes again.
+    pub(super) fn set_blocked(&mut self, blocked: Option<Blocked>) {
+        let old = &self.history().blocked;
+        if *old != blocked {
+            self.dirty |= old.iter().chain(&blocked).any(|blocked| blocked.cause.reason == Reason::Suspended);
+            self.edit().blocked = blocked;
+        }
+    }
+
+    pub(super) fn set_cutoff(&mut self, cutoff: Option<(Cutoff, u32)>) {
+        let cutoff = cutoff.map(|(cutoff, schedule)| (Cutoff { at: cutoff.at.trunc_subsecs(0), ..cutoff }, schedule));
+        if self.history().cutoff != cutoff {
+            self.change().cutoff = cutoff;
+        }
+    }
+
+    pub(super) fn trim(&mut self, kept: usize) {
+        if self.history().runs.len() > kept {
+            self.edit().trim(kept);
+        }
+    }
+
+    /// Drops the skips that were recorded under a clock that was ahead, and ends a retry delay that is over.
+    pub(super) fn forget_future(&mut self, now: WallTime) {
+        let is_ahead = |at: WallTime| at.signed_duration_since(now) > TimeDelta::minutes(1);
+        if self.history().skipped().any(|runs| is_ahead(runs.last)) {
+            self.change().runs.retain(|record| !matches!(record, RunRecord::Skipped(runs) if is_ahead(runs.last)));
+        }
+        if self.retry_at.is_some_and(|at| at <= now || at.signed_duration_since(now) > RETRY_REJECTED_AFTER) {
+            (self.retry_at, self.rejected) = (None, false);
+        }
+    }
+
+    /// The record to write, unless the API server has recently rejected one.
+    pub(super) fn snapshot(&mut self, next: Option<WallTime>) -> Option<Arc<History>> {
+        if self.rejected {
+            return None;
+        }
+        self.edit().next = next;
+        let mut snapshot = self.working.clone()?;
+        if snapshot.runs.len() > History::KEPT {
+            Arc::make_mut(&mut snapshot).trim(History::KEPT);
+        }
+        Some(snapshot)
+    }
+
+    pub(super) fn needs_write(&self) -> bool {
+        self.dirty && self.retry_at.is_none()
+    }
+
+    pub(super) fn retry_at(&self) -> Option<WallTime> {
+        self.retry_at.filter(|_| self.dirty)
+    }
+
+    /// A write with the [snapshot](Self::snapshot) succeeded. Returns false if the response lacks the record.
+    pub(super) fn on_written(&mut self, response: &StoredHistory) -> bool {
+        self.trim(History::KEPT);
+        let is_stored = matches!(response, StoredHistory::Valid(stored) if **stored == *self.history());
+        if is_stored {
+            self.load(response);
+        }
+        is_stored
+    }
+
+    pub(super) fn on_write_failed(&mut self, rejected: bool, now: WallTime) {
+        self.rejected = rejected;
+        self.retry_at = now.checked_add_signed(if rejected { RETRY_REJECTED_AFTER } else { RETRY_AFTER });
+    }
+}

@@ -1,0 +1,132 @@
+//! The inputs and outputs of a [`Reconcile`](super::Reconcile). [`Call`] and [`Answer`] are the public subset.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::call::{Answer, Call, Outcome};
+use super::edits::Edit;
+use crate::model::{
+    ApiFailure, CronJob, CronJobHealth, CronJobObject, CronJobStatus, EventContent, History, InvalidReason, Job,
+    NewJob, ObjectKey, RunRecord, Uid, WallTime,
+};
+
+/// What a reconcile needs to know about the process that runs it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Context {
+    /// The last edit of the schedule that the watch showed.
+    pub(crate) edit: Option<Arc<Edit>>,
+    pub(crate) failover: Option<Failover>,
+    pub(crate) reads_history: bool,
+    pub(crate) writes_history: bool,
+    pub(crate) protection: Protection,
+}
+
+/// This replica became the leader after another one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Failover {
+    pub(crate) at: WallTime,
+    /// When the previous leader last renewed the Lease.
+    pub(crate) previous_renewal: Option<WallTime>,
+    /// The CronJob cache shows everything that the previous leader wrote.
+    pub(crate) cache_is_current: bool,
+}
+
+/// How a run is protected against its Job being deleted before it is recorded (rule `short-ttl-held`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Protection {
+    /// The Job stays long enough.
+    #[default]
+    None,
+    Finalizer,
+    /// The permission to remove a finalizer is missing, so the status is written ahead of other runs.
+    RecordAtOnce,
+}
+
+impl Protection {
+    pub(crate) fn is_needed(cronjob: &CronJobObject, short_ttl: Duration) -> bool {
+        cronjob.job_ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Request {
+    GetCronJob { key: ObjectKey },
+    GetJob { key: ObjectKey },
+    CreateJob(NewJob),
+    DeleteJob { key: ObjectKey, uid: Uid },
+    PatchStatus { base: Arc<CronJob>, status: CronJobStatus, history: Option<Arc<History>> },
+    PatchHistory { base: Arc<CronJob>, history: Arc<History> },
+}
+
+impl Request {
+    /// The request without our metadata; `None` if nothing is left.
+    pub(crate) fn into_call(self) -> Option<Call> {
+        Some(match self {
+            Self::GetCronJob { key } => Call::GetCronJob { key },
+            Self::GetJob { key } => Call::GetJob { key },
+            Self::CreateJob(NewJob { cronjob, name, at, offset_s, .. }) => {
+                Call::CreateJob { cronjob, name, at, offset_s }
+            }
+            Self::DeleteJob { key, uid } => Call::DeleteJob { key, uid },
+            Self::PatchStatus { base, status, .. } => Call::PatchStatus { base, status },
+            Self::PatchHistory { .. } => return None,
+        })
+    }
+}
+
+/// How urgent a request is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Priority {
+    /// The request is as urgent as the creation of a Job with this scheduled time.
+    pub(crate) run: Option<WallTime>,
+    /// The request can be repeated later, and must not wait in the client's queue beyond this time.
+    pub(crate) give_up_at: Option<WallTime>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Response {
+    CronJob(Result<Arc<CronJobObject>, ApiFailure>),
+    Job(Result<Arc<Job>, ApiFailure>),
+    Deleted(Result<(), ApiFailure>),
+}
+
+impl From<Answer> for Response {
+    fn from(answer: Answer) -> Self {
+        match answer {
+            Answer::CronJob(result) => Self::CronJob(result.map(|cronjob| Arc::new(CronJobObject::plain(cronjob)))),
+            Answer::Job(result) => Self::Job(result),
+            Answer::Deleted(result) => Self::Deleted(result),
+        }
+    }
+}
+
+/// Something to report that the upstream controllers do not report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Notice {
+    /// A final outcome. `counted_before`: the previous leader has counted it in its metrics.
+    Final {
+        record: RunRecord,
+        counted_before: bool,
+    },
+    Event(EventContent),
+}
+
+/// Whether a CronJob can run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Validity {
+    /// The reconcile failed before it could check.
+    #[default]
+    Unknown,
+    Valid,
+    Invalid(InvalidReason),
+}
+
+/// The result of a reconcile.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Report {
+    pub(crate) outcome: Outcome,
+    pub(crate) validity: Validity,
+    /// When to reconcile for another reason than the next scheduled time.
+    pub(crate) requeue_at: Option<WallTime>,
+    pub(crate) health: CronJobHealth,
+}

@@ -1,0 +1,139 @@
+//! Feeds the run ledger with the ends of Jobs, and reports its transitions.
+
+use super::Reconcile;
+use crate::model::{
+    EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, RunRecord, RunResult, SkippedRuns,
+    WallTime, unix_minutes,
+};
+use crate::reconcile::ledger::{Observation, Transition};
+use crate::reconcile::request::Notice;
+use crate::schedule::{COUNTED, MissedCount};
+
+/// RFC 1123 with a numeric zone, as in the upstream event.
+const MISS_TIME: &str = "%a, %d %b %Y %H:%M:%S %z";
+pub(super) const RFC_3339: &str = "%Y-%m-%dT%H:%M:%SZ";
+
+impl Reconcile<'_> {
+    /// Applies an observation to the ledger and reports the transition. Returns whether there was one.
+    pub(super) fn observe(&mut self, at: WallTime, observation: Observation) -> bool {
+        if matches!(observation, Observation::Started { .. } | Observation::Ended { .. }) {
+            self.unskip(at);
+        }
+        let Some(transition) = self.memory.runs.apply(at, observation) else { return false };
+        match transition {
+            Transition::Backlog => {
+                let message =
+                    "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew";
+                self.emit_for_run(EventType::Warning, "TooManyMissedTimes", message.to_owned(), at);
+            }
+            Transition::Blocked(Reason::Forbid) => {
+                let (event_type, reason, message) = self.profile.words.forbidden;
+                self.emit_for_run(event_type, reason, message.to_owned(), at);
+                self.note(RunResult::SkippedForbid);
+            }
+            // The caller has the response that the event quotes.
+            Transition::Blocked(_) => {}
+            Transition::Expired => {
+                let message = format!("Missed scheduled time to start a job: {}", at.format(MISS_TIME));
+                self.emit_for_run(EventType::Warning, "MissSchedule", message, at);
+                if self.outcome.missed.is_some() {
+                    self.note(RunResult::MissedDeadline);
+                }
+            }
+            Transition::Final(record) => {
+                let counted_before = matches!(&record, RunRecord::Skipped(runs) if self.report_skipped(runs));
+                self.notices.push(Notice::Final { record, counted_before });
+            }
+        }
+        true
+    }
+
+    /// Returns whether an earlier leader has counted the runs. That includes runs before one that it started.
+    fn report_skipped(&mut self, runs: &SkippedRuns) -> bool {
+        let counted_before =
+            self.memory.runs.was_counted_before(runs.last) || Some(runs.last) < self.status.last_schedule_time;
+        let why = match (runs.cause.reason, &runs.cause.job) {
+            (Reason::Forbid, Some(job)) => format!("Job {job} was still active and concurrencyPolicy is Forbid"),
+            (Reason::ScheduleChanged, _) => "the schedule was edited and no longer includes that time".to_owned(),
+            _ => {
+                if !counted_before {
+                    self.count_missed(runs.count);
+                }
+                return counted_before;
+            }
+        };
+        let (first, last) = (runs.first.format(RFC_3339), runs.last.format(RFC_3339));
+        let message = match runs.count {
+            1 => format!("Skipped the run scheduled at {first}: {why}"),
+            _ => format!("Skipped the runs scheduled from {first} to {last}: {why}"),
+        };
+        self.warn("RunSkipped", message, Some(runs.last));
+        counted_before
+    }
+
+    fn count_missed(&mut self, count: u32) {
+        self.outcome.missed = Some(match self.outcome.missed.unwrap_or(MissedCount::Exactly(0)) {
+            MissedCount::Exactly(before) if count <= COUNTED - before => MissedCount::Exactly(before + count),
+            _ => MissedCount::More,
+        });
+    }
+
+    /// Emits a Warning that the upstream controllers do not have. One about a `run` is stored once across failovers.
+    pub(super) fn warn(&mut self, reason: &'static str, message: String, run: Option<WallTime>) {
+        let due_minutes = run.map(unix_minutes);
+        self.notices.push(Notice::Event(EventContent { event_type: EventType::Warning, reason, message, due_minutes }));
+    }
+
+    /// Records the outcome of `job` if it is a finished run.
+    pub(super) fn observe_end(&mut self, job: &Job) {
+        let Some(run) = job.scheduled_time.and_then(|at| FinishedRun::of(at, job)) else { return };
+        let (at, runs) = (run.at, &self.memory.runs);
+        let history = runs.journal.history();
+        let is_listed = self.is_active(&job.uid) || runs.active().any(|active| active == at);
+        let is_known = || !history.lacks(&run) || Some(at) <= history.trimmed_through;
+        if is_listed || !is_known() && self.own_run(job).is_some() {
+            let is_news = is_listed || Some(at) > self.base.status.last_schedule_time || runs.journal.is_stored();
+            self.observe(at, Observation::Ended { run, is_news });
+        }
+    }
+
+    /// Records that this reconcile deleted an active Job.
+    pub(super) fn observe_deleted(&mut self, job: &Job, result: JobResult) {
+        if let Some(at) = job.scheduled_time {
+            let deleted = || FinishedRun::new(at, result, job.creation_time, Some(self.now));
+            let run = FinishedRun::of(at, job).unwrap_or_else(deleted);
+            self.observe(at, Observation::Ended { run, is_news: true });
+        }
+    }
+
+    /// Records that the Job of a run is gone. If the watch showed it finish, that counts (rule `deleted-job-counts`).
+    /// Returns whether it did.
+    pub(super) fn observe_gone(&mut self, at: WallTime) -> bool {
+        let last = self.cache.last_state(&self.job_key(at)).filter(|job| self.controls(job));
+        if let Some((job, finish)) = last.as_ref().and_then(|job| Some((job, job.finish?))) {
+            self.note_finished(job, finish);
+            return true;
+        }
+        let run = FinishedRun::new(at, JobResult::Unknown, last.and_then(|job| job.creation_time), None);
+        self.observe(at, Observation::Ended { run, is_news: true });
+        false
+    }
+
+    /// Records the runs whose Jobs were deleted before `status.active` listed them.
+    pub(super) fn observe_unlisted(&mut self) {
+        let is_listed = |at: &WallTime| self.active.iter().any(|entry| self.scheduled_time(entry) == Some(*at));
+        let has_job = |at: &WallTime| self.children.iter().any(|job| job.scheduled_time == Some(*at));
+        for at in self.memory.runs.active().filter(|at| !has_job(at) && !is_listed(at)).collect::<Vec<_>>() {
+            self.observe_gone(at);
+        }
+    }
+
+    /// The scheduled time in the name of an active Job. The name has only the minute; the ledger may know the second.
+    pub(super) fn scheduled_time(&self, entry: &ObjectReference) -> Option<WallTime> {
+        let minutes: u32 = entry.name.strip_prefix(&*self.base.key.name)?.strip_prefix('-')?.parse().ok()?;
+        let mut known = self.memory.runs.active().chain(self.status.last_schedule_time);
+        let at = known.find(|at| unix_minutes(*at) == i64::from(minutes));
+        let at = at.or(WallTime::from_timestamp(i64::from(minutes) * 60, 0));
+        at.filter(|_| at <= self.status.last_schedule_time)
+    }
+}

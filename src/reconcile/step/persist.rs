@@ -1,0 +1,111 @@
+//! The last requests of a reconcile: the status, and the run history (rule `run-history`).
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::{Reconcile, Task, cronjob_of};
+use crate::model::{ApiFailure, CronJobObject, CronJobStatus, HISTORY_ANNOTATION, History, StoredHistory};
+use crate::reconcile::call::{Retry, StepError};
+use crate::reconcile::edits::fingerprint;
+use crate::reconcile::request::{Request, Response};
+
+impl Reconcile<'_> {
+    pub(super) fn plan_writes(&mut self) {
+        // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
+        (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
+        let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
+        self.memory.runs.journal.set_cutoff(cutoff);
+        let runs = &self.memory.runs;
+        if runs.unpersisted_active().is_some_and(|at| runs.needs_lookup(at)) {
+            // The reconcile failed before the lookup. Without an entry in `active`, the run would pass for finished.
+            self.status.last_schedule_time = self.base.status.last_schedule_time;
+        }
+        let task = match self.changed {
+            true if self.profile.status_takes_annotations => Task::WriteStatus(self.history_snapshot()),
+            true => Task::WriteStatus(None),
+            false => Task::WriteHistory,
+        };
+        self.todo.push_back(task);
+    }
+
+    pub(super) fn write_status(&self, history: Option<Arc<History>>) -> Request {
+        let status = CronJobStatus { active: self.active.to_vec(), ..self.status };
+        Request::PatchStatus { base: self.base.cronjob.clone(), status, history }
+    }
+
+    pub(super) fn on_status_written(&mut self, with_history: bool, response: Response) {
+        match cronjob_of(response) {
+            Ok(cronjob) => {
+                self.on_patched(cronjob, with_history);
+                self.todo.push_back(Task::WriteHistory);
+            }
+            // The annotation may be the cause, and must never keep the status from being written.
+            Err(failure) if with_history && is_rejection(&failure) => self.todo.push_back(Task::WriteStatus(None)),
+            Err(failure) => {
+                self.on_patch_failed(&failure);
+                self.memory.writes.on_unwritten_success(self.status.last_successful_time);
+                let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
+                self.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
+            }
+        }
+    }
+
+    /// Writes what no status write has carried.
+    pub(super) fn write_history(&mut self) -> Option<Request> {
+        self.memory.runs.journal.trim(History::KEPT);
+        if !self.memory.runs.journal.needs_write() {
+            return None;
+        }
+        Some(Request::PatchHistory { history: self.history_snapshot()?, base: self.base.cronjob.clone() })
+    }
+
+    pub(super) fn on_history_written(&mut self, response: Response) {
+        match cronjob_of(response) {
+            Ok(cronjob) => self.on_patched(cronjob, true),
+            Err(failure) if is_rejection(&failure) => self.on_history_rejected(&failure.message),
+            Err(failure) => {
+                self.on_patch_failed(&failure);
+                self.memory.runs.journal.on_write_failed(false, self.time);
+            }
+        }
+    }
+
+    fn history_snapshot(&mut self) -> Option<Arc<History>> {
+        if !self.writes_history || self.base.deleting || self.base.history == StoredHistory::Newer {
+            return None;
+        }
+        let next = self.next_due().filter(|_| !self.base.spec.suspend);
+        self.memory.runs.journal.snapshot(next)
+    }
+
+    fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {
+        if with_history && !self.memory.runs.journal.on_written(&cronjob.history) {
+            self.on_history_rejected("the API server or a webhook removed it");
+        } else if with_history && let StoredHistory::Corrupt(error) = &self.base.history {
+            self.warn(
+                "HistoryReset",
+                format!("Replaced the unreadable annotation {HISTORY_ANNOTATION}: {error}"),
+                None,
+            );
+        }
+        self.base = self.memory.on_written(&self.base, cronjob, self.now);
+    }
+
+    fn on_patch_failed(&mut self, failure: &ApiFailure) {
+        if failure.is_not_found() {
+            self.memory.on_gone(&self.base, self.now);
+        } else if failure.is_conflict() {
+            self.memory.conflicted = Some(Box::new(self.cached.resource_version.clone()));
+        }
+    }
+
+    fn on_history_rejected(&mut self, error: &str) {
+        self.memory.runs.journal.on_write_failed(true, self.time);
+        let message = format!("Cannot store the annotation {HISTORY_ANNOTATION}; runs are not affected: {error}");
+        self.warn("HistoryNotStored", message, None);
+    }
+}
+
+fn is_rejection(failure: &ApiFailure) -> bool {
+    !failure.is_retriable() && !failure.is_not_found()
+}

@@ -1,0 +1,106 @@
+//! Makes sure that a reconcile starts from a CronJob that is new enough: after a failover, and after a conflict.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::{Reconcile, cronjob_of};
+use crate::model::{CronJobObject, Policy, WallTime, unix_minutes};
+use crate::reconcile::call::StepError;
+use crate::reconcile::due::Timetable;
+use crate::reconcile::ledger::Observation;
+use crate::reconcile::request::{Failover, Request, Response};
+use crate::reconcile::writes::BELIEVED_FOR;
+
+/// Number of recent scheduled times whose Jobs a new leader looks up.
+const RECENT_LOOKUPS: usize = 3;
+
+/// A CronJob with pending runs that is first reconciled later than this after a failover was resumed or created since.
+const RECOVERED_WITHIN: TimeDelta = TimeDelta::minutes(1);
+
+impl Reconcile<'_> {
+    /// The previous leader may have started and recorded a run that the cache still shows as pending. This is checked
+    /// once for each CronJob, as soon as it has such a run.
+    pub(super) fn recover(&mut self, failover: &Failover) -> Option<Request> {
+        // If its clock was ahead, the previous leader may also have started runs that are due after the failover.
+        let latest = failover.at.checked_add_signed(BELIEVED_FOR).unwrap_or(failover.at);
+        self.first_unrecorded(self.now.clamp(failover.at, latest))?;
+        if !failover.cache_is_current {
+            return Some(Request::GetCronJob { key: self.base.key.clone() });
+        }
+        self.on_recovered(failover);
+        None
+    }
+
+    pub(super) fn on_recovered(&mut self, failover: &Failover) {
+        self.memory.recovered = true;
+        let deadline = self.base.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
+        let expired = failover.previous_renewal.zip(deadline).and_then(|(until, back)| until.checked_sub_signed(back));
+        if let Some(at) = expired.filter(|_| self.now.signed_duration_since(failover.at) <= RECOVERED_WITHIN) {
+            self.memory.runs.on_failover(at);
+        }
+        for at in self.possibly_started(failover.at) {
+            self.observe(at, Observation::Unconfirmed);
+        }
+    }
+
+    /// The runs that the previous leader most likely started without recording them: the last few, and the first, which
+    /// under Forbid may have blocked all others. They matter if runs must not overlap or can be reported as missed.
+    fn possibly_started(&self, until: WallTime) -> Vec<WallTime> {
+        let (first, spec) = (self.first_unrecorded(until), &self.base.spec);
+        if first.is_none() || spec.policy == Policy::Allow && spec.starting_deadline_s.is_none() {
+            return Vec::new();
+        }
+        let newest = |until| self.timetable_until(until)?.newest();
+        let minute_before = |at: &WallTime| WallTime::from_timestamp(unix_minutes(*at).saturating_mul(60) - 1, 0);
+        let recent = std::iter::successors(newest(until), |at| newest(minute_before(at)?)).take(RECENT_LOOKUPS);
+        recent.chain(first).collect()
+    }
+
+    fn first_unrecorded(&self, until: WallTime) -> Option<WallTime> {
+        self.timetable_until(until)?.first_unrecorded().filter(|at| *at <= until)
+    }
+
+    fn timetable_until(&self, until: WallTime) -> Option<Timetable> {
+        Timetable::runnable(&self.base, self.local, self.memory.schedule.cutoff(), until)
+    }
+
+    /// After a conflict, the same cached version would repeat all its requests and conflict again.
+    pub(super) fn refresh(&mut self) -> Option<Request> {
+        self.memory.conflicted.take_if(|version| **version != self.cached.resource_version);
+        self.memory.conflicted.is_some().then(|| Request::GetCronJob { key: self.base.key.clone() })
+    }
+
+    /// Continues with the CronJob from the API server. Returns false if that is not possible and the reconcile ends.
+    pub(super) fn on_refreshed(&mut self, response: Response) -> bool {
+        match cronjob_of(response) {
+            Ok(live) if live.uid == self.base.uid => {
+                self.memory.conflicted = None;
+                let live = self.memory.on_live(&self.cached, live, self.now);
+                self.live = Some(live.clone());
+                self.set_base(live);
+                return true;
+            }
+            Err(failure) if !failure.is_not_found() => self.outcome.error = Some(StepError::of(&failure)),
+            _ => self.memory.on_gone(&self.base, self.now),
+        }
+        self.todo.clear();
+        false
+    }
+
+    /// Continues with this copy of the CronJob: its status times, its stored history and its schedule.
+    pub(super) fn set_base(&mut self, base: Arc<CronJobObject>) {
+        let (runs, schedule) = (&mut self.memory.runs, &mut self.memory.schedule);
+        if self.reads_history && runs.journal.load(&base.history) {
+            schedule.restore(&base, runs.journal.history().cutoff, self.local);
+        }
+        runs.forget_future(self.now);
+        if schedule.is_new() && !Arc::ptr_eq(&self.cached, &base) {
+            schedule.follow(&self.cached, self.edit.as_deref(), self.local, self.now);
+        }
+        schedule.follow(&base, self.edit.as_deref(), self.local, self.now);
+        self.status.last_schedule_time = base.status.last_schedule_time;
+        self.status.last_successful_time = base.status.last_successful_time;
+        self.base = base;
+    }
+}

@@ -1,0 +1,38 @@
+//! Watch events that enqueue a CronJob although the upstream controllers ignore them.
+
+use super::finalizer::owns;
+use crate::model::{CronJob, Job, ObjectKey, WallTime};
+
+/// The CronJob whose runs have names like `job`.
+pub(crate) fn named_after(job: &ObjectKey) -> Option<ObjectKey> {
+    job.name.rsplit_once('-').map(|(cronjob, _)| ObjectKey::new(job.namespace.clone(), cronjob))
+}
+
+/// Whether `cronjob` lists `job` as active without owning it, so that no owner reference leads to it (rule
+/// `disowned-job-ends`).
+pub(crate) fn lists_disowned(cronjob: &CronJob, job: &Job) -> bool {
+    !owns(cronjob, job) && lists(cronjob, &job.key)
+}
+
+/// Whether `cronjob` may be waiting for the deletion of a Job whose owner is unknown.
+pub(crate) fn may_wait_for(cronjob: &CronJob, job: &ObjectKey) -> bool {
+    lists(cronjob, job) || named_after(job).as_ref() == Some(&cronjob.key)
+}
+
+/// Whether to reconcile after all Jobs were listed again. A Job that was created and deleted while the watch was down
+/// has left only its entry in `status.active`.
+pub(crate) fn needs_relist_check(cronjob: &CronJob) -> bool {
+    !cronjob.status.active.is_empty()
+}
+
+/// The scheduled time of a deleted Job that is the only proof of its run. `owner` is the cached CronJob of the owner's
+/// name. A time in the future comes from a wrong clock, and that run is still wanted.
+pub(crate) fn unrecorded_run(job: &Job, owner: Option<&CronJob>, has_synced: bool, now: WallTime) -> Option<WallTime> {
+    let at = job.run_of(&job.controller.as_ref()?.name).filter(|at| *at <= now)?;
+    let owner = owner.filter(|owner| owns(owner, job));
+    owner.map_or(!has_synced, |owner| owner.status.last_schedule_time < Some(at)).then_some(at)
+}
+
+fn lists(cronjob: &CronJob, job: &ObjectKey) -> bool {
+    cronjob.status.active.iter().any(|entry| *entry.name == *job.name)
+}

@@ -1,0 +1,115 @@
+//! Invariant 14: the stored run history agrees with what happened.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+use serde::Deserialize;
+
+use super::Oracle;
+use super::facts::{End, Job, Wall, text};
+use super::scene::Cron;
+use crate::engine::{Ms, SECOND};
+
+/// What became of the Jobs of one CronJob, by the minute in their name and their uid.
+pub(super) type Fates = BTreeMap<i64, BTreeMap<String, Fate>>;
+
+pub(super) struct Fate {
+    job: Job,
+    /// When its deletion began.
+    deleted: Option<Ms>,
+    /// Whether a user deleted it while it had no finalizer, so that a replica may never have seen it.
+    may_be_unseen: bool,
+}
+
+#[derive(Default, Deserialize)]
+struct Record {
+    trimmed: Option<DateTime<Utc>>,
+    runs: Vec<Entry>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Entry {
+    at: DateTime<Utc>,
+    to: Option<DateTime<Utc>>,
+    result: String,
+    duration: Option<i64>,
+}
+
+impl Entry {
+    fn minutes(&self) -> std::ops::RangeInclusive<i64> {
+        self.at.timestamp() / 60..=self.to.unwrap_or(self.at).timestamp() / 60
+    }
+
+    fn describes(&self, Fate { job, deleted, .. }: &Fate) -> bool {
+        let duration = job.completed.zip(job.created).map(|(end, start)| (end - start) / 1000);
+        match &*self.result {
+            "succeeded" => job.end == Some(End::Succeeded) && self.duration == duration,
+            "failed" => job.end == Some(End::Failed),
+            "replaced" | "unknown" => deleted.is_some(),
+            _ => false,
+        }
+    }
+}
+
+impl Oracle {
+    pub(super) fn note_fate(&mut self, at: Ms, job: &Job, gone: bool) {
+        let cron = job.owner.as_ref().and_then(|uid| self.scene.crons.get_mut(uid));
+        let (Some(cron), Some(run)) = (cron, job.run) else { return };
+        let fates = cron.fates.entry(run / 60_000).or_default();
+        let deleted = fates.get(&job.uid).and_then(|fate| fate.deleted).or((gone || job.deleting).then_some(at));
+        let may_be_unseen = gone && !job.has_ttl && !self.scene.times.is_calm(at);
+        fates.insert(job.uid.clone(), Fate { job: job.clone(), deleted, may_be_unseen });
+    }
+
+    /// Checks the record of one CronJob. Called after each write of it and at the end.
+    pub(super) fn judge_history(&mut self, at: Ms, uid: &str) {
+        let (cron, times) = (&self.scene.crons[uid], &self.scene.times);
+        if cron.gone.is_some() || cron.version().deleting || self.scene.closed.contains(&cron.key.1) {
+            return;
+        }
+        let record = cron.version().history.as_ref().map(|text| serde_json::from_str(text).unwrap());
+        let record = record.unwrap_or_default();
+        let mut wrong = false_entry(cron, &record, times.is_calm(at));
+        if let Some(leader) = times.leader().filter(|_| times.is_calm(at)) {
+            let from = times.steady_from();
+            wrong = wrong
+                .or_else(|| missing_entry(cron, &record, from..at.saturating_sub(SECOND), times.wall(leader, from)));
+        }
+        if let Some(wrong) = wrong {
+            self.blame(14, at, &cron.key.clone(), format!("the history {wrong}: {:?}", cron.version().history));
+        }
+    }
+}
+
+/// During a fault, a run whose Job no cache shows yet may be listed as skipped until it is found.
+fn false_entry(cron: &Cron, record: &Record, is_calm: bool) -> Option<String> {
+    let is_false = |entry: &&Entry| {
+        let mut fates = cron.fates.range(entry.minutes()).flat_map(|(_, fates)| fates.values());
+        if entry.result == "skipped" {
+            let times = entry.at.timestamp_millis()..=entry.to.unwrap_or(entry.at).timestamp_millis();
+            return is_calm && fates.any(|fate| !fate.may_be_unseen && times.contains(&fate.job.run.unwrap()));
+        }
+        let same = record.runs.iter().filter(|other| (other.at..=other.to.unwrap_or(other.at)).contains(&entry.at));
+        same.count() > 1 || !fates.any(|fate| entry.describes(fate))
+    };
+    record.runs.iter().find(is_false).map(|entry| format!("wrongly has {entry:?}"))
+}
+
+/// Every run that ended in the fault-free `period` has its result, and every run passed over since `since` is listed.
+fn missing_entry(cron: &Cron, record: &Record, period: std::ops::Range<Ms>, since: Wall) -> Option<String> {
+    let trimmed = record.trimmed.map_or(0, |at| at.timestamp() / 60);
+    let entries = |minute: i64| record.runs.iter().filter(move |entry| entry.minutes().contains(&minute));
+    for (minute, fates) in cron.fates.range(trimmed + 1..) {
+        for Fate { job, deleted, .. } in fates.values() {
+            let finished_first = job.end.is_some() && deleted.is_none_or(|deleted| job.over <= Some(deleted));
+            let fits = |entry: &Entry| entry.result != "skipped" && !(finished_first && entry.result == "unknown");
+            if job.over.is_some_and(|over| period.contains(&over)) && !entries(*minute).any(fits) {
+                return Some(format!("lacks the end of {}", text(minute * 60_000)));
+            }
+        }
+    }
+    let came = cron.came.range(since.max((trimmed + 1) * 60_000)..);
+    let mut passed = came.take_while(|at| Some(**at) < cron.version().last_schedule).map(|at| at / 60_000);
+    let missing = passed.find(|minute| !cron.fates.contains_key(minute) && entries(*minute).next().is_none())?;
+    Some(format!("lacks the skip of {}", text(missing * 60_000)))
+}
