@@ -4,8 +4,8 @@ use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use clap::Args;
 use clap::builder::TypedValueParser;
+use clap::{Arg, Args};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use kube::Config;
@@ -20,7 +20,7 @@ use super::serving::{ServingArgs, Shown};
 use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
 use crate::clock::Clock;
-use crate::cluster::{self, ApiClientOptions, Protocol, RateLimit, Reviews, StackError};
+use crate::cluster::{self, ApiClientOptions, ConfigSource, Protocol, RateLimit, Reviews, StackError};
 use crate::controllers::{Manager, Registration, Setup};
 use crate::schedule::TZDB_VERSION;
 use crate::telemetry::{Flag, Health, Registry, Status};
@@ -77,10 +77,9 @@ pub struct RunArgs {
 
 /// Flags about the API server.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Cluster")]
+#[command(next_help_heading = "Cluster", arg = context_flag())]
 pub struct ClusterArgs {
-    /// Kubeconfig file; its current context is used. Default: the service account of the pod, else the file in KUBECONFIG, else
-    /// ~/.kube/config.
+    /// Kubeconfig file. Default: the service account of the pod, else the files in KUBECONFIG, else ~/.kube/config.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
 
@@ -96,6 +95,14 @@ pub struct ClusterArgs {
     /// Requests that may go at once before --kube-api-qps holds; at least 1. Without --kube-api-qps it means nothing.
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     pub kube_api_burst: u32,
+}
+
+const CONTEXT: &str = "context";
+
+/// `--context` is not a field of [`ClusterArgs`]: a new field would break code that constructs that public struct.
+fn context_flag() -> Arg {
+    let help = "Kubeconfig context to use, even in a pod. Default: the kubeconfig's current-context";
+    Arg::new(CONTEXT).long(CONTEXT).value_name("NAME").help(help)
 }
 
 impl RunArgs {
@@ -127,10 +134,12 @@ pub(super) async fn execute(args: RunArgs, flags: Vec<Flag>, warnings: Vec<Strin
         tracing::warn!("{warning}");
     }
     let stop = stop_on_signals()?;
-    let config = cluster.config().await?;
+    let context = flags.iter().find(|flag| flag.name == CONTEXT).map(|flag| flag.value.as_str());
+    let config = cluster.config(context)?;
     let election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
-    let clients = cluster::clients(config, Protocol::default(), timing)?;
+    let connecting = cluster::connect(config, Protocol::default(), timing);
+    let Some(clients) = stop.run_until_cancelled(connecting).await.transpose()? else { return Ok(()) };
     tracing::info!(version = env!("CARGO_PKG_VERSION"), tzdb = TZDB_VERSION, server = clients.host, "starting");
     let (registry, health, status) = (Registry::new(), Health::default(), Status::new(&clock));
     registry.register_process(&clock, TZDB_VERSION);
@@ -182,16 +191,9 @@ fn tell_status(status: &Status, manager: &Manager, selected: &[&Registration]) {
 
 impl ClusterArgs {
     /// The configuration of the cluster, by the rule in the help of `--kubeconfig`.
-    async fn config(&self) -> Result<Config, StackError> {
-        let found = cluster::load_config(self.kubeconfig.as_deref()).await;
-        let Some(server) = &self.master else { return found };
-        let mut config = match found {
-            // A server that asks for no credentials needs no kubeconfig.
-            Err(StackError::NoCluster(_)) => Config::new(server.clone()),
-            found => found?,
-        };
-        config.cluster_url = server.clone();
-        Ok(config)
+    fn config(&self, context: Option<&str>) -> Result<Config, StackError> {
+        let (kubeconfig, server) = (self.kubeconfig.as_deref(), self.master.as_ref());
+        ConfigSource { kubeconfig, context, server, prefer_service_account: true }.load()
     }
 
     fn rate(&self) -> Option<RateLimit> {

@@ -17,7 +17,6 @@ mod stack;
 mod status;
 #[cfg(test)]
 mod testing;
-mod token_file;
 mod validity;
 mod window;
 
@@ -32,5 +31,6 @@ pub use reflector::store::Store;
 pub use reflector::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorOptions, Sink};
 pub use reviews::Reviews;
 pub use stack::{Clients, Protocol, StackError, clients, load_config};
+pub(crate) use stack::{ConfigSource, connect};
 pub use validity::Validity;
 pub(crate) use window::WriteKind;

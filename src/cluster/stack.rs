@@ -1,13 +1,22 @@
 //! Connections to the API server: `kube::Client`s over our own layers.
 //!
 //! Invariants
-//! - Nothing here repeats a request. (Hyper sends a request again only when its pooled connection was closed before the
-//!   first byte went out; no server has seen it then.)
+//! - A request is resent only if the server cannot have processed it (see `transport`).
+//! - All clients share one credential cache.
 //! - Watches never share a connection with other requests: a long list or a burst of events cannot hold up a creation.
 //! - A panic below costs the one request that met it. kube's client runs its service on a task of its own, which would die
 //!   with the first panic in `call`; so `call` only makes a future, and the layers run inside the caller.
 
-use std::io::ErrorKind;
+mod certificate;
+mod credentials;
+mod dial;
+mod kubeconfig;
+mod plugin;
+mod proxy;
+mod transport;
+mod trust;
+mod user;
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
@@ -17,21 +26,20 @@ use bytes::Bytes;
 use http::header::USER_AGENT;
 use http::uri::Scheme;
 use http::{HeaderValue, Request, Response, Uri};
-use hyper_rustls::{DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector, ResolveServerName};
-use hyper_util::client::legacy;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_rustls::{DefaultServerNameResolver, FixedServerNameResolver};
 use kube::client::middleware::AuthLayer;
 use kube::client::{AuthError, Body, ConfigExt};
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::KubeconfigError;
 use kube::{Client, Config};
 use thiserror::Error;
-use tower::filter::FilterLayer;
 use tower::util::BoxCloneService;
 use tower::{BoxError, ServiceBuilder, ServiceExt};
 
+use self::credentials::Credentials;
+use self::dial::Dialer;
+pub(crate) use self::kubeconfig::ConfigSource;
+use self::transport::{ServerNames, Transport};
 use super::lease::Timing;
-use super::token_file::TokenFile;
 use crate::clock::Clock;
 
 /// Time for a TCP connection to come about, shared out among the server's addresses.
@@ -93,10 +101,8 @@ pub enum StackError {
     /// The server's URL has a port that no server can have.
     #[error("server {0} has no valid port")]
     Port(String),
-    /// A proxy is named by `proxy-url` of the kubeconfig or by the environment.
-    #[error(
-        "proxy {0} cannot be used, since proxies are not supported: unset proxy-url in the kubeconfig or HTTPS_PROXY"
-    )]
+    /// The proxy in `proxy-url` or in the environment has an invalid URL.
+    #[error("proxy {0} cannot be used: proxy-url, HTTPS_PROXY and HTTP_PROXY take an http, https or socks5 URL")]
     Proxy(String),
     /// Certificates, keys or the user's credentials are unusable.
     #[error("the credentials or certificates of the cluster configuration are unusable")]
@@ -130,67 +136,78 @@ impl From<kube::Error> for StackError {
 /// `KUBECONFIG` or `~/.kube/config` says.
 ///
 /// # Errors
-/// [`StackError::Kubeconfig`] or [`StackError::NoCluster`].
+/// [`StackError::Kubeconfig`], [`StackError::NoCluster`] or [`StackError::Proxy`].
 pub async fn load_config(path: Option<&Path>) -> Result<Config, StackError> {
-    let Some(path) = path else {
-        return match Config::incluster() {
-            Ok(config) => Ok(config),
-            Err(_no_pod) => Config::from_kubeconfig(&KubeConfigOptions::default()).await.map_err(unusable_default),
-        };
-    };
-    let named = |source| unusable(path.display().to_string(), source);
-    let kubeconfig = Kubeconfig::read_from(path).map_err(named)?;
-    Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.map_err(named)
-}
-
-/// Why the kubeconfig at `path` is of no use. What kube cannot read it shows with the lines around it, and each may hold a token: only the place
-/// is told.
-fn unusable(path: String, source: KubeconfigError) -> StackError {
-    let source: BoxError = match source {
-        KubeconfigError::Parse(error) => {
-            let line = error.location().map_or(0, |location| location.line());
-            format!("it is not written as a kubeconfig is: see line {line}").into()
-        }
-        source => source.into(),
-    };
-    StackError::Kubeconfig { path, source }
-}
-
-/// One that says nothing is as good as none; one that is broken must not be passed over.
-fn unusable_default(source: KubeconfigError) -> StackError {
-    match source {
-        KubeconfigError::FindPath | KubeconfigError::CurrentContextNotSet => StackError::NoCluster(source),
-        KubeconfigError::ReadConfig(ref error, _) if error.kind() == ErrorKind::NotFound => {
-            StackError::NoCluster(source)
-        }
-        source => unusable("of KUBECONFIG or ~/.kube/config".to_owned(), source),
-    }
+    ConfigSource { kubeconfig: path, prefer_service_account: true, ..ConfigSource::default() }.load()
 }
 
 /// Clients for the cluster that `config` names; the one for leases gives up a connection in time for `election`. Must be called inside a
-/// tokio runtime.
+/// tokio runtime. Blocks while a credential plugin runs for the first time.
 ///
 /// # Errors
 /// See [`StackError`].
-pub fn clients(mut config: Config, protocol: Protocol, election: Timing) -> Result<Clients, StackError> {
-    if let Some(proxy) = &config.proxy_url {
-        return Err(StackError::Proxy(shown(proxy)));
-    }
+pub fn clients(config: Config, protocol: Protocol, election: Timing) -> Result<Clients, StackError> {
+    check_server(&config)?;
+    // The caller's runtime may have only the thread that blocks here.
+    let load = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| StackError::Credentials(error.into()))?;
+        runtime.block_on(Credentials::load(config.auth_info.clone(), Clock::system()))
+    };
+    let loaded = std::thread::scope(|scope| scope.spawn(load).join());
+    assemble(config, &loaded.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?, protocol, election)
+}
+
+/// [`clients`] without blocking. Dropping the future kills a running credential plugin.
+///
+/// # Errors
+/// See [`StackError`].
+pub(crate) async fn connect(config: Config, protocol: Protocol, election: Timing) -> Result<Clients, StackError> {
+    check_server(&config)?;
+    let credentials = Credentials::load(config.auth_info.clone(), Clock::system()).await?;
+    assemble(config, &credentials, protocol, election)
+}
+
+fn check_server(config: &Config) -> Result<(), StackError> {
     if ![Some(&Scheme::HTTP), Some(&Scheme::HTTPS)].contains(&config.cluster_url.scheme()) {
         return Err(StackError::Server(shown(&config.cluster_url)));
     }
     if !has_sound_port(&config.cluster_url) {
         return Err(StackError::Port(shown(&config.cluster_url)));
     }
-    let token_file = config.auth_info.token_file.take().map(open_token_file).transpose()?;
-    trust_nothing_if_nothing_is_verified(&mut config);
+    Ok(())
+}
+
+/// Three clients, each with its own connection pool.
+fn assemble(
+    mut config: Config,
+    credentials: &Arc<Credentials>,
+    protocol: Protocol,
+    election: Timing,
+) -> Result<Clients, StackError> {
     config.headers.push((USER_AGENT, HeaderValue::from_static(AGENT)));
-    let host = address(&config.cluster_url).to_owned();
+    let tls = trust::tls_config(&config).map_err(StackError::Credentials)?;
+    let (names, provider) = (server_names(&config)?, auth_provider(&config)?);
+    let client = |protocol, connect_timeout| -> Result<Client, StackError> {
+        let dialer = Dialer::new(config.proxy_url.as_ref(), &tls, connect_timeout)?;
+        let mut tls = tls.clone();
+        if protocol == Protocol::Http2 {
+            tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        }
+        let transport = Arc::new(Transport::new(credentials.clone(), dialer, tls, names.clone()));
+        let service = ServiceBuilder::new()
+            .map_err(without_secrets)
+            .layer(config.base_uri_layer())
+            .option_layer(provider.as_ref())
+            .layer(config.extra_headers_layer()?)
+            .service_fn(move |request| transport.clone().send(request));
+        Ok(client_over(BoxCloneService::new(service), &config.default_namespace))
+    };
     Ok(Clients {
-        requests: client(&config, token_file.clone(), protocol, CONNECT_TIMEOUT)?,
-        watches: client(&config, token_file.clone(), protocol, CONNECT_TIMEOUT)?,
-        leases: client(&config, token_file, Protocol::Http1, lease_connect_timeout(election))?,
-        host,
+        requests: client(protocol, CONNECT_TIMEOUT)?,
+        watches: client(protocol, CONNECT_TIMEOUT)?,
+        leases: client(Protocol::Http1, lease_connect_timeout(election))?,
+        host: address(&config.cluster_url).to_owned(),
     })
 }
 
@@ -223,54 +240,17 @@ fn without_secrets(error: BoxError) -> BoxError {
         Some(AuthError::AuthExecRun { out, .. }) => {
             format!("the credential plugin failed with {}; run it by hand to see why", out.status).into()
         }
-        Some(AuthError::AuthExecParse(_)) => "the credential plugin wrote no ExecCredential".into(),
         _ => error,
     }
 }
 
-fn open_token_file(path: String) -> Result<TokenFile, StackError> {
-    TokenFile::open(Path::new(&path), Clock::system()).map_err(|source| StackError::TokenFile { path, source })
-}
-
-/// What adds the user's name or token to requests, but for one in a file. kube panics where a token is not fit for a header.
-fn auth_layer(config: &Config) -> Result<Option<AuthLayer>, StackError> {
+/// kube's implementation of the legacy `auth-provider` field. It panics if a token is not a valid header value.
+fn auth_provider(config: &Config) -> Result<Option<AuthLayer>, StackError> {
+    if config.auth_info.auth_provider.is_none() {
+        return Ok(None);
+    }
     let made = catch_unwind(AssertUnwindSafe(|| config.auth_layer()));
     Ok(made.map_err(|_panic| StackError::Token)??)
-}
-
-/// Where certificates are not looked at, kube still asks the operating system for its roots and fails when it has none, as in
-/// an image from scratch. An empty root store says that none are needed.
-fn trust_nothing_if_nothing_is_verified(config: &mut Config) {
-    let plain = config.cluster_url.scheme() == Some(&Scheme::HTTP);
-    if plain || config.accept_invalid_certs {
-        config.root_cert.get_or_insert_default();
-    }
-}
-
-/// One client with a connection pool of its own.
-fn client(
-    config: &Config,
-    token_file: Option<TokenFile>,
-    protocol: Protocol,
-    connect_timeout: Duration,
-) -> Result<Client, StackError> {
-    let http = legacy::Client::builder(TokioExecutor::new())
-        .timer(TokioTimer::new())
-        .pool_timer(TokioTimer::new())
-        .http2_initial_stream_window_size(STREAM_WINDOW)
-        .http2_initial_connection_window_size(CONNECTION_WINDOW)
-        .http2_keep_alive_interval(PROBE_AFTER)
-        .http2_keep_alive_timeout(PROBE_TIMEOUT)
-        .build::<_, Body>(connector(config, protocol, connect_timeout)?);
-    let service = ServiceBuilder::new()
-        .map_err(without_secrets)
-        .layer(config.base_uri_layer())
-        .option_layer(auth_layer(config)?)
-        .option_layer(token_file.map(FilterLayer::new))
-        .layer(config.extra_headers_layer()?)
-        .map_err(BoxError::from)
-        .service(http);
-    Ok(client_over(BoxCloneService::new(service), &config.default_namespace))
 }
 
 /// A client whose calls run in whoever makes them.
@@ -286,38 +266,20 @@ where
     Client::new(in_the_caller, namespace)
 }
 
-fn connector(
-    config: &Config,
-    protocol: Protocol,
-    connect_timeout: Duration,
-) -> Result<HttpsConnector<HttpConnector>, StackError> {
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    tcp.set_connect_timeout(Some(connect_timeout));
-    tcp.set_keepalive(Some(PROBE_AFTER));
-    tcp.set_keepalive_interval(Some(PROBE_TIMEOUT / 3));
-    tcp.set_keepalive_retries(Some(3));
-    let mut tls = config.rustls_client_config()?;
-    if protocol == Protocol::Http2 {
-        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    }
-    let names: Arc<dyn ResolveServerName + Send + Sync> = match &config.tls_server_name {
+fn server_names(config: &Config) -> Result<ServerNames, StackError> {
+    Ok(match &config.tls_server_name {
         Some(name) => Arc::new(FixedServerNameResolver::new(
             name.clone().try_into().map_err(|_invalid| StackError::ServerName(name.clone()))?,
         )),
         None => Arc::new(DefaultServerNameResolver::default()),
-    };
-    Ok(HttpsConnector::new(tcp, tls, false, names))
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use kube::config::{ExecConfig, ExecInteractiveMode};
     use tokio_util::task::TaskTracker;
 
     use super::*;
-    use crate::cluster::exchange::exchange;
     use crate::cluster::failure::no_answer;
 
     #[test]
@@ -352,14 +314,17 @@ mod tests {
 
     fn refused(change: impl FnOnce(&mut Config)) -> String {
         let mut config = Config::new("https://me:secret@cluster.example:6443".parse().unwrap());
+        config.root_cert = Some(Vec::new());
         change(&mut config);
         told(&clients(config, Protocol::Http2, Timing::default()).err().unwrap())
     }
 
     #[tokio::test]
     async fn a_configuration_that_cannot_work_is_refused_with_a_reason() {
-        let proxy = refused(|config| config.proxy_url = Some("http://me:secret@proxy.example:3128".parse().unwrap()));
-        assert!(proxy.contains("http://proxy.example:3128") && proxy.contains("HTTPS_PROXY"), "{proxy}");
+        let proxy = refused(|config| config.proxy_url = Some("ftp://me:secret@proxy.example:3128".parse().unwrap()));
+        assert!(proxy.contains("ftp://proxy.example:3128") && proxy.contains("HTTPS_PROXY"), "{proxy}");
+        let proxy = refused(|config| config.proxy_url = Some("http://me:secret/x@proxy.example".parse().unwrap()));
+        assert!(proxy.contains("invalid port"), "{proxy}");
         let server = refused(|config| config.cluster_url = "me:secret@cluster.example:6443".parse().unwrap());
         assert!(server.contains("cluster.example:6443"), "{server}");
         for port in ["99999", ""] {
@@ -389,34 +354,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn neither_command_line_nor_output_of_a_credential_plugin_is_shown() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("secret");
-        let prints_the_file = |config: &mut Config| {
-            config.root_cert = Some(Vec::new());
-            config.auth_info.exec = Some(ExecConfig {
-                command: Some("cat".to_owned()),
-                args: Some(vec![path.display().to_string()]),
-                interactive_mode: Some(ExecInteractiveMode::Never),
-                ..ExecConfig::default()
-            });
-        };
-        let failed = refused(prints_the_file);
-        assert!(failed.contains("plugin failed with exit status: 1"), "{failed}");
-        std::fs::write(&path, "status: [secret").unwrap();
-        let unreadable = refused(prints_the_file);
-        assert!(unreadable.contains("no ExecCredential"), "{unreadable}");
-        // A token that has run out is asked for again with each request.
-        std::fs::write(&path, r#"{"status": {"token": "t", "expirationTimestamp": "2000-01-01T00:00:00Z"}}"#).unwrap();
-        let mut config = Config::new("http://127.0.0.1:1".parse().unwrap());
-        prints_the_file(&mut config);
-        let clients = clients(config, Protocol::Http2, Timing::default()).unwrap();
-        std::fs::remove_file(&path).unwrap();
-        let failure = exchange(&clients.requests, Request::get("/").body(Body::empty()).unwrap()).await.unwrap_err();
-        assert!(failure.message.contains("plugin failed") && !failure.message.contains("secret"), "{failure}");
-    }
-
-    #[tokio::test]
     async fn a_kubeconfig_is_loaded_from_its_path_and_a_missing_one_is_named() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("config");
@@ -440,16 +377,6 @@ mod tests {
             std::fs::write(&path, format!("apiVersion: v1\nusers:\n- name: u\n  user: {user}\n")).unwrap();
             let told = told(&load_config(Some(&path)).await.unwrap_err());
             assert!(told.contains("see line "), "{told}");
-        }
-    }
-
-    #[test]
-    fn a_broken_kubeconfig_is_not_taken_for_none() {
-        let unread = |kind: ErrorKind| unusable_default(KubeconfigError::ReadConfig(kind.into(), "config".into()));
-        assert!(matches!(unread(ErrorKind::NotFound), StackError::NoCluster(_)));
-        assert!(matches!(unusable_default(KubeconfigError::CurrentContextNotSet), StackError::NoCluster(_)));
-        for broken in [unread(ErrorKind::PermissionDenied), unusable_default(KubeconfigError::KindMismatch)] {
-            assert!(matches!(broken, StackError::Kubeconfig { .. }), "{broken}");
         }
     }
 }

@@ -1,9 +1,10 @@
-//! The client side of the API server: against real sockets (`stack`) and against the sandbox with faults (`watches`, `writes`).
+//! The client side of the API server: against real sockets (`stack`, `connect`) and against the sandbox with faults (`watches`, `writes`).
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 #[cfg(feature = "sandbox")]
 mod common;
+mod connect;
 mod stack;
 #[cfg(feature = "sandbox")]
 mod watches;

@@ -47,6 +47,8 @@ enum Kind {
 struct ClientConnection {
     #[schemars(extend("x-flag" = "kubeconfig"))]
     kubeconfig: Option<String>,
+    #[schemars(extend("x-flag" = "context"))]
+    context: Option<String>,
     #[schemars(extend("x-flag" = "master"))]
     master: Option<String>,
     #[schemars(extend("x-flag" = "kube-api-qps"))]

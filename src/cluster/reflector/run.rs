@@ -51,6 +51,9 @@ impl Trouble {
 
     /// What a refused streamed list means: servers without the feature answer in various ways.
     pub(super) fn of_streamed_list(failure: ApiFailure) -> Self {
+        if rejects_streaming(&failure) {
+            return Self::NoStreaming(failure.message.into());
+        }
         match Self::of(failure) {
             Self::Anew(text) => Self::NoStreaming(text),
             other => other,
@@ -68,6 +71,12 @@ impl Trouble {
             Self::Throttled(..) => Interruption::throttled,
         }
     }
+}
+
+/// Whether the failure of a streaming list means that the server does not support them. With an etcd that lacks
+/// reliable progress notifications the code is 500, and only the message distinguishes that from an outage.
+pub(super) fn rejects_streaming(failure: &ApiFailure) -> bool {
+    matches!(failure.code, 400 | 405 | 422 | 501) || failure.message.contains("RequestWatchProgress")
 }
 
 impl<T: Cached, S: Sink<T>> Reflector<T, S> {

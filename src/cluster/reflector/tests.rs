@@ -214,8 +214,7 @@ async fn a_server_whose_streamed_lists_never_come_to_their_end_is_listed_by_page
     list(&server, "10", &[thing("a", "1")]);
     let _watch = watch(&server);
     let rig = Rig::streamed(&server);
-    // So says a server whose etcd is old, after the answer has begun.
-    let error = r#"{"kind":"Status","code":500,"reason":"InternalError","message":"RequestWatchProgress is disabled"}"#;
+    let error = r#"{"kind":"Status","code":500,"reason":"InternalError","message":"etcdserver: no leader"}"#;
     for stream in streams {
         settle().await;
         stream.frame("ERROR", error);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
 
 use super::lines::Lines;
-use super::run::Trouble;
+use super::run::{Trouble, rejects_streaming};
 use super::wire::{Frame, identity};
 use super::{Cached, Phase, Reflector, Sink};
 use crate::cluster::failure::failure_from_frame;
@@ -22,7 +22,7 @@ const TOO_SHORT: Duration = Duration::from_secs(1);
 const TOO_SILENT: Duration = Duration::from_secs(90);
 
 /// After so many streamed lists in a row that were not answered, or broke off before their end, one is asked for by pages, whatever the
-/// server says: an old etcd behind it leads to that, and gateways that refuse streams or limit the length of an answer.
+/// server says: some gateways refuse streams or limit the length of an answer.
 pub(super) const MOST_UNENDED: u32 = 3;
 
 /// After so many watches that did not come about, though the server tells its version, everything is listed: a gateway may let no watch
@@ -198,7 +198,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
                 }
                 bookmark.map(|b| b.version)
             }
-            "ERROR" => return Err(on_error(frame.object.get())),
+            "ERROR" => return Err(on_error(frame.object.get(), listing)),
             other => return Err(Trouble::Anew(format!("unknown type of frame: {other}"))),
         };
         let mut news = false;
@@ -213,8 +213,11 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
 /// After an ERROR the stream says nothing more. Mostly the version is too old (410), or the server's cache lags behind it (504);
 /// whatever else it is, only a list is sure to help.
-fn on_error(status: &str) -> Trouble {
+fn on_error(status: &str, listing: bool) -> Trouble {
     let failure = failure_from_frame(status);
+    if listing && rejects_streaming(&failure) {
+        return Trouble::NoStreaming(failure.message.into());
+    }
     let message = failure.message.into();
     match failure.code {
         410 => Trouble::Expired(message),

@@ -73,6 +73,7 @@ fn a_flag_goes_before_a_variable_before_the_file_before_the_default() {
 fn every_flag_is_reached_from_the_file_and_from_its_variable() {
     let values = [
         ("clientConnection: {kubeconfig: /k}", "kubeconfig", "/k"),
+        ("clientConnection: {context: prod}", "context", "prod"),
         ("clientConnection: {master: 'https://m'}", "master", "https://m"),
         ("clientConnection: {qps: 5}", "kube-api-qps", "5"),
         ("clientConnection: {burst: 6}", "kube-api-burst", "6"),

@@ -140,3 +140,22 @@ async fn an_outage_does_not_end_streamed_lists() {
     assert_eq!(rig.uris().await, [STREAM, STREAM, STREAM, LIST, STREAM]);
     rig.finish().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_server_whose_etcd_cannot_stream_lists_is_listed_by_pages_at_once() {
+    const STATUS: &str = r#"{"kind":"Status","code":500,"message":"storage feature RequestWatchProgress is disabled"}"#;
+    for in_frame in [true, false] {
+        let server = Server::default();
+        if in_frame {
+            watch(&server).frame("ERROR", STATUS);
+        } else {
+            server.answer(|_| reply(500, fixed_body(&[STATUS])));
+        }
+        list(&server, "10", &[thing("a", "1")]);
+        let _watch = watch(&server);
+        let rig = Rig::streamed(&server);
+        assert_eq!(rig.heard().await, ["list a/ua@1", "synced"]);
+        assert_eq!(rig.uris().await, [STREAM, LIST, &watch_from("10")]);
+        rig.finish().await;
+    }
+}

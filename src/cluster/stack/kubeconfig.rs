@@ -1,0 +1,264 @@
+//! Finds the cluster: merges kubeconfig files and selects a context as kubectl does.
+//!
+//! As in client-go, an empty string is the same as an absent field. No error quotes a kubeconfig: any line may hold a
+//! token.
+
+use std::ffi::OsString;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf, is_separator};
+
+use http::Uri;
+use kube::Config;
+use kube::config::{AuthInfo, Cluster, ExecAuthCluster, Kubeconfig, KubeconfigError};
+use secrecy::ExposeSecret;
+use tower::BoxError;
+
+use super::{StackError, certificate, proxy};
+
+/// Looks up an environment variable.
+pub(super) type Variables<'a> = &'a dyn Fn(&str) -> Option<OsString>;
+
+/// Where a command gets its cluster from. The default is kubectl without flags.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ConfigSource<'a> {
+    /// The only file to read. Default: the files in `KUBECONFIG`, else `~/.kube/config`.
+    pub(crate) kubeconfig: Option<&'a Path>,
+    /// Overrides `current-context`.
+    pub(crate) context: Option<&'a str>,
+    /// Overrides the server's address. With it, no kubeconfig is required.
+    pub(crate) server: Option<&'a Uri>,
+    /// Try the Pod's service account before the default files, as controllers do. kubectl tries it after them.
+    pub(crate) prefer_service_account: bool,
+}
+
+impl ConfigSource<'_> {
+    /// The configuration of the selected cluster, with the proxy that applies to its server.
+    ///
+    /// # Errors
+    /// [`StackError::Kubeconfig`], [`StackError::NoCluster`] or [`StackError::Proxy`].
+    pub(crate) fn load(self) -> Result<Config, StackError> {
+        self.load_in(&|name| std::env::var_os(name), std::env::home_dir(), Config::incluster().ok())
+    }
+
+    fn load_in(
+        self,
+        variables: Variables<'_>,
+        home: Option<PathBuf>,
+        pod: Option<Config>,
+    ) -> Result<Config, StackError> {
+        let mut config = match pod {
+            Some(pod) if self.prefer_service_account && !self.is_explicit() => pod,
+            pod => match self.read(&self.files(variables, home))? {
+                Some(config) => config,
+                None => pod
+                    .or_else(|| self.server.cloned().map(Config::new))
+                    .ok_or(StackError::NoCluster(KubeconfigError::CurrentContextNotSet))?,
+            },
+        };
+        if let Some(server) = self.server {
+            config.cluster_url = server.clone();
+        }
+        if config.proxy_url.is_none() {
+            config.proxy_url = proxy::from_environment(&config.cluster_url, variables)?;
+        }
+        Ok(config)
+    }
+
+    fn context(&self) -> Option<&str> {
+        self.context.filter(|name| !name.is_empty())
+    }
+
+    /// A user who names a file or a context must never end up on another cluster.
+    fn is_explicit(&self) -> bool {
+        self.kubeconfig.is_some() || self.context().is_some()
+    }
+
+    fn files(&self, variables: Variables<'_>, home: Option<PathBuf>) -> Vec<PathBuf> {
+        match (self.kubeconfig, variables("KUBECONFIG").filter(|list| !list.is_empty())) {
+            (Some(path), _) => vec![path.to_owned()],
+            (None, Some(list)) => std::env::split_paths(&list).filter(|path| !path.as_os_str().is_empty()).collect(),
+            (None, None) => home.iter().map(|home| home.join(".kube").join("config")).collect(),
+        }
+    }
+
+    /// `None` if the default files select no context.
+    fn read(&self, files: &[PathBuf]) -> Result<Option<Config>, StackError> {
+        let mut merged = Kubeconfig::default();
+        for path in files {
+            let mut next = match Kubeconfig::read_from(path) {
+                Err(KubeconfigError::ReadConfig(error, _))
+                    if error.kind() == ErrorKind::NotFound && self.kubeconfig.is_none() =>
+                {
+                    continue;
+                }
+                next => next.map_err(|error| unreadable(path, error))?,
+            };
+            unset_empty([&mut next.current_context, &mut next.kind, &mut next.api_version]);
+            merged = merged.merge(next).map_err(|error| unreadable(path, error))?;
+        }
+        let selected = match self.context().or(merged.current_context.as_deref()) {
+            Some(context) => self.select(&merged, context),
+            None if self.is_explicit() => Err("current-context is not set: choose a context with --context".into()),
+            None => return Ok(None),
+        };
+        let names: Vec<_> = files.iter().map(|path| path.display().to_string()).collect();
+        selected.map(Some).map_err(|source| StackError::Kubeconfig { path: names.join(", "), source })
+    }
+
+    /// kube's own conversion drops the path of the CA file and applies `HTTPS_PROXY` to every server.
+    fn select(&self, all: &Kubeconfig, name: &str) -> Result<Config, BoxError> {
+        let context = all.contexts.iter().find(|entry| entry.name == name).and_then(|entry| entry.context.as_ref());
+        let context = context.ok_or_else(|| {
+            let known: Vec<_> = all.contexts.iter().map(|entry| &entry.name).collect();
+            format!("context {name:?} does not exist; the contexts are {known:?}")
+        })?;
+        let cluster = all.clusters.iter().find(|entry| entry.name == context.cluster);
+        let mut cluster = cluster
+            .and_then(|entry| entry.cluster.clone())
+            .ok_or_else(|| format!("cluster {:?} of context {name:?} does not exist", context.cluster))?;
+        cluster.server = self.server.map(Uri::to_string).or(cluster.server);
+        let user = all.auth_infos.iter().find(|entry| Some(&entry.name) == context.user.as_ref());
+        let user = user.and_then(|entry| entry.auth_info.clone()).unwrap_or_default();
+        let mut config = config_of(cluster, user).map_err(|why| format!("cluster {:?}: {why}", context.cluster))?;
+        if let Some(namespace) = context.namespace.clone().filter(|namespace| !namespace.is_empty()) {
+            config.default_namespace = namespace;
+        }
+        Ok(config)
+    }
+}
+
+fn config_of(mut cluster: Cluster, mut user: AuthInfo) -> Result<Config, BoxError> {
+    normalize(&mut cluster, &mut user);
+    let loaded = ExecAuthCluster::try_from(&cluster)?;
+    let server = cluster.server.ok_or("server is not set")?;
+    let mut config = Config::new(server.parse().map_err(|why| format!("server is not a URL: {why}"))?);
+    if let Some(pem) = &loaded.certificate_authority_data {
+        let roots = certificate::from_pem(pem).map_err(|why| format!("certificate-authority: {why}"))?;
+        config.root_cert = Some(roots.iter().map(|root| root.to_vec()).collect());
+    }
+    if cluster.certificate_authority_data.is_none() {
+        config.root_cert_file = cluster.certificate_authority.map(PathBuf::from);
+    }
+    config.proxy_url = cluster.proxy_url.map(|url| url.parse()).transpose().map_err(|_| "proxy-url is not a URL")?;
+    config.accept_invalid_certs = cluster.insecure_skip_tls_verify.unwrap_or_default();
+    config.disable_compression = cluster.disable_compression.unwrap_or_default();
+    config.tls_server_name = cluster.tls_server_name;
+    if let Some(exec) = user.exec.as_mut().filter(|exec| exec.provide_cluster_info) {
+        exec.cluster = Some(loaded);
+    }
+    config.auth_info = user;
+    Ok(config)
+}
+
+fn normalize(cluster: &mut Cluster, user: &mut AuthInfo) {
+    if let Some(base64) = &mut cluster.certificate_authority_data {
+        base64.retain(|c| !c.is_ascii_whitespace());
+    }
+    unset_empty([&mut cluster.server, &mut cluster.proxy_url, &mut cluster.tls_server_name]);
+    unset_empty([&mut cluster.certificate_authority_data, &mut user.client_certificate_data]);
+    unset_empty([&mut user.username, &mut user.impersonate, &mut user.impersonate_uid]);
+    for secret in [&mut user.token, &mut user.password, &mut user.client_key_data] {
+        secret.take_if(|secret| secret.expose_secret().is_empty());
+    }
+    for path in
+        [&mut cluster.certificate_authority, &mut user.client_certificate, &mut user.client_key, &mut user.token_file]
+    {
+        // kube has already joined an empty path to the directory of the kubeconfig.
+        path.take_if(|path| path.is_empty() || path.ends_with(is_separator));
+    }
+}
+
+fn unset_empty<const N: usize>(fields: [&mut Option<String>; N]) {
+    for field in fields {
+        field.take_if(|text| text.is_empty());
+    }
+}
+
+fn unreadable(path: &Path, source: KubeconfigError) -> StackError {
+    let source: BoxError = match source {
+        KubeconfigError::Parse(error) => {
+            let line = error.location().map_or(0, |location| location.line());
+            format!("it is not a valid kubeconfig: see line {line}").into()
+        }
+        source => source.into(),
+    };
+    StackError::Kubeconfig { path: path.display().to_string(), source }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::failure::no_answer;
+
+    const CLUSTERS: &str = "
+current-context: a
+clusters:
+- {name: a, cluster: {server: 'https://a.test'}}
+- {name: b, cluster: {server: 'https://b.test', proxy-url: 'http://own.test'}}
+contexts: [{name: a, context: {cluster: a}}, {name: b, context: {cluster: b}}]";
+
+    /// Loads inside a Pod, with `files` in `KUBECONFIG` after one that does not exist.
+    fn load(source: ConfigSource<'_>, files: &[&str]) -> Result<Config, String> {
+        let directory = tempfile::tempdir().unwrap();
+        let paths: Vec<_> = (0..=files.len()).map(|n| directory.path().join(format!("file-{n}"))).collect();
+        for (path, text) in paths[1..].iter().zip(files) {
+            std::fs::write(path, text).unwrap();
+        }
+        let variables = |name: &str| match name {
+            "KUBECONFIG" => std::env::join_paths(&paths).ok(),
+            "HTTPS_PROXY" => Some("http://proxy.test".into()),
+            "NO_PROXY" => Some("b.test".into()),
+            _ => None,
+        };
+        let pod = Config::new(Uri::from_static("https://pod.test"));
+        source.load_in(&variables, None, Some(pod)).map_err(|error| no_answer(&error).message.to_string())
+    }
+
+    fn context(name: &str) -> ConfigSource<'_> {
+        ConfigSource { context: Some(name), prefer_service_account: true, ..ConfigSource::default() }
+    }
+
+    #[test]
+    fn the_first_current_context_that_is_not_empty_wins() {
+        let config = load(ConfigSource::default(), &["", "current-context: ''", "current-context: b", CLUSTERS]);
+        assert_eq!(config.unwrap().cluster_url, "https://b.test/");
+    }
+
+    #[test]
+    fn the_service_account_is_first_for_controllers_and_last_for_clients() {
+        assert_eq!(load(context(""), &[CLUSTERS]).unwrap().cluster_url, "https://pod.test/");
+        assert_eq!(load(context("b"), &[CLUSTERS]).unwrap().cluster_url, "https://b.test/");
+        assert_eq!(load(ConfigSource::default(), &[CLUSTERS]).unwrap().cluster_url, "https://a.test/");
+        assert_eq!(load(ConfigSource::default(), &[]).unwrap().cluster_url, "https://pod.test/");
+        assert!(matches!(ConfigSource::default().load_in(&|_| None, None, None), Err(StackError::NoCluster(_))));
+    }
+
+    #[test]
+    fn an_unknown_context_or_a_broken_file_never_selects_another_cluster() {
+        let error = load(context("c"), &[CLUSTERS]).unwrap_err();
+        assert!(error.ends_with(r#"context "c" does not exist; the contexts are ["a", "b"]"#), "{error}");
+        assert!(load(context("c"), &[]).is_err());
+        let error = load(ConfigSource::default(), &[CLUSTERS, "users: ["]).unwrap_err();
+        assert!(error.contains("file-2 cannot be used"), "{error}");
+    }
+
+    #[test]
+    fn no_proxy_applies_to_the_final_server_and_not_to_proxy_url() {
+        let proxy = |source| load(source, &[CLUSTERS]).unwrap().proxy_url;
+        let server = Uri::from_static("https://b.test");
+        assert_eq!(proxy(context("a")).unwrap(), "http://proxy.test/");
+        assert_eq!(proxy(context("b")).unwrap(), "http://own.test/");
+        assert_eq!(proxy(ConfigSource { server: Some(&server), ..context("a") }), None);
+    }
+
+    #[test]
+    fn empty_fields_are_unset() {
+        let file = "
+clusters: [{name: a, cluster: {server: 'https://a.test', certificate-authority: '', tls-server-name: ''}}]
+users: [{name: a, user: {token: '', tokenFile: '', client-key: '', client-certificate-data: '', as: ''}}]
+contexts: [{name: a, context: {cluster: a, user: a, namespace: ''}}]";
+        let config = load(context("a"), &[file]).unwrap();
+        assert_eq!(serde_json::to_string(&config.auth_info).unwrap(), "{}");
+        assert_eq!((config.root_cert, config.tls_server_name, &*config.default_namespace), (None, None, "default"));
+    }
+}

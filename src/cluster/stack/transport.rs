@@ -1,0 +1,128 @@
+//! Sends a request with the current credential, and resends it if the server cannot have processed it.
+//!
+//! Resending happens inside the caller's future, so the caller's deadline covers it, including the end of leadership.
+
+use std::error::Error;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::AUTHORIZATION;
+use http::{Request, Response, StatusCode};
+use http_body_util::{Either, Full};
+use hyper::body::Incoming;
+use hyper_rustls::{HttpsConnector, ResolveServerName};
+use hyper_util::client::legacy;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use kube::client::Body;
+use serde_json::json;
+use tokio_rustls::rustls::ClientConfig;
+use tokio_rustls::rustls::sign::SingleCertAndKey;
+use tower::BoxError;
+
+use super::certificate::Identity;
+use super::credentials::{Credential, Credentials};
+use super::dial::Dialer;
+use super::{CONNECTION_WINDOW, PROBE_AFTER, PROBE_TIMEOUT, STREAM_WINDOW};
+
+/// The delay before each resend. In a burst, one request can meet several GOAWAY frames in a row.
+const RESEND_DELAYS_MS: [u64; 12] = [0, 0, 0, 1, 2, 4, 8, 16, 32, 64, 128, 256];
+
+type Pool = legacy::Client<HttpsConnector<Dialer>, Body>;
+type ResponseBody = Either<Incoming, Full<Bytes>>;
+pub(super) type ServerNames = Arc<dyn ResolveServerName + Send + Sync>;
+
+pub(super) struct Transport {
+    credentials: Arc<Credentials>,
+    dialer: Dialer,
+    tls: ClientConfig,
+    names: ServerNames,
+    /// The connections, and the client certificate that they present.
+    pool: Mutex<Option<(Option<Identity>, Arc<Pool>)>>,
+}
+
+impl Transport {
+    pub(super) fn new(credentials: Arc<Credentials>, dialer: Dialer, tls: ClientConfig, names: ServerNames) -> Self {
+        Self { credentials, dialer, tls, names, pool: Mutex::default() }
+    }
+
+    pub(super) async fn send(self: Arc<Self>, request: Request<Body>) -> Result<Response<ResponseBody>, BoxError> {
+        let (head, body) = request.into_parts();
+        let request = Request::from_parts(head, body.collect_bytes().await?);
+        let credential = self.credentials.get().await?;
+        let mut response = self.deliver(&request, &credential).await?;
+        if response.status() == StatusCode::UNAUTHORIZED {
+            match self.credentials.on_rejected(&credential).await {
+                Ok(Some(renewed)) => response = self.deliver(&request, &renewed).await?,
+                Ok(None) => {}
+                Err(cause) => return Ok(unauthorized(&cause)),
+            }
+        }
+        Ok(response.map(Either::Left))
+    }
+
+    async fn deliver(&self, request: &Request<Bytes>, credential: &Credential) -> Result<Response<Incoming>, BoxError> {
+        let pool = self.pool(credential);
+        let mut delays_ms = RESEND_DELAYS_MS.into_iter();
+        loop {
+            let mut attempt = request.clone().map(Body::from);
+            if let Some(header) = &credential.header {
+                attempt.headers_mut().insert(AUTHORIZATION, header.clone());
+            }
+            match (pool.request(attempt).await, delays_ms.next()) {
+                (Err(error), Some(delay_ms)) if is_unprocessed(&error, request) => {
+                    tracing::debug!(?error, "resending a request that the server did not process");
+                    tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+                }
+                (result, _) => return Ok(result?),
+            }
+        }
+    }
+
+    /// A new client certificate needs new connections. Requests and watches in flight finish on the old ones.
+    fn pool(&self, credential: &Credential) -> Arc<Pool> {
+        let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
+        pool.take_if(|(identity, _)| *identity != credential.identity);
+        pool.get_or_insert_with(|| (credential.identity.clone(), Arc::new(self.new_pool(credential)))).1.clone()
+    }
+
+    fn new_pool(&self, credential: &Credential) -> Pool {
+        let mut tls = self.tls.clone();
+        if let Some(identity) = &credential.identity {
+            tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(identity.key.clone()));
+        }
+        legacy::Client::builder(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .http2_initial_stream_window_size(STREAM_WINDOW)
+            .http2_initial_connection_window_size(CONNECTION_WINDOW)
+            .http2_keep_alive_interval(PROBE_AFTER)
+            .http2_keep_alive_timeout(PROBE_TIMEOUT)
+            .build(HttpsConnector::new(self.dialer.clone(), tls, false, self.names.clone()))
+    }
+}
+
+/// Whether the error proves that the request had no effect (RFC 9113, section 8.7).
+fn is_unprocessed(error: &legacy::Error, request: &Request<Bytes>) -> bool {
+    std::iter::successors(error.source(), |&cause| cause.source()).any(|cause| {
+        if let Some(error) = cause.downcast_ref::<h2::Error>() {
+            // h2 reports the server's GOAWAY only on streams above its last stream ID.
+            return error.is_remote() && (error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
+        }
+        // When a connection closes, hyper cancels the queued requests. The one that was waiting for a free stream gets
+        // a "user" error instead: its headers may have been sent, but not its body.
+        let harmless_headers = request.method().is_safe() || !request.body().is_empty();
+        cause
+            .downcast_ref::<hyper::Error>()
+            .is_some_and(|error| error.is_canceled() || error.is_user() && harmless_headers)
+    })
+}
+
+/// A 401 response with the reason why there is no better credential. An error would leave the outcome unknown.
+fn unauthorized(cause: &str) -> Response<ResponseBody> {
+    let status = json!({"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 401,
+        "reason": "Unauthorized", "message": cause});
+    let mut response = Response::new(Either::Right(Full::from(status.to_string())));
+    *response.status_mut() = StatusCode::UNAUTHORIZED;
+    response
+}

@@ -1,0 +1,92 @@
+//! Loads the credentials of a kubeconfig's user: inline values, files, or an exec plugin.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use futures::future::BoxFuture;
+use http::HeaderValue;
+use kube::config::{AuthInfo, ExecConfig};
+use secrecy::ExposeSecret;
+use tower::BoxError;
+
+use super::certificate::Identity;
+use super::credentials::{Credential, Renewal, Source, basic, bearer};
+use super::{StackError, plugin};
+use crate::file::read_regular;
+
+/// The kubelet replaces a token file several minutes before the token expires.
+const REREAD_FILES: Duration = Duration::from_secs(60);
+
+/// Refreshing can invalidate the refresh token that kubectl has stored, and we never write a kubeconfig.
+const OIDC: &str = "the id-token of auth-provider oidc is expired or invalid, and this program does not refresh it: \
+                    run a kubectl command and restart, or use an exec plugin such as kubelogin";
+
+impl Source for AuthInfo {
+    fn load(&self) -> BoxFuture<'_, Result<Credential, StackError>> {
+        Box::pin(async {
+            let identity = identity(self).map_err(StackError::Credentials)?;
+            let Some(exec) = active_plugin(self) else {
+                return Ok(Credential { header: header(self)?, identity, expires: None });
+            };
+            let issued = plugin::run(exec).await.map_err(StackError::Credentials)?;
+            Ok(Credential { identity: issued.identity.or(identity), ..issued })
+        })
+    }
+
+    fn renewal(&self) -> Renewal {
+        if self.auth_provider.as_ref().is_some_and(|provider| provider.name == "oidc") {
+            Renewal::Never { hint: Some(OIDC) }
+        } else if active_plugin(self).is_some() {
+            Renewal::OnExpiry
+        } else if self.token_file.is_some() || self.client_certificate.is_some() {
+            Renewal::Every(REREAD_FILES)
+        } else {
+            Renewal::Never { hint: None }
+        }
+    }
+}
+
+/// A token or password overrides the plugin.
+fn active_plugin(user: &AuthInfo) -> Option<&ExecConfig> {
+    let has_token = user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some();
+    user.exec.as_ref().filter(|_| !has_token && user.password.is_none())
+}
+
+fn header(user: &AuthInfo) -> Result<Option<HeaderValue>, StackError> {
+    if let Some(path) = &user.token_file {
+        return read_token(Path::new(path))
+            .map(Some)
+            .map_err(|source| StackError::TokenFile { path: path.clone(), source });
+    }
+    let header = match (&user.username, &user.password, &user.token) {
+        (Some(name), Some(password), _) => basic(name, password.expose_secret()),
+        (_, _, Some(token)) => bearer(token.expose_secret().as_bytes()),
+        _ => return Ok(None),
+    };
+    header.map(Some).ok_or(StackError::Token)
+}
+
+fn read_token(path: &Path) -> io::Result<HeaderValue> {
+    bearer(&read_regular(path)?).ok_or_else(|| io::Error::new(ErrorKind::InvalidData, "it holds no token"))
+}
+
+fn identity(user: &AuthInfo) -> Result<Option<Identity>, BoxError> {
+    let chain = pem("client-certificate", user.client_certificate_data.as_deref(), user.client_certificate.as_deref())?;
+    let key_data = user.client_key_data.as_ref().map(ExposeSecret::expose_secret);
+    match (chain, pem("client-key", key_data, user.client_key.as_deref())?) {
+        (Some(chain), Some(key)) => Identity::from_pem(&chain, &key).map(Some),
+        (None, None) => Ok(None),
+        _ => Err("client-certificate and client-key must be set together".into()),
+    }
+}
+
+fn pem(field: &str, base64: Option<&str>, path: Option<&str>) -> Result<Option<Vec<u8>>, String> {
+    let decode = |text: &str| {
+        let text: String = text.split_ascii_whitespace().collect();
+        BASE64_STANDARD.decode(text).map_err(|_| format!("{field}-data is not base64"))
+    };
+    let read = |path: &str| read_regular(Path::new(path)).map_err(|why| format!("{field} {path:?}: {why}"));
+    base64.map(decode).or_else(|| path.map(read)).transpose()
+}
