@@ -4,7 +4,9 @@ kind: ControllerConfiguration
 clientConnection:
   # Requests that may go at once before --kube-api-qps holds; at least 1. Without --kube-api-qps it means nothing
   burst: 30
-  # Kubeconfig file; its current context is used. Default: the service account of the pod, else the file in KUBECONFIG, else ~/.kube/config
+  # Kubeconfig context to use, even in a pod. Default: the kubeconfig's current-context
+  # context:
+  # Kubeconfig file. Default: the service account of the pod, else the files in KUBECONFIG, else ~/.kube/config
   # kubeconfig:
   # Address of the API server, instead of the one in the kubeconfig ("https://10.0.0.1:6443"). Without any kubeconfig it is asked without credentials
   # master:
