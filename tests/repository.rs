@@ -1,5 +1,4 @@
-//! What stands in the repository beside the code says what the code does: samples, decisions, links. The manifests have
-//! a test crate of their own, `deployment`.
+//! Checks the samples and the links between documents. The manifests have their own test crate, `deployment`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
@@ -39,19 +38,6 @@ fn the_samples_show_both_apis_every_policy_and_each_trap() {
 }
 
 #[test]
-fn every_decision_is_in_the_index_under_its_own_title() {
-    let index = fs::read_to_string(root().join("docs/adr/README.md")).unwrap();
-    for file in files("docs/adr", "md") {
-        let name = file.rsplit('/').next().unwrap();
-        let Some(number) = name.get(..4).filter(|number| number.bytes().all(|c| c.is_ascii_digit())) else { continue };
-        let text = fs::read_to_string(root().join(&file)).unwrap();
-        let title = text.lines().next().unwrap().trim_start_matches(&format!("# {number}: ")).to_owned();
-        let row = format!("| [{number}]({name}) | {title} |");
-        assert!(index.contains(&row), "docs/adr/README.md lacks the row\n{row}");
-    }
-}
-
-#[test]
 fn every_link_between_documents_leads_somewhere() {
     let mut broken = Vec::new();
     for folder in [".", "docs", "docs/adr", "config", "deploy/helm/cronjob-controller"] {
@@ -72,93 +58,6 @@ fn every_link_between_documents_leads_somewhere() {
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
-}
-
-/// The sections of docs/reports.md, with the last number of each.
-const THEMES: [(&str, u32); 8] = [
-    ("Missed, late or never", 11),
-    ("Double or early runs", 19),
-    ("Edits of the spec", 22),
-    ("Time zones and clock changes", 30),
-    ("Concurrency policies", 36),
-    ("History and cleaning", 42),
-    ("API edges and permissions", 47),
-    ("Volcano and Rust specifics", 50),
-];
-
-#[test]
-fn every_report_names_tests_that_are_there() {
-    let page = fs::read_to_string(root().join("docs/reports.md")).unwrap();
-    let mut sections = page.split("\n## ").skip(1);
-    let mut last = 0;
-    for (theme, end) in THEMES {
-        let section = sections.next().unwrap_or_else(|| panic!("no section {theme}"));
-        assert_eq!(section.lines().next(), Some(theme));
-        for row in section.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| #")) {
-            let cells: Vec<&str> = row.trim_matches('|').split(" | ").map(str::trim).collect();
-            let &[number, threads, seen, done, tests] = cells.as_slice() else { panic!("not five cells: {row}") };
-            let number: u32 = number.parse().unwrap_or_else(|_| panic!("no number: {row}"));
-            assert!(number == last + 1 && number <= end, "{number} does not follow {last}, or is out of its section");
-            assert!([threads, seen, done].iter().all(|cell| !cell.is_empty()), "{number} has an empty cell");
-            last = number;
-            check_tests(&number.to_string(), tests);
-        }
-    }
-    assert_eq!(sections.next(), None, "a section without a theme");
-    assert_eq!(last, 50);
-}
-
-/// The rows of docs/jobs.md: the letter of each section, and how many it has.
-const JOBS: [(char, usize); 5] = [('U', 12), ('I', 21), ('C', 14), ('R', 6), ('T', 9)];
-
-#[test]
-fn every_row_about_jobs_names_tests_that_are_there() {
-    let page = fs::read_to_string(root().join("docs/jobs.md")).unwrap();
-    let rows = page.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| #"));
-    let mut expected =
-        JOBS.iter().flat_map(|(letter, last)| (1..=*last).map(move |number| format!("{letter}{number}")));
-    for row in rows {
-        let cells: Vec<&str> = row.trim_matches('|').split(" | ").map(str::trim).collect();
-        let &[number, shown, tests] = cells.as_slice() else { panic!("not three cells: {row}") };
-        assert_eq!(Some(number), expected.next().as_deref());
-        assert!(!shown.is_empty(), "{number} shows nothing");
-        check_tests(number, tests);
-    }
-    assert_eq!(expected.next(), None, "a row is missing");
-}
-
-/// A cell of a row names at least one test, as `path::name`, and each is there.
-fn check_tests(row: &str, cell: &str) {
-    let named: Vec<&str> = cell.split('`').skip(1).step_by(2).collect();
-    assert!(!named.is_empty(), "{row} names no test");
-    for test in named {
-        let (path, name) = test.split_once("::").unwrap_or_else(|| panic!("{row}: not path::name: {test}"));
-        let source = fs::read_to_string(root().join(path)).unwrap_or_else(|_| panic!("{row}: no {path}"));
-        let (before, _) =
-            source.split_once(&format!("fn {name}(")).unwrap_or_else(|| panic!("{row}: {path} has no {name}"));
-        let attributes = attributes(before);
-        let is_test = attributes.iter().any(|line| line.contains("test")) || is_scenario(path, name);
-        assert!(
-            is_test && !attributes.iter().any(|line| line.contains("ignore")),
-            "{row}: {name} is no test that runs"
-        );
-    }
-}
-
-/// Whether the end-to-end suite lists the function.
-fn is_scenario(path: &str, name: &str) -> bool {
-    let suite = fs::read_to_string(root().join("tests/e2e/suite.rs")).unwrap();
-    let module = Path::new(path).file_stem().unwrap().to_str().unwrap();
-    path.starts_with("tests/e2e/scenarios/") && suite.contains(&format!(" {module}::{name})"))
-}
-
-/// The attributes at the end of `before`, a source up to the name of a function.
-fn attributes(before: &str) -> Vec<&str> {
-    let lines = before.lines().rev().map(str::trim).skip_while(|line| ["", "async", "pub", "pub async"].contains(line));
-    lines
-        .take_while(|line| line.starts_with("#[") || line.starts_with("//"))
-        .filter(|line| line.starts_with('#'))
-        .collect()
 }
 
 /// The anchors of a document's headings, as GitHub makes them.

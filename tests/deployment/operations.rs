@@ -1,12 +1,15 @@
-//! The tables of docs/operations.md are made of what the binary says. `UPDATE_DOCS=1 cargo test --test deployment` writes them anew.
+//! The tables of docs/reference.md are generated from the binary and the manifests. To update them:
+//! `UPDATE_DOCS=1 cargo test --test deployment -- operations --test-threads=1`.
+
+use std::collections::BTreeMap;
 
 use clap::CommandFactory;
 use cronjob_controller::cli::Args;
 
-use crate::objects::{read, root};
+use crate::objects::{installed, parse, read, rights, root};
 use crate::scrape::families;
 
-const DOCUMENT: &str = "docs/operations.md";
+const DOCUMENT: &str = "docs/reference.md";
 
 /// Compares what stands between `<!-- NAME -->` and `<!-- /NAME -->` with `made`, or writes it.
 fn section_holds(name: &str, made: &str) {
@@ -53,4 +56,19 @@ fn the_table_of_metrics_is_what_is_exported() {
         table.push_str(&format!("| `{name}` | {} | {} | {} |\n", family.kind, labels.join(", "), cell(&family.help)));
     }
     section_holds("metrics", &table);
+}
+
+#[test]
+fn the_table_of_permissions_is_what_the_roles_grant() {
+    let mut objects = installed();
+    objects.extend(parse(&read("deploy/kustomize/components/jobs/rbac.yaml")));
+    let mut rows: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    for (role, group, resource, verb) in rights(&objects) {
+        rows.entry((role, group, resource)).or_default().push(verb);
+    }
+    let mut table = String::from("| role | API group | resource or URL | verbs |\n|---|---|---|---|\n");
+    for ((role, group, resource), verbs) in rows {
+        table.push_str(&format!("| {role} | {group} | `{resource}` | {} |\n", verbs.join(", ")));
+    }
+    section_holds("permissions", &table);
 }
