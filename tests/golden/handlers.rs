@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::compare::Event;
 use crate::loader::load;
 use crate::oracle::time;
+use crate::outdated::{assert_at_most, is_outdated};
 use crate::peers::{Arithmetic, Rules, Time, effective, panics};
 use crate::server::text;
 
@@ -113,11 +114,21 @@ impl Vector {
         Some(arithmetic.delay_ms().unwrap_or(0).max(0))
     }
 
+    /// `queue` with the oracle's delay, if the recorded delay predates a change of the zone's rules.
+    fn under_current_zone_rules(&self, queue: &[Queued]) -> Option<Vec<Queued>> {
+        let [queued] = queue else { return None };
+        let delay_ms = Some(self.delay_ms(&Rule::ALL.iter().copied().collect())?);
+        let anchor = time(&self.new, "/status/lastScheduleTime").or(time(&self.new, "/metadata/creationTimestamp"));
+        is_outdated(&self.schedule(&self.new), self.local(), anchor, self.now)
+            .then(|| vec![Queued { delay_ms, ..queued.clone() }])
+    }
+
     /// What the record demands of us, and the rule that touches it, if one does.
     fn wanted(&self, flavor: Flavor) -> (Vec<Queued>, Vec<Event>, Option<Rule>) {
         let mut queue: Vec<Queued> = self.expect.queue.iter().cloned().map(Queued::at_once_if_negative).collect();
-        let edited =
-            self.kind == "updateCronJob" && self.old.as_ref().is_some_and(|old| old["spec"] != self.new["spec"]);
+        // Volcano parses the schedule only if it or the zone changed, and never on a resync.
+        let changed = |field| self.old.as_ref().is_some_and(|old| old.pointer(field) != self.new.pointer(field));
+        let edited = changed("/metadata/resourceVersion") && (changed("/spec/schedule") || changed("/spec/timeZone"));
         if flavor == Flavor::Volcano && edited && panics(&self.schedule(&self.new)) {
             assert!(self.expect.panic.is_some(), "{}: the parser of the peer panics", self.id);
             let message = format!("unparseable schedule for cronjob: {}", text(&self.new, "/spec/schedule"));
@@ -137,14 +148,19 @@ impl Vector {
 
 fn check_file(name: &str, total: usize, flavor: Flavor) {
     let vectors: Vec<Vector> = load(name, total);
-    let mut wrong = Vec::new();
+    let (mut wrong, mut outdated) = (Vec::new(), 0);
     let mut by_rule: BTreeMap<&str, usize> = BTreeMap::new();
     for vector in &vectors {
         let reaction = vector.ours(flavor);
         let ours: (Vec<_>, Vec<_>) =
             (reaction.operations.iter().map(Queued::of).collect(), reaction.events.iter().map(Event::of).collect());
-        let (queue, events, rule) = vector.wanted(flavor);
-        if let Some(rule) = rule {
+        let (mut queue, events, rule) = vector.wanted(flavor);
+        if ours.0 != queue
+            && let Some(current) = vector.under_current_zone_rules(&queue)
+        {
+            queue = current;
+            outdated += 1;
+        } else if let Some(rule) = rule {
             *by_rule.entry(rule.name()).or_default() += 1;
         }
         if ours != (queue.clone(), events.clone()) {
@@ -155,8 +171,9 @@ fn check_file(name: &str, total: usize, flavor: Flavor) {
     println!(
         "{name}: {} vectors, {} in full agreement with the peer, by rules {by_rule:?}",
         vectors.len(),
-        vectors.len() - touched
+        vectors.len() - touched - outdated
     );
+    assert_at_most(name, outdated, 0);
     assert!(wrong.is_empty(), "{name}: {} wrong, first {:#?}", wrong.len(), &wrong[..wrong.len().min(8)]);
 }
 

@@ -15,6 +15,7 @@ use serde_json::json;
 
 use crate::compare::Event;
 use crate::loader::load;
+use crate::outdated::{assert_at_most, is_outdated};
 use crate::peers::{Arithmetic, Recent, Rules, Time, effective};
 
 #[derive(Deserialize)]
@@ -183,6 +184,14 @@ impl Vector {
         (step.take_events().iter().map(Event::of).collect(), created)
     }
 
+    /// Whether the record predates a change of its zone's rules, and the product matches the oracle under the new ones.
+    fn is_outdated(&self) -> bool {
+        let anchor = self.last_schedule_time.unwrap_or(self.creation_timestamp);
+        is_outdated(&self.expect.effective_schedule, self.local(), Some(anchor), self.now)
+            && Timetable::new(&self.cronjob(), self.last_schedule_time, self.local(), None, self.now)
+                .is_ok_and(|ours| Results::ours(&ours, self.now) == self.oracle(&Rule::ALL.iter().copied().collect()))
+    }
+
     /// Problems, and the rules that touch the vector.
     fn check(&self) -> (Vec<String>, Vec<Rule>) {
         let mut wrong = Vec::new();
@@ -217,7 +226,7 @@ impl Vector {
             format!("{:?}", Results::recorded(expect).as_ref()),
         );
         compare("ours", format!("{:?}", Results::ours(&timetable, self.now)), format!("{wanted:?}"));
-        let touching: Vec<Rule> = if theirs == wanted {
+        let mut touching: Vec<Rule> = if theirs == wanted {
             Vec::new()
         } else {
             let changes = |rule: &&Rule| {
@@ -237,6 +246,9 @@ impl Vector {
             // Rule `minute-taken`.
             let minute = |at: &Time| at.timestamp().div_euclid(60);
             let run = due.filter(|at| self.last_schedule_time.as_ref().map(minute) != Some(minute(at)));
+            if run != due && !touching.contains(&Rule::MinuteTaken) {
+                touching.push(Rule::MinuteTaken);
+            }
             compare("run", format!("{:?}", created.as_ref().map(|(at, ..)| *at)), format!("{run:?}"));
             let many = events.contains(&too_many());
             let wants_many = due.is_some() && wanted.due.as_ref().is_ok_and(|(_, _, missed)| missed == "many");
@@ -267,10 +279,14 @@ impl Vector {
 fn schedule_arithmetic_agrees_on_every_vector() {
     let vectors: Vec<Vector> = load("k8s-helpers", 3_012);
     let mut wrong = Vec::new();
-    let mut agree = 0;
+    let (mut agree, mut outdated) = (0, 0);
     let mut by_rule: BTreeMap<&str, usize> = BTreeMap::new();
     for vector in &vectors {
         let (problems, touching) = vector.check();
+        if !problems.is_empty() && vector.is_outdated() {
+            outdated += 1;
+            continue;
+        }
         wrong.extend(problems);
         agree += usize::from(touching.is_empty());
         for rule in touching {
@@ -281,5 +297,6 @@ fn schedule_arithmetic_agrees_on_every_vector() {
     for (rule, count) in &by_rule {
         println!("  {rule:24} {count}");
     }
+    assert_at_most("k8s-helpers", outdated, 0);
     assert!(wrong.is_empty(), "{} wrong, first {:#?}", wrong.len(), &wrong[..wrong.len().min(8)]);
 }

@@ -8,6 +8,7 @@ mod handlers;
 mod helpers;
 mod loader;
 mod oracle;
+mod outdated;
 mod peers;
 mod schedule;
 mod server;

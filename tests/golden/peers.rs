@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use cronjob_controller::reconcile::Rule;
 use cronjob_controller::schedule::{Schedule, Timing, Zone};
 
@@ -101,6 +101,10 @@ impl Arithmetic<'_> {
     }
 
     fn last_of_chain(&self, first: Time) -> Time {
+        // `@every` always depends on its start, so the jump after `LONG` steps would leave its grid.
+        if let Timing::Every { delay_s } = self.schedule.timing() {
+            return self.now.trunc_subsecs(0) - TimeDelta::seconds((self.now - first).num_seconds() % delay_s);
+        }
         let mut newest = first;
         for step in 0.. {
             match self.next(newest) {

@@ -1,12 +1,11 @@
 //! The schedule vectors: parsing and `next`, every line.
 
-use chrono::{DateTime, FixedOffset, Offset, TimeZone, Utc};
+use chrono::{DateTime, FixedOffset, Utc};
 use cronjob_controller::schedule::{Schedule, Timing, Zone};
 use serde::Deserialize;
 
 use crate::loader::load;
-
-const DAY_S: i64 = 86_400;
+use crate::outdated::{assert_at_most, zone_changed};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -77,12 +76,7 @@ fn check_next(vector: &Next) -> Result<(), String> {
 /// too, at any time between the first and the last instant of the vector.
 fn is_of_older_law(vector: &Next) -> bool {
     let Some(today) = Schedule::parse(&vector.text()).ok().and_then(|schedule| schedule.zone()) else { return false };
-    let Ok(then) = today.name().parse::<chrono_tz::Tz>() else { return false };
-    let last = vector.next.last().map_or(vector.from.timestamp(), DateTime::timestamp);
-    let mut instants = (vector.from.timestamp() - DAY_S..=last + DAY_S)
-        .step_by(3_600)
-        .map(|at| DateTime::from_timestamp(at, 0).unwrap());
-    instants.any(|at| today.offset_s(at) != then.offset_from_utc_datetime(&at.naive_utc()).fix().local_minus_utc())
+    zone_changed(today, vector.next.iter().copied().chain([vector.from.to_utc()]))
 }
 
 /// Checks all `total` vectors of a file, of which `outdated` may differ because a zone's law has changed since.
@@ -93,11 +87,8 @@ fn check_all(name: &str, total: usize, outdated: usize) {
     let (old, failures): (Vec<_>, Vec<_>) = failures.partition(|(is_old, _)| *is_old);
     let (all, old) = (vectors.len(), old.len());
     let hangs = vectors.iter().filter(|vector| vector.hang).count();
-    println!(
-        "{name}: {} of {all} agree, {hangs} of them hang in Go; {old} are of an older law",
-        all - old - failures.len()
-    );
-    assert!(old <= outdated, "{old} of an older law");
+    println!("{name}: {} of {all} agree, {hangs} of them hang in Go", all - old - failures.len());
+    assert_at_most(name, old, outdated);
     assert!(failures.is_empty(), "{} differ, first {:#?}", failures.len(), &failures[..failures.len().min(10)]);
 }
 

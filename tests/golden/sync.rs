@@ -18,7 +18,8 @@ use serde_json::Value;
 use crate::compare::{Account, Event};
 use crate::loader::load;
 use crate::oracle::{self, Inputs};
-use crate::peers::{Rules, Time};
+use crate::outdated::{assert_at_most, is_outdated};
+use crate::peers::{Rules, Time, effective};
 use crate::server::{Api, Server, text};
 
 #[derive(Deserialize)]
@@ -131,6 +132,13 @@ impl Vector {
         Zone::load(&self.process_time_zone, Zone::UTC).unwrap()
     }
 
+    fn is_outdated(&self, cronjob: &Value) -> bool {
+        let schedule = effective(text(cronjob, "/spec/schedule"), cronjob["spec"]["timeZone"].as_str(), self.local());
+        let anchor =
+            oracle::time(cronjob, "/status/lastScheduleTime").or(oracle::time(cronjob, "/metadata/creationTimestamp"));
+        is_outdated(&schedule, self.local(), anchor, self.now)
+    }
+
     fn server(&self, flavor: Flavor, cronjob: &Value) -> Server<'_> {
         let now = self.now.to_rfc3339_opts(chrono::SecondsFormat::Secs, true);
         Server::new(flavor, &self.api, cronjob, &self.jobs, now)
@@ -193,6 +201,7 @@ fn without_type(mut body: Value) -> Value {
 #[derive(Default)]
 struct Tally {
     agree: usize,
+    outdated: usize,
     by_rule: BTreeMap<&'static str, usize>,
     wrong: Vec<String>,
 }
@@ -230,6 +239,12 @@ impl Tally {
             touching.push(Rule::NeverAsleep);
         }
         let mut record = theirs.differences(&vector.expect);
+        // Only the record is outdated; the product must still match the oracle.
+        if !record.is_empty() && vector.is_outdated(cronjob) {
+            self.outdated += 1;
+            let differences = ours.differences(&wanted).into_iter().chain(asleep);
+            return self.wrong.extend(differences.map(|difference| format!("{} (ours) {difference}", vector.id)));
+        }
         if theirs.panic.is_some() != vector.expect.panic.is_some() {
             record.push("panic".to_owned());
         }
@@ -255,7 +270,7 @@ impl Tally {
     }
 }
 
-fn check_file(name: &str, total: usize, flavor: Flavor) {
+fn check_file(name: &str, total: usize, outdated: usize, flavor: Flavor) {
     let vectors: Vec<Vector> = load(name, total);
     let mut tally = Tally::default();
     for vector in &vectors {
@@ -265,16 +280,17 @@ fn check_file(name: &str, total: usize, flavor: Flavor) {
     for (rule, count) in &tally.by_rule {
         println!("  {rule:24} {count}");
     }
+    assert_at_most(name, tally.outdated, outdated);
     let first: Vec<_> = tally.wrong.iter().take(12).collect();
     assert!(tally.wrong.is_empty(), "{name}: {} fields are wrong, first\n{first:#?}", tally.wrong.len());
 }
 
 #[test]
 fn kubernetes_steps_agree_on_every_vector() {
-    check_file("k8s-sync", 2_260, Flavor::Kubernetes);
+    check_file("k8s-sync", 2_260, 2, Flavor::Kubernetes);
 }
 
 #[test]
 fn volcano_steps_agree_on_every_vector() {
-    check_file("volcano-sync", 1_480, Flavor::Volcano);
+    check_file("volcano-sync", 1_480, 0, Flavor::Volcano);
 }
