@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 
 use super::history::encode_history;
 use super::time::rfc3339;
+use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
 use crate::model::{
     CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference, RUN_FINALIZER, WallTime,
@@ -34,7 +35,10 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
     if let Some(scheduled) = &scheduled {
         annotations.insert(wire.scheduled_annotation.to_owned(), scheduled);
     }
-    let managed = managed_by.and_then(|name| with_manager(template.spec_json.as_deref()?, name));
+    let spec = template.spec_json.as_deref();
+    let defaulted = spec.filter(|_| flavor == Flavor::Volcano).and_then(without_zero_values);
+    let spec = defaulted.as_deref().or(spec);
+    let managed = managed_by.and_then(|name| with_manager(spec?, name));
     let body = JobBody {
         api_version: wire.api_version,
         kind: "Job",
@@ -53,7 +57,7 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
                 block_owner_deletion: true,
             }],
         },
-        spec: raw(managed.as_deref().or(template.spec_json.as_deref())),
+        spec: raw(managed.as_deref().or(spec)),
     };
     to_vec(&body)
 }
@@ -268,6 +272,25 @@ mod tests {
             body["metadata"]["annotations"],
             json!({"volcano.sh/cronjob-scheduled-timestamp": "2025-01-15T18:30:00+08:00"})
         );
+    }
+
+    #[test]
+    fn a_volcano_job_omits_zero_values_only_where_the_crd_has_a_default() {
+        let containers = |port: Value| json!([{"ports": [{"protocol": "UDP"}, port], "env": [{"value": ""}]}]);
+        let tasks = |topology: Value, containers: Value, volumes: Value| {
+            json!([{}, {"partitionPolicy": {"networkTopology": topology}, "template": {
+                "metadata": {"labels": {"protocol": "", "queue": ""}},
+                "spec": {"containers": containers, "initContainers": containers, "ephemeralContainers": containers,
+                    "volumes": volumes}}}])
+        };
+        let volumes = json!([{"rbd": {"pool": "", "user": "", "keyring": ""}}, {"iscsi": {"iscsiInterface": ""}},
+            {"scaleIO": {"fsType": "", "storageMode": ""}}, {"azureDisk": {"fsType": ""}}]);
+        let template = json!({"spec": {"queue": "", "maxRetry": 0, "networkTopology": {"mode": ""},
+            "tasks": tasks(json!({"mode": ""}), containers(json!({"protocol": ""})), volumes)}});
+        let volumes = json!([{"rbd": {}}, {"iscsi": {}}, {"scaleIO": {}}, {"azureDisk": {"fsType": ""}}]);
+        let expected = json!({"networkTopology": {}, "tasks": tasks(json!({}), containers(json!({})), volumes)});
+        assert_eq!(body(Flavor::Volcano, template.clone())["spec"], expected);
+        assert_eq!(body(Flavor::Kubernetes, template.clone())["spec"], template["spec"]);
     }
 
     #[test]

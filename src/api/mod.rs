@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - What differs between `batch/v1` and `batch.volcano.sh/v1alpha1` is a row of [`Wire`]; nothing else asks which API it serves,
-//!   except where the shape of a status differs.
+//!   except where the shape of a status differs, and for the defaults of Volcano's Jobs.
 //! - Decoding is lenient about what is missing (null, absent and empty mean the zero value, as in the peers) and strict about
 //!   types: a field of the wrong type is a [`DecodeError`] that names object and field, and never a panic.
 //! - A Job or Pod template is kept as the JSON texts that came, so that fields unknown here reach the Job or Pod unchanged.
@@ -21,6 +21,7 @@ mod pod;
 mod pod_body;
 mod selector;
 mod time;
+mod volcano_defaults;
 mod wire;
 
 pub use batch_job::decode_batch_job;
