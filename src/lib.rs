@@ -12,14 +12,17 @@ pub mod clock;
 pub mod cluster;
 pub mod controllers;
 pub mod engine;
+mod escape;
 pub mod file;
 pub mod jobs;
 pub mod latest;
 mod lru;
+mod manifest;
 pub mod model;
 pub mod reconcile;
 #[cfg(feature = "sandbox")]
 pub mod sandbox;
 pub mod schedule;
+mod schema;
 pub mod telemetry;
 pub mod workqueue;

@@ -31,15 +31,18 @@ const ROOMS: &[Room] = &[
     Room { name: "clock", may_use: &["model", "latest"], never: &KUBERNETES },
     Room { name: "bucket", may_use: &["clock"], never: &KUBERNETES },
     Room { name: "file", may_use: &[], never: &RUNTIMES },
+    Room { name: "escape", may_use: &[], never: &RUNTIMES },
+    Room { name: "schema", may_use: &[], never: &RUNTIMES },
     Room { name: "schedule", may_use: &["model::WallTime"], never: &RUNTIMES },
     Room { name: "workqueue", may_use: &["clock"], never: &KUBERNETES },
-    Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file"], never: &KUBERNETES },
+    Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file", "escape"], never: &KUBERNETES },
     Room { name: "api", may_use: &["model"], never: &["tokio", "dashmap"] },
+    Room { name: "manifest", may_use: &["model", "schema", "api"], never: &["kube", "tokio", "clap"] },
     Room { name: "reconcile", may_use: &["model", "schedule"], never: &RUNTIMES },
     Room { name: "jobs", may_use: &["model"], never: &RUNTIMES },
     Room { name: "engine", may_use: &["workqueue", "clock", "latest", "model::WallTime"], never: &KUBERNETES },
     Room { name: "cluster", may_use: &["model", "latest", "lru", "clock", "bucket", "file", "telemetry"], never: &[] },
-    Room { name: "sandbox", may_use: &["model", "latest", "clock", "schedule"], never: &[] },
+    Room { name: "sandbox", may_use: &["model", "latest", "clock", "schema", "schedule"], never: &[] },
     Room {
         name: "controllers",
         may_use: &[
@@ -63,6 +66,8 @@ const ROOMS: &[Room] = &[
             "model",
             "clock",
             "file",
+            "escape",
+            "manifest",
             "schedule",
             "workqueue",
             "telemetry",
@@ -106,6 +111,17 @@ fn a_select_that_chooses_at_random_is_detected() {
     assert_eq!(count("tokio::select! { biased; () = a => {} }"), 0);
     assert_eq!(count("tokio::select! {\n// In order.\nbiased;\n() = a => {} }"), 0);
     assert_eq!(count("fn select(!: u8) {} // select! { () = a => {} }"), 0);
+}
+
+#[test]
+fn output_goes_through_the_modules_that_escape_it() {
+    // The shadow report is serialized JSON.
+    let writers = ["src/cli/terminal.rs", "src/telemetry/logs.rs", "src/cli/shadow.rs"].map(Path::new);
+    for source in sources().iter().filter(|source| !writers.contains(&source.path.as_path())) {
+        for call in ["print!(", "println!(", "io::stdout", "io::stderr"] {
+            assert!(!source.text.contains(call), "{} uses {call}; use cli::terminal or tracing", source.path.display());
+        }
+    }
 }
 
 #[test]

@@ -3,13 +3,14 @@
 //! One file for each command; `values` and `selection` hold the types of flags that more than one command reads. Exit codes:
 //! 0 done, 1 failed, 2 the input (command line, file, expression) is not valid.
 
-use std::io::{self, Write};
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
-use clap::{Parser, Subcommand};
+use clap::builder::Styles;
+use clap::{CommandFactory, Parser, Subcommand};
 
 use self::config::{Environment, Loaded};
+use self::terminal::print;
 use crate::schedule::TZDB_VERSION;
 
 pub mod completions;
@@ -25,9 +26,12 @@ pub mod run;
 mod samples;
 #[cfg(feature = "sandbox")]
 pub mod sandbox;
+#[cfg(feature = "sandbox")]
+mod sandbox_objects;
 pub mod selection;
 pub mod serving;
 pub mod shadow;
+mod terminal;
 #[cfg(feature = "sandbox")]
 mod timeline;
 pub mod values;
@@ -81,6 +85,12 @@ pub enum Command {
 /// Reads the command line of this process and does what it says.
 pub fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
+    // Without styles, any control character in a usage error comes from the input.
+    let matches = Args::command().styles(Styles::plain()).try_get_matches_from(&line);
+    if let Some(error) = matches.as_ref().err().filter(|error| error.use_stderr()) {
+        terminal::usage_error(error, &line);
+        return ExitCode::from(INVALID_INPUT);
+    }
     let Loaded { args, flags, warnings } = match config::load(&line, &Environment::of_process()) {
         Ok(loaded) => loaded,
         Err(error) => return error.tell(),
@@ -88,7 +98,7 @@ pub fn main() -> ExitCode {
     match args.command {
         Command::Run(args) => on_runtime(run::execute(*args, flags, warnings)),
         #[cfg(feature = "sandbox")]
-        Command::Sandbox(args) => on_runtime(sandbox::execute(*args)),
+        Command::Sandbox(args) => on_runtime(sandbox::run(*args, matches.as_ref().is_ok_and(sandbox::is_recursive))),
         Command::Next(args) => next::execute(&args),
         Command::Config(args) => config::execute(&args),
         Command::Completions(args) => completions::execute(&args),
@@ -110,24 +120,16 @@ fn on_runtime(command: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
     }
 }
 
-/// Writes to standard output. A reader that has seen enough (`| head`) is no failure of ours.
-fn print(text: &[u8]) -> io::Result<()> {
-    match io::stdout().write_all(text) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
-        _ => Ok(()),
-    }
-}
-
 /// Tells what is wrong with the input, a line each.
 fn invalid<T: std::fmt::Display>(faults: &[T]) -> ExitCode {
     for fault in faults {
-        eprintln!("error: {fault}");
+        terminal::error(fault);
     }
     ExitCode::from(INVALID_INPUT)
 }
 
 fn failed(error: &anyhow::Error) -> ExitCode {
-    eprintln!("error: {}", with_causes(error));
+    terminal::error(with_causes(error));
     ExitCode::FAILURE
 }
 
@@ -143,7 +145,6 @@ fn with_causes(error: &anyhow::Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_command_line_is_sound() {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::manifests::{self, Manifest};
+use crate::manifest::Manifests;
 
 macro_rules! sample {
     ($name:literal) => {
@@ -25,15 +25,12 @@ const SAMPLES: [(&str, &str); 10] = [
 ];
 
 /// All objects of the samples.
-///
-/// # Errors
-/// Never in practice: a test reads them.
-pub(super) fn read() -> anyhow::Result<Vec<Manifest>> {
-    let mut all = Vec::new();
+pub(super) fn read() -> Manifests {
+    let mut all = Manifests::default();
     for (name, text) in SAMPLES {
-        all.extend(manifests::parse(&Path::new("config/samples").join(name), text)?);
+        all.add_text(&Path::new("config/samples").join(name), text);
     }
-    Ok(all)
+    all
 }
 
 #[cfg(test)]
@@ -49,6 +46,7 @@ mod tests {
             .collect();
         on_disk.sort();
         assert_eq!(SAMPLES.map(|(name, _)| name).to_vec(), on_disk);
-        assert!(read().unwrap().len() >= on_disk.len());
+        assert!(read().errors.is_empty());
+        assert!(read().objects.len() >= on_disk.len());
     }
 }

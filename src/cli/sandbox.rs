@@ -1,30 +1,28 @@
 //! `sandbox`: everything in one process, faster than time.
 
 use std::fmt;
-use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use clap::Args;
-use serde_json::{Value, json};
+use clap::{Arg, ArgAction, ArgMatches, Args};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::controller::ControllerArgs;
 use super::logging::LogArgs;
-use super::manifests::{self, Manifest};
 use super::process::{any_seed, stop_on_signals};
-use super::samples;
+use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
+use super::{samples, terminal};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, Setup};
-use crate::sandbox::resources::RESOURCES;
+use crate::manifest::Manifests;
 use crate::sandbox::runner::RunnerOptions;
 use crate::sandbox::server::kubeconfig;
 use crate::sandbox::{self, Sandbox};
@@ -47,6 +45,8 @@ const SHUTDOWN_BUDGET: Duration = Duration::from_secs(2);
     mut_arg("log_level", |arg| arg.env("RUST_LOG").default_value("warn")),
     // Whether it is given decides here, not its value.
     mut_arg("job_controller", |arg| arg.default_value(None::<&str>).hide_possible_values(true).help(JOB_CONTROLLER).long_help(None::<&str>)),
+    // Not a field: a new one would break code that constructs this struct.
+    arg(Arg::new("recursive").short('R').long("recursive").action(ArgAction::SetTrue).help("Also read the subdirectories of a directory given with -f").help_heading(None::<&str>).display_order(0)),
     after_help = "\
 Examples:
   The samples, an hour in half a minute; a daily CronJob runs every 12 minutes:
@@ -66,7 +66,7 @@ Annotations on metadata of a jobTemplate tell the stand-in how its Jobs go:
   sandbox.cronjob-controller.dev/duration: 90s       how long they run, in sandbox time
   sandbox.cronjob-controller.dev/outcome: complete   complete, fail or hang
 
-Nothing is kept: when it ends, it is gone. Ctrl-C ends it with code 0."
+Nothing is kept: when it ends, it is gone. Ctrl-C ends it with code 0, or 1 if a manifest could not be read."
 )]
 pub struct SandboxArgs {
     /// Manifest, or a directory of them, to create at the start; may be repeated. Default: the samples in config/samples.
@@ -115,9 +115,29 @@ pub struct SandboxArgs {
 /// # Errors
 /// A manifest cannot be read, every object is refused, or a port is taken.
 pub async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
+    run(args, false).await
+}
+
+/// Whether the program's command line is `sandbox` with `--recursive`.
+pub(super) fn is_recursive(matches: &ArgMatches) -> bool {
+    matches.subcommand_matches("sandbox").is_some_and(|sandbox| sandbox.get_flag("recursive"))
+}
+
+/// As [`execute`]; `recursive` also reads the subdirectories of `args.files`.
+pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()> {
     let clock = if args.server_only { Clock::system() } else { Clock::scaled(args.speed) };
     args.log.init(&clock)?;
-    let manifests = if args.server_only && args.files.is_empty() { Vec::new() } else { read_manifests(&args.files)? };
+    let Manifests { objects, errors, warnings } = if args.files.is_empty() && !args.server_only {
+        samples::read()
+    } else {
+        Manifests::read(&args.files, recursive)
+    };
+    warnings.iter().for_each(terminal::warning);
+    errors.iter().for_each(terminal::error);
+    anyhow::ensure!(errors.is_empty() || !objects.is_empty(), "no object could be read");
+    if objects.is_empty() && !args.files.is_empty() {
+        terminal::warning("the files hold no Kubernetes object");
+    }
     let stop = stop_on_signals()?;
     let seed = args.seed.unwrap_or_else(any_seed);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port))
@@ -132,11 +152,11 @@ pub async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
     let cluster = Sandbox::new(clock.clone(), seed, options(&args));
     let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
     start_server(&cluster, listener, &tasks, &closing);
-    if args.files.is_empty() && !manifests.is_empty() {
+    if args.files.is_empty() && !objects.is_empty() {
         say(format_args!("the samples; invalid-minute is refused, to show how:"));
     }
-    if !manifests.is_empty() {
-        create_all(&cluster, &manifests).await?;
+    if !objects.is_empty() {
+        create_all(&cluster.client(), objects).await?;
     }
     end_after(args.run_for, &stop, &tasks);
     if args.server_only {
@@ -148,6 +168,7 @@ pub async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
     closing.cancel();
     tasks.close();
     tasks.wait().await;
+    anyhow::ensure!(errors.is_empty(), "some manifests could not be read; see the errors at the start");
     Ok(())
 }
 
@@ -189,19 +210,8 @@ fn manager(
 }
 
 /// Says a line. Whoever reads no further (`| head -1`) still has the server.
-fn say(line: fmt::Arguments<'_>) {
-    let _unread = writeln!(io::stdout().lock(), "{line}");
-}
-
-fn read_manifests(files: &[PathBuf]) -> anyhow::Result<Vec<Manifest>> {
-    if files.is_empty() {
-        return samples::read();
-    }
-    let mut all = Vec::new();
-    for file in files {
-        all.extend(manifests::read(file)?);
-    }
-    Ok(all)
+pub(super) fn say(line: fmt::Arguments<'_>) {
+    let _unread = terminal::line(line);
 }
 
 /// Starts the server and what it does in the background.
@@ -229,76 +239,6 @@ fn end_after(run_for: Option<Duration>, stop: &CancellationToken, tasks: &TaskTr
             () = tokio::time::sleep(run_for) => stop.cancel(),
         }
     });
-}
-
-/// Creates what the manifests hold, namespaces that only objects name included, and says what is refused.
-async fn create_all(cluster: &Sandbox, manifests: &[Manifest]) -> anyhow::Result<()> {
-    let client = cluster.client();
-    let mut created = 0;
-    for manifest in manifests {
-        let what = Described(&manifest.object);
-        match create(&client, &manifest.object).await {
-            Ok(()) => created += 1,
-            Err(why) => say(format_args!("refused  {what} of {}: {why}", manifest.path.display())),
-        }
-    }
-    anyhow::ensure!(created > 0, "nothing was created: there was no object, or each was refused");
-    say(format_args!("created {created} of {} objects\n", manifests.len()));
-    Ok(())
-}
-
-async fn create(client: &kube::Client, object: &Value) -> Result<(), String> {
-    let object = &without_origin(object);
-    let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    let api_version = text("/apiVersion");
-    let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
-    let served = RESOURCES.iter().find(|r| (r.group, r.version, r.kind) == (group, version, text("/kind")));
-    let resource = served.ok_or_else(|| format!("the sandbox does not serve {} of {api_version}", text("/kind")))?;
-    let root = if group.is_empty() { format!("/api/{version}") } else { format!("/apis/{group}/{version}") };
-    if !resource.namespaced {
-        return post(client, format!("{root}/{}", resource.plural), object).await;
-    }
-    let namespace = Some(text("/metadata/namespace")).filter(|name| !name.is_empty()).unwrap_or("default");
-    // Already there, mostly; if the name is no name, the object itself is refused with the reason.
-    let _exists = post(client, "/api/v1/namespaces".into(), &namespace_called(namespace)).await;
-    post(client, format!("{root}/namespaces/{namespace}/{}", resource.plural), object).await
-}
-
-/// The object without what ties it to the cluster that it was read from, as `kubectl get -o yaml` prints it: its version there, and
-/// owners that are not here.
-fn without_origin(object: &Value) -> Value {
-    let mut object = object.clone();
-    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("resourceVersion");
-        metadata.remove("ownerReferences");
-    }
-    object
-}
-
-fn namespace_called(name: &str) -> Value {
-    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-}
-
-/// Sends an object; the error is the server's message.
-async fn post(client: &kube::Client, path: String, object: &Value) -> Result<(), String> {
-    let body = serde_json::to_vec(object).map_err(|error| error.to_string())?;
-    let request = http::Request::post(path).header(http::header::CONTENT_TYPE, "application/json").body(body);
-    match client.request::<Value>(request.map_err(|error| error.to_string())?).await {
-        Ok(_) => Ok(()),
-        Err(kube::Error::Api(status)) => Err(status.message.clone()),
-        Err(error) => Err(error.to_string()),
-    }
-}
-
-/// An object in words: kind, namespace and name.
-struct Described<'a>(&'a Value);
-
-impl fmt::Display for Described<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = |pointer: &str| self.0.pointer(pointer).and_then(Value::as_str);
-        let namespace = text("/metadata/namespace").map(|namespace| format!("{namespace}/")).unwrap_or_default();
-        write!(f, "{} {namespace}{}", text("/kind").unwrap_or("object"), text("/metadata/name").unwrap_or("?"))
-    }
 }
 
 /// A kubeconfig on disk; removed when dropped, unless the user said where to write it.

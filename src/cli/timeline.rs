@@ -2,8 +2,6 @@
 //!
 //! Invariant: saying never waits for the terminal; lines go through a channel to the one task that prints.
 
-use std::io::{self, Write};
-
 use chrono::SubsecRound;
 use tokio::sync::mpsc;
 
@@ -22,7 +20,7 @@ pub(super) fn timeline() -> (Timeline, mpsc::UnboundedReceiver<String>) {
 /// Prints lines until there are no more, or nobody reads them.
 pub(super) async fn print(mut lines: mpsc::UnboundedReceiver<String>) {
     while let Some(line) = lines.recv().await {
-        if writeln!(io::stdout().lock(), "{line}").is_err() {
+        if super::terminal::line(line).is_err() {
             return;
         }
     }

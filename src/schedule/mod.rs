@@ -13,6 +13,7 @@ mod duration;
 mod error;
 mod field;
 mod fields;
+mod hint;
 mod leap;
 pub mod missed;
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Logs: lines of text or JSON on standard error, filtered by level and target, stamped by our own clock.
 
-use std::fmt;
 use std::str::FromStr;
+use std::{fmt, io};
 
 use chrono::SecondsFormat;
 use thiserror::Error;
@@ -12,6 +12,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 
 use crate::clock::Clock;
+use crate::escape;
 
 /// Form of a log line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,7 +82,7 @@ where
         EnvFilter::builder().parse(filter).map_err(|source| LogError::Filter { filter: filter.to_owned(), source })?;
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parsed)
-        .with_writer(writer)
+        .with_writer(Escaped(writer))
         .with_timer(Stamp(clock))
         .with_ansi(false)
         // Where nobody reads the lines any more, saying so to the same nobody would panic.
@@ -102,6 +103,34 @@ pub fn log_panics() {
         let at = panic.location().map(ToString::to_string).unwrap_or_default();
         tracing::error!(panic = what, at, "panicked");
     }));
+}
+
+/// Escapes control characters, so that a record is one line whatever its fields hold.
+struct Escaped<W>(W);
+
+impl<'a, W: MakeWriter<'a>> MakeWriter<'a> for Escaped<W> {
+    type Writer = Escaped<W::Writer>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        Escaped(self.0.make_writer())
+    }
+
+    fn make_writer_for(&'a self, metadata: &tracing::Metadata<'_>) -> Self::Writer {
+        Escaped(self.0.make_writer_for(metadata))
+    }
+}
+
+impl<W: io::Write> io::Write for Escaped<W> {
+    /// The subscriber passes one whole record in each call.
+    fn write(&mut self, record: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(record.strip_suffix(b"\n").unwrap_or(record));
+        self.0.write_all(format!("{}\n", escape::line(&text)).as_bytes())?;
+        Ok(record.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }
 
 /// Stamps lines with wall time in UTC, in milliseconds: in the sandbox that is the sandbox's time.
@@ -134,14 +163,29 @@ mod tests {
     }
 
     fn written(filter: &str, format: LogFormat) -> String {
+        captured(filter, format, || {
+            tracing::info!(namespace = "ml", name = "train", "created Job");
+            tracing::debug!("a detail");
+        })
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn control_characters_are_escaped_in_messages_fields_and_spans() {
+        let name = "a\x1b[31m\r\n\u{9b}b\n";
+        let log = || tracing::info_span!("reconcile", %name).in_scope(|| tracing::info!(%name, "{name}"));
+        let (text, json) = (captured("info", LogFormat::Text, log), captured("info", LogFormat::Json, log));
+        for record in [&text, &json] {
+            assert_eq!(record.find(char::is_control), Some(record.len() - 1), "{record:?}");
+        }
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&json).unwrap()["name"], name);
+    }
+
+    fn captured(filter: &str, format: LogFormat, log: impl FnOnce()) -> String {
         let page = Page::default();
         let writer = page.clone();
         let clock = Clock::starting_at(chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap());
         let subscriber = subscriber(filter, format, clock, move || writer.clone()).unwrap();
-        tracing::subscriber::with_default(subscriber, || {
-            tracing::info!(namespace = "ml", name = "train", "created Job");
-            tracing::debug!("a detail");
-        });
+        tracing::subscriber::with_default(subscriber, log);
         let bytes = page.0.lock().unwrap().clone();
         String::from_utf8(bytes).unwrap()
     }

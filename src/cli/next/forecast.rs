@@ -23,6 +23,10 @@ pub(super) struct Asked {
     anchor: Option<WallTime>,
     /// `status.lastScheduleTime`.
     last_run: Option<WallTime>,
+    /// The names in `status.active`.
+    active: Vec<String>,
+    /// The zone that applies without `spec.timeZone`.
+    default_zone: Zone,
 }
 
 /// The CronJob that a schedule stands in.
@@ -93,6 +97,24 @@ pub(super) struct Start {
     pub(super) note: Option<String>,
 }
 
+impl Invalid {
+    /// The error with its cause and, for a common mistake, how to correct it.
+    pub(super) fn explain(&self) -> String {
+        match self {
+            Self::Schedule { source, .. } => {
+                format!("{self}: {source}{}", source.hint().map(|hint| format!("; {hint}")).unwrap_or_default())
+            }
+            Self::Zone { source, .. } => format!("{self}: {source}"),
+        }
+    }
+}
+
+/// The zone called `name`, or `default` without a name.
+pub(super) fn load_zone(name: Option<&str>, default: Zone) -> Result<Zone, Invalid> {
+    let Some(name) = name else { return Ok(default) };
+    Zone::load(name, default).map_err(|source| Invalid::Zone { name: name.to_owned(), source })
+}
+
 impl Asked {
     /// A schedule from the command line.
     pub(super) fn bare(schedule: &str, time_zone: Option<&str>) -> Self {
@@ -106,11 +128,11 @@ impl Asked {
             failed_limit: None,
             template: Arc::default(),
         };
-        Self { object: None, spec, anchor: None, last_run: None }
+        Self { object: None, spec, anchor: None, last_run: None, active: Vec::new(), default_zone: Zone::UTC }
     }
 
     /// The schedule of a CronJob.
-    pub(super) fn of(flavor: Flavor, cronjob: &CronJob) -> Self {
+    pub(super) fn of(flavor: Flavor, cronjob: &CronJob, default_zone: Zone) -> Self {
         let namespace = if cronjob.key.namespace.is_empty() { "default" } else { &*cronjob.key.namespace };
         Self {
             object: Some(Object {
@@ -121,28 +143,16 @@ impl Asked {
             spec: cronjob.spec.clone(),
             anchor: cronjob.status.last_schedule_time.or(cronjob.creation_time),
             last_run: cronjob.status.last_schedule_time,
-        }
-    }
-
-    /// `error` as a line that names the object.
-    pub(super) fn complaint(&self, error: &Invalid) -> String {
-        let cause = std::error::Error::source(error).map(|source| format!(": {source}")).unwrap_or_default();
-        match &self.object {
-            Some(object) => format!("CronJob {}/{}: {error}{cause}", object.namespace, object.name),
-            None => format!("{error}{cause}"),
+            active: cronjob.status.active.iter().map(|job| job.name.to_string()).collect(),
+            default_zone,
         }
     }
 
     /// The zone first, then the schedule in it, as the controllers do (`docs/schedules.md`, "Zones"): a `TZ=` inside the
     /// schedule wins over `timeZone`.
     fn compile(&self) -> Result<(Schedule, Zone), Invalid> {
-        let zone = match self.spec.time_zone.as_deref() {
-            Some(name) => {
-                Zone::load(name, Zone::UTC).map_err(|source| Invalid::Zone { name: name.to_owned(), source })?
-            }
-            None => Zone::UTC,
-        };
-        let schedule = Schedule::parse(&effective_schedule(&self.spec, Zone::UTC))
+        let zone = load_zone(self.spec.time_zone.as_deref(), self.default_zone)?;
+        let schedule = Schedule::parse(&effective_schedule(&self.spec, self.default_zone))
             .map_err(|source| Invalid::Schedule { text: self.spec.schedule.to_string(), source })?;
         Ok((schedule, schedule.zone().unwrap_or(zone)))
     }
@@ -171,7 +181,7 @@ impl Forecast {
             suspended: asked.spec.suspend,
             never: starts.is_empty(),
             starts,
-            notes: remarks(asked, &schedule),
+            notes: blocked(asked, &schedule, zone, from).into_iter().chain(remarks(asked, &schedule)).collect(),
         })
     }
 }
@@ -193,6 +203,21 @@ fn start(at: WallTime, zone: Zone, changes: &[ClockChange]) -> Start {
     Start { local: at.with_timezone(&clock_change::offset(zone, at)), utc: at, note }
 }
 
+/// A note if `concurrencyPolicy: Forbid` and an active Job have kept a run from starting by `from`.
+fn blocked(asked: &Asked, schedule: &Schedule, zone: Zone, from: WallTime) -> Option<String> {
+    if asked.spec.policy != Policy::Forbid || asked.spec.suspend || asked.active.is_empty() {
+        return None;
+    }
+    let since = asked.anchor?;
+    let first = next_start(schedule, zone, since).filter(|first| *first <= from)?;
+    let local = |at: WallTime| at.with_timezone(&clock_change::offset(zone, at)).format("%Y-%m-%d %H:%M %:z");
+    let (jobs, since, first) = (asked.active.join(", "), local(since), local(first));
+    Some(format!(
+        "active Job {jobs} has blocked all runs since {since} (concurrencyPolicy: Forbid; the first was scheduled for \
+         {first}); nothing starts until it finishes or is deleted"
+    ))
+}
+
 /// What there is to know of a schedule apart from clock changes.
 fn remarks(asked: &Asked, schedule: &Schedule) -> Vec<String> {
     let mut notes = Vec::new();
@@ -200,7 +225,10 @@ fn remarks(asked: &Asked, schedule: &Schedule) -> Vec<String> {
         notes.push("the API server refuses TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
     } else if asked.object.is_some() && asked.spec.time_zone.is_none() && matches!(schedule.timing(), Timing::Fields(_))
     {
-        notes.push("spec.timeZone is not set: read in the controller's zone, here UTC".to_owned());
+        notes.push(format!(
+            "spec.timeZone is not set: read in the controller's zone, here {}",
+            asked.default_zone.name()
+        ));
     }
     if matches!(schedule.timing(), Timing::Every { .. }) && asked.anchor.is_none() {
         notes.push(

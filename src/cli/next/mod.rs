@@ -9,15 +9,13 @@ use std::process::ExitCode;
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, TimeDelta, Utc};
 use clap::{ArgGroup, Args, ValueEnum};
-use serde_json::Value;
 
-use super::manifests::{self, Manifest};
-use super::with_causes;
-use crate::api::decode_cronjob;
+use super::terminal;
 use crate::clock::Clock;
-use crate::model::{CronJob, Flavor, WallTime};
+use crate::manifest::Manifests;
+use crate::model::WallTime;
 use crate::schedule::Zone;
-use forecast::{Asked, Forecast};
+use forecast::{Asked, Forecast, Invalid, load_zone};
 
 /// Years that `--from` may lie in.
 const YEARS: std::ops::RangeInclusive<i32> = 1..=9998;
@@ -46,13 +44,17 @@ pub struct NextArgs {
     #[arg(long, short = 's', value_name = "SCHEDULE")]
     schedule: Option<String>,
 
-    /// Zone of --schedule, by its IANA name. Default: UTC.
-    #[arg(long, short = 'z', value_name = "ZONE", conflicts_with = "filename")]
+    /// IANA zone of --schedule. With -f, the controller's zone for CronJobs without spec.timeZone. Default: UTC.
+    #[arg(long, short = 'z', value_name = "ZONE", visible_alias = "default-time-zone")]
     time_zone: Option<String>,
 
-    /// Manifest with CronJobs, a directory of such, or - for standard input. Other objects in it are passed over.
+    /// Manifest file, directory, or - for standard input; may be repeated. Objects other than CronJobs are skipped.
     #[arg(short = 'f', long, value_name = "FILE")]
-    filename: Option<PathBuf>,
+    filename: Vec<PathBuf>,
+
+    /// Also read the subdirectories of a directory given with -f.
+    #[arg(short = 'R', long, conflicts_with = "schedule")]
+    recursive: bool,
 
     /// Starts after this instant: RFC 3339 ("2026-03-07T18:00:00-05:00"), or a date, meaning its midnight in the zone of --time-zone. Default: now.
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
@@ -116,84 +118,72 @@ fn beginning(date: NaiveDate, zone: Zone) -> WallTime {
 /// Prints the forecasts to standard output and what is not valid to standard error.
 pub fn execute(args: &NextArgs) -> ExitCode {
     let from = args.after().unwrap_or_else(|| Clock::system().wall());
-    let (text, complaints) = answer(args, from);
-    if let Err(error) = super::print(text.as_bytes()) {
+    let (text, report) = answer(args, from);
+    if let Err(error) = terminal::print(text.as_bytes()) {
         return super::failed(&error.into());
     }
-    for complaint in &complaints {
-        eprintln!("error: {complaint}");
-    }
-    if complaints.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(super::INVALID_INPUT) }
+    report.warnings.iter().for_each(terminal::warning);
+    if report.errors.is_empty() { ExitCode::SUCCESS } else { super::invalid(&report.errors) }
 }
 
-/// What to print, and a complaint for each schedule that is not valid.
-fn answer(args: &NextArgs, from: WallTime) -> (String, Vec<String>) {
-    let (asked, mut complaints) = asked(args);
-    let mut forecasts = Vec::new();
-    for asked in asked {
-        match Forecast::of(&asked, from, usize::from(args.count)) {
-            Ok(forecast) => forecasts.push(forecast),
-            Err(error) => complaints.push(asked.complaint(&error)),
-        }
-    }
-    if forecasts.is_empty() && !complaints.is_empty() {
-        return (String::new(), complaints);
-    }
+/// The forecasts, and the problems found in the input.
+#[derive(Default)]
+struct Report {
+    forecasts: Vec<Forecast>,
+    warnings: Vec<String>,
+    errors: Vec<String>,
+}
+
+/// The text for standard output, and the report that it was rendered from.
+fn answer(args: &NextArgs, from: WallTime) -> (String, Report) {
+    let forecast = |asked: &Asked| Forecast::of(asked, from, usize::from(args.count));
+    let report = match &args.schedule {
+        Some(schedule) => forecast(&Asked::bare(schedule, args.time_zone.as_deref()))
+            .map(|forecast| Report { forecasts: vec![forecast], ..Report::default() }),
+        None => report_on_files(args, forecast),
+    };
+    let mut report = report.unwrap_or_else(|error| Report { errors: vec![error.explain()], ..Report::default() });
+    let forecasts = &report.forecasts;
     let text = match args.output {
-        Form::Table => Ok(table::render(&forecasts, from)),
+        _ if forecasts.is_empty() => Ok(String::new()),
+        Form::Table => Ok(table::render(forecasts, from)),
         Form::Json => {
-            serde_json::to_string_pretty(&forecasts).map(|json| json + "\n").map_err(|error| error.to_string())
+            serde_json::to_string_pretty(forecasts).map(|json| json + "\n").map_err(|error| error.to_string())
         }
-        Form::Yaml => serde_saphyr::to_string(&forecasts).map_err(|error| error.to_string()),
+        Form::Yaml => serde_saphyr::to_string(forecasts).map_err(|error| error.to_string()),
     };
-    match text {
-        Ok(text) => (text, complaints),
-        Err(error) => (String::new(), vec![error]),
-    }
+    (text.map_err(|error| report.errors.push(error)).unwrap_or_default(), report)
 }
 
-/// The schedules asked about, and what could not even be read.
-fn asked(args: &NextArgs) -> (Vec<Asked>, Vec<String>) {
-    let Some(path) = &args.filename else {
-        let schedule = args.schedule.as_deref().unwrap_or_default();
-        return (vec![Asked::bare(schedule, args.time_zone.as_deref())], Vec::new());
-    };
-    let manifests = match manifests::read(path) {
-        Ok(manifests) => manifests,
-        Err(error) => return (Vec::new(), vec![with_causes(&anyhow::Error::new(error))]),
-    };
-    let (mut asked, mut complaints) = (Vec::new(), Vec::new());
-    for manifest in &manifests {
-        match cronjob(manifest) {
-            Some(Ok((flavor, cronjob))) => asked.push(Asked::of(flavor, &cronjob)),
-            Some(Err(complaint)) => complaints.push(complaint),
-            None => {}
+/// Forecasts every CronJob of `--filename`. Fails only if `--time-zone` is invalid.
+fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast, Invalid>) -> Result<Report, Invalid> {
+    let default_zone = load_zone(args.time_zone.as_deref(), Zone::UTC)?;
+    let Manifests { objects, mut errors, mut warnings } = Manifests::read(&args.filename, args.recursive);
+    let mut forecasts = Vec::new();
+    for object in objects {
+        let Ok(Some(decoded)) = object.cronjob().map_err(|message| errors.push(object.problem(message))) else {
+            continue;
+        };
+        for reason in &decoded.rejections {
+            if object.is_exported() {
+                warnings.push(object.problem(reason));
+            } else {
+                errors.push(object.problem(format!("{reason}; a cluster rejects this")));
+            }
+        }
+        match forecast(&Asked::of(decoded.flavor, &decoded.cronjob, default_zone)) {
+            Ok(forecast) => forecasts.push(forecast),
+            Err(error) => errors.push(object.problem(error.explain())),
         }
     }
-    if asked.is_empty() && complaints.is_empty() {
-        complaints.push(format!("{} holds no CronJob of batch/v1 or batch.volcano.sh/v1alpha1", path.display()));
+    let mut errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    if forecasts.is_empty() && errors.is_empty() {
+        for path in &args.filename {
+            let hint = if path.is_dir() && !args.recursive { "; -R reads subdirectories" } else { "" };
+            errors.push(format!("{} holds no CronJob of batch/v1 or batch.volcano.sh/v1alpha1{hint}", path.display()));
+        }
     }
-    (asked, complaints)
-}
-
-/// The CronJob that a manifest is; `None` for other objects.
-fn cronjob(manifest: &Manifest) -> Option<Result<(Flavor, CronJob), String>> {
-    let object = &manifest.object;
-    if object.get("kind").and_then(Value::as_str) != Some("CronJob") {
-        return None;
-    }
-    let flavor = match object.get("apiVersion").and_then(Value::as_str) {
-        Some("batch/v1") => Flavor::Kubernetes,
-        Some("batch.volcano.sh/v1alpha1") => Flavor::Volcano,
-        _ => return None,
-    };
-    let decoded = decode_cronjob(&object.to_string()).map_err(|error| {
-        let text = with_causes(&anyhow::Error::new(error));
-        // The position is one in the JSON made above, not in the file.
-        let text = text.split(" at line ").next().unwrap_or_default();
-        format!("{}: {text}", manifest.path.display())
-    });
-    Some(decoded.map(|cronjob| (flavor, cronjob)))
+    Ok(Report { forecasts, errors, warnings: warnings.iter().map(ToString::to_string).collect() })
 }
 
 fn parse_moment(text: &str) -> Result<Moment, String> {

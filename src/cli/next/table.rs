@@ -5,6 +5,7 @@ use std::fmt::Write;
 use chrono::{SecondsFormat, TimeDelta};
 
 use super::forecast::{Forecast, Start};
+use crate::escape;
 use crate::model::WallTime;
 
 /// All forecasts, an empty line between two.
@@ -34,7 +35,7 @@ fn one(forecast: &Forecast, from: WallTime) -> String {
 }
 
 fn line(out: &mut String, head: &str, text: &str) {
-    out.push_str(&format!("{:<11}{text}", format!("{head}:")));
+    out.push_str(&format!("{:<11}{}", format!("{head}:"), escape::line(text)));
     out.push('\n');
 }
 

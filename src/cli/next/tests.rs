@@ -3,13 +3,15 @@
 use super::*;
 use crate::cli::{Args as CommandLine, Command};
 use clap::Parser;
+use serde_json::Value;
 
 /// What `next FLAGS` prints, and its complaints. Without `--from` it is noon UTC on 2026-03-06.
 fn ask(flags: &[&str]) -> (String, Vec<String>) {
     let line = ["cronjob-controller", "next"].iter().chain(flags);
     let Command::Next(args) = CommandLine::try_parse_from(line).unwrap().command else { panic!("another command") };
     let from = args.after().unwrap_or_else(|| "2026-03-06T12:00:00Z".parse().unwrap());
-    answer(&args, from)
+    let (text, report) = answer(&args, from);
+    (text, report.errors)
 }
 
 /// As [`ask`], of a file with this text.
@@ -176,8 +178,8 @@ spec: {schedule: 5}
     let json: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json.as_array().unwrap().len(), 1);
     insta::assert_snapshot!(complaints.join("\n"), @r#"
-    cronjobs.yaml: CronJob ?/odd: field spec.schedule: invalid type: integer `5`, expected a string
-    CronJob shop/bad: schedule "hourly" is not valid: expected exactly 5 fields, found 1: [hourly]
+    cronjobs.yaml:1: CronJob shop/bad: schedule "hourly" is not valid: expected exactly 5 fields, found 1: [hourly]
+    cronjobs.yaml:11: CronJob default/odd: field spec.schedule: invalid type: integer `5`, expected a string
     "#);
 }
 
@@ -197,7 +199,10 @@ fn the_samples_are_valid_but_for_the_one_that_is_not() {
     assert_eq!(json.as_array().unwrap().len(), 8);
     assert_eq!(
         complaints,
-        ["CronJob shop/invalid-minute: schedule \"61 * * * *\" is not valid: end of range (61) above maximum (59): 61"]
+        [format!(
+            "{samples}/invalid-minute.yaml:3: CronJob shop/invalid-minute: schedule \"61 * * * *\" is not valid: \
+             end of range (61) above maximum (59): 61"
+        )]
     );
 }
 

@@ -8,7 +8,7 @@ use rustc_hash::FxHashSet;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
-use super::fields::join;
+use crate::schema::join;
 
 /// Paths of fields that stand more than once in an object's JSON, in the order of the text. Empty for what is not JSON.
 pub fn duplicate_fields(text: &[u8]) -> Vec<String> {

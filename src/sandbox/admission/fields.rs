@@ -10,8 +10,9 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, Error as _};
 use serde_json::Value;
 
-use super::{quantity, volcano_schema};
+use super::quantity;
 use crate::sandbox::resources::Resource;
+use crate::schema::{self, volcano};
 
 /// What the query parameter `fieldValidation` asks for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -106,7 +107,7 @@ fn unknown_fields(resource: &Resource, object: &mut Value) -> Result<Vec<String>
             if let Some(metadata) = object.get_mut("metadata") {
                 prune_as::<ObjectMeta>(metadata, "metadata", &mut unknown)?;
             }
-            volcano_schema::root(plural).prune(object, "", &mut unknown)?;
+            volcano::root(plural).prune(object, "", &mut unknown, prune_as::<core::PodTemplateSpec>)?;
             Ok(unknown)
         }
         _ => Ok(Vec::new()),
@@ -114,45 +115,40 @@ fn unknown_fields(resource: &Resource, object: &mut Value) -> Result<Vec<String>
 }
 
 fn typed<T: DeserializeOwned + Serialize>(object: &mut Value) -> Result<Vec<String>, serde_json::Error> {
-    let known = serde_json::to_value(T::deserialize(&*object)?)?;
-    let mut found = Found { reads_quantities: true, ..Found::default() };
-    prune(object, &known, "", &mut found);
-    found.no_quantity.map_or(Ok(found.unknown), |why| Err(serde_json::Error::custom(why)))
+    let mut unknown = Vec::new();
+    let known = serde_json::to_value(schema::typed::decode::<T>(object, "", &mut unknown)?)?;
+    let mut found = Found { built_in: true, ..Found::default() };
+    prune(object, &known, &mut found);
+    found.no_quantity.map_or(Ok(unknown), |why| Err(serde_json::Error::custom(why)))
 }
 
 /// Prunes `value`, which stands at `path` of a custom kind, to the fields of `T`. Its quantities stay as they were written.
-pub(super) fn prune_as<T: DeserializeOwned + Serialize>(
+fn prune_as<T: DeserializeOwned + Serialize>(
     value: &mut Value,
     path: &str,
     unknown: &mut Vec<String>,
 ) -> Result<(), serde_json::Error> {
-    let known = serde_json::to_value(T::deserialize(&*value)?)?;
-    let mut found = Found::default();
-    prune(value, &known, path, &mut found);
-    unknown.append(&mut found.unknown);
+    let known = serde_json::to_value(schema::typed::decode::<T>(value, path, unknown)?)?;
+    prune(value, &known, &mut Found::default());
     Ok(())
 }
 
 /// What a walk through an object comes upon.
 #[derive(Default)]
 struct Found {
-    /// Paths of fields that the kind does not have.
-    unknown: Vec<String>,
-    /// Whether quantities are read, and written in their one form.
-    reads_quantities: bool,
-    /// What is wrong with one that is none.
+    /// In a built-in kind, quantities are canonicalized and `null` becomes the zero value.
+    built_in: bool,
+    /// What is wrong with an invalid quantity.
     no_quantity: Option<&'static str>,
 }
 
-fn prune(value: &mut Value, known: &Value, path: &str, found: &mut Found) {
+fn prune(value: &mut Value, known: &Value, found: &mut Found) {
     match (value, known) {
         (Value::Object(fields), Value::Object(known)) => {
             fields.retain(|name, value| match known.get(name) {
                 Some(known) => {
-                    // Plain values end the walk, so their paths are not spelt out.
-                    let path = if known.is_object() || known.is_array() { join(path, name) } else { String::new() };
-                    prune(value, known, &path, found);
-                    if found.reads_quantities
+                    prune(value, known, found);
+                    if found.built_in
                         && known.is_object()
                         && let Err(why) = rewrite_quantities(name, value)
                     {
@@ -160,18 +156,15 @@ fn prune(value: &mut Value, known: &Value, path: &str, found: &mut Found) {
                     }
                     !is_left_out(name, value)
                 }
-                None if value.is_null() => false,
-                None => {
-                    found.unknown.push(join(path, name));
-                    false
-                }
+                None => false,
             });
         }
+        (value @ Value::Null, known) if found.built_in => value.clone_from(known),
         // A time in the one form that times are stored in; other texts come back as they went.
         (Value::String(text), Value::String(known)) => text.clone_from(known),
         (Value::Array(items), Value::Array(known)) => {
-            for (index, (item, known)) in items.iter_mut().zip(known).enumerate() {
-                prune(item, known, &format!("{path}[{index}]"), found);
+            for (item, known) in items.iter_mut().zip(known) {
+                prune(item, known, found);
             }
         }
         _ => {}
@@ -221,15 +214,4 @@ fn is_left_out(name: &str, value: &Value) -> bool {
         Value::Object(fields) => fields.is_empty() && MAPS.contains(&name),
         _ => false,
     }
-}
-
-/// Bytes of a path that are spelt out: a name may be as long as a body, with a million items below it.
-const LONGEST_PATH: usize = 1_000;
-
-/// `path.name`, or `name` at the root; the end of an endless one is left out.
-pub(super) fn join(path: &str, name: &str) -> String {
-    let room = LONGEST_PATH.saturating_sub(path.len()).min(name.len());
-    let end = (0..=room).rev().find(|at| name.is_char_boundary(*at)).unwrap_or_default();
-    let name = name.get(..end).unwrap_or_default();
-    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }

@@ -27,7 +27,6 @@ mod rest;
 mod schema;
 mod time_zone;
 mod volcano;
-mod volcano_schema;
 
 #[cfg(test)]
 mod job_tests;

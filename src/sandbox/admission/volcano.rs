@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{
-    Causes, Invalid, Operation, at, child, items, items_mut, metadata, set_default, text, time_zone, volcano_schema,
-};
+use super::{Causes, Invalid, Operation, at, child, items, items_mut, metadata, set_default, text, time_zone};
 use crate::sandbox::resources::Resource;
 use crate::schedule::{Schedule, Zone, quote};
 
@@ -15,7 +13,7 @@ const MAX_NAME: usize = 52;
 
 /// Defaults (the schema's, and for new Jobs those of the mutating webhook), then validation by schema.
 pub(super) fn default_and_validate(resource: &Resource, operation: Operation, object: &mut Value, causes: &mut Causes) {
-    let schema = volcano_schema::root(resource.plural);
+    let schema = crate::schema::volcano::root(resource.plural);
     schema.default(object);
     if resource.plural == "jobs" && operation == Operation::Create {
         mutate_job(object);

@@ -1,9 +1,9 @@
 //! The schemas of Volcano's two CustomResourceDefinitions, as far as their clients can tell.
 
-use super::schema::{COUNT, Field, INTEGER, Pattern, Schema, TEXT, field};
+use super::structural::{COUNT, Field, INTEGER, Pattern, Schema, TEXT, field};
 
 /// The schema of one kind of `batch.volcano.sh`, by its plural name.
-pub(super) fn root(plural: &str) -> Schema {
+pub(crate) fn root(plural: &str) -> Schema {
     if plural == "cronjobs" { Schema::Object(CRONJOB) } else { Schema::Object(JOB) }
 }
 

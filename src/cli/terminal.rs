@@ -1,0 +1,47 @@
+//! The commands' output. Control characters are escaped here, whatever their source.
+
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::io::{self, Write};
+
+use crate::escape;
+
+/// Writes a document of several lines to standard output. A closed pipe (`| head`) is not an error.
+pub(super) fn print(text: &[u8]) -> io::Result<()> {
+    match io::stdout().write_all(escape::lines(&String::from_utf8_lossy(text)).as_bytes()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Writes exactly one line to standard output.
+#[cfg(feature = "sandbox")]
+pub(super) fn line(text: impl Display) -> io::Result<()> {
+    writeln!(io::stdout().lock(), "{}", escape::line(&text.to_string()))
+}
+
+/// Writes `error: text` to standard error as one line.
+pub(super) fn error(text: impl Display) {
+    to_stderr(&format!("error: {}\n", escape::line(&text.to_string())));
+}
+
+/// Writes `warning: text` to standard error as one line.
+pub(super) fn warning(text: impl Display) {
+    to_stderr(&format!("warning: {}\n", escape::line(&text.to_string())));
+}
+
+/// Writes an unstyled usage error, which may quote any of `arguments` or the value of a `--flag=value`.
+pub(super) fn usage_error(error: &clap::Error, arguments: &[OsString]) {
+    let mut text = error.render().ansi().to_string();
+    for argument in arguments {
+        for part in argument.to_string_lossy().split('=') {
+            text = text.replace(part, &escape::line(part));
+        }
+    }
+    to_stderr(&text);
+}
+
+fn to_stderr(text: &str) {
+    // A failure to write to standard error cannot be reported anywhere.
+    let _unwritten = io::stderr().write_all(escape::lines(text).as_bytes());
+}

@@ -1,0 +1,86 @@
+//! Decodes the CronJobs among the objects, and finds what a cluster would reject in them.
+
+use k8s_openapi::api::{batch::v1 as batch, core::v1::PodTemplateSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::Value;
+
+use super::Object;
+use crate::api::{decode_cronjob, wire};
+use crate::model::{CronJob, Flavor};
+use crate::schema::{typed, volcano};
+
+/// A CronJob of a manifest.
+#[derive(Debug)]
+pub(crate) struct Decoded {
+    pub(crate) flavor: Flavor,
+    pub(crate) cronjob: CronJob,
+    /// Reasons for a cluster to reject it that do not prevent computing its schedule.
+    pub(crate) rejections: Vec<String>,
+}
+
+impl Object {
+    /// The API of a CronJob or Job; `None` for other kinds, and for custom resources of the same name.
+    ///
+    /// # Errors
+    /// No cluster serves the kind under this `apiVersion`, or in this spelling.
+    pub(crate) fn flavor(&self) -> Result<Option<Flavor>, String> {
+        let (api_version, kind) = (self.api_version(), self.kind());
+        let is_known = matches!(kind, "CronJob" | "Job");
+        let flavor = match api_version.split('/').next().unwrap_or_default().trim() {
+            "batch" => Flavor::Kubernetes,
+            // Volcano may add kinds to its group.
+            "batch.volcano.sh" if is_known || self.value["spec"]["schedule"].is_string() => Flavor::Volcano,
+            // The group of a custom resource always has a dot.
+            group if is_known && !group.contains('.') => Flavor::Kubernetes,
+            _ => return Ok(None),
+        };
+        if !is_known {
+            return Err(format!("uses kind {kind:?} and needs CronJob or Job"));
+        }
+        let served = wire(flavor).api_version;
+        if api_version != served {
+            return Err(format!("uses apiVersion {api_version:?} and needs {served}"));
+        }
+        Ok(Some(flavor))
+    }
+
+    /// The object as a CronJob; `None` for other kinds.
+    ///
+    /// # Errors
+    /// Its `apiVersion` is not served, or a field that the controller reads has the wrong type.
+    pub(crate) fn cronjob(&self) -> Result<Option<Decoded>, String> {
+        if self.kind() == "Job" {
+            return Ok(None);
+        }
+        let Some(flavor) = self.flavor()? else { return Ok(None) };
+        let value = self.applied();
+        let cronjob = decode_cronjob(&value.to_string()).map_err(|error| {
+            // The position refers to the JSON made above, not to the file.
+            let position = format!(" at line {} column {}", error.source.line(), error.source.column());
+            format!("field {}: {}", error.field, error.source.to_string().trim_end_matches(&position))
+        })?;
+        let mut unknown = Vec::new();
+        let mistyped = check_fields(flavor, value, &mut unknown).err();
+        let mut rejections: Vec<String> = unknown.iter().map(|field| format!("unknown field {field:?}")).collect();
+        rejections.extend(mistyped.map(|error| error.to_string()));
+        if self.name().is_none() {
+            rejections.push("metadata.name is missing".to_owned());
+        }
+        if let Some(zone @ ("" | "Local")) = self.value["spec"]["timeZone"].as_str() {
+            rejections.push(format!("spec.timeZone {zone:?} is not an IANA name such as Europe/Berlin"));
+        }
+        Ok(Some(Decoded { flavor, cronjob, rejections }))
+    }
+}
+
+fn check_fields(flavor: Flavor, mut cronjob: Value, unknown: &mut Vec<String>) -> Result<(), serde_json::Error> {
+    match flavor {
+        Flavor::Kubernetes => typed::decode::<batch::CronJob>(&cronjob, "", unknown).map(drop),
+        Flavor::Volcano => {
+            typed::decode::<ObjectMeta>(&cronjob["metadata"], "metadata", unknown)?;
+            volcano::root("cronjobs").prune(&mut cronjob, "", unknown, |template, path, unknown| {
+                typed::decode::<PodTemplateSpec>(template, path, unknown).map(drop)
+            })
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Finds the manifest files of a directory.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use walkdir::WalkDir;
+
+use super::{Cause, Manifests, Source, text, yaml};
+
+/// The extensions that kubectl reads in a directory.
+const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
+
+/// The manifest files under `root`, sorted by name. Problems go to `report`. Links to directories are not followed.
+pub(super) fn discover(root: &Path, recursive: bool, report: &mut Manifests) -> Vec<PathBuf> {
+    let (mut files, mut patches) = (Vec::new(), BTreeSet::new());
+    let depth = if recursive { usize::MAX } else { 1 };
+    let mut walk = WalkDir::new(root).min_depth(1).max_depth(depth).sort_by_file_name().into_iter();
+    while let Some(entry) = walk.next() {
+        let entry = match entry {
+            Ok(entry) => entry,
+            Err(error) => {
+                let source = Source::file(error.path().unwrap_or(root));
+                let cause = error.into_io_error().unwrap_or_else(|| io::Error::other("directory loop"));
+                report.errors.push(source.problem(Cause::Unreadable(cause)));
+                continue;
+            }
+        };
+        let path = entry.path();
+        if recursive && entry.file_type().is_dir() {
+            if entry.is_hidden() {
+                walk.skip_current_dir();
+            } else if path.ends_with("templates") && path.with_file_name("Chart.yaml").is_file() {
+                report.warnings.push(Source::file(path).problem(Cause::HelmTemplates));
+                walk.skip_current_dir();
+            }
+        } else if is_manifest_file(path) {
+            if path.file_stem().is_some_and(|stem| stem == "kustomization") {
+                patches.extend(patches_of(path).unwrap_or_default());
+            }
+            files.push(path.to_owned());
+        }
+    }
+    if files.is_empty() {
+        report.errors.push(Source::file(root).problem(Cause::NoFiles { recursive }));
+    }
+    for patch in files.extract_if(.., |file| file.canonicalize().is_ok_and(|file| patches.contains(&file))) {
+        report.warnings.push(Source::file(&patch).problem(Cause::KustomizePatch));
+    }
+    files
+}
+
+/// Excludes pipes and devices, which could block. A dangling link is included, so that reading it reports the error.
+fn is_manifest_file(path: &Path) -> bool {
+    path.extension().is_some_and(|found| EXTENSIONS.iter().any(|extension| found == *extension))
+        && (path.is_file() || !path.exists())
+}
+
+/// The canonical paths of a kustomization's patch files. They look like objects but are incomplete.
+fn patches_of(kustomization: &Path) -> Option<Vec<PathBuf>> {
+    let document = yaml::documents(&text::read(kustomization).ok()?.text).pop()?.ok()?.value;
+    let lists = ["patches", "patchesStrategicMerge", "patchesJson6902"].map(|key| document[key].as_array());
+    let paths = lists.into_iter().flatten().flatten().filter_map(|patch| patch.as_str().or(patch["path"].as_str()));
+    Some(paths.filter_map(|path| kustomization.with_file_name(path).canonicalize().ok()).collect())
+}

@@ -1,0 +1,123 @@
+//! Reads Kubernetes manifests as kubectl does, for every command that takes `-f` (`docs/manifests.md`).
+//!
+//! Invariants
+//! - A problem in one file or document never hides the objects of another.
+//! - Every object and every problem has a [`Source`].
+//! - Messages are not escaped; the code that prints them does that.
+
+mod cronjob;
+mod files;
+mod object;
+mod problem;
+mod scalar;
+#[cfg(test)]
+mod tests;
+mod text;
+mod yaml;
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+pub(crate) use object::Object;
+pub(crate) use problem::{Cause, Problem, Source};
+
+/// The result of reading manifests.
+#[derive(Debug, Default)]
+pub(crate) struct Manifests {
+    /// The objects in order, with lists replaced by their items.
+    pub(crate) objects: Vec<Object>,
+    /// Input that could not be read.
+    pub(crate) errors: Vec<Problem>,
+    /// Input that was read or skipped, but may not mean what its author intended.
+    pub(crate) warnings: Vec<Problem>,
+}
+
+/// How a file was selected.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Selection {
+    /// The user named it, so every document must be an object.
+    Named,
+    /// It is in a directory, where other YAML and JSON files are common.
+    Discovered,
+}
+
+impl Manifests {
+    /// Reads files, directories and standard input (`-`). `recursive` includes subdirectories.
+    pub(crate) fn read(paths: &[PathBuf], recursive: bool) -> Self {
+        let mut manifests = Self::default();
+        for path in paths {
+            if path == Path::new("-") || !path.is_dir() {
+                manifests.add_file(path, Selection::Named);
+                continue;
+            }
+            for file in files::discover(path, recursive, &mut manifests) {
+                manifests.add_file(&file, Selection::Discovered);
+            }
+        }
+        manifests
+    }
+
+    /// Adds the objects of `text`; `path` is for messages.
+    pub(crate) fn add_text(&mut self, path: &Path, text: &str) {
+        self.add_documents(path, text, Selection::Named);
+    }
+
+    fn add_file(&mut self, path: &Path, selection: Selection) {
+        match text::read(path) {
+            Ok(decoded) => {
+                if let Some(line) = decoded.invalid_line {
+                    self.warnings.push(Source::line(path, line).problem(Cause::NotUtf8));
+                }
+                self.add_documents(path, &decoded.text, selection);
+            }
+            Err(error) => self.errors.push(Source::file(path).problem(Cause::Unreadable(error))),
+        }
+    }
+
+    fn add_documents(&mut self, path: &Path, text: &str, selection: Selection) {
+        for (index, document) in yaml::documents(text).into_iter().enumerate() {
+            match document {
+                Err(error) => self.errors.push(Source::line(path, error.line).problem(Cause::Syntax(error.message))),
+                Ok(document) if selection == Selection::Discovered && !resembles_object(&document.value) => {}
+                Ok(document) => {
+                    for (line, key) in document.duplicates {
+                        self.warnings.push(Source::line(path, line).problem(Cause::DuplicateKey(key)));
+                    }
+                    self.add_value(document.value, Source::line(path, document.line), &document.item_lines, index + 1);
+                }
+            }
+        }
+    }
+
+    /// Adds an object, or the items of a list.
+    fn add_value(&mut self, value: Value, source: Source, item_lines: &[usize], document: usize) {
+        let mut object = Object { source, value };
+        let (api_version, kind) = (object.api_version().to_owned(), object.kind().to_owned());
+        if api_version.is_empty() || kind.is_empty() {
+            return self.errors.push(object.source.problem(Cause::NoObject { document }));
+        }
+        let (Some(item_kind), Some(items)) = (kind.strip_suffix("List"), object.value.get_mut("items")) else {
+            return self.objects.push(object);
+        };
+        let items = match items.take() {
+            Value::Array(items) => items,
+            Value::Null => Vec::new(),
+            _ => return self.errors.push(object.source.problem(Cause::NoObject { document })),
+        };
+        for (index, mut item) in items.into_iter().enumerate() {
+            // The items of a typed list, such as CronJobList, may omit their type.
+            if let Some(fields) = item.as_object_mut().filter(|_| !item_kind.is_empty()) {
+                fields.entry("kind").or_insert_with(|| item_kind.into());
+                fields.entry("apiVersion").or_insert_with(|| api_version.as_str().into());
+            }
+            let line = item_lines.get(index).copied().or(object.source.line);
+            self.add_value(item, Source { line, ..object.source.clone() }, &[], document);
+        }
+    }
+}
+
+/// One of these keys is not enough: a Helm `Chart.yaml` has `apiVersion`, and values files often have `kind`.
+fn resembles_object(document: &Value) -> bool {
+    ["apiVersion", "kind", "metadata", "spec"].iter().filter(|key| document.get(key).is_some()).count() >= 2
+}

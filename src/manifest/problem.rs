@@ -1,0 +1,73 @@
+//! Positions in manifests, and the problems found there.
+
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+/// Where an object or a problem is. Displays as `path:line`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Source {
+    /// The file or directory; `-` for standard input.
+    pub(crate) path: PathBuf,
+    /// Counted from 1; `None` for a whole file or directory.
+    pub(crate) line: Option<usize>,
+}
+
+impl Source {
+    pub(super) fn file(path: &Path) -> Self {
+        Self { path: path.to_owned(), line: None }
+    }
+
+    pub(super) fn line(path: &Path, line: usize) -> Self {
+        Self { path: path.to_owned(), line: Some(line) }
+    }
+
+    pub(super) fn problem(self, cause: Cause) -> Problem {
+        Problem { source: self, cause }
+    }
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.display().fmt(f)?;
+        self.line.map_or(Ok(()), |line| write!(f, ":{line}"))
+    }
+}
+
+/// An error or a warning.
+#[derive(Debug)]
+pub(crate) struct Problem {
+    pub(crate) source: Source,
+    pub(crate) cause: Cause,
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.cause {
+            Cause::Unreadable(error) => write!(f, "cannot read {}: {error}", self.source),
+            cause => write!(f, "{}: {cause}", self.source),
+        }
+    }
+}
+
+/// What is wrong.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Cause {
+    #[error(transparent)]
+    Unreadable(io::Error),
+    #[error("no .yaml, .yml or .json file found{}", if *.recursive { "" } else { "; -R reads subdirectories" })]
+    NoFiles { recursive: bool },
+    #[error("invalid YAML: {0}")]
+    Syntax(String),
+    #[error("not an object with apiVersion and kind")]
+    NoObject { document: usize },
+    #[error("bytes that are not UTF-8 are read as U+FFFD; save the file as UTF-8")]
+    NotUtf8,
+    #[error("duplicate key {0:?}; the last value is used")]
+    DuplicateKey(String),
+    #[error("skipped Helm templates; pipe `helm template` into `-f -` to read them")]
+    HelmTemplates,
+    #[error("skipped a Kustomize patch; pipe `kubectl kustomize` into `-f -` to apply it")]
+    KustomizePatch,
+    #[error("{object}: {message}")]
+    Invalid { object: String, message: String },
+}

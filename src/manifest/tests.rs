@@ -1,0 +1,54 @@
+//! Positions and limits. `tests/manifests` compares the values with kubectl's and runs the commands.
+
+use super::*;
+
+fn parse(text: &str) -> Manifests {
+    let mut manifests = Manifests::default();
+    manifests.add_text(Path::new("f"), text);
+    manifests
+}
+
+fn positions(manifests: &Manifests) -> Vec<String> {
+    manifests.objects.iter().map(|object| format!("{} {}", object.source, object.kind())).collect()
+}
+
+#[test]
+fn objects_and_list_items_keep_their_lines_past_a_broken_document() {
+    let text = "# comment\napiVersion: v1\nkind: A\n---# comment\na: *b\n---\napiVersion: v1\nkind: BList\nitems:\n- a: 1\n\n- a: 2\n";
+    for text in [text.to_owned(), text.replace('\n', "\r\n")] {
+        let manifests = parse(&text);
+        assert_eq!(positions(&manifests), ["f:2 A", "f:10 B", "f:12 B"]);
+        assert_eq!(manifests.errors.iter().map(|error| error.source.line).collect::<Vec<_>>(), [Some(5)]);
+    }
+}
+
+#[test]
+fn concatenated_json_keeps_its_lines_and_characters() {
+    let text: String = ('\0'..'\u{2100}').chain(['\u{feff}', '\u{ffff}']).collect();
+    let first = serde_json::json!({"apiVersion": "v1", "kind": "A", "text": text});
+    let manifests = parse(&format!("{first}\n\n{{\n\t\"apiVersion\":\t\"v1\",\"kind\":\"\\ud83d\\ude00\\/\"}}"));
+    assert_eq!(positions(&manifests), ["f:1 A", "f:3 😀/"], "{:?}", manifests.errors);
+    assert_eq!(manifests.objects[0].value, first);
+}
+
+#[test]
+fn directives_and_content_after_a_marker_are_read() {
+    let manifests = parse("%YAML 1.1\n---\n{apiVersion: v1, kind: A}\n--- {apiVersion: v1, kind: B}\n...\n");
+    assert_eq!(positions(&manifests), ["f:3 A", "f:4 B"]);
+}
+
+#[test]
+fn overriding_a_merged_key_is_not_a_duplicate() {
+    let manifests = parse("<<: {apiVersion: v1, kind: A}\nkind: B\nkind: C\n");
+    let warnings: Vec<String> = manifests.warnings.iter().map(ToString::to_string).collect();
+    assert_eq!(warnings, ["f:3: duplicate key \"kind\"; the last value is used"]);
+}
+
+#[test]
+fn nesting_is_limited_also_through_aliases() {
+    let nest = |depth, inner: &str| format!("{}{inner}{}", "[".repeat(depth), "]".repeat(depth));
+    for text in [nest(200, ""), format!("a: &a {}\nb: {}", nest(100, ""), nest(100, "*a"))] {
+        assert!(parse(&text).errors[0].to_string().ends_with("levels of nesting"));
+    }
+    assert!(parse("&a [*a]").errors[0].to_string().ends_with("alias of itself"));
+}

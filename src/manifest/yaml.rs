@@ -1,0 +1,257 @@
+//! Converts YAML or JSON text to JSON values with line numbers.
+//!
+//! The values are built from the parser's events, because kubectl's scalars and merge keys differ from those of the
+//! serde front end, and duplicate keys must be both accepted and reported.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::de::IgnoredAny;
+use serde_json::{Map, Value};
+use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, StrInput};
+
+use super::scalar;
+
+/// Limit on nesting, also through aliases. Values are cloned and dropped recursively.
+const MAX_DEPTH: usize = 128;
+/// The bytes that anchors and aliases of a file may copy, in addition to one node for each byte of the file.
+const COPY_BYTES: usize = 16 << 20;
+/// The bytes that a copied node counts as, without its text.
+const NODE_BYTES: usize = 32;
+
+/// A document that is not empty.
+#[derive(Debug, Default)]
+pub(super) struct Document {
+    pub(super) value: Value,
+    pub(super) line: usize,
+    /// The line of each entry of the top-level `items`.
+    pub(super) item_lines: Vec<usize>,
+    /// Line and name of each repeated key.
+    pub(super) duplicates: Vec<(usize, String)>,
+}
+
+#[derive(Debug)]
+pub(super) struct SyntaxError {
+    pub(super) line: usize,
+    pub(super) message: String,
+}
+
+/// The documents of `text`. Each is parsed separately, so an error affects only its own.
+pub(super) fn documents(text: &str) -> Vec<Result<Document, SyntaxError>> {
+    let text = text.trim_start_matches('\u{feff}');
+    let mut copy_budget = text.len().saturating_mul(NODE_BYTES).saturating_add(COPY_BYTES);
+    let (mut documents, mut lines_before) = (Vec::new(), 0);
+    for part in split_json(text).unwrap_or_else(|| split_yaml(text)) {
+        let mut options = Options::default();
+        options.set_emit_comments(false);
+        let mut builder = Builder {
+            events: Parser::new_from_str_with_options(part, options),
+            lines_before,
+            line: lines_before + 1,
+            anchors: BTreeMap::new(),
+            copy_budget: &mut copy_budget,
+            document: Document::default(),
+        };
+        while let Some(document) = builder.document().transpose() {
+            match document {
+                Ok(document) if document.value.is_null() => {}
+                Ok(document) => documents.push(Ok(document)),
+                Err(message) => {
+                    // The parser notices some mistakes one line late.
+                    let index = builder.line.saturating_sub(lines_before + 1);
+                    let nearby =
+                        [index, index.saturating_sub(1)].into_iter().filter_map(|index| part.lines().nth(index));
+                    let hint = nearby.map(hint).find(|hint| !hint.is_empty()).unwrap_or_default();
+                    documents.push(Err(SyntaxError { line: builder.line, message: message + hint }));
+                    break;
+                }
+            }
+        }
+        lines_before += part.matches('\n').count();
+    }
+    documents
+}
+
+/// Splits concatenated JSON objects, as `jq` prints them; `None` for any other text.
+fn split_json(text: &str) -> Option<Vec<&str>> {
+    text.trim_start().strip_prefix('{')?;
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    let (mut parts, mut start) = (Vec::new(), 0);
+    while let Some(value) = values.next() {
+        value.ok()?;
+        parts.push(&text[start..values.byte_offset()]);
+        start = values.byte_offset();
+    }
+    Some(parts)
+}
+
+/// Splits at `---` lines and keeps every line break. A marker after a directive or before content is left to the parser.
+fn split_yaml(text: &str) -> Vec<&str> {
+    let (mut parts, mut start, mut offset, mut after_directive) = (Vec::new(), 0, 0, false);
+    for line in text.split_inclusive('\n') {
+        let is_marker =
+            line.strip_prefix("---").map(str::trim).is_some_and(|rest| rest.is_empty() || rest.starts_with('#'));
+        if is_marker && !std::mem::take(&mut after_directive) {
+            parts.push(&text[start..offset]);
+            start = offset + "---".len();
+        }
+        after_directive |= line.starts_with('%');
+        offset += line.len();
+    }
+    parts.push(&text[start..]);
+    parts
+}
+
+/// Advice to append to a syntax error on `line`.
+fn hint(line: &str) -> &'static str {
+    if line.split_once("schedule:").is_some_and(|(_, value)| value.trim_start().starts_with(['*', '@', '?'])) {
+        "; put the schedule in quotes"
+    } else if line.contains("{{") {
+        "; render the template first"
+    } else if line.contains('\u{a0}') {
+        "; replace the non-breaking space (U+00A0) with a space"
+    } else if line.starts_with("```") {
+        "; remove the Markdown fence"
+    } else if line.trim_start().starts_with("//") {
+        "; `//` does not start a comment"
+    } else {
+        ""
+    }
+}
+
+/// Builds values from events. An error refers to `line`.
+struct Builder<'a> {
+    events: Parser<'a, StrInput<'a>>,
+    lines_before: usize,
+    /// The line of the latest event in the file.
+    line: usize,
+    anchors: BTreeMap<usize, Value>,
+    copy_budget: &'a mut usize,
+    document: Document,
+}
+
+impl<'a> Builder<'a> {
+    fn event(&mut self) -> Result<Event<'a>, String> {
+        let (event, line) = match self.events.next_event() {
+            Some(Ok((event, span))) => (Ok(event), span.start.line()),
+            Some(Err(error)) => (Err(error.info()), error.marker().line()),
+            None => return Ok(Event::StreamEnd),
+        };
+        self.line = self.lines_before + line;
+        event
+    }
+
+    fn document(&mut self) -> Result<Option<Document>, String> {
+        loop {
+            match self.event()? {
+                Event::StreamEnd => return Ok(None),
+                Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
+                event => {
+                    self.document.line = self.line;
+                    self.document.value = self.node(event, 0, &mut Vec::new())?;
+                    // Stray text after the value invalidates the document.
+                    self.event()?;
+                    return Ok(Some(std::mem::take(&mut self.document)));
+                }
+            }
+        }
+    }
+
+    /// The node that starts with `event`. For a sequence, `item_lines` receives the line of each item.
+    fn node(&mut self, event: Event<'a>, depth: usize, item_lines: &mut Vec<usize>) -> Result<Value, String> {
+        check_depth(depth)?;
+        let anchor = event.anchor_id();
+        let value = match event {
+            Event::Scalar(text, style, _, tag) => scalar::resolve(&text, style, tag.as_deref())?,
+            Event::SequenceStart(..) => self.sequence(depth, item_lines)?,
+            Event::MappingStart(..) => self.mapping(depth)?,
+            Event::Alias(id) => {
+                let value = self.anchors.get(&id).ok_or("an anchor contains an alias of itself")?;
+                charge_copy(value, depth, self.copy_budget)?;
+                value.clone()
+            }
+            _ => return Err("expected a value".to_owned()),
+        };
+        if let Some(id) = anchor {
+            charge_copy(&value, depth, self.copy_budget)?;
+            self.anchors.insert(id, value.clone());
+        }
+        Ok(value)
+    }
+
+    fn sequence(&mut self, depth: usize, item_lines: &mut Vec<usize>) -> Result<Value, String> {
+        let mut items = Vec::new();
+        loop {
+            let event = self.event()?;
+            if matches!(event, Event::SequenceEnd) {
+                return Ok(items.into());
+            }
+            item_lines.push(self.line);
+            items.push(self.node(event, depth + 1, &mut Vec::new())?);
+        }
+    }
+
+    fn mapping(&mut self, depth: usize) -> Result<Value, String> {
+        // Overriding a merged key is not a duplicate.
+        let (mut fields, mut merged) = (Map::new(), BTreeSet::new());
+        loop {
+            let event = self.event()?;
+            if matches!(event, Event::MappingEnd) {
+                return Ok(fields.into());
+            }
+            let (line, is_merge) = (self.line, event.scalar() == Some(("<<", ScalarStyle::Plain)));
+            let key = match self.node(event, depth + 1, &mut Vec::new())? {
+                Value::String(key) => key,
+                key @ (Value::Bool(_) | Value::Number(_)) => key.to_string(),
+                _ => return Err("a key must be a string, a number or a boolean".to_owned()),
+            };
+            let (event, mut item_lines) = (self.event()?, Vec::new());
+            let value = self.node(event, depth + 1, &mut item_lines)?;
+            if is_merge {
+                // Unlike the YAML specification, kubectl lets a merge override the keys above it.
+                for (key, value) in merge(value)? {
+                    if merged.insert(key.clone()) && fields.contains_key(&key) {
+                        self.document.duplicates.push((line, key.clone()));
+                    }
+                    fields.insert(key, value);
+                }
+                continue;
+            }
+            if fields.contains_key(&key) && !merged.remove(&key) {
+                self.document.duplicates.push((line, key.clone()));
+            }
+            if depth == 0 && key == "items" {
+                self.document.item_lines = item_lines;
+            }
+            fields.insert(key, value);
+        }
+    }
+}
+
+/// The fields that `<<: value` adds. In a list of mappings, the first takes precedence.
+fn merge(value: Value) -> Result<Map<String, Value>, String> {
+    let sources = if let Value::Array(sources) = value { sources } else { vec![value] };
+    let mut fields = Map::new();
+    for source in sources.into_iter().rev() {
+        let Value::Object(source) = source else { return Err("<< needs a mapping or a list of mappings".to_owned()) };
+        fields.extend(source);
+    }
+    Ok(fields)
+}
+
+fn check_depth(depth: usize) -> Result<(), String> {
+    if depth > MAX_DEPTH { Err(format!("more than {MAX_DEPTH} levels of nesting")) } else { Ok(()) }
+}
+
+/// Deducts the size of `value`, which is about to be copied to `depth`, from `budget`.
+fn charge_copy(value: &Value, depth: usize, budget: &mut usize) -> Result<(), String> {
+    check_depth(depth)?;
+    let text_bytes = match value {
+        Value::String(text) => text.len(),
+        Value::Object(fields) => fields.keys().map(|key| NODE_BYTES + key.len()).sum(),
+        _ => 0,
+    };
+    *budget = budget.checked_sub(NODE_BYTES + text_bytes).ok_or("aliases expand to too much data")?;
+    let mut children =
+        value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(Map::values));
+    children.try_for_each(|child| charge_copy(child, depth + 1, budget))
+}

@@ -1,0 +1,17 @@
+//! The fields of the kinds that this program handles, shared by the manifest reader and the sandbox.
+
+#[cfg_attr(not(feature = "sandbox"), allow(dead_code, reason = "only the sandbox applies defaults and limits"))]
+pub(crate) mod structural;
+pub(crate) mod typed;
+pub(crate) mod volcano;
+
+/// Bytes of a path that are spelt out: a name may be as long as a body, with a million items below it.
+const LONGEST_PATH: usize = 1_000;
+
+/// `path.name`, or `name` at the root; the end of an endless one is left out.
+pub(crate) fn join(path: &str, name: &str) -> String {
+    let room = LONGEST_PATH.saturating_sub(path.len()).min(name.len());
+    let end = (0..=room).rev().find(|at| name.is_char_boundary(*at)).unwrap_or_default();
+    let name = name.get(..end).unwrap_or_default();
+    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
+}
