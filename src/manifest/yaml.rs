@@ -3,6 +3,7 @@
 //! The values are built from the parser's events, because kubectl's scalars and merge keys differ from those of the
 //! serde front end, and duplicate keys must be both accepted and reported.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::IgnoredAny;
@@ -44,7 +45,7 @@ pub(super) fn documents(text: &str) -> Vec<Result<Document, SyntaxError>> {
         let mut options = Options::default();
         options.set_emit_comments(false);
         let mut builder = Builder {
-            events: Parser::new_from_str_with_options(part, options),
+            events: Parser::new_from_str_with_options(&part, options),
             lines_before,
             line: lines_before + 1,
             anchors: BTreeMap::new(),
@@ -72,32 +73,39 @@ pub(super) fn documents(text: &str) -> Vec<Result<Document, SyntaxError>> {
 }
 
 /// Splits concatenated JSON objects, as `jq` prints them; `None` for any other text.
-fn split_json(text: &str) -> Option<Vec<&str>> {
+fn split_json(text: &str) -> Option<Vec<Cow<'_, str>>> {
     text.trim_start().strip_prefix('{')?;
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     let (mut parts, mut start) = (Vec::new(), 0);
     while let Some(value) = values.next() {
         value.ok()?;
-        parts.push(&text[start..values.byte_offset()]);
+        parts.push(json_as_yaml(&text[start..values.byte_offset()]));
         start = values.byte_offset();
     }
     Some(parts)
 }
 
+/// Escapes the characters that a JSON string may contain but YAML may not.
+fn json_as_yaml(json: &str) -> Cow<'_, str> {
+    let found: BTreeSet<char> =
+        json.chars().filter(|c| matches!(c, '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}')).collect();
+    found.into_iter().fold(json.into(), |json, c| json.replace(c, &format!("\\u{:04x}", u32::from(c))).into())
+}
+
 /// Splits at `---` lines and keeps every line break. A marker after a directive or before content is left to the parser.
-fn split_yaml(text: &str) -> Vec<&str> {
+fn split_yaml(text: &str) -> Vec<Cow<'_, str>> {
     let (mut parts, mut start, mut offset, mut after_directive) = (Vec::new(), 0, 0, false);
     for line in text.split_inclusive('\n') {
         let is_marker =
             line.strip_prefix("---").map(str::trim).is_some_and(|rest| rest.is_empty() || rest.starts_with('#'));
         if is_marker && !std::mem::take(&mut after_directive) {
-            parts.push(&text[start..offset]);
+            parts.push(text[start..offset].into());
             start = offset + "---".len();
         }
         after_directive |= line.starts_with('%');
         offset += line.len();
     }
-    parts.push(&text[start..]);
+    parts.push(text[start..].into());
     parts
 }
 
