@@ -57,10 +57,9 @@ pub(super) fn documents(text: &str) -> Vec<Result<Document, SyntaxError>> {
                 Ok(document) if document.value.is_null() => {}
                 Ok(document) => documents.push(Ok(document)),
                 Err(message) => {
-                    // The parser notices some mistakes one line late.
+                    // The parser notices some mistakes a line or two late.
                     let index = builder.line.saturating_sub(lines_before + 1);
-                    let nearby =
-                        [index, index.saturating_sub(1)].into_iter().filter_map(|index| part.lines().nth(index));
+                    let nearby = (index.saturating_sub(2)..=index).rev().filter_map(|index| part.lines().nth(index));
                     let hint = nearby.map(hint).find(|hint| !hint.is_empty()).unwrap_or_default();
                     documents.push(Err(SyntaxError { line: builder.line, message: message + hint }));
                     break;
