@@ -22,6 +22,7 @@ pub mod manifests;
 pub mod next;
 mod process;
 pub mod run;
+mod run_flags;
 #[cfg(feature = "sandbox")]
 mod samples;
 #[cfg(feature = "sandbox")]
@@ -91,12 +92,12 @@ pub fn main() -> ExitCode {
         terminal::usage_error(error, &line);
         return ExitCode::from(INVALID_INPUT);
     }
-    let Loaded { args, flags, warnings } = match config::load(&line, &Environment::of_process()) {
+    let Loaded { args, run, flags, warnings } = match config::load(&line, &Environment::of_process()) {
         Ok(loaded) => loaded,
         Err(error) => return error.tell(),
     };
     match args.command {
-        Command::Run(args) => on_runtime(run::execute(*args, flags, warnings)),
+        Command::Run(args) => on_runtime(run::execute(*args, run, flags, warnings)),
         #[cfg(feature = "sandbox")]
         Command::Sandbox(args) => on_runtime(sandbox::run(*args, matches.as_ref().is_ok_and(sandbox::is_recursive))),
         Command::Next(args) => next::execute(&args),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::builder::TypedValueParser;
-use clap::{Arg, Args};
+use clap::{ArgMatches, Args, FromArgMatches};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use kube::Config;
@@ -16,6 +16,7 @@ use super::controller::ControllerArgs;
 use super::election::ElectionArgs;
 use super::logging::LogArgs;
 use super::process::{any_seed, stop_on_signals};
+use super::run_flags::RunFlags;
 use super::serving::{ServingArgs, Shown};
 use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
@@ -51,6 +52,7 @@ of its Job follows from its time, but they fight over the status.
 
 Ends on SIGTERM or SIGINT with code 0 after the steps in flight are done; code 1 when it cannot
 run; 2 for invalid flags.")]
+#[command(args = RunFlags::definitions())]
 pub struct RunArgs {
     /// Configuration file, of apiVersion cronjob-controller.config/v1alpha1 and kind ControllerConfiguration. Default: none.
     #[arg(long, value_name = "FILE", help_heading = "Configuration")]
@@ -77,7 +79,7 @@ pub struct RunArgs {
 
 /// Flags about the API server.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Cluster", arg = context_flag())]
+#[command(next_help_heading = "Cluster")]
 pub struct ClusterArgs {
     /// Kubeconfig file. Default: the service account of the pod, else the files in KUBECONFIG, else ~/.kube/config.
     #[arg(long, value_name = "FILE")]
@@ -95,14 +97,6 @@ pub struct ClusterArgs {
     /// Requests that may go at once before --kube-api-qps holds; at least 1. Without --kube-api-qps it means nothing.
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     pub kube_api_burst: u32,
-}
-
-const CONTEXT: &str = "context";
-
-/// `--context` is not a field of [`ClusterArgs`]: a new field would break code that constructs that public struct.
-fn context_flag() -> Arg {
-    let help = "Kubeconfig context to use, even in a pod. Default: the kubeconfig's current-context";
-    Arg::new(CONTEXT).long(CONTEXT).value_name("NAME").help(help)
 }
 
 impl RunArgs {
@@ -126,7 +120,12 @@ impl RunArgs {
 ///
 /// # Errors
 /// The configuration cannot be read, a port is taken, or the credentials or certificates are unusable.
-pub(super) async fn execute(args: RunArgs, flags: Vec<Flag>, warnings: Vec<String>) -> anyhow::Result<()> {
+pub(super) async fn execute(
+    args: RunArgs,
+    matches: ArgMatches,
+    flags: Vec<Flag>,
+    warnings: Vec<String>,
+) -> anyhow::Result<()> {
     let RunArgs { config: _, cluster, controller, election, serving, shadow, log } = args;
     let clock = Clock::system();
     log.init(&clock)?;
@@ -134,8 +133,8 @@ pub(super) async fn execute(args: RunArgs, flags: Vec<Flag>, warnings: Vec<Strin
         tracing::warn!("{warning}");
     }
     let stop = stop_on_signals()?;
-    let context = flags.iter().find(|flag| flag.name == CONTEXT).map(|flag| flag.value.as_str());
-    let config = cluster.config(context)?;
+    let more = RunFlags::from_arg_matches(&matches)?;
+    let config = cluster.config(more.context.as_deref())?;
     let election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
     let connecting = cluster::connect(config, Protocol::default(), timing);
@@ -159,7 +158,7 @@ pub(super) async fn execute(args: RunArgs, flags: Vec<Flag>, warnings: Vec<Strin
         status.line("Shadow mode", || "writes nothing".to_owned());
         Box::pin(shadow::prepare(&shadow.shadow_report, setup, options, &selected, &stop)?)
     } else {
-        let manager = Manager::new(setup, options, &selected);
+        let manager = Manager::with_run_options(setup, options, more.options(), &selected);
         tell_status(&status, &manager, &selected);
         Box::pin(manager.run(stop).map(Ok))
     };

@@ -25,6 +25,8 @@ const RUN: &str = "run";
 pub(crate) struct Loaded {
     /// What to do.
     pub(crate) args: Args,
+    /// The values of the flags of `run`; empty for other commands.
+    pub(crate) run: ArgMatches,
     /// The flags of `run` as they count, with their sources; empty for other commands.
     pub(crate) flags: Vec<Flag>,
     /// What is odd but no fault.
@@ -79,7 +81,7 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
                 return Err(LoadError::Faults(faults));
             }
         }
-        return Ok(Loaded { args, flags: Vec::new(), warnings: Vec::new() });
+        return Ok(Loaded { args, run: ArgMatches::default(), flags: Vec::new(), warnings: Vec::new() });
     };
     let mut layers = Layers::new(&command);
     let environment_settings = environment.settings(&layers.run);
@@ -96,7 +98,7 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     };
     let unknown = environment.unknown(&layers.run);
     let warnings = unknown.iter().map(|name| format!("{name} is the variable of no flag")).collect();
-    Ok(Loaded { args, flags, warnings })
+    Ok(Loaded { args, run: matches.subcommand_matches(RUN).cloned().unwrap_or_default(), flags, warnings })
 }
 
 /// All that is wrong with a file, taken by itself.

@@ -76,6 +76,10 @@ struct Controllers {
     job_managed_by: Option<String>,
     #[schemars(extend("x-flag" = "queue-rate-limiter"))]
     queue_rate_limiter: Option<String>,
+    #[schemars(extend("x-flag" = "run-history"))]
+    run_history: Option<bool>,
+    #[schemars(extend("x-flag" = "hold-jobs-below-ttl"))]
+    hold_jobs_below_ttl: Option<String>,
 }
 
 #[derive(JsonSchema)]
@@ -127,6 +131,10 @@ struct Metrics {
     bind_address: Option<String>,
     #[schemars(extend("x-flag" = "metrics-secure"))]
     secure: Option<bool>,
+    #[schemars(extend("x-flag" = "per-cronjob-metrics"))]
+    per_cron_job: Option<String>,
+    #[schemars(extend("x-flag" = "per-cronjob-metrics-limit"))]
+    per_cron_job_limit: Option<i64>,
     #[schemars(extend("x-flag" = "tls-cert-file"))]
     tls_cert_file: Option<String>,
     #[schemars(extend("x-flag" = "tls-private-key-file"))]
