@@ -11,8 +11,8 @@ use super::time::rfc3339;
 use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
 use crate::model::{
-    CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference, RUN_FINALIZER, WallTime,
-    job_name,
+    CREATED_BY_ANNOTATION, CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference,
+    RUN_FINALIZER, WallTime, job_name,
 };
 
 /// The Job that a CronJob starts for the due instant `at` (POST to [`super::Wire::jobs_path`]). `offset_s` is the offset of the zone
@@ -21,12 +21,12 @@ use crate::model::{
 /// `managed_by` becomes `spec.managedBy` unless the template has one.
 pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, managed_by: Option<&str>) -> Vec<u8> {
     let (name, cronjob) = (job_name(&cronjob.key.name, at).into(), Arc::new(cronjob.clone()));
-    new_job_body(flavor, &NewJob { cronjob, name, at, offset_s, finalizer: false }, managed_by)
+    new_job_body(flavor, &NewJob { cronjob, name, at, offset_s, finalizer: false, signed: false }, managed_by)
 }
 
 /// Like [`job_body`], with the name and metadata that the reconcile chose.
 pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str>) -> Vec<u8> {
-    let NewJob { ref cronjob, ref name, at, offset_s, finalizer } = *job;
+    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed } = *job;
     let wire = wire(flavor);
     let template = &cronjob.spec.template;
     let scheduled = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();
@@ -35,6 +35,8 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
     if let Some(scheduled) = &scheduled {
         annotations.insert(wire.scheduled_annotation.to_owned(), scheduled);
     }
+    let creator = raw(signed.then_some(r#""cronjob-controller""#));
+    annotations.extend(creator.map(|creator| (CREATED_BY_ANNOTATION.to_owned(), creator)));
     let spec = template.spec_json.as_deref();
     let defaulted = spec.filter(|_| flavor == Flavor::Volcano).and_then(without_zero_values);
     let spec = defaulted.as_deref().or(spec);

@@ -8,8 +8,8 @@ use serde_json::value::RawValue;
 use super::decode::{DecodeError, Meta, Time, decode, wrong};
 use super::history::decode_history;
 use crate::model::{
-    CronJob, CronJobObject, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobTemplate, METRICS_LABEL, ObjectKey,
-    ObjectReference, Policy, Uid,
+    Adoption, CronJob, CronJobObject, CronJobSpec, CronJobStatus, DEADLINE_ANNOTATION, HISTORY_ANNOTATION, JobTemplate,
+    MANAGED_LABEL, METRICS_LABEL, ObjectKey, ObjectReference, Policy, Uid,
 };
 
 const KIND: &str = "CronJob";
@@ -19,11 +19,10 @@ const KIND: &str = "CronJob";
 /// # Errors
 /// The text is not JSON, a field has the wrong type, or a part of the Job template is not an object.
 pub fn decode_cronjob(text: &str) -> Result<CronJob, DecodeError> {
-    decode_cronjob_object(text).map(|object| Arc::unwrap_or_clone(object.cronjob))
+    decode_with_metadata(text).map(|(cronjob, _)| cronjob)
 }
 
-/// Like [`decode_cronjob`], with our labels and annotations. A bad value in one of those is not an error here.
-pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeError> {
+fn decode_with_metadata(text: &str) -> Result<(CronJob, Meta), DecodeError> {
     let WireCronJob { metadata, spec, status } = decode(KIND, text)?;
     let mut metadata = metadata.unwrap_or_default();
     let key = metadata.key();
@@ -36,7 +35,20 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
         status: status.unwrap_or_default().into_model(),
         key,
     };
+    Ok((cronjob, metadata))
+}
+
+/// Like [`decode_cronjob`], with our labels and annotations. A bad value in one of those is not an error here.
+pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeError> {
+    let (mut cronjob, metadata) = decode_with_metadata(text)?;
+    let adoption = Adoption::of(metadata.label(MANAGED_LABEL), cronjob.spec.starting_deadline_s);
+    let annotated = metadata.annotation(DEADLINE_ANNOTATION).map(|text| text.trim().parse().ok().filter(|s| *s >= 0));
+    if adoption == Adoption::Marked || annotated.is_some() {
+        cronjob.spec.starting_deadline_s = annotated.flatten();
+    }
     Ok(CronJobObject {
+        adoption,
+        invalid: (annotated == Some(None)).then(|| format!("{DEADLINE_ANNOTATION}: write a number of seconds").into()),
         history: metadata
             .annotation(HISTORY_ANNOTATION)
             .map(|text| decode_history(text, &cronjob.uid))

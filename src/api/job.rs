@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
-use crate::model::{Finish, Flavor, Job, JobObject, RUN_FINALIZER, WallTime};
+use crate::model::{CREATED_BY_ANNOTATION, Finish, Flavor, Job, JobObject, RUN_FINALIZER, WallTime};
 
 /// Reads one Job from its JSON text (also `RawValue::get`).
 ///
@@ -45,7 +45,8 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
         succeeded: end.succeeded,
         completion_time: end.completion_time,
     };
-    Ok(JobObject { job: Arc::new(job), finalizer: metadata.finalizer_index(RUN_FINALIZER) })
+    let is_ours = metadata.annotation(CREATED_BY_ANNOTATION).is_some();
+    Ok(JobObject { job: Arc::new(job), is_ours, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
 }
 
 #[derive(Deserialize)]

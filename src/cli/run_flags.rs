@@ -6,13 +6,17 @@ use std::time::Duration;
 use clap::{Arg, ArgAction, Args, Command, ValueEnum};
 
 use super::values::parse_duration;
-use crate::controllers::{MetricsSelection, RunOptions};
+use crate::controllers::{CronJobScope, MetricsSelection, RunOptions};
 
 #[derive(Debug, Args)]
 pub(crate) struct RunFlags {
     /// Kubeconfig context to use, even in a Pod. Default: the kubeconfig's current-context.
     #[arg(long, value_name = "NAME", help_heading = "Cluster")]
     pub(super) context: Option<String>,
+
+    /// Which CronJobs to run.
+    #[arg(long, value_name = "WHICH", value_enum, default_value = "all", help_heading = "Controllers")]
+    cronjob_controller: Scope,
 
     /// Store the recent outcomes of each CronJob in its annotation cronjob-controller.dev/history.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
@@ -33,6 +37,15 @@ pub(crate) struct RunFlags {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
+enum Scope {
+    /// Every CronJob. The built-in controller must be off.
+    All,
+    /// Those with the label cronjob-controller.dev/managed=true and startingDeadlineSeconds 0. The built-in controller
+    /// runs the others.
+    Marked,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
 enum Selection {
     /// All, except those with the label cronjob-controller.dev/metrics=false.
     All,
@@ -49,6 +62,10 @@ impl RunFlags {
 
     pub(super) fn options(&self) -> RunOptions {
         RunOptions {
+            scope: match self.cronjob_controller {
+                Scope::All => CronJobScope::All,
+                Scope::Marked => CronJobScope::Marked,
+            },
             history: self.run_history,
             hold_jobs_below_ttl: self.hold_jobs_below_ttl,
             metrics: match self.per_cronjob_metrics {

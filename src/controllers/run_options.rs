@@ -6,6 +6,8 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RunOptions {
+    /// Which CronJobs are reconciled (`--cronjob-controller`).
+    pub scope: CronJobScope,
     /// Whether the run history annotation is read and written (`--run-history`).
     pub history: bool,
     /// Jobs with a shorter `ttlSecondsAfterFinished` get a finalizer (`--hold-jobs-below-ttl`).
@@ -19,8 +21,24 @@ pub struct RunOptions {
 impl Default for RunOptions {
     fn default() -> Self {
         let hold_jobs_below_ttl = Duration::from_secs(3600);
-        Self { history: true, hold_jobs_below_ttl, metrics: MetricsSelection::All, metrics_limit: 1000 }
+        Self {
+            scope: CronJobScope::All,
+            history: true,
+            hold_jobs_below_ttl,
+            metrics: MetricsSelection::All,
+            metrics_limit: 1000,
+        }
     }
+}
+
+/// Which CronJobs the controller runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CronJobScope {
+    /// All of them. The built-in controller must be off.
+    All,
+    /// Those with the label `cronjob-controller.dev/managed=true` and `startingDeadlineSeconds: 0`.
+    Marked,
 }
 
 /// Selects CronJobs by the label `cronjob-controller.dev/metrics`.

@@ -6,6 +6,7 @@
 //! - Uids and resource versions are opaque texts, except for [`compare_versions`], which orders two versions of one resource.
 //! - A Job's name follows from its CronJob's name and its due instant alone ([`job_name`]); it is the last lock against a double start.
 
+mod adoption;
 mod batch_job;
 mod cronjob;
 mod event;
@@ -22,6 +23,7 @@ mod rules;
 mod run;
 mod run_result;
 
+pub(crate) use adoption::{Adoption, CREATED_BY_ANNOTATION, DEADLINE_ANNOTATION, MANAGED_LABEL};
 pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,
 };

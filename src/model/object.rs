@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{CronJob, CronJobStatus, Job, Reason, StoredHistory, WallTime};
+use super::{Adoption, CronJob, CronJobStatus, Job, Reason, StoredHistory, WallTime};
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
@@ -14,7 +14,11 @@ pub(crate) const RUN_FINALIZER: &str = "cronjob-controller.dev/record-run";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CronJobObject {
+    /// Its starting deadline is the effective one, which may come from an annotation.
     pub(crate) cronjob: Arc<CronJob>,
+    pub(crate) adoption: Adoption,
+    /// What is wrong with one of our annotations. No run starts until it is fixed.
+    pub(crate) invalid: Option<Box<str>>,
     pub(crate) history: StoredHistory,
     /// `ttlSecondsAfterFinished` of the Job template.
     pub(crate) job_ttl_s: Option<u32>,
@@ -25,7 +29,14 @@ pub(crate) struct CronJobObject {
 impl CronJobObject {
     /// A CronJob without any of our metadata.
     pub(crate) fn plain(cronjob: Arc<CronJob>) -> Self {
-        Self { cronjob, history: StoredHistory::Missing, job_ttl_s: None, metrics: None }
+        Self {
+            cronjob,
+            adoption: Adoption::Unmarked,
+            invalid: None,
+            history: StoredHistory::Missing,
+            job_ttl_s: None,
+            metrics: None,
+        }
     }
 
     pub(crate) fn with_status(&self, status: CronJobStatus) -> Self {
@@ -46,6 +57,8 @@ pub(crate) struct JobObject {
     pub(crate) job: Arc<Job>,
     /// The index of [`RUN_FINALIZER`] in `metadata.finalizers`.
     pub(crate) finalizer: Option<u32>,
+    /// Whether it has [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
+    pub(crate) is_ours: bool,
 }
 
 impl Deref for JobObject {
@@ -64,6 +77,8 @@ pub(crate) struct NewJob {
     pub(crate) at: WallTime,
     pub(crate) offset_s: i32,
     pub(crate) finalizer: bool,
+    /// Whether it gets [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
+    pub(crate) signed: bool,
 }
 
 /// The values of the per-CronJob metrics.

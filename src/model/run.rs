@@ -50,12 +50,21 @@ named! {
         CreateFailed "CreateFailed",
         /// A Job of another owner had the run's name.
         NameTaken "NameTaken",
+        /// One of our annotations had an invalid value.
+        InvalidAnnotation "InvalidAnnotation",
         /// The controller reached the run only after its starting deadline.
         Deadline "Deadline",
         /// The controller reached the run only after a newer one was due.
         Superseded "Superseded",
         /// The schedule was edited and no longer includes the run.
         ScheduleChanged "ScheduleChanged",
+    }
+}
+
+impl Reason {
+    /// Whether it stops all runs until a user changes the CronJob. It leaves no other trace, so it has to be stored.
+    pub(crate) fn is_hold(self) -> bool {
+        matches!(self, Self::Suspended | Self::InvalidAnnotation)
     }
 }
 

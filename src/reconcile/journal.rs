@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use crate::model::{Blocked, Cutoff, FinishedRun, History, Reason, RunRecord, StoredHistory, WallTime};
+use crate::model::{Blocked, Cutoff, FinishedRun, History, RunRecord, StoredHistory, WallTime};
 
 /// While status writes fail, more entries are kept, so that Jobs that stay in `status.active` are reported only once.
 const UNWRITTEN_LIMIT: usize = 100;
@@ -72,11 +72,11 @@ impl Journal {
         is_new
     }
 
-    /// Only a suspension needs a write: a new leader can find the other causes again.
+    /// Only a hold needs a write: a new leader can find the other causes again.
     pub(super) fn set_blocked(&mut self, blocked: Option<Blocked>) {
         let old = &self.history().blocked;
         if *old != blocked {
-            self.dirty |= old.iter().chain(&blocked).any(|blocked| blocked.cause.reason == Reason::Suspended);
+            self.dirty |= old.iter().chain(&blocked).any(|blocked| blocked.cause.reason.is_hold());
             self.edit().blocked = blocked;
         }
     }

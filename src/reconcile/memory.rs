@@ -21,6 +21,8 @@ pub struct Memory {
     pub(super) conflicted: Option<Box<Box<str>>>,
     /// The state that the previous leader left is known.
     pub(super) recovered: bool,
+    /// Identifies the configuration problems that were last reported, and the hour of that report.
+    pub(super) reported_problems: u16,
     /// The interval of the `@every` for which `MinuteTaken` was emitted.
     pub(super) reported_interval_s: Option<u8>,
 }

@@ -16,6 +16,8 @@ pub(crate) struct Context {
     /// The last edit of the schedule that the watch showed.
     pub(crate) edit: Option<Arc<Edit>>,
     pub(crate) failover: Option<Failover>,
+    /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
+    pub(crate) beside_built_in: bool,
     pub(crate) reads_history: bool,
     pub(crate) writes_history: bool,
     pub(crate) protection: Protection,
@@ -43,8 +45,11 @@ pub(crate) enum Protection {
 }
 
 impl Protection {
-    pub(crate) fn is_needed(cronjob: &CronJobObject, short_ttl: Duration) -> bool {
-        cronjob.job_ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
+    pub(crate) fn is_needed(cronjob: &CronJobObject, short_ttl: Duration, beside_built_in: bool) -> bool {
+        // The built-in controller deletes a finished Job whether or not its run is recorded.
+        let keeps_none = [cronjob.spec.successful_limit, cronjob.spec.failed_limit].contains(&Some(0));
+        let ttl_s = if beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
+        ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
     }
 }
 
@@ -128,5 +133,5 @@ pub(crate) struct Report {
     pub(crate) validity: Validity,
     /// When to reconcile for another reason than the next scheduled time.
     pub(crate) requeue_at: Option<WallTime>,
-    pub(crate) health: CronJobHealth,
+    pub(crate) health: Option<CronJobHealth>,
 }

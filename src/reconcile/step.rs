@@ -12,6 +12,7 @@ mod gates;
 mod outcomes;
 mod persist;
 mod portion;
+mod problems;
 mod recover;
 mod skips;
 mod upkeep;
@@ -59,6 +60,9 @@ pub(crate) struct Reconcile<'a> {
     /// The latest time that the driver has passed in. Only retry delays use it.
     time: WallTime,
     edit: Option<Arc<Edit>>,
+    beside_built_in: bool,
+    /// When to reconcile again for work that has to wait.
+    revisit_at: Option<WallTime>,
     reads_history: bool,
     writes_history: bool,
     protection: Protection,
@@ -143,7 +147,7 @@ impl<'a> Reconcile<'a> {
         memory: &'a mut Memory,
         now: WallTime,
     ) -> Self {
-        let Context { edit, failover, reads_history, writes_history, protection } = context;
+        let Context { edit, failover, beside_built_in, reads_history, writes_history, protection } = context;
         let newest = memory.newest(&cached, now);
         let mut todo = VecDeque::new();
         if newest.is_some() {
@@ -157,6 +161,8 @@ impl<'a> Reconcile<'a> {
             now,
             time: now,
             edit,
+            beside_built_in,
+            revisit_at: None,
             reads_history,
             writes_history,
             protection,
@@ -184,6 +190,10 @@ impl<'a> Reconcile<'a> {
     }
 
     fn prepare(&mut self) {
+        self.report_problems();
+        if !self.is_ours() {
+            return self.let_go();
+        }
         self.memory.accept_reset(self.base.status.last_schedule_time, self.now);
         if self.base.deleting && !self.profile.upkeep_while_deleting {
             return;
@@ -351,8 +361,8 @@ impl<'a> Reconcile<'a> {
         Report {
             outcome,
             validity: self.validity,
-            requeue_at: [expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
-            health: health(&self.base, journal.history(), timetable.as_ref()),
+            requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
+            health: self.is_ours().then(|| health(&self.base, journal.history(), timetable.as_ref())),
         }
     }
 
@@ -361,7 +371,9 @@ impl<'a> Reconcile<'a> {
     }
 
     fn valid_timetable(&self) -> Option<Timetable> {
-        self.timetable().ok().filter(|_| !self.base.deleting && zone_of(&self.base.spec, self.local).is_ok())
+        self.timetable()
+            .ok()
+            .filter(|_| self.is_ours() && !self.base.deleting && zone_of(&self.base.spec, self.local).is_ok())
     }
 
     fn timetable(&self) -> Result<Timetable, ParseError> {
@@ -395,6 +407,17 @@ impl<'a> Reconcile<'a> {
 
     fn emit(&mut self, event_type: EventType, reason: &'static str, message: String) {
         self.outcome.events.push(EventContent { event_type, reason, message, due_minutes: None });
+    }
+
+    /// Emits an event that the built-in controller also emits if it is running.
+    fn emit_upkeep(&mut self, event_type: EventType, reason: &'static str, message: String) {
+        if !self.beside_built_in {
+            self.emit(event_type, reason, message);
+        }
+    }
+
+    fn revisit(&mut self, at: Option<WallTime>) {
+        self.revisit_at = self.revisit_at.into_iter().chain(at).min();
     }
 
     fn emit_for_run(&mut self, event_type: EventType, reason: &'static str, message: String, at: WallTime) {

@@ -1,7 +1,9 @@
 //! Watch events that enqueue a CronJob although the upstream controllers ignore them.
 
+use chrono::TimeDelta;
+
 use super::finalizer::owns;
-use crate::model::{CronJob, Job, ObjectKey, WallTime};
+use crate::model::{Adoption, CronJob, CronJobObject, EventContent, EventType, Job, JobObject, ObjectKey, WallTime};
 
 /// The CronJob whose runs have names like `job`.
 pub(crate) fn named_after(job: &ObjectKey) -> Option<ObjectKey> {
@@ -31,6 +33,23 @@ pub(crate) fn unrecorded_run(job: &Job, owner: Option<&CronJob>, has_synced: boo
     let at = job.run_of(&job.controller.as_ref()?.name).filter(|at| *at <= now)?;
     let owner = owner.filter(|owner| owns(owner, job));
     owner.map_or(!has_synced, |owner| owner.status.last_schedule_time < Some(at)).then_some(at)
+}
+
+/// The Warning for a new Job of a marked CronJob that this controller did not create. A Job that is not new may be from
+/// before the adoption.
+pub(crate) fn started_by_another(cronjob: &CronJobObject, job: &JobObject, now: WallTime) -> Option<EventContent> {
+    let is_new = now.signed_duration_since(job.creation_time?) < TimeDelta::minutes(1);
+    let is_run = || owns(cronjob, job) && job.run_of(&cronjob.key.name).is_some();
+    (cronjob.adoption == Adoption::Marked && !job.is_ours && is_new && is_run()).then(|| EventContent {
+        event_type: EventType::Warning,
+        reason: "StartedByAnotherController",
+        message: format!(
+            "Another controller created Job {}. Unless this CronJob was just adopted or released, \
+             startingDeadlineSeconds 0 does not stop the built-in controller of this cluster",
+            job.key.name
+        ),
+        due_minutes: None,
+    })
 }
 
 fn lists(cronjob: &CronJob, job: &ObjectKey) -> bool {

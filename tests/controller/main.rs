@@ -15,6 +15,7 @@ mod forged;
 mod herd;
 mod history;
 mod hostile;
+mod marked;
 mod missed;
 mod replicas;
 mod scale;

@@ -66,6 +66,8 @@ struct Controllers {
     concurrent_cron_job_syncs: Option<i64>,
     #[schemars(extend("x-flag" = "concurrent-job-syncs"))]
     concurrent_job_syncs: Option<i64>,
+    #[schemars(extend("x-flag" = "cronjob-controller"))]
+    cron_job_controller: Option<String>,
     #[schemars(extend("x-flag" = "default-time-zone"))]
     default_time_zone: Option<String>,
     #[schemars(extend("x-flag" = "job-controller"))]

@@ -50,7 +50,8 @@ impl Actor {
 impl CronJobs {
     async fn context(&self, cronjob: &CronJobObject, edit: Option<Arc<Edit>>, cache_is_current: bool) -> Context {
         let Shared { options, permissions, settings, .. } = &*self.shared;
-        let protection = match Protection::is_needed(cronjob, options.hold_jobs_below_ttl) {
+        let beside_built_in = self.shared.beside_built_in();
+        let protection = match Protection::is_needed(cronjob, options.hold_jobs_below_ttl, beside_built_in) {
             false => Protection::None,
             true if permissions.allows(Patch::Jobs).await => Protection::Finalizer,
             true => Protection::RecordAtOnce,
@@ -58,7 +59,7 @@ impl CronJobs {
         let writes_history =
             options.history && (settings.flavor == Flavor::Kubernetes || permissions.allows(Patch::CronJobs).await);
         let failover = self.failover.describe(&self.shared, cache_is_current);
-        Context { edit, failover, reads_history: options.history, writes_history, protection }
+        Context { edit, failover, beside_built_in, reads_history: options.history, writes_history, protection }
     }
 
     /// Sends the requests of `reconcile` until it is done.
@@ -107,7 +108,7 @@ impl CronJobs {
         actor.recount(reporter.metrics(), invalid, cronjob.status.active.len() > CROWD);
         reporter.report(cronjob, &report.outcome);
         let is_selected = self.shared.options.metrics.selects(cronjob.metrics);
-        reporter.set_health(&cronjob.key, is_selected.then_some(report.health));
+        reporter.set_health(&cronjob.key, report.health.filter(|_| is_selected));
         next_of(&report.outcome, report.requeue_at)
     }
 

@@ -10,7 +10,9 @@ use crate::cluster::Change;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
 use crate::model::{CronJob, CronJobObject, JobObject, ObjectKey};
-use crate::reconcile::triggers::{lists_disowned, may_wait_for, named_after, needs_relist_check, unrecorded_run};
+use crate::reconcile::triggers::{
+    lists_disowned, may_wait_for, named_after, needs_relist_check, started_by_another, unrecorded_run,
+};
 use crate::reconcile::{
     Edit, Operation, Reaction, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated, on_name_freed,
 };
@@ -63,7 +65,12 @@ impl Feed {
             Change::Synced | Change::Unreadable { .. } => {}
             Change::Applied { old, new, initial } => {
                 let reaction = match old {
-                    None => on_job_added(settings.flavor, &new, &owners),
+                    None => {
+                        if !initial {
+                            self.check_creator(&new);
+                        }
+                        on_job_added(settings.flavor, &new, &owners)
+                    }
                     Some(old) => on_job_updated(settings.flavor, &old, &new, &owners),
                 };
                 self.enqueue(reaction, wake(initial));
@@ -85,13 +92,24 @@ impl Feed {
         }
     }
 
-    /// Keeps a deleted Job whose start or end its CronJob has not recorded.
+    fn check_creator(&self, job: &JobObject) {
+        if self.shared.beside_built_in()
+            && !self.term.is_standing_by()
+            && let Some(cronjob) = self.shared.owner(job)
+            && let Some(event) = started_by_another(&cronjob, job, self.shared.clock.wall())
+        {
+            tracing::warn!(cronjob = %cronjob.key, "{}", event.message);
+            self.shared.reporter.report_events(&cronjob, &[event]);
+        }
+    }
+
+    /// Keeps a deleted Job whose start or end its CronJob may not have recorded.
     fn remember_deleted(&self, job: &JobObject) {
         let Shared { cronjobs, jobs, clock, .. } = &*self.shared;
         let owner = self.shared.owner(job).map(|owner| owner.cronjob.clone());
         let unrecorded = unrecorded_run(job, owner.as_deref(), cronjobs.has_synced(), clock.wall());
         let is_listed = owner.is_some_and(|owner| owner.status.active.iter().any(|entry| entry.uid == job.uid));
-        if is_listed || unrecorded.is_some() {
+        if is_listed || job.is_ours || unrecorded.is_some() {
             jobs.on_deleted(&job.job, unrecorded);
         }
     }

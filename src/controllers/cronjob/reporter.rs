@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use crate::api::{rfc3339, wire};
 use crate::controllers::object_recorder::ObjectRecorder;
-use crate::controllers::{Deps, Registration};
+use crate::controllers::{CronJobScope, Deps, Registration};
 use crate::model::{CronJob, CronJobHealth, EventContent, Flavor, ObjectKey, RunRecord, Uid, job_name};
 use crate::reconcile::{Call, Notice, Outcome, Reconcile, Retry};
 use crate::schedule::{COUNTED, MissedCount};
@@ -23,6 +23,7 @@ pub(super) struct Reporter {
 impl Reporter {
     pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps) -> Self {
         let component = match flavor {
+            _ if deps.run_options.scope == CronJobScope::Marked => "cronjob-controller.dev/cronjob-controller",
             Flavor::Kubernetes => "cronjob-controller",
             Flavor::Volcano => "vc-controller-manager",
         };
@@ -106,7 +107,10 @@ impl Reporter {
     /// Counts what a step came to.
     pub(super) fn report(&self, cronjob: &CronJob, outcome: &Outcome) {
         // Where the namespace is being deleted nothing is to be done, and a herd may be in it.
-        if let Some(error) = outcome.error.as_ref().filter(|error| error.retry != Retry::NextDue) {
+        // A conflict is routine: users and the built-in controller write the same object.
+        if let Some(error) =
+            outcome.error.as_ref().filter(|error| !matches!(error.retry, Retry::NextDue | Retry::Conflict))
+        {
             tracing::warn!(controller = self.controller, cronjob = %cronjob.key, %error, retry = ?error.retry, "reconcile failed");
         }
         for result in &outcome.results {

@@ -8,7 +8,7 @@ use super::permissions::Permissions;
 use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
-use crate::controllers::RunOptions;
+use crate::controllers::{CronJobScope, RunOptions};
 use crate::model::{CronJobObject, Job};
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
@@ -27,6 +27,10 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    pub(super) fn beside_built_in(&self) -> bool {
+        self.options.scope == CronJobScope::Marked
+    }
+
     /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.
     pub(super) fn owner(&self, job: &Job) -> Option<Arc<CronJobObject>> {
         self.cronjobs.get(&owner_of(job)?)

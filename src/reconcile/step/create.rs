@@ -67,6 +67,7 @@ impl Reconcile<'_> {
             at,
             offset_s: zone.map_or(0, |zone| zone.offset_s(at)),
             finalizer: self.protection == Protection::Finalizer,
+            signed: self.beside_built_in,
         })
     }
 

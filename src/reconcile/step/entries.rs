@@ -126,7 +126,7 @@ impl Reconcile<'_> {
     /// An entry of `active` is dropped; `message` says why.
     pub(super) fn report_stale_entry(&mut self, message: String) {
         let (event_type, reason) = self.profile.words.stale_entry;
-        self.emit(event_type, reason, message);
+        self.emit_upkeep(event_type, reason, message);
     }
 
     /// Where the Job of a reference is. One without a namespace is sought in the CronJob's (rule `get-in-namespace`).

@@ -29,8 +29,10 @@ impl Reconcile<'_> {
             return;
         }
         if self.base.spec.suspend {
-            self.block_suspended();
-            return self.stop();
+            return self.hold(Reason::Suspended);
+        }
+        if self.base.invalid.is_some() {
+            return self.hold(Reason::InvalidAnnotation);
         }
         if !zone_first && !self.zone_is_usable() {
             return;
@@ -120,14 +122,15 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Notes since when runs are suspended. They get their outcome as one range when the CronJob is resumed.
-    fn block_suspended(&mut self) {
+    /// Starts nothing, and notes since when. The runs get their outcome as one range when the hold ends.
+    fn hold(&mut self, reason: Reason) {
         let blocked = self.memory.runs.journal.history().blocked.as_ref();
-        if blocked.is_none_or(|blocked| blocked.cause.reason != Reason::Suspended)
+        if blocked.is_none_or(|blocked| blocked.cause.reason != reason)
             && let Some(at) = self.first_unsettled()
         {
-            self.observe(at, Observation::Blocked(Reason::Suspended.into()));
+            self.observe(at, Observation::Blocked(reason.into()));
         }
+        self.stop();
     }
 
     fn on_due(&mut self, timetable: &Timetable, due: Missed) {

@@ -126,6 +126,12 @@ impl Reconcile<'_> {
         for at in self.memory.runs.active().filter(|at| !has_job(at) && !is_listed(at)).collect::<Vec<_>>() {
             self.observe_gone(at);
         }
+        // The built-in controller may have removed both the Job and its entry before this actor saw either.
+        let last = self.status.last_schedule_time.filter(|_| self.beside_built_in);
+        if let Some(job) = last.and_then(|at| self.cache.last_state(&self.job_key(at))).filter(|job| self.controls(job))
+        {
+            self.observe_end(&job);
+        }
     }
 
     /// The scheduled time in the name of an active Job. The name has only the minute; the ledger may know the second.

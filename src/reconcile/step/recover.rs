@@ -62,7 +62,7 @@ impl Reconcile<'_> {
     }
 
     fn timetable_until(&self, until: WallTime) -> Option<Timetable> {
-        Timetable::runnable(&self.base, self.local, self.memory.schedule.cutoff(), until)
+        Timetable::runnable(&self.base, self.local, self.memory.schedule.cutoff(), until).filter(|_| self.is_ours())
     }
 
     /// After a conflict, the same cached version would repeat all its requests and conflict again.

@@ -105,8 +105,8 @@ impl Reconcile<'_> {
     fn cause(&self, timetable: &Timetable, at: WallTime) -> Cause {
         let runs = &self.memory.runs;
         let blocked = runs.journal.history().blocked.as_ref();
-        let suspended = blocked.filter(|blocked| blocked.cause.reason == Reason::Suspended && blocked.since <= at);
-        let seen = runs.blocked_by(at).or(suspended.map(|blocked| &blocked.cause));
+        let held = blocked.filter(|blocked| blocked.cause.reason.is_hold() && blocked.since <= at);
+        let seen = runs.blocked_by(at).or(held.map(|blocked| &blocked.cause));
         let late = if Some(at) <= timetable.window() { Reason::Deadline } else { Reason::Superseded };
         seen.cloned().or_else(|| self.overlap(at)).unwrap_or(late.into())
     }

@@ -3,12 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use super::{Reconcile, Task, cronjob_of, deleted_of, job_of};
 use crate::model::{ApiFailure, CronJobObject, EventType, Finish, Job, ObjectReference, Uid, WallTime};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::CLOCKS_DIFFER_BY;
 use crate::reconcile::profile::Stage;
 use crate::reconcile::request::{Request, Response};
+
+/// How long the built-in controller gets to delete a Job beyond the history limits. It warns if the Job is already gone.
+const HISTORY_GRACE: TimeDelta = TimeDelta::minutes(5);
 
 impl Reconcile<'_> {
     /// Puts the tasks of a stage in front of what is still to do.
@@ -39,9 +44,9 @@ impl Reconcile<'_> {
 
     /// Finished children beyond the history limits, oldest first, successful ones before failed ones. Volcano's Terminated ones
     /// count as failed (rule `terminated-is-failed`).
-    fn beyond_limits(&self) -> Vec<Arc<Job>> {
+    fn beyond_limits(&mut self) -> Vec<Arc<Job>> {
         let limits = [self.base.spec.successful_limit, self.base.spec.failed_limit];
-        let mut beyond = Vec::new();
+        let (mut beyond, mut grace_ends) = (Vec::new(), Vec::new());
         for (limit, successful) in limits.into_iter().zip([true, false]) {
             let Some(limit) = limit else { continue };
             let of_kind = |job: &&Arc<Job>| job.finish.is_some_and(|f| (f == Finish::Complete) == successful);
@@ -49,11 +54,19 @@ impl Reconcile<'_> {
             let excess = jobs.len().saturating_sub(usize::try_from(limit).unwrap_or(0));
             if excess > 0 {
                 jobs.sort_by(|a, b| self.history_order(a).cmp(&self.history_order(b)));
-                jobs.truncate(excess);
+                // A Job exceeds the limit from when the Job `limit` places after it finished.
+                let in_grace = jobs.iter().skip(jobs.len() - excess).enumerate().find_map(|(index, job)| {
+                    let end =
+                        job.completion_time.filter(|_| self.beside_built_in)?.checked_add_signed(HISTORY_GRACE)?;
+                    (self.now < end).then_some((index, end))
+                });
+                grace_ends.extend(in_grace.map(|(_, end)| end));
+                jobs.truncate(in_grace.map_or(excess, |(index, _)| index));
                 jobs.retain(|job| !self.must_be_recorded(job));
                 beyond.extend(jobs.into_iter().cloned());
             }
         }
+        self.revisit(grace_ends.into_iter().min());
         beyond
     }
 
@@ -137,7 +150,7 @@ impl Reconcile<'_> {
         self.observe_end(job);
         if self.is_active(&job.uid) {
             self.drop_active(&job.uid);
-            self.emit(EventType::Normal, "SawCompletedJob", (self.profile.words.saw_completed)(job, finish));
+            self.emit_upkeep(EventType::Normal, "SawCompletedJob", (self.profile.words.saw_completed)(job, finish));
         }
         let unrecorded = self.unrecorded_run(job, self.status.last_schedule_time);
         if let Some(at) = unrecorded.and_then(|_| self.own_run(job)) {
@@ -167,6 +180,11 @@ impl Reconcile<'_> {
             let text = format!("CronJob {} was deleted and created again; the cache shows the old one", live.key);
             return self.fail(StepError::new(text, Retry::Conflict));
         }
+        if live.adoption != self.base.adoption {
+            self.memory.on_live(&self.base, live, self.now);
+            self.outcome.error = Some(StepError::new("the CronJob was adopted or released", Retry::Conflict));
+            return self.todo.clear();
+        }
         self.live = Some(live.clone());
         self.look_for_child(job, live);
     }
@@ -184,7 +202,7 @@ impl Reconcile<'_> {
             }
         } else if self.memory.writes.on_checked(&job.uid) {
             let (reason, message) = (self.profile.words.unknown_job)(job);
-            self.emit(EventType::Warning, reason, message);
+            self.emit_upkeep(EventType::Warning, reason, message);
         }
     }
 

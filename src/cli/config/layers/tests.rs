@@ -85,6 +85,7 @@ fn every_flag_is_reached_from_the_file_and_from_its_variable() {
         ("controllers: {jobControllerName: acme.io/x}", "job-controller-name", "acme.io/x"),
         ("controllers: {jobManagedBy: acme.io/y}", "job-managed-by", "acme.io/y"),
         ("controllers: {queueRateLimiter: peers}", "queue-rate-limiter", "peers"),
+        ("controllers: {cronJobController: marked}", "cronjob-controller", "marked"),
         ("controllers: {runHistory: false}", "run-history", "false"),
         ("controllers: {holdJobsBelowTtl: 5m}", "hold-jobs-below-ttl", "5m"),
         ("metrics: {perCronJob: labelled}", "per-cronjob-metrics", "labelled"),

@@ -1,0 +1,54 @@
+//! Whether a CronJob is ours to run, and the problems in its configuration that users have to fix.
+
+use std::hash::BuildHasher;
+
+use chrono::TimeDelta;
+use rustc_hash::FxBuildHasher;
+
+use super::Reconcile;
+use crate::model::Adoption;
+use crate::reconcile::edits::ScheduleState;
+use crate::reconcile::ledger::RunLedger;
+use crate::reconcile::request::Validity;
+
+/// Events expire after an hour, so a problem that lasts is reported again.
+const REPEAT: TimeDelta = TimeDelta::minutes(50);
+
+impl Reconcile<'_> {
+    pub(super) fn is_ours(&self) -> bool {
+        !self.beside_built_in || self.base.adoption == Adoption::Marked
+    }
+
+    /// Leaves the CronJob to the built-in controller. What this actor knows of its runs would become outdated.
+    pub(super) fn let_go(&mut self) {
+        (self.memory.runs, self.memory.schedule) = (RunLedger::default(), ScheduleState::default());
+        self.validity = Validity::Valid;
+        self.todo.clear();
+    }
+
+    pub(super) fn report_problems(&mut self) {
+        let problems = self.problems();
+        if problems.is_empty() {
+            self.memory.reported_problems = 0;
+            return;
+        }
+        self.revisit(self.now.checked_add_signed(REPEAT));
+        let age = self.now.signed_duration_since(self.base.creation_time.unwrap_or_default());
+        let mark = (FxBuildHasher.hash_one((&problems, age.num_seconds() / REPEAT.num_seconds())) as u16).max(1);
+        if std::mem::replace(&mut self.memory.reported_problems, mark) != mark {
+            problems.into_iter().for_each(|(reason, message)| self.warn(reason, message, None));
+        }
+    }
+
+    /// Event reasons and messages.
+    fn problems(&self) -> Vec<(&'static str, String)> {
+        if !self.is_ours() {
+            return self.base.adoption.problem().map(|message| ("HalfAdopted", message)).into_iter().collect();
+        }
+        self.base
+            .invalid
+            .iter()
+            .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")))
+            .collect()
+    }
+}
