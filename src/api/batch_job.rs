@@ -39,6 +39,20 @@ pub fn decode_batch_job(text: &str) -> Result<BatchJob, DecodeError> {
     })
 }
 
+impl BatchJobSpec {
+    /// The paths of the fields in a Job's `spec` that [`decode_batch_job`] ignores. The Pod template is passed on whole.
+    pub(crate) fn unsupported_fields(job: &[u8]) -> Vec<String> {
+        let mut paths = Vec::new();
+        // serde_ignored writes `?` for the content of an `Option`.
+        let ignored = |path: serde_ignored::Path<'_>| paths.push(path.to_string().replace(".?", ""));
+        let _job: Result<WireJob<'_>, _> =
+            serde_ignored::deserialize(&mut serde_json::Deserializer::from_slice(job), ignored);
+        // Only the API server acts on `manualSelector`.
+        paths.retain(|path| path.starts_with("spec.") && path != "spec.manualSelector");
+        paths
+    }
+}
+
 #[derive(Deserialize)]
 struct WireJob<'a> {
     metadata: Option<Meta>,
@@ -246,6 +260,13 @@ mod tests {
         let open =
             read(json!({"uncountedTerminatedPods": {"succeeded": ["a"], "failed": ["b", "c"]}})).uncounted.unwrap();
         assert_eq!((open.succeeded.len(), open.failed[1].as_str()), (1, "c"));
+    }
+
+    #[test]
+    fn only_unknown_spec_fields_outside_the_template_are_unsupported() {
+        let job = br#"{"kind":"Job","status":{"new":1},"spec":{"manualSelector":false,"template":{"new":1},
+            "scheduling":{"a":1},"successPolicy":{"rules":[{"succeededCount":1,"name":"n"}]}}}"#;
+        assert_eq!(BatchJobSpec::unsupported_fields(job), ["spec.scheduling", "spec.successPolicy.rules.0.name"]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use tokio_util::task::TaskTracker;
 
 use super::controller::{Controller, initialize};
 use super::terms::Terms;
-use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves};
+use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, managed_by};
 use crate::clock::Clock;
 use crate::cluster::{
     ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
@@ -51,6 +51,7 @@ pub struct Manager {
     controllers: Vec<Arc<dyn Controller>>,
     events: EventTask,
     candidate: Option<Candidate>,
+    needs_managed_by: bool,
 }
 
 /// The part of a process in an election.
@@ -123,8 +124,9 @@ impl Manager {
             observer,
             leadership,
         };
+        let needs_managed_by = managed_by::is_needed(&options, controllers);
         let controllers = controllers.iter().map(|r| initialize(r, &deps, &options)).collect();
-        Self { deps, options, controllers, events, candidate }
+        Self { deps, options, controllers, events, candidate, needs_managed_by }
     }
 
     /// A way to ask what each controller holds in memory, also while they run.
@@ -140,7 +142,7 @@ impl Manager {
 
     /// Runs the controllers until `stop`, then ends them gracefully.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { deps, options, controllers, events, candidate } = self;
+        let Self { deps, options, controllers, events, candidate, needs_managed_by } = self;
         let (background, watching) = (TaskTracker::new(), CancellationToken::new());
         // Dropping this future ends what it started.
         let _unwatches = watching.clone().drop_guard();
@@ -155,6 +157,9 @@ impl Manager {
         let caches = readiness.clone();
         deps.health.check("caches", Scope::Live, move || caches.iter().try_for_each(|it| it.check_that_they_move()));
         background.spawn(beat(deps.health.heartbeat("loop", Scope::Live, &deps.clock, LOOP_TIMEOUT), watching.clone()));
+        if needs_managed_by {
+            background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(deps.watches.clone())));
+        }
         let budget = options.shutdown_budget;
         match candidate {
             None => {

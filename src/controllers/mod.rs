@@ -12,6 +12,7 @@ mod controller;
 mod cronjob;
 mod expiry;
 mod job;
+mod managed_by;
 mod manager;
 mod object_recorder;
 mod readiness;

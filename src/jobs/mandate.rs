@@ -23,6 +23,11 @@ impl Mandate {
         Self { name: name.into(), unmarked: true }
     }
 
+    /// Whether only Jobs with `spec.managedBy` are covered.
+    pub(crate) fn needs_managed_by(&self) -> bool {
+        !self.unmarked
+    }
+
     /// Whether the Job is ours.
     pub fn covers(&self, job: &BatchJob) -> bool {
         match job.spec.managed_by.as_deref() {

@@ -14,6 +14,7 @@ mod classify;
 mod conditions;
 mod delay;
 mod failure_policy;
+mod fallback;
 #[cfg(test)]
 mod fixtures;
 mod index_set;

@@ -23,6 +23,7 @@ use super::call::{Action, Answer, Call, Next, Outcome, PodList, PodPatch, StepEr
 use super::census::Census;
 use super::classify::{count, is_active};
 use super::delay::BackOff;
+use super::fallback::fallback;
 use super::manage::{MAX_PODS_PER_STEP, Plan};
 use super::mandate::Mandate;
 use super::memory::{BELIEVED_FOR, Memory, PodCache};
@@ -108,6 +109,8 @@ enum Stage {
     Untrack,
     /// Second write.
     Settle,
+    /// Repeat a rejected status write in the form that the server accepts.
+    Resend(Task),
 }
 
 /// A request under way.
@@ -239,6 +242,7 @@ impl<'a> Step<'a> {
             Stage::Record => self.record(),
             Stage::Untrack => self.untrack(),
             Stage::Settle => self.settle(),
+            Stage::Resend(task) => vec![task],
         }
     }
 
@@ -271,6 +275,13 @@ impl<'a> Step<'a> {
     }
 
     fn on_answer(&mut self, task: Task, answer: Answer) {
+        if let (Task::Announce | Task::Record | Task::Settle { .. }, Answer::Job(Err(failure))) = (&task, &answer)
+            && let Some(status) = fallback(&self.base.status, &self.job.status, failure, self.now)
+        {
+            self.job.status = status;
+            self.todo.push_front(Stage::Resend(task));
+            return;
+        }
         match task {
             Task::Release(pod) => self.on_released(&pod, answer),
             Task::LiveJob => self.on_live_job(answer),

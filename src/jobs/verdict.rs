@@ -105,7 +105,11 @@ pub fn deadline(job: &BatchJob) -> Option<WallTime> {
         return None;
     }
     let seconds = TimeDelta::try_seconds(job.spec.active_deadline_s?)?;
-    job.status.start_time?.checked_add_signed(seconds)
+    let started = job.status.start_time?;
+    // Later than the start time only if the server rejected a new one (rule `status-fits-server`).
+    let resumed = job.status.condition(condition::SUSPENDED).filter(|it| &*it.reason == reason::JOB_RESUMED);
+    let resumed = resumed.and_then(|it| it.last_transition_time).unwrap_or(started);
+    started.max(resumed).checked_add_signed(seconds)
 }
 
 fn by_failed_indexes(job: &BatchJob, census: &Census) -> Option<Verdict> {

@@ -374,6 +374,20 @@ async fn a_sweep_that_fails_is_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unsupported_field_warns() {
+    let mut world = World::new();
+    world.stop().await;
+    let mut gang = world.create("gang", json!({})).await;
+    gang["spec"]["scheduling"] = json!({"policy": {"gang": {}}});
+    assert!(world.sandbox.store_unvalidated(jobs(), &gang));
+    world.start();
+    world.settle().await;
+    assert_eq!(world.active("gang").await.len(), 1);
+    assert_eq!(world.events(&gang).await, ["SuccessfulCreate", "UnsupportedField"]);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn unreadable_job_speaks() {
     let world = World::new();
     let mut odd = job("odd", json!({}));

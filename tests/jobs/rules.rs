@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use cronjob_controller::jobs::names::MANAGED_BY_US;
 use cronjob_controller::jobs::{
-    Answer, BATCH_PERIOD, JobCache, MAX_PODS_PER_STEP, Mandate, Memory, Next, Operation, Orphan, Step, on_job_added,
-    on_pod_added, on_pod_deleted, orphan, sweep_result,
+    Answer, BATCH_PERIOD, JobCache, MAX_PODS_PER_STEP, Mandate, Memory, Next, Operation, Orphan, Step, deadline,
+    on_job_added, on_pod_added, on_pod_deleted, orphan, sweep_result,
 };
 use cronjob_controller::model::{
     ApiFailure, BatchJob, ConditionStatus, ContainerStatus, ExitCodeOperator, ExitCodes, Labels, ObjectKey, Pod,
@@ -136,6 +136,44 @@ fn a_condition_in_other_words_resumes_no_job_that_runs() {
         assert_eq!((run.reasons(), run.conditions()), (vec![], vec!["Suspended=False".to_owned()]));
         assert_eq!(run.last().start_time, Some(at(-100)));
     }
+}
+
+#[test]
+fn rewording_a_condition_leaves_the_deadline() {
+    let mut foreign = with_condition(started(job(1, Some(1))), "Suspended", ConditionStatus::False, "Mine");
+    foreign.spec.active_deadline_s = Some(200);
+    let mut world = World::new(foreign, vec![running("a")]);
+    world.step();
+    assert_eq!(deadline(&world.server.job), Some(at(100)));
+}
+
+/// `tests/versions.rs` covers every fallback on the servers that need it.
+#[test]
+fn status_fits_server() {
+    let mut resumed = with_condition(started(job(1, Some(1))), "Suspended", ConditionStatus::True, "JobSuspended");
+    resumed.spec.active_deadline_s = Some(10);
+    let mut world = World::new(resumed, vec![]);
+    world.server.rejects = |job, new| {
+        (job.status.start_time != new.start_time).then_some("startTime cannot be removed for unsuspended job")
+    };
+    let run = world.step();
+    assert_eq!((run.error(), run.last().start_time), (None, Some(at(-100))));
+    assert_eq!(run.reasons(), ["SuccessfulCreate", "Resumed"]);
+    for (now, exceeded) in [(9, false), (10, true)] {
+        world.now = at(now);
+        world.restart(0, 0);
+        world.step();
+        assert_eq!(world.server.job.status.is_true("FailureTarget"), exceeded, "{now} s after the resume");
+    }
+}
+
+#[test]
+fn a_rejected_fallback_is_an_error_and_keeps_the_finalizer() {
+    let mut world = World::new(started(job(1, Some(1))), vec![succeeded("a")]);
+    world.server.rejects = |_, _| Some("cannot set SuccessCriteriaMet=True for Job without SuccessPolicy");
+    let run = world.step();
+    assert_eq!(run.calls, ["put", "put"]);
+    assert!(run.error().is_some_and(|error| error.contains("SuccessCriteriaMet")));
 }
 
 #[test]

@@ -36,6 +36,8 @@ pub(crate) struct Server {
     pub created: Vec<Uid>,
     /// Statuses in the order of their writes.
     pub writes: Vec<BatchJobStatus>,
+    /// Validation of an older release: the message of its 422 response, if it rejects the status.
+    pub rejects: fn(&BatchJob, &BatchJobStatus) -> Option<&'static str>,
 }
 
 impl Server {
@@ -50,6 +52,7 @@ impl Server {
             surplus: BTreeSet::new(),
             created: Vec::new(),
             writes: Vec::new(),
+            rejects: |_, _| None,
         };
         server.keep();
         server
@@ -186,6 +189,9 @@ impl Server {
     fn put(&mut self, base: &BatchJob, status: &BatchJobStatus) -> Result<Arc<BatchJob>, ApiFailure> {
         if base.resource_version != self.job.resource_version {
             return Err(failure(409, "Conflict"));
+        }
+        if let Some(message) = (self.rejects)(&self.job, status) {
+            return Err(ApiFailure { message: message.into(), ..failure(422, "Invalid") });
         }
         if let Some(problem) = problem_of(&self.job, status) {
             panic!("the server refuses the status: {problem}\n{status:#?}");

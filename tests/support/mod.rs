@@ -5,6 +5,7 @@ pub(crate) mod binaries;
 mod certificates;
 pub(crate) mod controlplane;
 pub(crate) mod guardian;
+pub(crate) mod installed;
 pub(crate) mod kubelet;
 pub(crate) mod pattern;
 pub(crate) mod process;

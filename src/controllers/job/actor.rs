@@ -12,8 +12,8 @@ use crate::clock::Clock;
 use crate::cluster::Store;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::jobs::{self, BATCH_PERIOD, Call, Mandate, Memory, Outcome, PodCache, Step, StepError, deadline};
-use crate::model::{BatchJob, ObjectKey, Pod, Uid, WallTime};
+use crate::jobs::{self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, PodCache, Step, StepError, deadline};
+use crate::model::{BatchJob, BatchJobSpec, ObjectKey, Pod, Uid, WallTime};
 
 impl PodCache for Store<Pod> {
     fn owned(&self, job: &Uid) -> Vec<Arc<Pod>> {
@@ -61,10 +61,24 @@ impl BatchJobs {
 
     /// Sends all calls of a batch at once. The step learns of each answer as it comes, so that one cut off here knows what was done.
     async fn perform_all(&self, key: &ObjectKey, calls: &[Call], step: &mut Step<'_>) {
-        let sent = |(place, call)| async move { (place, self.calls.perform(&key.namespace, call).await) };
+        let sent = |(place, call)| async move { (place, self.perform(key, call).await) };
         let mut answers: FuturesUnordered<_> = calls.iter().enumerate().map(sent).collect();
         while let Some((place, answer)) = answers.next().await {
             step.answer(place, answer);
+        }
+    }
+
+    /// Sends one call. The cache holds only the fields we implement, so the response to a Job's first status write is
+    /// checked for others (rule `unsupported-field-warns`).
+    async fn perform(&self, key: &ObjectKey, call: &Call) -> Answer {
+        match call {
+            Call::PatchStatus { base, status } if base.status.uncounted.is_none() => {
+                Answer::Job(self.calls.write_status(base, status).await.map(|(job, json)| {
+                    self.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(&json));
+                    job
+                }))
+            }
+            _ => self.calls.perform(&key.namespace, call).await,
         }
     }
 }

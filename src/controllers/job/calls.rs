@@ -46,10 +46,19 @@ impl Calls {
                 Answer::Deleted(sent.and_then(|body| deleted("Pod", &body)))
             }
             Call::PatchStatus { base, status } => {
-                let sent = self.write(lane, None, tenant, || patch_status(base, status)).await;
-                Answer::Job(sent.and_then(|body| job(&body, &base.key)))
+                Answer::Job(self.write_status(base, status).await.map(|(job, _)| job))
             }
         }
+    }
+
+    /// Writes a Job's status. Returns the stored Job, decoded and as JSON.
+    pub(super) async fn write_status(
+        &self,
+        base: &BatchJob,
+        status: &BatchJobStatus,
+    ) -> Result<(Arc<BatchJob>, Bytes), ApiFailure> {
+        let body = self.write(Lane::Status, None, &base.key.namespace, || patch_status(base, status)).await?;
+        Ok((job(&body, &base.key)?, body))
     }
 
     /// Sends a write. Its request is made once it can go: the Pods of a single Job would fill the memory while they wait.

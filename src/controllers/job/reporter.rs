@@ -6,7 +6,7 @@ use crate::controllers::Deps;
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::jobs::names::{API_VERSION, KIND};
 use crate::jobs::{Outcome, Reaction, Tally, Tracking};
-use crate::model::{BatchJob, EventContent, ObjectKey, PodFailureAction, Uid};
+use crate::model::{BatchJob, EventContent, EventType, ObjectKey, PodFailureAction, Uid};
 use crate::telemetry::JobMetrics;
 
 /// `source.component` of the peer's events.
@@ -31,6 +31,16 @@ impl Reporter {
         for event in events {
             self.recorder.record(&job.key, job.uid.clone(), job.resource_version.clone(), event);
         }
+    }
+
+    /// Emits a Warning if a Job sets `fields` that have no effect here.
+    pub(super) fn report_unsupported(&self, job: &BatchJob, fields: &[String]) {
+        if fields.is_empty() {
+            return;
+        }
+        let message = format!("Ignoring fields that this Job controller does not implement: {}", fields.join(", "));
+        let (event_type, reason) = (EventType::Warning, "UnsupportedField");
+        self.report_events(job, vec![EventContent { event_type, reason, message, due_minutes: None }]);
     }
 
     /// Tells of a Job that cannot be read.

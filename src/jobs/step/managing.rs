@@ -200,9 +200,11 @@ impl Step<'_> {
     /// nobody change the start time of a Job that was not suspended.
     fn set_suspended(&mut self, status: ConditionStatus, reason: &str, event: &'static str, message: &str) -> bool {
         let was_suspended = self.job.status.is_true(condition::SUSPENDED);
+        let transitions = was_suspended || status == ConditionStatus::True;
+        // The deadline counts from the time of a resume, so rewording the condition must not look like one.
+        let since = self.job.status.start_time.filter(|_| !transitions).unwrap_or(self.now);
         let conditions = &mut self.job.status.conditions;
-        let rewritten = conditions::set(conditions, condition::SUSPENDED, status, reason, message, self.now);
-        let changed = rewritten && (was_suspended || status == ConditionStatus::True);
+        let changed = conditions::set(conditions, condition::SUSPENDED, status, reason, message, since) && transitions;
         if changed {
             self.emit(EventType::Normal, event, message.to_owned());
         }
