@@ -96,6 +96,13 @@ fn no_seed_makes_it_miscount_a_pod() {
 }
 
 #[test]
+fn regression_seeds_pass() {
+    seeds::check_regressions::<Jobs>(&[
+        (581, 1), // A replacement Pod was delayed.
+    ]);
+}
+
+#[test]
 fn a_seed_repeats_byte_for_byte() {
     seeds::check_repetition::<Jobs>(&[0, 1, 2]);
 }

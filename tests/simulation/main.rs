@@ -111,6 +111,15 @@ fn no_seed_makes_them_lose_or_double_a_run() {
 }
 
 #[test]
+fn regression_seeds_pass() {
+    seeds::check_regressions::<CronJobs>(&[
+        (2697, 24), // A run started twice after the response to its creation was lost.
+        (2808, 24), // Two runs overlapped under Forbid after an outage.
+        (4371, 24), // Two events got the same name.
+    ]);
+}
+
+#[test]
 fn a_seed_repeats_byte_for_byte() {
     // Each of these showed two traces while who waits was woken in a random order.
     seeds::check_repetition::<CronJobs>(&[0, 6, 9, 10]);

@@ -44,6 +44,20 @@ pub(crate) fn run_as_wished<S: Subject>() {
     assert!(!must_tell || table.has_substance(), "nothing was done or all was trouble: the oracle has judged nothing");
 }
 
+/// Runs plans that once failed, each given as seed and hours. A run with `SIM_SEEDS` leaves them out.
+///
+/// # Panics
+/// One of them fails.
+pub(crate) fn check_regressions<S: Subject>(plans: &[(u64, u64)]) {
+    if std::env::var_os("SIM_SEEDS").is_some() {
+        println!("SIM_SEEDS is set: the regression seeds are skipped");
+        return;
+    }
+    let mut table = Table::of::<S>();
+    let failures: Vec<_> = plans.iter().filter_map(|&(seed, hours)| try_seed::<S>(seed, hours, &mut table)).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
 /// What is run: as `SIM_COMMIT` says, for a binary that was built earlier, or as git knows these sources.
 fn commit() -> String {
     let described = || {

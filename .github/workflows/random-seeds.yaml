@@ -1,0 +1,27 @@
+# Runs the randomized tests with new seeds. CONTRIBUTING.md explains how to repeat and keep a failure.
+name: random-seeds
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  random-seeds:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/controlplane/go.mod
+          cache-dependency-path: tests/controlplane/go.sum
+      - run: tests/controlplane/build
+      - name: Choose seeds
+        run: |
+          seed=$SRANDOM
+          printf '%s\n' "PROPTEST_RNG_SEED=$seed" "HANDOVER_SEED=$seed" "SIM_SEEDS=$seed..$((seed + 50))" SIM_HOURS=2 |
+            tee -a "$GITHUB_ENV" "$GITHUB_STEP_SUMMARY"
+      - run: cargo test --locked --no-fail-fast
+        env:
+          SIM_SHRINK: "1"
