@@ -375,11 +375,11 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+          runAsGroup: 65532
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
       securityContext:
-        runAsGroup: 65532
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault

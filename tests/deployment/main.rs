@@ -1,11 +1,13 @@
 //! What is deployed: the manifests against themselves, against the chart, against the code and against a real API server; alerts,
-//! dashboard and the tables of docs/operations.md against what the binary says; the static binary in an empty root directory.
+//! dashboard and the tables of docs/operations.md against what the binary says; the image under containerd.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 #[path = "../support/mod.rs"]
 mod support;
 
 mod chart;
+mod container;
+mod containerd;
 mod manifests;
 #[cfg(feature = "sandbox")]
 mod monitoring;
@@ -15,5 +17,4 @@ mod operations;
 #[cfg(feature = "sandbox")]
 mod scrape;
 mod server;
-mod static_binary;
 mod values;

@@ -109,7 +109,8 @@ resources:
   limits:
     memory: 512Mi
 
-# The image says as which user, 65532; OpenShift takes one of the namespace's range in its place. The group would be root's.
+# Without runAsUser the image's user 65532 applies, and OpenShift assigns one from the namespace's range. runAsGroup is
+# then set on the container, because containerd rejects a Pod that has a group without a user.
 podSecurityContext:
   runAsNonRoot: true
   runAsGroup: 65532

@@ -29,10 +29,9 @@ spec:
       terminationGracePeriodSeconds: 35
       nodeSelector:
         kubernetes.io/os: linux
-      # The image says as which user, 65532; OpenShift takes one of the namespace's range in its place. The group would be root's.
+      # No runAsUser: the image's user 65532 applies, and OpenShift assigns one from the namespace's range.
       securityContext:
         runAsNonRoot: true
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -70,6 +69,8 @@ spec:
             limits:
               memory: 512Mi
           securityContext:
+            # Set on the container: containerd rejects a Pod that has runAsGroup without runAsUser.
+            runAsGroup: 65532
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:

@@ -46,8 +46,17 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . | quote }}
       {{- end }}
+      {{- $podContext := deepCopy (.Values.podSecurityContext | default dict) }}
+      {{- $containerContext := deepCopy (.Values.securityContext | default dict) }}
+      {{- /* containerd rejects a Pod that has runAsGroup without runAsUser. A container gets its image's user. */}}
+      {{- if and (hasKey $podContext "runAsGroup") (kindIs "invalid" $podContext.runAsUser) }}
+      {{- if kindIs "invalid" $containerContext.runAsGroup }}
+      {{- $_ := set $containerContext "runAsGroup" $podContext.runAsGroup }}
+      {{- end }}
+      {{- $_ := unset $podContext "runAsGroup" }}
+      {{- end }}
       securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+        {{- toYaml $podContext | nindent 8 }}
       containers:
         - name: controller
           image: {{ include "cc.image" . | quote }}
@@ -99,7 +108,7 @@ spec:
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
-            {{- toYaml .Values.securityContext | nindent 12 }}
+            {{- toYaml $containerContext | nindent 12 }}
           {{- if or .Values.config .Values.metrics.tls.secretName .Values.extraVolumeMounts }}
           volumeMounts:
             {{- if .Values.config }}
