@@ -11,14 +11,26 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The semver stage needs the last release.
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/controlplane/go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
       # The version of the image: a newer clippy knows more lints, and each is an error.
       - run: rustup default "$(sed -n 's/^FROM .* rust:\([0-9.]*\)-.*/\1/p' deploy/Dockerfile)"
-      # As root, who alone may install promtool and try the static binary in an empty root directory.
+      # containerd needs root.
       - run: sudo -E env "PATH=$PATH" "HOME=$HOME" .ci/run
-  image:
+  # Not yet run: it was written without a Docker engine at hand, and is only linted.
+  kind:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-      - run: docker build -f deploy/Dockerfile -t cronjob-controller:ci .
-      - run: docker run --rm cronjob-controller:ci --version
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/controlplane/go.mod
+          cache: false
+      - run: go install sigs.k8s.io/kind@v0.33.0
+      - run: .ci/kind
