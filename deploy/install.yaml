@@ -95,6 +95,7 @@ rules:
   - list
   - watch
   - create
+  - patch
   - delete
 - apiGroups:
   - ""
@@ -180,6 +181,7 @@ rules:
   - get
   - list
   - watch
+  - patch
 - apiGroups:
   - batch.volcano.sh
   resources:
@@ -201,6 +203,7 @@ rules:
   - list
   - watch
   - create
+  - patch
   - delete
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,5 +1,5 @@
 //! The seeds of the fuzz targets, replayed with the targets' own code: what was found once stays mended, and the targets stay
-//! alive on a plain `cargo test` (`docs/fuzzing.md`).
+//! alive on a plain `cargo test` (`docs/testing.md#fuzzing`).
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

@@ -116,7 +116,7 @@ impl Report for Lines {
 }
 
 fn line_of(report: &impl Serialize) -> Option<Vec<u8>> {
-    let mut line = serde_json::to_vec(report).ok()?;
+    let mut line = crate::escape::line(&serde_json::to_string(report).ok()?).into_owned().into_bytes();
     line.push(b'\n');
     Some(line)
 }

@@ -53,7 +53,7 @@ impl Readiness {
     }
 }
 
-/// A watch that fails again and again still moves: a restart would not mend the server or the way to it (ADR 0056).
+/// A watch that fails again and again still moves: a restart would not mend the server or the way to it.
 fn moves(what: &str, health: &ReflectorHealth, now: Instant) -> Result<(), String> {
     let late = now.saturating_duration_since(health.report().moves_by);
     if late.is_zero() { Ok(()) } else { Err(format!("the watch of {what} should have moved {} s ago", late.as_secs())) }

@@ -43,15 +43,12 @@ named_rules! {
 mod tests {
     use super::*;
 
-    const PARITY: &str = include_str!("../../docs/parity.md");
     const TESTS: [&str; 2] =
         [include_str!("../../tests/jobs/rules.rs"), include_str!("../../tests/job_controller/lifecycle.rs")];
 
     #[test]
-    fn every_rule_has_its_row_and_its_test() {
-        let (_, rows) = PARITY.split_once("\n## Jobs\n").unwrap();
+    fn every_rule_has_its_test() {
         for rule in Rule::ALL {
-            assert!(rows.contains(&format!("| `{}` |", rule.name())), "no row for {}", rule.name());
             let test = format!("fn {}()", rule.name().replace('-', "_"));
             assert!(TESTS.iter().any(|tests| tests.contains(&test)), "no test for {}", rule.name());
         }

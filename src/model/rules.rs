@@ -10,7 +10,7 @@ macro_rules! named_rules {
         }
 
         impl Rule {
-            /// All of them, in the order of `docs/parity.md`.
+            /// All rules; `docs/parity.md` describes them.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
             /// The name that documentation and tests use.

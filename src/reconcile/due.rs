@@ -13,7 +13,7 @@ use crate::schedule::{
 /// Added to every wake-up for a due instant, so that a timer that fires a little early still finds it due.
 pub const WAKE_DELAY: TimeDelta = TimeDelta::milliseconds(100);
 
-/// How far the clocks of replicas and of the API server may differ, and a run that is ours lie ahead (ADR 0087).
+/// How far the clocks of replicas and of the API server may differ, and a run that is ours lie ahead.
 pub const CLOCKS_DIFFER_BY: TimeDelta = TimeDelta::hours(3);
 
 /// The zone of `spec.timeZone`, if one is set. `local` is the process's zone, for the name `Local`.

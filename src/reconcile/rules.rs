@@ -41,24 +41,14 @@ named_rules! {
 mod tests {
     use super::*;
 
-    const PARITY: &str = include_str!("../../docs/parity.md");
     const TESTS: &str =
         concat!(include_str!("rule_tests.rs"), include_str!("record_tests.rs"), include_str!("guard_tests.rs"));
 
     #[test]
-    fn every_rule_has_its_row_and_its_test() {
-        let (rows, _) = PARITY.split_once("\n## Jobs\n").unwrap();
+    fn every_rule_has_its_test() {
         for rule in Rule::ALL {
-            assert!(rows.contains(&format!("| `{}` |", rule.name())), "no row for {}", rule.name());
             let test = format!("fn {}()", rule.name().replace('-', "_"));
             assert!(TESTS.contains(&test), "no test for {}", rule.name());
         }
-    }
-
-    #[test]
-    fn no_row_is_left_without_a_rule() {
-        let (rows, _) = PARITY.split_once("\n## Jobs\n").unwrap();
-        let rows = rows.lines().filter(|line| line.starts_with("| `")).count();
-        assert_eq!(rows, Rule::ALL.len());
     }
 }

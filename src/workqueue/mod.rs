@@ -10,7 +10,7 @@
 //! - All state sits behind one short std mutex that is never held across an await; what happens inside is plain code
 //!   that is told the time (`state.rs`).
 //!
-//! The behaviour follows client-go's `util/workqueue`, with the additions listed in `docs/workqueue.md`.
+//! The behaviour follows client-go's `util/workqueue`, with the additions listed in `docs/ARCHITECTURE.md`.
 
 mod delays;
 mod limiter;

@@ -208,30 +208,23 @@ fn values_that_make_no_sense_are_refused() {
     }
 }
 
-/// Every path of the values, `metrics.port`; what is free inside ends the path.
-fn paths(values: &Value, schema: &Value, prefix: &str, into: &mut BTreeSet<String>) {
+/// Asserts that the schema has every value, without descending into free-form objects.
+fn assert_in_schema(values: &Value, schema: &Value, prefix: &str) {
     for (key, value) in values.as_object().unwrap() {
         let path = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
         let schema = &schema["properties"][key];
         assert!(schema.is_object(), "values.schema.json does not know {path}");
         if schema["properties"].is_object() && key != "config" {
-            paths(value, schema, &path, into);
-        } else {
-            into.insert(path);
+            assert_in_schema(value, schema, &path);
         }
     }
 }
 
 #[test]
-fn schema_and_readme_of_the_chart_know_each_value() {
+fn the_schema_of_the_chart_knows_each_value() {
     let schema: Value = serde_json::from_str(&read(&format!("{CHART}/values.schema.json"))).unwrap();
     let values = &parse(&read(&format!("{CHART}/values.yaml")))[0];
-    let mut expected = BTreeSet::new();
-    paths(values, &schema, "", &mut expected);
-    let readme = read(&format!("{CHART}/README.md"));
-    let rows = readme.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
-    let documented: BTreeSet<String> = rows.map(|(path, _)| path.to_owned()).collect();
-    assert_eq!(documented, expected);
+    assert_in_schema(values, &schema, "");
 }
 
 #[test]

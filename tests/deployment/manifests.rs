@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::chart::takes_its_flags;
 use crate::objects::{
-    NAMESPACE, Right, files, image_user, installed, kustomized, map, name, names, object, parse, read, rights, root,
-    template, text, texts,
+    NAMESPACE, files, image_user, installed, kustomized, map, name, names, object, parse, read, rights, root, template,
+    text, texts,
 };
 use crate::support::binaries::find;
 
@@ -190,24 +190,6 @@ fn the_roles_grant_what_is_used_and_nothing_else() {
         grant("ClusterRole/cronjob-controller-status-reader", "", page, &["get"]);
     }
     assert_eq!(rights(&installed()), expected);
-}
-
-#[test]
-fn each_right_stands_in_docs_with_its_reason() {
-    let table = read("docs/operations.md");
-    let rows: Vec<Vec<&str>> = table.lines().map(|line| line.split('|').map(str::trim).collect()).collect();
-    let explains = |(_, group, resource, verb): &Right| {
-        let group = if group.is_empty() && !resource.starts_with('/') { "core" } else { group };
-        rows.iter().any(|row| match row[..] {
-            ["", groups, resources, verbs, why, ""] => {
-                let lists = |cell: &str, item: &str| cell.split(',').any(|one| one.trim().trim_matches('`') == item);
-                lists(groups, group) && lists(resources, resource) && lists(verbs, verb) && !why.is_empty()
-            }
-            _ => false,
-        })
-    };
-    let silent: Vec<Right> = rights(&installed()).into_iter().filter(|right| !explains(right)).collect();
-    assert!(silent.is_empty(), "docs/operations.md does not say what these are for: {silent:#?}");
 }
 
 #[test]

@@ -42,7 +42,6 @@ async fn a_job_runs_its_pod_and_completes() {
     world.end().await;
 }
 
-/// I1.
 #[tokio::test(start_paused = true)]
 async fn a_controller_that_restarts_between_all_steps_counts_each_pod_once() {
     let mut world = World::new();
@@ -72,7 +71,6 @@ async fn a_controller_that_restarts_between_all_steps_counts_each_pod_once() {
     world.end().await;
 }
 
-/// I2.
 #[tokio::test(start_paused = true)]
 async fn a_work_queue_replaces_failures_until_the_first_success() {
     let world = World::new();
@@ -91,7 +89,7 @@ async fn a_work_queue_replaces_failures_until_the_first_success() {
     world.end().await;
 }
 
-/// T2: as the peer.
+/// As the peer.
 #[tokio::test(start_paused = true)]
 async fn a_work_queue_that_had_a_success_is_complete_when_it_is_suspended() {
     let world = World::new();
@@ -106,7 +104,7 @@ async fn a_work_queue_that_had_a_success_is_complete_when_it_is_suspended() {
     world.end().await;
 }
 
-/// I3, and more than may be created or recorded in one step.
+/// More than may be created or recorded in one step.
 #[tokio::test(start_paused = true)]
 async fn more_pods_than_one_step_may_take_converge() {
     let world = World::new();
@@ -165,7 +163,6 @@ async fn who_takes_over_lists_many_pods_page_by_page() {
     world.end().await;
 }
 
-/// I4.
 #[tokio::test(start_paused = true)]
 async fn pods_that_are_too_many_are_no_failures() {
     let world = World::new();
@@ -181,7 +178,7 @@ async fn pods_that_are_too_many_are_no_failures() {
     world.end().await;
 }
 
-/// I7: the controller dies half way through the finalizers.
+/// The controller dies half way through the finalizers.
 #[tokio::test(start_paused = true)]
 async fn one_failure_among_successes_fails_the_job_whoever_counts_them() {
     let mut world = World::new();
@@ -207,7 +204,7 @@ async fn one_failure_among_successes_fails_the_job_whoever_counts_them() {
     world.end().await;
 }
 
-/// I8: more Pods than one step frees.
+/// More Pods than one step frees.
 #[tokio::test(start_paused = true)]
 async fn a_job_that_fails_early_leaves_no_pod_with_a_finalizer() {
     let mut world = World::new();
@@ -228,7 +225,7 @@ async fn a_job_that_fails_early_leaves_no_pod_with_a_finalizer() {
     world.end().await;
 }
 
-/// I9: whichever way a Job is deleted.
+/// Whichever way a Job is deleted.
 #[tokio::test(start_paused = true)]
 async fn pods_of_a_deleted_job_keep_no_finalizer() {
     for propagation in ["Orphan", "Background", "Foreground"] {
@@ -250,7 +247,7 @@ async fn pods_of_a_deleted_job_keep_no_finalizer() {
     }
 }
 
-/// A Pod that the built-in controller adopted, or whose restartPolicy an admission policy wrote (ADR 0111).
+/// A Pod that the built-in controller adopted, or whose restartPolicy an admission policy wrote (ADR 0074).
 #[tokio::test(start_paused = true)]
 async fn a_pod_of_a_job_counts_though_it_never_ends() {
     let world = World::new();
@@ -273,7 +270,6 @@ async fn a_pod_of_a_job_counts_though_it_never_ends() {
     world.end().await;
 }
 
-/// I10.
 #[tokio::test(start_paused = true)]
 async fn a_job_that_is_deleted_while_no_controller_runs_frees_its_pods_later() {
     let mut world = World::new();
@@ -289,7 +285,6 @@ async fn a_job_that_is_deleted_while_no_controller_runs_frees_its_pods_later() {
     world.end().await;
 }
 
-/// I12.
 #[tokio::test(start_paused = true)]
 async fn a_job_of_the_same_name_begins_anew() {
     let world = World::new();
@@ -305,7 +300,7 @@ async fn a_job_of_the_same_name_begins_anew() {
     world.end().await;
 }
 
-/// I12: a Pod of the Job before was on its way when its name was taken anew.
+/// A Pod of the Job before was on its way when its name was taken anew.
 #[tokio::test(start_paused = true)]
 async fn a_job_waits_for_no_pod_of_the_one_before() {
     let world = World::new();
@@ -323,7 +318,7 @@ async fn a_job_waits_for_no_pod_of_the_one_before() {
     world.end().await;
 }
 
-/// I13: the second Pod after ten seconds, the third after twenty more.
+/// The second Pod after ten seconds, the third after twenty more.
 #[tokio::test(start_paused = true)]
 async fn pods_that_fail_are_replaced_after_growing_waits() {
     let world = World::new();
@@ -339,7 +334,7 @@ async fn pods_that_fail_are_replaced_after_growing_waits() {
     world.end().await;
 }
 
-/// I14: a Pod that something else holds keeps the Job from ending. `tests/e2e` has the same for success.
+/// A Pod that something else holds keeps the Job from ending. `tests/e2e` has the same for success.
 #[tokio::test(start_paused = true)]
 async fn a_job_ends_only_once_its_pods_are_gone() {
     let world = World::new();

@@ -13,7 +13,6 @@ fn with(mut spec: serde_json::Value, more: serde_json::Value) -> serde_json::Val
     spec
 }
 
-/// I5.
 #[tokio::test(start_paused = true)]
 async fn each_index_has_its_pod_and_a_failed_one_is_run_again() {
     let world = World::new();
@@ -46,7 +45,6 @@ async fn each_index_has_its_pod_and_a_failed_one_is_run_again() {
     world.end().await;
 }
 
-/// I16.
 #[tokio::test(start_paused = true)]
 async fn an_index_fails_by_itself_and_the_others_go_on() {
     let world = World::new();
@@ -68,7 +66,7 @@ async fn an_index_fails_by_itself_and_the_others_go_on() {
     world.end().await;
 }
 
-/// I16: an index that succeeds in its last try has not failed.
+/// An index that succeeds in its last try has not failed.
 #[tokio::test(start_paused = true)]
 async fn an_index_that_succeeds_after_a_failure_is_complete() {
     let world = World::new();
@@ -87,7 +85,7 @@ async fn an_index_that_succeeds_after_a_failure_is_complete() {
     world.end().await;
 }
 
-/// I16: `backoffLimit` counts all failures beside the limits of the indexes, and is reached first here.
+/// `backoffLimit` counts all failures beside the limits of the indexes, and is reached first here.
 #[tokio::test(start_paused = true)]
 async fn the_limit_of_the_job_holds_beside_those_of_its_indexes() {
     let world = World::new();
@@ -102,7 +100,7 @@ async fn the_limit_of_the_job_holds_beside_those_of_its_indexes() {
     world.end().await;
 }
 
-/// I16: the replacement carries the number of failures, also where the failed Pod was deleted.
+/// The replacement carries the number of failures, also where the failed Pod was deleted.
 #[tokio::test(start_paused = true)]
 async fn a_replacement_knows_how_often_its_index_failed() {
     let world = World::new();
@@ -119,7 +117,7 @@ async fn a_replacement_knows_how_often_its_index_failed() {
     world.end().await;
 }
 
-/// I16, and the conformance case of the same name.
+/// The conformance case of the same name.
 #[tokio::test(start_paused = true)]
 async fn too_many_failed_indexes_end_the_job() {
     let world = World::new();
@@ -135,7 +133,6 @@ async fn too_many_failed_indexes_end_the_job() {
     world.end().await;
 }
 
-/// I17.
 #[tokio::test(start_paused = true)]
 async fn enough_indexes_make_a_success() {
     for (rule, needed, message) in [
@@ -156,7 +153,7 @@ async fn enough_indexes_make_a_success() {
     }
 }
 
-/// I17: where both hold at once, the Job has failed.
+/// Where both hold at once, the Job has failed.
 #[tokio::test(start_paused = true)]
 async fn a_success_policy_loses_to_failed_indexes() {
     let world = World::new();
@@ -171,7 +168,6 @@ async fn a_success_policy_loses_to_failed_indexes() {
     world.end().await;
 }
 
-/// I20.
 #[tokio::test(start_paused = true)]
 async fn an_elastic_job_grows_and_shrinks() {
     let world = World::new();
@@ -195,7 +191,7 @@ async fn an_elastic_job_grows_and_shrinks() {
     world.end().await;
 }
 
-/// I14: an index that was cut off is on its way out, and the Job ends after it.
+/// An index that was cut off is on its way out, and the Job ends after it.
 #[tokio::test(start_paused = true)]
 async fn a_job_that_shrinks_ends_after_the_pods_that_it_cut_off() {
     let world = World::new();
@@ -215,7 +211,7 @@ async fn a_job_that_shrinks_ends_after_the_pods_that_it_cut_off() {
     world.end().await;
 }
 
-/// I13: the waits of indexes are their own.
+/// The waits of indexes are their own.
 #[tokio::test(start_paused = true)]
 async fn an_index_that_waits_holds_up_no_other() {
     let world = World::new();

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use crate::world::*;
 
-/// I18.
 #[tokio::test(start_paused = true)]
 async fn a_job_is_suspended_and_resumed() {
     let mut world = World::new();
@@ -38,7 +37,7 @@ async fn a_job_is_suspended_and_resumed() {
     world.end().await;
 }
 
-/// I18: nothing to do is done while suspended, too.
+/// Nothing to do is done while suspended, too.
 #[tokio::test(start_paused = true)]
 async fn a_suspended_job_without_completions_completes() {
     let world = World::new();
@@ -48,7 +47,7 @@ async fn a_suspended_job_without_completions_completes() {
     world.end().await;
 }
 
-/// I19: changed before any controller has seen it.
+/// Changed before any controller has seen it.
 #[tokio::test(start_paused = true)]
 async fn a_template_that_is_changed_with_the_resumption_is_the_one_that_runs() {
     let world = World::new();
@@ -62,7 +61,7 @@ async fn a_template_that_is_changed_with_the_resumption_is_the_one_that_runs() {
     world.end().await;
 }
 
-/// I19: what a Pod may use is changed while suspended; where a Pod is replaced only once it ended, no new one starts beside an old one.
+/// What a Pod may use is changed while suspended; where a Pod is replaced only once it ended, no new one starts beside an old one.
 #[tokio::test(start_paused = true)]
 async fn resources_that_are_changed_while_suspended_are_those_of_the_pods_made_since() {
     let world = World::new();
@@ -84,7 +83,6 @@ async fn resources_that_are_changed_while_suspended_are_those_of_the_pods_made_s
     world.end().await;
 }
 
-/// I21.
 #[tokio::test(start_paused = true)]
 async fn jobs_of_other_managers_are_left_alone() {
     let world = World::new();
@@ -131,7 +129,7 @@ async fn beside_the_built_in_controller_only_marked_jobs_are_ours() {
     world.end().await;
 }
 
-/// I21: recreated under the same name with another manager, while a step of the old one was queued.
+/// Recreated under the same name with another manager, while a step of the old one was queued.
 #[tokio::test(start_paused = true)]
 async fn a_name_that_changes_its_manager_changes_hands() {
     let world = World::new();
@@ -149,7 +147,7 @@ async fn a_name_that_changes_its_manager_changes_hands() {
     world.end().await;
 }
 
-/// I21: the same while a step of the old one is under way.
+/// The same while a step of the old one is under way.
 #[tokio::test(start_paused = true)]
 async fn a_name_that_changes_hands_during_a_step_leaves_no_actor() {
     let world = World::new();
@@ -302,7 +300,7 @@ async fn while_all_pods_are_hidden_for_minutes_none_is_made_again() {
     world.end().await;
 }
 
-/// I11: the Job's own events are late; one Pod is enough.
+/// The Job's own events are late; one Pod is enough.
 #[tokio::test(start_paused = true)]
 async fn a_cache_of_jobs_that_is_behind_makes_no_second_pod() {
     for succeeds in [true, false] {

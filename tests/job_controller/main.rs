@@ -1,4 +1,4 @@
-//! The Job controller from end to end: the production wiring on the sandbox's API server, under paused time. I1 to I21 are rows of docs/jobs.md.
+//! The Job controller from end to end: the production wiring on the sandbox's API server, under paused time.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 

@@ -31,7 +31,7 @@ async fn a_rule_fails_the_job_at_once() {
     world.end().await;
 }
 
-/// I6: the verdict outlives the Pod that caused it, and the process.
+/// The verdict outlives the Pod that caused it, and the process.
 #[tokio::test(start_paused = true)]
 async fn a_verdict_outlives_the_pod_and_the_process() {
     let mut world = World::new();
@@ -74,7 +74,7 @@ async fn a_disruption_is_ignored_and_the_pod_replaced() {
     world.end().await;
 }
 
-/// I16: by the exit code, or by a condition of the Pod.
+/// By the exit code, or by a condition of the Pod.
 #[tokio::test(start_paused = true)]
 async fn a_rule_fails_an_index_at_once() {
     let unfit = json!([{"type": "ConfigIssue", "status": "True"}]);
@@ -98,7 +98,7 @@ async fn a_rule_fails_an_index_at_once() {
     }
 }
 
-/// I15: when a Pod that is being deleted is replaced.
+/// When a Pod that is being deleted is replaced.
 #[tokio::test(start_paused = true)]
 async fn a_pod_that_goes_is_replaced_at_once_or_when_it_ended() {
     for (policy, while_going, after) in

@@ -7,7 +7,11 @@ use crate::plane::Plane;
 use crate::record::Record;
 use crate::support::pattern::fits;
 
-const PARITY: &str = include_str!("../../docs/parity.md");
+fn is_rule(name: &str) -> bool {
+    use cronjob_controller::{jobs, reconcile};
+    reconcile::Rule::ALL.iter().any(|rule| rule.name() == name)
+        || jobs::Rule::ALL.iter().any(|rule| rule.name() == name)
+}
 
 /// Whether a line of the real controller, given all of its lines, comes only now and then.
 pub(crate) type Chance = fn(&str, &BTreeSet<String>) -> bool;
@@ -31,7 +35,7 @@ impl Verdict {
 
     /// Compares what both sides did with one object.
     pub(crate) fn judge<S>(&mut self, case: &Case<S>, theirs: &Record, ours: &Record) {
-        let unknown = case.expected.iter().filter(|expected| !PARITY.contains(&format!("| `{}` |", expected.rule)));
+        let unknown = case.expected.iter().filter(|expected| !is_rule(expected.rule));
         self.faults.extend(unknown.map(|expected| format!("{}: no rule {}", case.name, expected.rule)));
         if case.expected.is_empty() {
             let more = ours.said_more_often_than(theirs);

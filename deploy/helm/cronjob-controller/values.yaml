@@ -35,7 +35,7 @@ serviceAccount:
   annotations: {}
 
 rbac:
-  # Roles and bindings. Without them somebody else must grant what docs/operations.md lists.
+  # Roles and bindings. Without them somebody else must grant what docs/reference.md lists.
   create: true
   # Rights on CronJobs and Jobs of batch. false also switches kubernetes-cronjob off, unless the controllers are set in extraArgs, extraEnv
   # or config.
@@ -44,7 +44,7 @@ rbac:
   # set in extraArgs, extraEnv or config.
   volcano: true
   # Rights on Pods and on the status of Jobs. true also switches kubernetes-job and kubernetes-ttl-after-finished on, unless the
-  # controllers are set in extraArgs, extraEnv or config. They look after Jobs whose spec.managedBy names them; see docs/operations.md.
+  # controllers are set in extraArgs, extraEnv or config. They look after Jobs whose spec.managedBy names them; see docs/jobs.md.
   jobs: false
 
 # A FlowSchema that takes the lease's requests past our own herd of Job creations.

@@ -239,7 +239,7 @@ impl Reconcile<'_> {
     }
 
     /// The due instant of a Job that we may well have created (rules `own-run-readopted`, `own-run-recorded`). An instant that
-    /// no clock of a replica can have shown was never due, whatever the Job says: to record it would hold back runs (ADR 0087). What
+    /// no clock of a replica can have shown was never due, whatever the Job says: to record it would hold back runs. What
     /// this actor started itself under a clock that was further ahead stays its own.
     pub(super) fn own_run(&self, job: &Job) -> Option<WallTime> {
         let latest = self.memory.started().max(self.now.checked_add_signed(CLOCKS_DIFFER_BY));

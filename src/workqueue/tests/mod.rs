@@ -1,4 +1,4 @@
-//! The queue's scenarios under paused time, most of them client-go's own; `sNN` are their numbers in `docs/workqueue.md`.
+//! The queue's scenarios under paused time, most of them client-go's own.
 
 mod base;
 mod delays;

@@ -235,3 +235,30 @@ groups:
           summary: "CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} should have started {{ $value | humanizeDuration }} ago."
           description: It is not suspended and no Job of it is active. Its events say why it did not start.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjoboverdue
+      - alert: CronJobBlocked
+        expr: time() - max by (controller, cronjob_namespace, cronjob, reason) (cron_blocked_since_timestamp_seconds) > 900
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} is blocked ({{ $labels.reason }})."
+          description: No run has started since a scheduled time more than 15 minutes ago.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobblocked
+      - alert: CronJobFailingRepeatedly
+        expr: max by (controller, cronjob_namespace, cronjob) (cron_consecutive_failures) >= 3
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} keeps failing."
+          description: At least three runs have failed since the last success.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobfailingrepeatedly
+      - alert: CronJobNoRecentSuccess
+        expr: time() > max by (controller, cronjob_namespace, cronjob) (cron_success_expected_timestamp_seconds)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has not succeeded for longer than its schedule implies."
+          description: Two scheduled times and the usual duration of a run have passed since the last success.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess

@@ -126,7 +126,7 @@ subjects:
 {{- define "cc.runRules" -}}
 - apiGroups: [{{ quote . }}]
   resources: ["cronjobs"]
-  verbs: ["get", "list", "watch"]
+  verbs: ["get", "list", "watch"{{ if ne . "batch" }}, "patch"{{ end }}]
 - apiGroups: [{{ quote . }}]
   resources: ["cronjobs/status"]
   verbs: ["patch"]
@@ -135,5 +135,5 @@ subjects:
   verbs: ["update"]
 - apiGroups: [{{ quote . }}]
   resources: ["jobs"]
-  verbs: ["get", "list", "watch", "create", "delete"]
+  verbs: ["get", "list", "watch", "create", "patch", "delete"]
 {{- end -}}

@@ -1,5 +1,5 @@
 //! The fourteen cases about Jobs that a cluster must pass to be called Kubernetes, with the Jobs of the original: `[sig-apps] Job ...
-//! [Conformance]` in 1.36. docs/jobs.md names each.
+//! [Conformance]` in 1.36.
 
 use anyhow::ensure;
 use cronjob_controller::jobs::names::{COMPLETION_INDEX, COMPLETION_INDEX_VARIABLE};
