@@ -3,17 +3,13 @@
 //! Invariant: a wish that cannot be met as it stands is an error that names the variable and what it accepts; none is ignored, and
 //! none leads to a run that looks at nothing.
 
-use std::collections::hash_map::RandomState;
 use std::ffi::OsStr;
 use std::fmt;
-use std::hash::{BuildHasher, Hasher};
 use std::ops::{Range, RangeInclusive};
 
 /// Seeds that are run where none are wished for, for so many hours where none are wished for either.
-const FIXED: Range<u64> = 0..6;
+const FIXED: Range<u64> = 0..8;
 const FIXED_HOURS: u64 = 2;
-/// And as many that nobody has chosen.
-const RANDOM: usize = 2;
 /// Hours of seeds that are wished for.
 const HOURS: u64 = 24;
 /// A month at most: an hour of a large seed leaves some thousand entries in memory, and a seed must come to an end.
@@ -31,8 +27,8 @@ pub(crate) struct Wish {
 pub(crate) enum Seeds {
     /// `SIM_SEEDS`; never empty.
     Wished(Range<u64>),
-    /// The fixed ones and these.
-    Usual(Vec<u64>),
+    /// The fixed ones.
+    Usual(Range<u64>),
 }
 
 impl Wish {
@@ -44,26 +40,21 @@ impl Wish {
         let seeds = seeds.map(parse_seeds).transpose()?;
         let hours = hours.map(parse_hours).transpose()?;
         let usual_hours = if seeds.is_some() { HOURS } else { FIXED_HOURS };
-        let seeds = seeds.map_or_else(|| Seeds::Usual((0..RANDOM).map(|_| random()).collect()), Seeds::Wished);
+        let seeds = seeds.map_or(Seeds::Usual(FIXED), Seeds::Wished);
         Ok(Self { seeds, hours: hours.unwrap_or(usual_hours) })
     }
 }
 
 impl Seeds {
-    pub(crate) fn iter(&self) -> Box<dyn Iterator<Item = u64> + '_> {
-        match self {
-            Self::Wished(range) => Box::new(range.clone()),
-            Self::Usual(random) => Box::new(FIXED.chain(random.iter().copied())),
-        }
+    pub(crate) fn iter(&self) -> Range<u64> {
+        let (Self::Wished(range) | Self::Usual(range)) = self;
+        range.clone()
     }
 }
 
 impl fmt::Display for Seeds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Wished(range) => write!(f, "{range:?}"),
-            Self::Usual(_) => f.write_str(&self.iter().map(|seed| seed.to_string()).collect::<Vec<_>>().join(",")),
-        }
+        write!(f, "{:?}", self.iter())
     }
 }
 
@@ -84,10 +75,6 @@ fn parse_hours(text: &OsStr) -> Result<u64, String> {
     hours.ok_or_else(|| format!("SIM_HOURS={} is not a whole number of hours from {least} to {most}", text.display()))
 }
 
-fn random() -> u64 {
-    RandomState::new().build_hasher().finish() % 1_000_000_000
-}
-
 #[test]
 fn seeds_and_hours_are_taken_as_wished() {
     let parse = |seeds: Option<&str>, hours: Option<&str>| {
@@ -97,10 +84,8 @@ fn seeds_and_hours_are_taken_as_wished() {
     assert_eq!(parse(Some("3..5"), Some("6")), (vec![3, 4], 6));
     assert_eq!(parse(Some("3..5"), None), (vec![3, 4], 24));
     assert_eq!(parse(Some("3..4"), Some("744")), (vec![3], 744));
-    let (usual, hours) = parse(None, None);
-    assert_eq!((&usual[..6], usual.len(), hours), (&[0, 1, 2, 3, 4, 5][..], 8, 2));
-    let (usual, hours) = parse(None, Some("7"));
-    assert_eq!((&usual[..6], usual.len(), hours), (&[0, 1, 2, 3, 4, 5][..], 8, 7));
+    assert_eq!(parse(None, None), ((0..8).collect(), 2));
+    assert_eq!(parse(None, Some("7")), ((0..8).collect(), 7));
 }
 
 #[test]
