@@ -19,6 +19,7 @@ pub mod latest;
 mod lru;
 mod manifest;
 pub mod model;
+mod policy;
 pub mod reconcile;
 #[cfg(feature = "sandbox")]
 pub mod sandbox;

@@ -223,3 +223,21 @@ mod sandbox {
         assert_eq!(server.0.wait().unwrap().code(), Some(0));
     }
 }
+
+#[test]
+fn next_applies_the_policies_of_the_samples() {
+    let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/config/policies");
+    for (name, from, first) in [
+        ("calendar", "2028-12-31T12:00:00Z", "2029-01-02T06:00:00+01:00"),
+        ("dst", "2027-03-28", "2027-03-28T03:00:00+02:00"),
+        ("exclude", "2026-12-24", "2027-01-04T00:00:00+01:00"),
+        ("jitter", "2027-01-01", "2027-01-01T01:00:09.073+01:00"),
+        ("period", "2026-12-24", "2027-01-05T06:00:00+01:00"),
+        ("schedules", "2027-01-10", "2027-01-29T18:00:00+01:00"),
+    ] {
+        let output = run(&["next", "-f", samples, "--from", from, "-o", "json"]);
+        assert_eq!(text(&output.stderr), "");
+        let all: Vec<serde_json::Value> = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(all.iter().find(|it| it["name"] == name).unwrap()["starts"][0]["local"], first, "{name}");
+    }
+}

@@ -7,12 +7,13 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::history::encode_history;
+use super::scheduled_time::with_scheduled_time;
 use super::time::rfc3339;
 use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
 use crate::model::{
     CREATED_BY_ANNOTATION, CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference,
-    RUN_FINALIZER, WallTime, job_name,
+    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, job_name,
 };
 
 /// The Job that a CronJob starts for the due instant `at` (POST to [`super::Wire::jobs_path`]). `offset_s` is the offset of the zone
@@ -21,25 +22,34 @@ use crate::model::{
 /// `managed_by` becomes `spec.managedBy` unless the template has one.
 pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, managed_by: Option<&str>) -> Vec<u8> {
     let (name, cronjob) = (job_name(&cronjob.key.name, at).into(), Arc::new(cronjob.clone()));
-    new_job_body(flavor, &NewJob { cronjob, name, at, offset_s, finalizer: false, signed: false }, managed_by)
+    new_job_body(
+        flavor,
+        &NewJob { cronjob, name, at, offset_s, finalizer: false, signed: false, request: None, exposes_time: false },
+        managed_by,
+    )
 }
 
 /// Like [`job_body`], with the name and metadata that the reconcile chose.
 pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str>) -> Vec<u8> {
-    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed } = *job;
+    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed, ref request, exposes_time } = *job;
     let wire = wire(flavor);
     let template = &cronjob.spec.template;
     let scheduled = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();
     let mut annotations: BTreeMap<String, &RawValue> =
         template.annotations_json.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-    if let Some(scheduled) = &scheduled {
-        annotations.insert(wire.scheduled_annotation.to_owned(), scheduled);
-    }
+    let id = request.as_ref().and_then(|id| serde_json::value::to_raw_value(id).ok());
+    // Only scheduled runs have the upstream annotation, because it moves lastScheduleTime.
+    annotations.remove(wire.scheduled_annotation);
+    let [id_key, time_key] = REQUEST_ANNOTATIONS;
+    let ours = [(id_key, &id), (if id.is_some() { time_key } else { wire.scheduled_annotation }, &scheduled)];
+    annotations.extend(ours.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value.as_deref()?))));
     let creator = raw(signed.then_some(r#""cronjob-controller""#));
     annotations.extend(creator.map(|creator| (CREATED_BY_ANNOTATION.to_owned(), creator)));
     let spec = template.spec_json.as_deref();
     let defaulted = spec.filter(|_| flavor == Flavor::Volcano).and_then(without_zero_values);
     let spec = defaulted.as_deref().or(spec);
+    let exposed = spec.filter(|_| exposes_time).and_then(|spec| with_scheduled_time(spec, &rfc3339(at, offset_s)));
+    let spec = exposed.as_deref().or(spec);
     let managed = managed_by.and_then(|name| with_manager(spec?, name));
     let body = JobBody {
         api_version: wire.api_version,

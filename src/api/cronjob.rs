@@ -8,9 +8,10 @@ use serde_json::value::RawValue;
 use super::decode::{DecodeError, Meta, Time, decode, wrong};
 use super::history::decode_history;
 use crate::model::{
-    Adoption, CronJob, CronJobObject, CronJobSpec, CronJobStatus, DEADLINE_ANNOTATION, HISTORY_ANNOTATION, JobTemplate,
-    MANAGED_LABEL, METRICS_LABEL, ObjectKey, ObjectReference, Policy, Uid,
+    Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobTemplate, MANAGED_LABEL, METRICS_LABEL,
+    ObjectKey, ObjectReference, Policy, Uid,
 };
+use crate::policy::{CronJobObject, RunPolicy};
 
 const KIND: &str = "CronJob";
 
@@ -42,13 +43,15 @@ fn decode_with_metadata(text: &str) -> Result<(CronJob, Meta), DecodeError> {
 pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeError> {
     let (mut cronjob, metadata) = decode_with_metadata(text)?;
     let adoption = Adoption::of(metadata.label(MANAGED_LABEL), cronjob.spec.starting_deadline_s);
-    let annotated = metadata.annotation(DEADLINE_ANNOTATION).map(|text| text.trim().parse().ok().filter(|s| *s >= 0));
+    let annotations = metadata.annotations.iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)));
+    let policy = RunPolicy::parse(&cronjob, annotations).map(Arc::new);
+    let annotated = policy.as_ref().and_then(|policy| policy.starting_deadline_s);
     if adoption == Adoption::Marked || annotated.is_some() {
-        cronjob.spec.starting_deadline_s = annotated.flatten();
+        cronjob.spec.starting_deadline_s = annotated;
     }
     Ok(CronJobObject {
         adoption,
-        invalid: (annotated == Some(None)).then(|| format!("{DEADLINE_ANNOTATION}: write a number of seconds").into()),
+        policy,
         history: metadata
             .annotation(HISTORY_ANNOTATION)
             .map(|text| decode_history(text, &cronjob.uid))

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
 use crate::model::{
-    Blocked, Cause, Cutoff, FinishedRun, History, JobResult, Reason, RunRecord, SkippedRuns, StoredHistory, Uid,
-    shortened,
+    Blocked, Cause, Cutoff, FinishedRun, History, JobResult, Progress, Reason, RunRecord, SkippedRuns, StoredHistory,
+    Uid, shortened,
 };
 
 const VERSION: u32 = 1;
@@ -41,8 +41,28 @@ struct Record<'a> {
     last_failure: Option<Entry<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     trimmed: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    closed: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paused: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resume: Option<u32>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    requests: Vec<WireProgress>,
     #[serde(borrow)]
     runs: Vec<Entry<'a>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WireProgress {
+    id: Arc<str>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    backfill: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    through: Option<Time>,
+    done: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    active: Vec<Time>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -57,6 +77,8 @@ struct WireCutoff {
 #[serde(rename_all = "camelCase")]
 struct Entry<'a> {
     at: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     to: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -80,7 +102,7 @@ pub(super) fn decode_history(text: &str, uid: &Uid) -> StoredHistory {
     let decode = || {
         let header: Header = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if header.uid.is_some_and(|owner| owner != uid.as_str()) {
-            return Ok(StoredHistory::Missing);
+            return Ok(StoredHistory::Copied);
         }
         if header.v > VERSION {
             return Ok(StoredHistory::Newer);
@@ -110,6 +132,10 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         failures: Some(history.consecutive_failures).filter(|count| *count > 0),
         last_failure: history.last_failure.as_ref().map(Entry::of_finished),
         trimmed: history.trimmed_through.map(Time),
+        closed: history.closed_through.map(Time),
+        paused: history.paused.map(Time),
+        resume: history.resume,
+        requests: history.requests.iter().map(WireProgress::of).collect(),
         runs: history.runs.iter().map(Entry::of).collect(),
     };
     serde_json::to_string(&record).unwrap_or_default()
@@ -121,6 +147,10 @@ impl Record<'_> {
         runs.shrink_to_fit();
         Some(History {
             runs,
+            closed_through: self.closed.map(|time| time.0),
+            paused: self.paused.map(|time| time.0),
+            resume: self.resume,
+            requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
             trimmed_through: self.trimmed.map(|time| time.0),
             last_failure: self.last_failure.and_then(|entry| entry.finished()),
             consecutive_failures: self.failures.unwrap_or(0),
@@ -130,6 +160,18 @@ impl Record<'_> {
                 (Cutoff { at: at.0, pending: pending.map(|time| time.0) }, schedule)
             }),
         })
+    }
+}
+
+impl WireProgress {
+    fn of(Progress { id, is_backfill, through, done, active }: &Progress) -> Self {
+        let active = active.iter().copied().map(Time).collect();
+        Self { id: id.clone(), backfill: *is_backfill, through: through.map(Time), done: *done, active }
+    }
+
+    fn into_model(self) -> Progress {
+        let (through, active) = (self.through.map(|time| time.0), self.active.iter().map(|time| time.0).collect());
+        Progress { id: self.id, is_backfill: self.backfill, through, done: self.done, active }
     }
 }
 
@@ -149,7 +191,14 @@ impl Entry<'_> {
 
     fn of_finished(run: &FinishedRun) -> Self {
         let (at, result) = (Some(Time(run.at)), Some(run.result.as_str()));
-        Self { at, result, delay: run.delay_s, duration: run.duration_s, ..Self::default() }
+        Self {
+            at,
+            request: run.request.clone(),
+            result,
+            delay: run.delay_s,
+            duration: run.duration_s,
+            ..Self::default()
+        }
     }
 
     fn with_cause(at: Time, cause: &Cause) -> Self {
@@ -171,7 +220,13 @@ impl Entry<'_> {
 
     fn finished(&self) -> Option<FinishedRun> {
         let result = JobResult::parse(self.result?)?;
-        Some(FinishedRun { at: self.at?.0, result, delay_s: self.delay, duration_s: self.duration })
+        Some(FinishedRun {
+            at: self.at?.0,
+            request: self.request.clone(),
+            result,
+            delay_s: self.delay,
+            duration_s: self.duration,
+        })
     }
 
     fn cause(&self) -> Option<Cause> {
@@ -189,7 +244,10 @@ mod tests {
         r#""cutoff":{"at":"2026-03-01T09:10:11Z","pending":"2026-03-01T09:00:00Z","schedule":7},"#,
         r#""blocked":{"at":"2026-03-01T11:00:00Z","reason":"Forbid","job":"c-1"},"failures":2,"#,
         r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
-        r#""trimmed":"2026-03-01T07:00:00Z","runs":[{"at":"2026-03-01T08:00:00Z","result":"unknown"},"#,
+        r#""trimmed":"2026-03-01T07:00:00Z","closed":"2026-03-01T06:00:00Z","paused":"2026-03-01T09:00:03Z","#,
+        r#""resume":5,"requests":[{"id":"r","backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
+        r#""active":["2026-03-01T09:00:00Z"]}],"#,
+        r#""runs":[{"at":"2026-03-01T08:00:00Z","request":"r","result":"unknown"},"#,
         r#"{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
         r#"{"at":"2026-03-01T11:00:00Z","to":"2026-03-01T13:00:00Z","count":3,"atLeast":true,"#,
         r#""result":"skipped","reason":"Forbid","job":"c-1"}]}"#,
@@ -204,7 +262,7 @@ mod tests {
     #[test]
     fn copied_newer_and_corrupt_records_are_told_apart() {
         let decode = |text: &str| decode_history(text, &"other".into());
-        assert_eq!(decode(VERSION_1), StoredHistory::Missing);
+        assert_eq!(decode(VERSION_1), StoredHistory::Copied);
         assert_eq!(decode(r#"{"v":2,"uid":"other","runs":"anything"}"#), StoredHistory::Newer);
         for text in ["", "null", "{}", r#"{"v":1,"uid":"other","runs":[{"result":"failed"}]}"#] {
             assert!(matches!(decode(text), StoredHistory::Corrupt(_)), "{text}");

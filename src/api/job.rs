@@ -8,7 +8,9 @@ use serde::Deserialize;
 use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
-use crate::model::{CREATED_BY_ANNOTATION, Finish, Flavor, Job, JobObject, RUN_FINALIZER, WallTime};
+use crate::model::{
+    CREATED_BY_ANNOTATION, Finish, Flavor, Job, JobObject, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
+};
 
 /// Reads one Job from its JSON text (also `RawValue::get`).
 ///
@@ -46,7 +48,9 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
         completion_time: end.completion_time,
     };
     let is_ours = metadata.annotation(CREATED_BY_ANNOTATION).is_some();
-    Ok(JobObject { job: Arc::new(job), is_ours, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
+    let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
+    let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
+    Ok(JobObject { job: Arc::new(job), request, is_ours, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
 }
 
 #[derive(Deserialize)]

@@ -10,6 +10,7 @@
 
 mod batch_job;
 mod body;
+mod calendar;
 mod cronjob;
 mod decode;
 mod history;
@@ -19,6 +20,7 @@ mod job_status;
 mod metadata_patch;
 mod pod;
 mod pod_body;
+mod scheduled_time;
 mod selector;
 mod time;
 mod volcano_defaults;
@@ -27,6 +29,7 @@ mod wire;
 pub use batch_job::decode_batch_job;
 pub use body::{delete_body, job_body, status_patch};
 pub(crate) use body::{new_job_body, status_and_history_patch};
+pub(crate) use calendar::decode_calendar;
 pub(crate) use cronjob::decode_cronjob_object;
 pub use cronjob::{decode_cronjob, decode_list_version};
 pub use decode::DecodeError;

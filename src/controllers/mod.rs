@@ -8,6 +8,7 @@
 //! - With an election only the leader steps and writes; the others hold the same caches and wait.
 //! - At the end nothing new is begun, steps in flight finish within the budget, and what was said is still written.
 
+mod calendars;
 mod controller;
 mod cronjob;
 mod expiry;

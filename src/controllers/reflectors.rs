@@ -5,10 +5,13 @@ use std::sync::Arc;
 use serde_json::value::RawValue;
 
 use super::Deps;
-use crate::api::{ALL_PODS_PATH, DecodeError, decode_batch_job, decode_cronjob_object, decode_pod, wire};
+use crate::api::{
+    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_cronjob_object, decode_pod, wire,
+};
 use crate::clock::Clock;
 use crate::cluster::{Cached, Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
-use crate::model::{BatchJob, CronJobObject, Flavor, Pod, PodTemplate};
+use crate::model::{BatchJob, Flavor, Pod, PodTemplate};
+use crate::policy::{CALENDAR_LABEL, Calendar, CronJobObject};
 
 /// What reflectors are made from.
 pub(super) struct Source<'a> {
@@ -82,6 +85,20 @@ impl<'a> Source<'a> {
     pub(super) fn pods<S: Sink<Pod>>(&self, store: &Store<Pod>, sink: S) -> Reflector<Pod, S> {
         let options = ReflectorOptions::new(ALL_PODS_PATH, "pods", self.seed.wrapping_add(3));
         let decode = |raw: &RawValue| decode_pod(raw.get()).map_err(|error| error.told());
+        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+            .filling(store.clone())
+    }
+
+    /// The reflector of the ConfigMaps that are labelled as calendars.
+    pub(super) fn calendars<S: Sink<Calendar>>(
+        &self,
+        controller: &str,
+        store: &Store<Calendar>,
+        sink: S,
+    ) -> Reflector<Calendar, S> {
+        let path = format!("/api/v1/configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue");
+        let options = ReflectorOptions::new(path, format!("calendars of {controller}"), self.seed.wrapping_add(4));
+        let decode = |raw: &RawValue| decode_calendar(raw.get()).map_err(|error| error.told());
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }

@@ -5,15 +5,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
 use super::Object;
-use crate::api::{decode_cronjob, wire};
-use crate::model::{CronJob, Flavor};
+use crate::api::{decode_calendar, decode_cronjob_object, wire};
+use crate::model::Flavor;
+use crate::policy::{CALENDAR_LABEL, Calendar, CronJobObject};
 use crate::schema::{typed, volcano};
 
 /// A CronJob of a manifest.
 #[derive(Debug)]
 pub(crate) struct Decoded {
     pub(crate) flavor: Flavor,
-    pub(crate) cronjob: CronJob,
+    pub(crate) cronjob: CronJobObject,
     /// Reasons for a cluster to reject it that do not prevent computing its schedule.
     pub(crate) rejections: Vec<String>,
 }
@@ -44,6 +45,21 @@ impl Object {
         Ok(Some(flavor))
     }
 
+    /// The object as a calendar, if it is a ConfigMap with the label.
+    pub(crate) fn calendar(&self) -> Option<Calendar> {
+        let is_calendar = self.kind() == "ConfigMap" && self.value["metadata"]["labels"][CALENDAR_LABEL] == "true";
+        is_calendar.then(|| decode_calendar(&self.with_namespace()).ok())?
+    }
+
+    /// The JSON with the namespace filled in, which jitter and calendars depend on.
+    fn with_namespace(&self) -> String {
+        let mut value = self.applied();
+        if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
+            metadata.entry("namespace").or_insert(self.namespace().into());
+        }
+        value.to_string()
+    }
+
     /// The object as a CronJob; `None` for other kinds.
     ///
     /// # Errors
@@ -54,7 +70,7 @@ impl Object {
         }
         let Some(flavor) = self.flavor()? else { return Ok(None) };
         let value = self.applied();
-        let cronjob = decode_cronjob(&value.to_string()).map_err(|error| {
+        let cronjob = decode_cronjob_object(&self.with_namespace()).map_err(|error| {
             // The position refers to the JSON made above, not to the file.
             let position = format!(" at line {} column {}", error.source.line(), error.source.column());
             format!("field {}: {}", error.field, error.source.to_string().trim_end_matches(&position))

@@ -7,14 +7,35 @@ use super::{Cause, FinishedRun, JobResult, RunRecord, SkippedRuns, WallTime};
 /// What the history annotation of a CronJob holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum StoredHistory {
-    /// No annotation, or a copy from a CronJob with another uid.
     #[default]
     Missing,
+    /// Belongs to a CronJob with another uid.
+    Copied,
     Valid(Arc<History>),
     /// Cannot be parsed; the text says why.
     Corrupt(Box<str>),
     /// Written by a newer release. It is neither read nor overwritten.
     Newer,
+}
+
+impl StoredHistory {
+    /// An empty history unless it is valid.
+    pub(crate) fn get(&self) -> &History {
+        if let Self::Valid(history) = self { history } else { History::empty() }
+    }
+}
+
+/// How far a manual run or a backfill has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Progress {
+    pub(crate) id: Arc<str>,
+    pub(crate) is_backfill: bool,
+    /// The scheduled time of the last run that started.
+    pub(crate) through: Option<WallTime>,
+    /// No further run starts.
+    pub(crate) done: bool,
+    /// The scheduled times of the started runs without an outcome.
+    pub(crate) active: Vec<WallTime>,
 }
 
 /// Scheduled times up to an edit of the schedule do not start.
@@ -46,6 +67,13 @@ pub(crate) struct History {
     pub(crate) next: Option<WallTime>,
     /// The cutoff, and the fingerprint of the schedule that it belongs to.
     pub(crate) cutoff: Option<(Cutoff, u32)>,
+    /// A policy has skipped this run, and neither it nor an earlier one starts.
+    pub(crate) closed_through: Option<WallTime>,
+    /// Since when `pause-after-failures` is in effect.
+    pub(crate) paused: Option<WallTime>,
+    /// The hash of the last `resume` annotation that took effect.
+    pub(crate) resume: Option<u32>,
+    pub(crate) requests: Vec<Progress>,
 }
 
 impl History {
@@ -61,6 +89,10 @@ impl History {
             blocked: None,
             next: None,
             cutoff: None,
+            closed_through: None,
+            paused: None,
+            resume: None,
+            requests: Vec::new(),
         };
         &EMPTY
     }
@@ -73,8 +105,21 @@ impl History {
         self.runs.iter().filter_map(|record| if let RunRecord::Skipped(runs) = record { Some(runs) } else { None })
     }
 
-    pub(crate) fn finished_at(&self, at: WallTime) -> Option<&FinishedRun> {
-        self.finished().find(|run| run.is_at(at))
+    /// The finished runs without the requested ones.
+    pub(crate) fn scheduled(&self) -> impl Iterator<Item = &FinishedRun> {
+        self.finished().filter(|run| run.request.is_none())
+    }
+
+    pub(crate) fn progress(&self, id: &str) -> Option<&Progress> {
+        self.requests.iter().find(|progress| *progress.id == *id)
+    }
+
+    pub(crate) fn progress_mut(&mut self, id: &Arc<str>) -> &mut Progress {
+        let index = self.requests.iter().position(|progress| progress.id == *id).unwrap_or_else(|| {
+            self.requests.push(Progress { id: id.clone(), ..Progress::default() });
+            self.requests.len() - 1
+        });
+        &mut self.requests[index]
     }
 
     pub(crate) fn skipped_at(&self, at: WallTime) -> Option<&SkippedRuns> {
@@ -83,18 +128,23 @@ impl History {
 
     /// Whether `run` adds anything. A known result is final; an unknown one can still be corrected.
     pub(crate) fn lacks(&self, run: &FinishedRun) -> bool {
-        self.finished_at(run.at).is_none_or(|old| old.result == JobResult::Unknown && run.result != old.result)
+        self.finished()
+            .find(|old| old.is_same(run))
+            .is_none_or(|old| old.result == JobResult::Unknown && run.result != old.result)
     }
 
     /// Adds a run that the history [lacks](Self::lacks), and removes what contradicts it.
     pub(crate) fn add_finished(&mut self, run: FinishedRun) {
         self.runs.retain(|record| match record {
-            RunRecord::Finished(old) => !old.is_at(run.at),
-            RunRecord::Skipped(runs) => !runs.covers(run.at),
+            RunRecord::Finished(old) => !old.is_same(&run),
+            RunRecord::Skipped(runs) => run.request.is_some() || !runs.covers(run.at),
         });
+        if let Some(id) = &run.request {
+            self.progress_mut(id).active.retain(|at| *at != run.at);
+        }
         match run.result {
             JobResult::Succeeded => self.consecutive_failures = 0,
-            JobResult::Failed => {
+            JobResult::Failed | JobResult::TimedOut => {
                 self.consecutive_failures = self.consecutive_failures.saturating_add(1);
                 self.last_failure = Some(run.clone());
             }
@@ -132,26 +182,40 @@ impl History {
     /// Drops the oldest entries beyond `kept`.
     pub(crate) fn trim(&mut self, kept: usize) {
         let dropped = self.runs.drain(..self.runs.len().saturating_sub(kept));
-        self.trimmed_through = self.trimmed_through.max(dropped.map(|record| record.last()).max());
+        self.trimmed_through = self.trimmed_through.max(dropped.filter_map(|record| record.last()).max());
         self.runs.shrink_to_fit();
     }
 
     /// Adds the outcomes that only `local` has. Where the two disagree, this one wins.
     pub(crate) fn merge(&mut self, local: &Self) {
-        let through = self.runs.iter().map(RunRecord::last).max().max(self.trimmed_through);
+        let through = self.runs.iter().filter_map(RunRecord::last).max().max(self.trimmed_through);
         for record in &local.runs {
             match record {
-                RunRecord::Finished(run) if Some(run.at) > self.trimmed_through && self.lacks(run) => {
+                RunRecord::Finished(run) if self.awaits(run) && self.lacks(run) => {
                     self.add_finished(run.clone());
                 }
                 RunRecord::Skipped(runs) if Some(runs.first) > through => self.push(record.clone()),
-                RunRecord::Skipped(runs) if Some(runs.last) > through => {
-                    if self.skipped().any(|old| old.first == runs.first && Some(old.last) == through) {
-                        self.split_skipped(runs.first, vec![runs.clone()]);
-                    }
+                RunRecord::Skipped(runs)
+                    if Some(runs.last) > through
+                        && self.skipped().any(|old| old.first == runs.first && Some(old.last) == through) =>
+                {
+                    self.split_skipped(runs.first, vec![runs.clone()]);
                 }
                 _ => {}
             }
         }
+        self.closed_through = self.closed_through.max(local.closed_through);
+        for newer in &local.requests {
+            let progress = self.progress_mut(&newer.id);
+            if (progress.through, progress.done) < (newer.through, newer.done) {
+                progress.clone_from(newer);
+            }
+        }
+    }
+
+    /// False if the outcome of `run` may have been added and trimmed already.
+    fn awaits(&self, run: &FinishedRun) -> bool {
+        let Some(id) = &run.request else { return Some(run.at) > self.trimmed_through };
+        self.progress(id).is_none_or(|progress| progress.through < Some(run.at) || progress.active.contains(&run.at))
     }
 }

@@ -1,9 +1,9 @@
-//! CronJobs and Jobs together with the metadata that only this controller reads.
+//! The metadata that this controller adds to Jobs and CronJobs.
 
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{Adoption, CronJob, CronJobStatus, Job, Reason, StoredHistory, WallTime};
+use super::{CronJob, Job, Reason, WallTime};
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
@@ -12,45 +12,9 @@ pub(crate) const METRICS_LABEL: &str = "cronjob-controller.dev/metrics";
 /// The finalizer that keeps a Job until its CronJob has recorded the run.
 pub(crate) const RUN_FINALIZER: &str = "cronjob-controller.dev/record-run";
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CronJobObject {
-    /// Its starting deadline is the effective one, which may come from an annotation.
-    pub(crate) cronjob: Arc<CronJob>,
-    pub(crate) adoption: Adoption,
-    /// What is wrong with one of our annotations. No run starts until it is fixed.
-    pub(crate) invalid: Option<Box<str>>,
-    pub(crate) history: StoredHistory,
-    /// `ttlSecondsAfterFinished` of the Job template.
-    pub(crate) job_ttl_s: Option<u32>,
-    /// The value of [`METRICS_LABEL`].
-    pub(crate) metrics: Option<bool>,
-}
-
-impl CronJobObject {
-    /// A CronJob without any of our metadata.
-    pub(crate) fn plain(cronjob: Arc<CronJob>) -> Self {
-        Self {
-            cronjob,
-            adoption: Adoption::Unmarked,
-            invalid: None,
-            history: StoredHistory::Missing,
-            job_ttl_s: None,
-            metrics: None,
-        }
-    }
-
-    pub(crate) fn with_status(&self, status: CronJobStatus) -> Self {
-        Self { cronjob: Arc::new(CronJob { status, ..CronJob::clone(self) }), ..self.clone() }
-    }
-}
-
-impl Deref for CronJobObject {
-    type Target = CronJob;
-
-    fn deref(&self) -> &CronJob {
-        &self.cronjob
-    }
-}
+/// On the Job of a manual run or a backfill: the id of the request, and the scheduled time.
+pub(crate) const REQUEST_ANNOTATIONS: [&str; 2] =
+    ["cronjob-controller.dev/request", "cronjob-controller.dev/scheduled-time"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JobObject {
@@ -59,6 +23,8 @@ pub(crate) struct JobObject {
     pub(crate) finalizer: Option<u32>,
     /// Whether it has [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) is_ours: bool,
+    /// From [`REQUEST_ANNOTATIONS`].
+    pub(crate) request: Option<Box<(Arc<str>, WallTime)>>,
 }
 
 impl Deref for JobObject {
@@ -79,6 +45,10 @@ pub(crate) struct NewJob {
     pub(crate) finalizer: bool,
     /// Whether it gets [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) signed: bool,
+    /// The id of the request, unless it is a scheduled run.
+    pub(crate) request: Option<Arc<str>>,
+    /// Whether its containers get the scheduled time.
+    pub(crate) exposes_time: bool,
 }
 
 /// The values of the per-CronJob metrics.
@@ -88,12 +58,17 @@ pub(crate) struct CronJobHealth {
     pub(crate) last_success: Option<WallTime>,
     /// When the schedule implies another success at the latest.
     pub(crate) success_expected: Option<WallTime>,
+    pub(crate) has_policy: bool,
+    pub(crate) invalid_annotations: bool,
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<(WallTime, Reason)>,
 }
 
 impl CronJobHealth {
     pub(crate) fn is_healthy(&self, now: WallTime) -> bool {
-        self.consecutive_failures == 0 && self.blocked.is_none() && self.success_expected.is_none_or(|by| now <= by)
+        !self.invalid_annotations
+            && self.consecutive_failures == 0
+            && self.blocked.is_none()
+            && self.success_expected.is_none_or(|by| now <= by)
     }
 }

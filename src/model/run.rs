@@ -34,6 +34,8 @@ named! {
         Failed "failed",
         /// Deleted for a newer run by `concurrencyPolicy: Replace`.
         Replaced "replaced",
+        /// Deleted because it exceeded `max-duration`.
+        TimedOut "timedOut",
         /// The Job was deleted before the controller saw it finish.
         Unknown "unknown",
     }
@@ -58,10 +60,39 @@ named! {
         Superseded "Superseded",
         /// The schedule was edited and no longer includes the run.
         ScheduleChanged "ScheduleChanged",
+        MaxActive "MaxActive",
+        /// `pause-until`.
+        Paused "Paused",
+        NotBefore "NotBefore",
+        NotAfter "NotAfter",
+        Excluded "Excluded",
+        Calendar "Calendar",
+        /// `missed-runs: skip`, after an outage or a suspension.
+        NoCatchUp "NoCatchUp",
+        /// `pause-after-failures`.
+        Failures "Failures",
     }
 }
 
 impl Reason {
+    /// Whether a policy annotation asks for the skip. Such a run does not count as missed.
+    pub(crate) fn is_deliberate(self) -> bool {
+        matches!(
+            self,
+            Self::Paused
+                | Self::NotBefore
+                | Self::NotAfter
+                | Self::Excluded
+                | Self::Calendar
+                | Self::NoCatchUp
+                | Self::Failures
+        )
+    }
+
+    pub(crate) fn is_concurrency(self) -> bool {
+        matches!(self, Self::Forbid | Self::MaxActive)
+    }
+
     /// Whether it stops all runs until a user changes the CronJob. It leaves no other trace, so it has to be stored.
     pub(crate) fn is_hold(self) -> bool {
         matches!(self, Self::Suspended | Self::InvalidAnnotation)
@@ -86,6 +117,8 @@ impl From<Reason> for Cause {
 pub(crate) struct FinishedRun {
     /// The scheduled time.
     pub(crate) at: WallTime,
+    /// The id of the request, unless it is a scheduled run.
+    pub(crate) request: Option<Arc<str>>,
     pub(crate) result: JobResult,
     /// From the scheduled time to the creation of the Job.
     pub(crate) delay_s: Option<u32>,
@@ -104,7 +137,7 @@ impl FinishedRun {
         let seconds = |from: Option<WallTime>, to: Option<WallTime>| {
             u32::try_from(to?.signed_duration_since(from?).num_seconds().max(0)).ok()
         };
-        Self { at, result, delay_s: seconds(Some(at), created), duration_s: seconds(created, ended) }
+        Self { at, request: None, result, delay_s: seconds(Some(at), created), duration_s: seconds(created, ended) }
     }
 
     pub(crate) fn end(&self) -> Option<WallTime> {
@@ -112,8 +145,8 @@ impl FinishedRun {
     }
 
     /// Scheduled times in the same minute share a Job name, and so are the same run.
-    pub(crate) fn is_at(&self, at: WallTime) -> bool {
-        unix_minutes(self.at) == unix_minutes(at)
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.request == other.request && unix_minutes(self.at) == unix_minutes(other.at)
     }
 }
 
@@ -153,11 +186,11 @@ pub(crate) enum RunRecord {
 }
 
 impl RunRecord {
-    /// The latest scheduled time that the entry covers.
-    pub(crate) fn last(&self) -> WallTime {
+    /// The latest scheduled time that the entry covers. A requested run covers none.
+    pub(crate) fn last(&self) -> Option<WallTime> {
         match self {
-            Self::Finished(run) => run.at,
-            Self::Skipped(runs) => runs.last,
+            Self::Finished(run) => run.request.is_none().then_some(run.at),
+            Self::Skipped(runs) => Some(runs.last),
         }
     }
 }

@@ -2,17 +2,19 @@
 
 use chrono::TimeDelta;
 
-use super::due::{Timetable, schedule_of};
-use crate::model::{CronJob, CronJobObject, Cutoff, Uid, WallTime};
-use crate::schedule::{Schedule, Zone};
+use super::agenda::Agenda;
+use super::zones::{times_of, zone_of};
+use crate::model::{CronJob, Cutoff, Uid, WallTime};
+use crate::policy::{CronJobObject, Times, stable_hash};
+use crate::schedule::Zone;
 
 /// An edit as the watch showed it. Standby replicas keep the last one, in case the leader fails before storing it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Edit {
     uid: Uid,
     /// `None`: invalid.
-    before: Option<Schedule>,
-    after: Option<Schedule>,
+    before: Option<Times>,
+    after: Option<Times>,
     pub(crate) at: WallTime,
     /// When the edit before this one was seen.
     pub(crate) previous: Option<WallTime>,
@@ -21,21 +23,27 @@ pub(crate) struct Edit {
 impl Edit {
     /// `None` if both versions have the same scheduled times.
     pub(crate) fn between(old: &CronJobObject, new: &CronJobObject, local: Zone, at: WallTime) -> Option<Self> {
-        if (&old.spec.schedule, &old.spec.time_zone) == (&new.spec.schedule, &new.spec.time_zone) {
+        if source(old) == source(new) || !old.policy().errors.is_empty() || !new.policy().errors.is_empty() {
             return None;
         }
-        let (before, after) = (schedule_of(&old.spec, local), schedule_of(&new.spec, local));
-        (!are_alike(before, after, local)).then(|| Self { uid: new.uid.clone(), before, after, at, previous: None })
+        let (before, after) = (valid_times(old, local), valid_times(new, local));
+        (!are_alike(before.as_ref(), after.as_ref(), local)).then(|| Self {
+            uid: new.uid.clone(),
+            before,
+            after,
+            at,
+            previous: None,
+        })
     }
 }
 
 /// The schedule that the previous reconcile used.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 enum Previous {
     #[default]
     Unknown,
     Invalid,
-    Valid(Schedule),
+    Valid(Times),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,7 +56,7 @@ pub(crate) struct ScheduleState {
 struct Edited {
     cutoff: Cutoff,
     /// The old timetable, until the runs that were pending under it have their outcome.
-    replaced: Option<Box<Timetable>>,
+    replaced: Option<Box<Agenda>>,
 }
 
 impl ScheduleState {
@@ -69,7 +77,7 @@ impl ScheduleState {
         let stored = stored.filter(|(_, schedule)| self.edited.is_none() && *schedule == fingerprint(cronjob));
         if let Some((cutoff, _)) = stored {
             *self = Self::with_cutoff(Some(cutoff));
-            self.switch(cronjob, schedule_of(&cronjob.spec, local), local, cutoff.at);
+            self.switch(cronjob, valid_times(cronjob, local), local, cutoff.at);
         }
     }
 
@@ -77,15 +85,20 @@ impl ScheduleState {
     /// GET showed it first.
     pub(crate) fn follow(&mut self, cronjob: &CronJobObject, edit: Option<&Edit>, local: Zone, now: WallTime) {
         self.drop_cutoff_ahead(now);
+        // The runs are held, and the intended schedule may be unknown.
+        if !cronjob.policy().errors.is_empty() {
+            return;
+        }
         let edit = edit.filter(|edit| edit.uid == cronjob.uid);
         if let Some(edit) = edit.filter(|_| self.is_new()) {
             *self = Self::with_cutoff(edit.previous.map(|at| Cutoff { at, pending: None }));
-            self.switch(cronjob, edit.before, local, edit.at);
-            self.switch(cronjob, edit.after, local, edit.at);
+            self.switch(cronjob, edit.before.clone(), local, edit.at);
+            self.switch(cronjob, edit.after.clone(), local, edit.at);
         }
-        let schedule = schedule_of(&cronjob.spec, local);
+        let schedule = valid_times(cronjob, local);
         let is_latest = |edit: &&Edit| edit.after == schedule && self.cutoff().is_none_or(|old| old.at <= edit.at);
-        self.switch(cronjob, schedule, local, edit.filter(is_latest).map_or(now, |edit| edit.at));
+        let at = edit.filter(is_latest).map_or(now, |edit| edit.at);
+        self.switch(cronjob, schedule, local, at);
         self.drop_cutoff_ahead(now);
     }
 
@@ -94,36 +107,45 @@ impl ScheduleState {
         self.edited.take_if(|edited| edited.cutoff.at.signed_duration_since(now) >= TimeDelta::minutes(1));
     }
 
-    fn switch(&mut self, cronjob: &CronJob, schedule: Option<Schedule>, local: Zone, at: WallTime) {
-        let before = match std::mem::replace(&mut self.previous, schedule.map_or(Previous::Invalid, Previous::Valid)) {
-            Previous::Unknown => return,
-            Previous::Invalid => None,
-            Previous::Valid(before) => Some(before),
-        };
-        if are_alike(before, schedule, local) {
+    fn switch(&mut self, cronjob: &CronJob, schedule: Option<Times>, local: Zone, at: WallTime) {
+        let before =
+            match std::mem::replace(&mut self.previous, schedule.clone().map_or(Previous::Invalid, Previous::Valid)) {
+                Previous::Unknown => return,
+                Previous::Invalid => None,
+                Previous::Valid(before) => Some(before),
+            };
+        if are_alike(before.as_ref(), schedule.as_ref(), local) {
             return;
         }
-        let last = cronjob.status.last_schedule_time;
-        let timetable = |schedule, cutoff, now| Timetable::of(schedule, cronjob, last, local, cutoff, now);
-        let old = before.map(|before| timetable(before, self.cutoff(), at));
-        let is_scheduled = |run: &WallTime| schedule.and_then(|new| timetable(new, None, *run).newest()) == Some(*run);
-        let pending = old.and_then(|old| old.due().ok()?.newest).filter(is_scheduled);
+        let agenda = |times, now| Agenda::without_policy(times, cronjob, local, now);
+        let old = before.map(|before| agenda(before, at).with_cutoff(self.cutoff()));
+        let is_scheduled = |run: &WallTime| schedule.and_then(|new| agenda(new, *run).newest()) == Some(*run);
+        let pending = old.as_ref().and_then(Agenda::newest).filter(is_scheduled);
         let replaced = self.take_replaced().or(old.map(Box::new));
         self.edited = Some(Box::new(Edited { cutoff: Cutoff { at, pending }, replaced }));
     }
 
-    pub(super) fn take_replaced(&mut self) -> Option<Box<Timetable>> {
+    pub(super) fn take_replaced(&mut self) -> Option<Box<Agenda>> {
         self.edited.as_mut()?.replaced.take()
     }
 }
 
-fn are_alike(one: Option<Schedule>, other: Option<Schedule>, local: Zone) -> bool {
-    one == other || one.zip(other).is_some_and(|(one, other)| one.is_due_like(&other, local))
+fn valid_times(cronjob: &CronJobObject, local: Zone) -> Option<Times> {
+    zone_of(&cronjob.spec, local).ok().and_then(|_| times_of(cronjob, local).ok())
 }
 
-/// FNV-1a of schedule and time zone. It is stored, so it must not change between releases.
+fn are_alike(one: Option<&Times>, other: Option<&Times>, local: Zone) -> bool {
+    one == other || one.zip(other).is_some_and(|(one, other)| one.is_like(other, local))
+}
+
+/// The texts that the scheduled times follow from.
+fn source(cronjob: &CronJobObject) -> [&str; 3] {
+    let (spec, policy) = (&cronjob.spec, cronjob.policy());
+    let schedule = policy.schedules.as_ref().map_or(&*spec.schedule, |expressions| expressions.text());
+    [schedule, spec.time_zone.as_deref().unwrap_or("\n"), if policy.dst_once { "once" } else { "" }]
+}
+
+/// Identifies the schedule in the stored cutoff, so it must not change between releases.
 pub(super) fn fingerprint(cronjob: &CronJobObject) -> u32 {
-    let parts = [&*cronjob.spec.schedule, "\n", cronjob.spec.time_zone.as_deref().unwrap_or_default()];
-    let bytes = parts.into_iter().flat_map(str::bytes);
-    bytes.fold(0x811c_9dc5, |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+    stable_hash(source(cronjob))
 }

@@ -1,6 +1,7 @@
 //! When a Job no longer needs the run finalizer (rule `short-ttl-held`).
 
-use crate::model::{CronJob, Job, ObjectKey};
+use crate::model::{CronJob, Job, JobObject, ObjectKey};
+use crate::policy::CronJobObject;
 
 /// The key of the CronJob that controls `job`.
 pub(crate) fn owner_of(job: &Job) -> Option<ObjectKey> {
@@ -23,4 +24,20 @@ pub(crate) fn can_release(job: &Job, owner: Option<&CronJob>) -> bool {
             && (!job.succeeded || status.last_successful_time >= job.completion_time)
     };
     status.last_schedule_time >= job.scheduled_time && (job.finish.is_none() || end_is_recorded())
+}
+
+/// Like [`can_release`]. The Job of a request is also held until the history has its start and its outcome.
+pub(crate) fn can_release_run(job: &JobObject, owner: Option<&CronJobObject>) -> bool {
+    let is_unrecorded = |owner: &CronJobObject| {
+        let Some((id, at)) = job.request.as_deref() else { return false };
+        let is_recorded = owner.history.get().progress(id).is_some_and(|progress| {
+            let has_outcome = progress.active.is_empty() || progress.is_backfill && !progress.active.contains(at);
+            (progress.done || progress.through >= Some(*at)) && (has_outcome || job.finish.is_none())
+        });
+        !is_recorded
+            && owns(owner, job)
+            && !owner.deleting
+            && owner.policy().requests.iter().any(|request| request.id == *id)
+    };
+    can_release(job, owner.map(|owner| &*owner.cronjob)) && !owner.is_some_and(is_unrecorded)
 }

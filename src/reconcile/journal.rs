@@ -33,6 +33,19 @@ impl Journal {
         self.stored.is_some()
     }
 
+    pub(super) fn is_rejected(&self) -> bool {
+        self.rejected
+    }
+
+    /// Drops the oldest finished request whose annotation was removed, once there are too many of them.
+    pub(super) fn forget_requests(&mut self, is_present: impl Fn(&str) -> bool) {
+        let requests = self.history().requests.iter().enumerate();
+        let mut removed = requests.filter(|(_, progress)| progress.active.is_empty() && !is_present(&progress.id));
+        if let Some((oldest, _)) = removed.next().filter(|_| removed.count() >= History::KEPT) {
+            self.edit().requests.remove(oldest);
+        }
+    }
+
     /// Takes in the annotation. Returns whether it differs from the one seen before.
     pub(super) fn load(&mut self, stored: &StoredHistory) -> bool {
         let StoredHistory::Valid(stored) = stored else { return false };
@@ -99,6 +112,9 @@ impl Journal {
         let is_ahead = |at: WallTime| at.signed_duration_since(now) > TimeDelta::minutes(1);
         if self.history().skipped().any(|runs| is_ahead(runs.last)) {
             self.change().runs.retain(|record| !matches!(record, RunRecord::Skipped(runs) if is_ahead(runs.last)));
+        }
+        if self.history().closed_through.is_some_and(is_ahead) {
+            self.change().closed_through = None;
         }
         if self.retry_at.is_some_and(|at| at <= now || at.signed_duration_since(now) > RETRY_REJECTED_AFTER) {
             (self.retry_at, self.rejected) = (None, false);

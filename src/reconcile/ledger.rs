@@ -1,7 +1,9 @@
 //! The run ledger: the state of each run of one CronJob.
 //!
 //! [`RunLedger::apply`] is the only way to change a run. Events, metrics, logs and the history derive from the
-//! [`Transition`] that it returns. Whether a run starts never depends on the stored outcomes.
+//! [`Transition`] that it returns. Without policy annotations, the stored outcomes never decide whether a run starts.
+
+use std::sync::Arc;
 
 use super::journal::Journal;
 use crate::model::{Blocked, Cause, FinishedRun, Reason, RunRecord, SkippedRuns, WallTime, unix_minutes};
@@ -51,8 +53,8 @@ const BACKLOG: u32 = 1 << 31;
 pub(super) enum Observation {
     /// Its Job may exist: the creation got no response, or the previous leader may have sent one.
     Unconfirmed,
-    /// The lookup found no Job of this run.
-    NotFound,
+    /// Its lookup is done.
+    LookedUp,
     /// The lookup found its Job. This settles all other lookups: where runs must not overlap, earlier ones have ended.
     Found,
     /// It is the newest of more than 100 pending runs.
@@ -75,6 +77,18 @@ pub(super) enum Observation {
     /// It was recorded as skipped and has a Job after all. `rest` is what remains of its range.
     NotSkipped {
         rest: Vec<SkippedRuns>,
+    },
+    /// It was skipped by policy. No run up to it starts, even if the policy is removed.
+    Closed,
+    /// It is a run of a request, and has a Job.
+    RequestStarted {
+        id: Arc<str>,
+        is_backfill: bool,
+        is_last: bool,
+    },
+    /// The request starts no further run.
+    RequestRejected {
+        id: Arc<str>,
     },
     /// It is the newest pending run, and its starting deadline has passed.
     Expired,
@@ -130,13 +144,13 @@ impl RunLedger {
         let mut transition = None;
         match observation {
             Observation::Unconfirmed => self.entry(at).needs_lookup = true,
-            Observation::NotFound => self.entry(at).needs_lookup = false,
+            Observation::LookedUp => self.entry(at).needs_lookup = false,
             Observation::Found => self.open.iter_mut().for_each(|run| run.needs_lookup = false),
             Observation::Backlog => transition = self.entry(at).emit(BACKLOG).then_some(Transition::Backlog),
             Observation::Blocked(cause) => transition = self.block(at, cause),
             Observation::Started { running } => self.start(at, running),
             Observation::Ended { run, is_news } => {
-                if self.get(at).is_some_and(Run::has_started) {
+                if run.request.is_none() && self.get(at).is_some_and(Run::has_started) {
                     self.entry(at).state = RunState::Finished;
                 }
                 let is_added = self.journal.add_finished(&run, is_news);
@@ -150,6 +164,13 @@ impl RunLedger {
                 transition = Some(Transition::Final(RunRecord::Skipped(runs)));
             }
             Observation::NotSkipped { rest } => self.journal.change().split_skipped(at, rest),
+            Observation::Closed => self.journal.change().closed_through = Some(at),
+            Observation::RequestStarted { id, is_backfill, is_last } => {
+                let progress = self.journal.change().progress_mut(&id);
+                (progress.through, progress.is_backfill, progress.done) = (Some(at), is_backfill, is_last);
+                progress.active.push(at);
+            }
+            Observation::RequestRejected { id } => self.journal.change().progress_mut(&id).done = true,
             Observation::Expired if self.reported_through < id => {
                 self.reported_through = id;
                 transition = Some(Transition::Expired);
@@ -167,7 +188,7 @@ impl RunLedger {
 
     fn block(&mut self, at: WallTime, cause: Cause) -> Option<Transition> {
         let reason = cause.reason;
-        if reason == Reason::Forbid {
+        if reason.is_concurrency() {
             self.reported_through = RunId::scheduled(at);
         }
         let earlier = self.journal.history().blocked.as_ref().filter(|blocked| blocked.cause.reason == reason);

@@ -1,12 +1,14 @@
 //! The state that the actor of one CronJob keeps between reconciles.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use super::cleanup::CleanupState;
 use super::edits::ScheduleState;
 use super::ledger::{Observation, RunLedger};
 use super::writes::{Freshness, PendingWrites};
-use crate::model::{CronJob, CronJobObject, Cutoff, Uid, WallTime};
+use crate::model::{CronJob, Cutoff, Uid, WallTime};
+use crate::policy::CronJobObject;
 
 /// Kept by the actor of one CronJob and passed to each of its reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,10 +19,12 @@ pub struct Memory {
     pub(super) runs: RunLedger,
     pub(super) schedule: ScheduleState,
     pub(super) cleanup: CleanupState,
-    /// The cached `resourceVersion` when a write last conflicted. Triggers a GET unless the cache has moved on.
-    pub(super) conflicted: Option<Box<Box<str>>>,
+    /// A hash of the cached `resourceVersion` at the last conflict. Triggers a GET unless the cache has moved on.
+    pub(super) conflicted: Option<NonZeroU32>,
     /// The state that the previous leader left is known.
     pub(super) recovered: bool,
+    /// No open request has a Job that this actor does not know of.
+    pub(super) requests_confirmed: bool,
     /// Identifies the configuration problems that were last reported, and the hour of that report.
     pub(super) reported_problems: u16,
     /// The interval of the `@every` for which `MinuteTaken` was emitted.

@@ -8,6 +8,7 @@
 //! - Every deviation from the peers is a [`Rule`].
 
 mod adapter;
+mod agenda;
 mod cache;
 mod call;
 mod cleanup;
@@ -33,11 +34,13 @@ mod step;
 pub(crate) mod triggers;
 mod watch;
 mod writes;
+mod zones;
 
 pub use adapter::Step;
+pub(crate) use agenda::Agenda;
 pub use cache::JobCache;
 pub use call::{Answer, Call, Next, Outcome, Retry, StepError};
-pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY, can_run, effective_schedule};
+pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
 pub use memory::Memory;
 pub(crate) use request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
@@ -49,3 +52,4 @@ pub use watch::{
     on_name_freed,
 };
 pub use writes::BELIEVED_FOR;
+pub use zones::{can_run, effective_schedule};

@@ -6,15 +6,17 @@ use std::time::Duration;
 use super::call::{Answer, Call, Outcome};
 use super::edits::Edit;
 use crate::model::{
-    ApiFailure, CronJob, CronJobHealth, CronJobObject, CronJobStatus, EventContent, History, InvalidReason, Job,
-    NewJob, ObjectKey, RunRecord, Uid, WallTime,
+    ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
+    RunRecord, Uid, WallTime,
 };
+use crate::policy::{Calendar, CronJobObject};
 
 /// What a reconcile needs to know about the process that runs it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Context {
     /// The last edit of the schedule that the watch showed.
     pub(crate) edit: Option<Arc<Edit>>,
+    pub(crate) calendar: Option<Arc<Calendar>>,
     pub(crate) failover: Option<Failover>,
     /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
     pub(crate) beside_built_in: bool,
@@ -48,7 +50,10 @@ impl Protection {
     pub(crate) fn is_needed(cronjob: &CronJobObject, short_ttl: Duration, beside_built_in: bool) -> bool {
         // The built-in controller deletes a finished Job whether or not its run is recorded.
         let keeps_none = [cronjob.spec.successful_limit, cronjob.spec.failed_limit].contains(&Some(0));
-        let ttl_s = if beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
+        // Replace can delete the Job of a request at any time.
+        let is_open = |id| cronjob.history.get().progress(id).is_none_or(|progress| !progress.done);
+        let has_request = cronjob.policy().requests.iter().any(|request| is_open(&request.id));
+        let ttl_s = if has_request || beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
         ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
     }
 }
@@ -57,7 +62,7 @@ impl Protection {
 pub(crate) enum Request {
     GetCronJob { key: ObjectKey },
     GetJob { key: ObjectKey },
-    CreateJob(NewJob),
+    CreateJob(Box<NewJob>),
     DeleteJob { key: ObjectKey, uid: Uid },
     PatchStatus { base: Arc<CronJob>, status: CronJobStatus, history: Option<Arc<History>> },
     PatchHistory { base: Arc<CronJob>, history: Arc<History> },
@@ -69,7 +74,8 @@ impl Request {
         Some(match self {
             Self::GetCronJob { key } => Call::GetCronJob { key },
             Self::GetJob { key } => Call::GetJob { key },
-            Self::CreateJob(NewJob { cronjob, name, at, offset_s, .. }) => {
+            Self::CreateJob(job) => {
+                let NewJob { cronjob, name, at, offset_s, request: None, .. } = *job else { return None };
                 Call::CreateJob { cronjob, name, at, offset_s }
             }
             Self::DeleteJob { key, uid } => Call::DeleteJob { key, uid },

@@ -1,5 +1,7 @@
-//! Every way in which this controller decides otherwise than the peers. Whatever is not here is parity; a new rule needs an ADR.
-//! `docs/parity.md` has a row for each, and each has a test named after it in `rule_tests.rs`, `record_tests.rs` or `guard_tests.rs`.
+//! The named deviations from the upstream controllers. Each has a row in `docs/parity.md` and a test of the same name.
+//!
+//! [`Rule`] is public and exhaustive, so the rules about run history, finalizers, marked mode and policies have no
+//! variant. Their tests are in `tests/controller`.
 
 use crate::model::named_rules;
 
@@ -33,7 +35,7 @@ named_rules! {
     DeleteNotfoundOk "delete-notfound-ok" "A Job that is gone already counts as deleted, without an event."
     MinuteTaken "minute-taken" "An instant in the minute of lastScheduleTime, whose Job's name is taken by that run, is passed over; the reason is told once."
     StuckWalk "stuck-walk" "Where the search for the next instant stands still or goes back, it is asked again a minute later."
-    EditFloor "edit-floor" "Nothing due at or before a change of schedule or zone starts, as far as this process saw the change."
+    EditFloor "edit-floor" "Nothing due at or before a change of schedule or zone starts, if a replica saw the change."
     NeverAsleep "never-asleep" "Whatever a step returns, the next due instant is known to whoever arms timers."
 }
 

@@ -6,15 +6,19 @@
 //! - It sends at most three requests for each Job and active entry, and a few more.
 
 mod active;
+mod admission;
 mod create;
 mod entries;
 mod gates;
+mod limits;
 mod outcomes;
 mod persist;
 mod portion;
 mod problems;
 mod recover;
+mod requested;
 mod skips;
+mod tasks;
 mod upkeep;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -25,19 +29,23 @@ use chrono::TimeDelta;
 use self::active::ActiveList;
 pub use self::portion::PORTION;
 use self::portion::Portion;
+use self::tasks::Task;
+use super::agenda::Agenda;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
-use super::due::{Timetable, WAKE_DELAY, zone_of};
+use super::due::WAKE_DELAY;
 use super::edits::Edit;
 use super::health::health;
 use super::ledger::Observation;
 use super::memory::Memory;
-use super::profile::{Profile, Stage, profile};
-use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
+use super::profile::{Profile, profile};
+use super::request::{Context, Notice, Priority, Protection, Report, Request, Response, Validity};
+use super::zones::zone_of;
 use crate::model::{
-    ApiFailure, CronJob, CronJobObject, CronJobStatus, EventContent, EventType, Flavor, History, Job, ObjectReference,
-    Reason, RunResult, Uid, WallTime, unix_minutes,
+    ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
+    RunResult, Uid, WallTime, unix_minutes,
 };
+use crate::policy::{Calendar, CronJobObject, MissedRuns};
 use crate::schedule::{ParseError, Zone};
 
 /// How long a request that can be repeated later may keep a run waiting in the client's queue.
@@ -60,6 +68,7 @@ pub(crate) struct Reconcile<'a> {
     /// The latest time that the driver has passed in. Only retry delays use it.
     time: WallTime,
     edit: Option<Arc<Edit>>,
+    calendar: Option<Arc<Calendar>>,
     beside_built_in: bool,
     /// When to reconcile again for work that has to wait.
     revisit_at: Option<WallTime>,
@@ -96,47 +105,6 @@ pub(crate) struct Reconcile<'a> {
     validity: Validity,
 }
 
-/// Something still to do. Tasks that make a call come back, with its answer, in [`Reconcile::on_response`].
-enum Task {
-    /// Find out what the previous leader left.
-    Recover(Box<Failover>),
-    /// Read the CronJob again after a conflict.
-    Refresh,
-    /// Collect the Jobs and plan the other tasks.
-    Prepare,
-    Stage(Stage),
-    /// Delete a finished child beyond its limit.
-    DeleteOld(Arc<Job>),
-    /// Look at one child.
-    Child {
-        job: Arc<Job>,
-        finished: bool,
-        unknown: bool,
-    },
-    /// Ask whether a run that the status forgot is still there and has not ended.
-    Forgotten(Arc<Job>),
-    /// Check an entry of `active` that is no child.
-    Reference(Box<ObjectReference>),
-    /// Look up the Job of an unconfirmed run.
-    Lookup(WallTime),
-    /// Decide whether a run starts.
-    Gates,
-    /// Fetch an active Job that the due run replaces.
-    Replace(Box<ObjectReference>),
-    /// Delete it.
-    DeleteReplaced(Arc<Job>),
-    /// Start the run of this instant.
-    Create(WallTime),
-    /// Fetch the Job that has its name already.
-    GetExisting(WallTime),
-    /// Delete the Job that came back without our owner reference.
-    Disown(Arc<Job>),
-    /// Decide what to write.
-    Write,
-    WriteStatus(Option<Arc<History>>),
-    WriteHistory,
-}
-
 impl<'a> Reconcile<'a> {
     /// Begins to reconcile `cached`. Keep `memory` for the next reconcile of the same CronJob.
     pub(crate) fn begin(
@@ -147,7 +115,7 @@ impl<'a> Reconcile<'a> {
         memory: &'a mut Memory,
         now: WallTime,
     ) -> Self {
-        let Context { edit, failover, beside_built_in, reads_history, writes_history, protection } = context;
+        let Context { edit, calendar, failover, beside_built_in, reads_history, writes_history, protection } = context;
         let newest = memory.newest(&cached, now);
         let mut todo = VecDeque::new();
         if newest.is_some() {
@@ -161,6 +129,7 @@ impl<'a> Reconcile<'a> {
             now,
             time: now,
             edit,
+            calendar,
             beside_built_in,
             revisit_at: None,
             reads_history,
@@ -190,7 +159,6 @@ impl<'a> Reconcile<'a> {
     }
 
     fn prepare(&mut self) {
-        self.report_problems();
         if !self.is_ours() {
             return self.let_go();
         }
@@ -210,11 +178,12 @@ impl<'a> Reconcile<'a> {
         self.children = children.into_iter().filter(|job| is_child(job, &self.base, self.profile)).collect();
         self.list_active();
         self.list_unrecorded();
+        self.recover_requests();
         // Before any of them is deleted for the history limits.
         self.children.clone().iter().for_each(|job| self.observe_end(job));
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
         self.todo.extend(self.memory.runs.lookups().map(Task::Lookup));
-        self.todo.extend([Task::Gates, Task::Write]);
+        self.todo.extend([Task::FindOverdue, Task::Requests, Task::Gates, Task::Write]);
     }
 
     /// Takes the response to the previous request and returns the next request. After `None`, call [`Self::finish`].
@@ -242,7 +211,12 @@ impl<'a> Reconcile<'a> {
 
     /// Whether the concurrency policy made the run wait.
     pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
-        self.memory.runs.was_blocked(at, Reason::Forbid)
+        [Reason::Forbid, Reason::MaxActive].into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
+    }
+
+    /// When the run scheduled at `at` is meant to start.
+    pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
+        self.base.policy().jitter.and_then(|_| self.timetable().ok()).map_or(at, |timetable| timetable.start_time(at))
     }
 
     pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
@@ -265,7 +239,7 @@ impl<'a> Reconcile<'a> {
                 Task::Create(at) => return Some(*at),
                 Task::Prepare | Task::Gates if self.base.deleting || self.base.spec.suspend => return None,
                 Task::Prepare | Task::Gates => {
-                    return self.timetable().ok()?.due().ok()?.newest.filter(|at| Some(*at) > self.started());
+                    return self.timetable().ok()?.candidate().filter(|at| Some(*at) > self.started());
                 }
                 _ => {}
             }
@@ -288,97 +262,47 @@ impl<'a> Reconcile<'a> {
         Priority { run, give_up_at }
     }
 
-    /// Whether a child is, or has the name of, the run of `at`.
-    fn shows_run(&self, at: WallTime) -> bool {
-        let key = self.job_key(at);
-        self.children.iter().any(|job| job.key == key || self.run_of(job) == Some(at))
-    }
-
-    /// Does a task up to its call, or wholly if it makes none.
-    fn start(&mut self, task: &Task) -> Option<Request> {
-        match task {
-            Task::Recover(failover) => return self.recover(failover),
-            Task::Refresh => return self.refresh(),
-            Task::Prepare => self.prepare(),
-            Task::Stage(stage) => self.start_stage(*stage),
-            Task::Child { job, finished, unknown } => return self.look_at_child(job, *finished, *unknown),
-            Task::Forgotten(job) => return Some(Request::GetJob { key: job.key.clone() }),
-            Task::Reference(reference) => return self.check_reference(reference),
-            Task::Gates => self.pass_gates(),
-            Task::DeleteOld(_) if !self.portion.take_one() => {}
-            Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::Disown(job) => {
-                return Some(Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone() });
-            }
-            Task::Replace(reference) => return Some(Request::GetJob { key: self.key_of(reference) }),
-            Task::Create(at) => return Some(self.create(*at)),
-            // An earlier answer settled it.
-            Task::Lookup(at) if !self.memory.runs.needs_lookup(*at) => {}
-            // The cache shows it, and it was looked at as a child.
-            Task::Lookup(at) if self.shows_run(*at) => _ = self.observe(*at, Observation::Found),
-            Task::Lookup(at) | Task::GetExisting(at) => return Some(Request::GetJob { key: self.job_key(*at) }),
-            Task::Write => self.plan_writes(),
-            Task::WriteStatus(history) => return Some(self.write_status(history.clone())),
-            Task::WriteHistory => return self.write_history(),
-        }
-        None
-    }
-
-    fn on_response(&mut self, task: Task, response: Response) {
-        match task {
-            Task::Recover(failover) => {
-                if self.on_refreshed(response) {
-                    self.on_recovered(&failover);
-                }
-            }
-            Task::Refresh => _ = self.on_refreshed(response),
-            Task::DeleteOld(job) => self.on_old_deleted(&job, response),
-            Task::Child { job, .. } => self.on_live_cronjob(&job, response),
-            Task::Forgotten(job) => self.on_forgotten_run(&job, response),
-            Task::Reference(reference) => self.on_referenced_job(&reference, response),
-            Task::Replace(reference) => self.on_replaced_job(&reference, response),
-            Task::DeleteReplaced(job) => self.on_replaced_deleted(&job, response),
-            Task::Create(at) => self.on_created(at, response),
-            Task::Lookup(at) => self.on_lookup(at, response),
-            Task::GetExisting(at) => self.on_existing(at, response),
-            Task::Disown(_) => self.on_disowned(),
-            Task::WriteStatus(history) => self.on_status_written(history.is_some(), response),
-            Task::WriteHistory => self.on_history_written(response),
-            Task::Prepare | Task::Stage(_) | Task::Gates | Task::Write => {}
-        }
-    }
-
     pub(crate) fn finish(&mut self) -> Report {
         let mut outcome = std::mem::take(&mut *self.outcome);
         let timetable = self.valid_timetable();
-        outcome.next_due = timetable.as_ref().and_then(Timetable::next_due);
+        outcome.next_due = timetable.as_ref().and_then(Agenda::next_due);
         if self.requeue && outcome.error.is_none() {
             let wake = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
             outcome.requeue = wake.map(|wake| wake.signed_duration_since(self.now).to_std().unwrap_or_default());
         }
-        let expiry = timetable.as_ref().and_then(|timetable| self.expiry(timetable)?.checked_add_signed(WAKE_DELAY));
+        let expiry = timetable
+            .as_ref()
+            .filter(|_| !self.base.spec.suspend)
+            .and_then(|timetable| timetable.expiry()?.checked_add_signed(WAKE_DELAY));
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
         let journal = &self.memory.runs.journal;
         Report {
             outcome,
             validity: self.validity,
             requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
-            health: self.is_ours().then(|| health(&self.base, journal.history(), timetable.as_ref())),
+            health: self.is_ours().then(|| CronJobHealth {
+                invalid_annotations: self.annotation_errors().next().is_some(),
+                ..health(&self.base, journal.history(), timetable.as_ref())
+            }),
         }
     }
 
-    fn next_due(&self) -> Option<WallTime> {
-        self.valid_timetable()?.next_due()
-    }
-
-    fn valid_timetable(&self) -> Option<Timetable> {
+    fn valid_timetable(&self) -> Option<Agenda> {
         self.timetable()
             .ok()
             .filter(|_| self.is_ours() && !self.base.deleting && zone_of(&self.base.spec, self.local).is_ok())
     }
 
-    fn timetable(&self) -> Result<Timetable, ParseError> {
-        let timetable = Timetable::new(&self.base, self.status.last_schedule_time, self.local, None, self.now)?;
-        Ok(timetable.with_cutoff(self.memory.schedule.cutoff()))
+    fn timetable(&self) -> Result<Agenda, ParseError> {
+        let policy = self.base.policy();
+        // Catching up must not revive runs that already have an outcome.
+        let skipped = matches!(policy.missed_runs, MissedRuns::All { .. }).then(|| self.skipped_through()).flatten();
+        let calendar = self.calendar.as_ref().filter(|_| policy.calendar.is_some());
+        Ok(Agenda::of(&self.base, self.local, self.now)?
+            .after_run(self.status.last_schedule_time)
+            .with_cutoff(self.memory.schedule.cutoff())
+            .closed(self.memory.runs.journal.history().closed_through.max(skipped))
+            .with_calendar(calendar.and_then(|calendar| calendar.exclusions.clone().ok())))
     }
 
     /// Whether a Job names this CronJob as its controller. Whether its kind and group are right as well is for [`is_child`] to say.
@@ -440,8 +364,9 @@ impl<'a> Reconcile<'a> {
         self.changed = true;
     }
 
-    /// Appends a Job to `active` and raises lastScheduleTime to the instant of its run.
-    fn add_active(&mut self, job: &Job, at: WallTime) {
+    /// Appends a Job to `active`.
+    fn list(&mut self, job: &Job) {
+        self.changed = true;
         self.active.push(ObjectReference {
             kind: "Job".into(),
             api_version: self.profile.api_version.into(),
@@ -451,6 +376,11 @@ impl<'a> Reconcile<'a> {
             resource_version: job.resource_version.clone(),
             field_path: Box::default(),
         });
+    }
+
+    /// Lists the Job of a scheduled run as active and raises `lastScheduleTime`.
+    fn add_active(&mut self, job: &Job, at: WallTime) {
+        self.list(job);
         self.know_run(at);
         if job.finish.is_none() {
             self.observe(at, Observation::Started { running: true });

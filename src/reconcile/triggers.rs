@@ -3,7 +3,8 @@
 use chrono::TimeDelta;
 
 use super::finalizer::owns;
-use crate::model::{Adoption, CronJob, CronJobObject, EventContent, EventType, Job, JobObject, ObjectKey, WallTime};
+use crate::model::{Adoption, CronJob, EventContent, EventType, Job, JobObject, ObjectKey, WallTime};
+use crate::policy::CronJobObject;
 
 /// The CronJob whose runs have names like `job`.
 pub(crate) fn named_after(job: &ObjectKey) -> Option<ObjectKey> {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use super::due::{Timetable, WAKE_DELAY, are_due_alike};
+use super::due::{Timetable, WAKE_DELAY};
 use super::profile::profile;
 use super::step::Settings;
+use super::zones::are_due_alike;
 use crate::model::{CronJob, EventContent, EventType, Flavor, Job, ObjectKey, OwnerReference, Uid, WallTime};
 
 /// Something for the work queue.

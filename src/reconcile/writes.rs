@@ -11,9 +11,8 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::cache::JobCache;
-use crate::model::{
-    CronJob, CronJobObject, CronJobStatus, Job, ObjectKey, Uid, WallTime, compare_versions, is_newer_than_cached,
-};
+use crate::model::{CronJob, CronJobStatus, Job, ObjectKey, Uid, WallTime, compare_versions, is_newer_than_cached};
+use crate::policy::CronJobObject;
 
 /// How long a pending write overrides a cache that does not show it.
 pub const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(10);

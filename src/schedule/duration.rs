@@ -5,7 +5,7 @@ use super::error::DurationError;
 const LIMIT: u64 = 1 << 63;
 
 /// Nanoseconds of `text`, e.g. `1h30m`, `-1.5s`, `0`.
-pub(super) fn parse_duration_ns(text: &str) -> Result<i64, DurationError> {
+pub(crate) fn parse_duration_ns(text: &str) -> Result<i64, DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
     let (negative, mut rest) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),

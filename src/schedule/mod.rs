@@ -28,6 +28,7 @@ mod zone;
 use chrono::{DateTime, Utc};
 
 pub use describe::describe;
+pub(crate) use duration::parse_duration_ns;
 pub use error::{DurationError, FieldError, ParseError, ZoneError};
 pub use fields::Fields;
 pub use missed::{COUNTED, GO_DURATION_MAX_S, Missed, MissedCount, MissedKind, NeverTwice, missed_since, next_start};
@@ -97,6 +98,10 @@ impl Schedule {
     /// When it fires.
     pub fn timing(&self) -> Timing {
         self.timing
+    }
+
+    pub(crate) fn without_zone(self) -> Self {
+        Self { zone: None, ..self }
     }
 
     fn zone_or(&self, local: Zone) -> Zone {

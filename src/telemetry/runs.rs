@@ -20,7 +20,11 @@ type Healths = BTreeMap<(Controller, ObjectKey), CronJobHealth>;
 type Value = fn(&CronJobHealth) -> Option<i64>;
 
 const BLOCKED_SINCE: &str = "cron_blocked_since_timestamp_seconds";
-const GAUGES: [(&str, &str, Value); 5] = [
+const GAUGES: [(&str, &str, Value); 7] = [
+    ("cron_has_policy", "1 for a CronJob with a policy annotation", |it| it.has_policy.then_some(1)),
+    ("cron_invalid_annotations", "1 for a CronJob that an invalid annotation or a missing calendar holds", |it| {
+        it.invalid_annotations.then_some(1)
+    }),
     ("cron_next_run_timestamp_seconds", "Next scheduled time of a CronJob", |it| Some(it.next_run?.timestamp())),
     ("cron_last_success_timestamp_seconds", "When a Job of a CronJob last succeeded", |it| {
         Some(it.last_success?.timestamp())

@@ -207,3 +207,19 @@ async fn beside_a_slow_webhook_the_many_runs_of_another_namespace_do_not_go_one_
         assert!(*most < TimeDelta::seconds(3), "{most} beside creations that take {seconds} s each");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_sends_only_a_few_creations_at_a_time_to_a_slow_webhook() {
+    let mut world = World::new("2026-03-01T11:59:30Z");
+    for number in 0..40 {
+        world.create(&cronjob(&format!("k{number}"), "0 * * * *", json!({}))).await;
+    }
+    let slow = Fault::new(Action::Delay(Duration::from_secs(8)));
+    world.sandbox.faults().install(slow.on(Verb::Create).resource("batch", "jobs"));
+    world.start();
+    for (time, created) in [("12:00:09", 4), ("12:00:17", 8), ("12:01:21", 40)] {
+        world.pass_until(&format!("2026-03-01T{time}Z")).await;
+        assert_eq!(world.created("batch"), created);
+    }
+    world.end().await;
+}

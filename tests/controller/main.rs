@@ -17,6 +17,8 @@ mod history;
 mod hostile;
 mod marked;
 mod missed;
+mod policies;
+mod policy_oracle;
 mod replicas;
 mod scale;
 mod server;

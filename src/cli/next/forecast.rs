@@ -6,9 +6,10 @@ use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde::Serialize;
 
 use super::clock_change::{self, ClockChange, Place};
-use crate::model::{CronJob, CronJobSpec, Flavor, Policy, WallTime, unix_minutes};
-use crate::reconcile::effective_schedule;
-use crate::schedule::{ParseError, Schedule, Timing, Zone, ZoneError, describe, next_start};
+use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, WallTime};
+use crate::policy::{CronJobObject, Exclusions, Times};
+use crate::reconcile::Agenda;
+use crate::schedule::{ParseError, Zone, ZoneError, describe};
 
 /// A change may lie this far from a start and still be told with it.
 const A_DAY: TimeDelta = TimeDelta::days(1);
@@ -18,13 +19,8 @@ const A_DAY: TimeDelta = TimeDelta::days(1);
 pub(super) struct Asked {
     /// Where it stands: `CronJob ns/name (group/version)`; none for a schedule from the command line.
     object: Option<Object>,
-    spec: CronJobSpec,
-    /// From where `@every` counts, if the object says.
-    anchor: Option<WallTime>,
-    /// `status.lastScheduleTime`.
-    last_run: Option<WallTime>,
-    /// The names in `status.active`.
-    active: Vec<String>,
+    cronjob: CronJobObject,
+    calendar: Option<Arc<Exclusions>>,
     /// The zone that applies without `spec.timeZone`.
     default_zone: Zone,
 }
@@ -128,11 +124,19 @@ impl Asked {
             failed_limit: None,
             template: Arc::default(),
         };
-        Self { object: None, spec, anchor: None, last_run: None, active: Vec::new(), default_zone: Zone::UTC }
+        let (uid, resource_version, creation_time, deleting, status) = Default::default();
+        let cronjob =
+            CronJob { key: ObjectKey::new("", ""), uid, resource_version, creation_time, deleting, spec, status };
+        Self { object: None, cronjob: CronJobObject::plain(Arc::new(cronjob)), calendar: None, default_zone: Zone::UTC }
     }
 
     /// The schedule of a CronJob.
-    pub(super) fn of(flavor: Flavor, cronjob: &CronJob, default_zone: Zone) -> Self {
+    pub(super) fn of(
+        flavor: Flavor,
+        cronjob: &CronJobObject,
+        calendar: Option<Arc<Exclusions>>,
+        default_zone: Zone,
+    ) -> Self {
         let namespace = if cronjob.key.namespace.is_empty() { "default" } else { &*cronjob.key.namespace };
         Self {
             object: Some(Object {
@@ -140,78 +144,96 @@ impl Asked {
                 namespace: namespace.to_owned(),
                 name: cronjob.key.name.to_string(),
             }),
-            spec: cronjob.spec.clone(),
-            anchor: cronjob.status.last_schedule_time.or(cronjob.creation_time),
-            last_run: cronjob.status.last_schedule_time,
-            active: cronjob.status.active.iter().map(|job| job.name.to_string()).collect(),
+            cronjob: cronjob.clone(),
+            calendar,
             default_zone,
         }
     }
 
     /// The zone first, then the schedule in it, as the controllers do (`docs/schedules.md`, "Zones"): a `TZ=` inside the
     /// schedule wins over `timeZone`.
-    fn compile(&self) -> Result<(Schedule, Zone), Invalid> {
-        let zone = load_zone(self.spec.time_zone.as_deref(), self.default_zone)?;
-        let schedule = Schedule::parse(&effective_schedule(&self.spec, self.default_zone))
-            .map_err(|source| Invalid::Schedule { text: self.spec.schedule.to_string(), source })?;
-        Ok((schedule, schedule.zone().unwrap_or(zone)))
+    fn compile(&self, now: WallTime) -> Result<Agenda, Invalid> {
+        load_zone(self.cronjob.spec.time_zone.as_deref(), self.default_zone)?;
+        let agenda = Agenda::of(&self.cronjob, self.default_zone, now)
+            .map_err(|source| Invalid::Schedule { text: self.cronjob.spec.schedule.to_string(), source })?;
+        Ok(agenda.with_calendar(self.calendar.clone()))
+    }
+
+    /// From where `@every` counts, if the object says.
+    fn anchor(&self) -> Option<WallTime> {
+        self.cronjob.status.last_schedule_time.or(self.cronjob.creation_time)
     }
 }
 
 impl Forecast {
     /// The next `count` starts after `from`.
     pub(super) fn of(asked: &Asked, from: WallTime, count: usize) -> Result<Self, Invalid> {
-        let (schedule, zone) = asked.compile()?;
-        let base = base(&schedule, asked.anchor, from);
-        // A Job is named after the minute of its run, so that of several instants in a minute the first one starts.
-        let mut taken = asked.last_run.map(unix_minutes);
-        let instants: Vec<WallTime> =
-            std::iter::successors(next_start(&schedule, zone, base), |at| next_start(&schedule, zone, *at))
-                .filter(|at| taken.replace(unix_minutes(*at)) != Some(unix_minutes(*at)))
-                .take(count)
-                .collect();
+        let agenda = asked.compile(from)?;
+        let (zone, policy) = (agenda.zone(), asked.cronjob.policy());
+        // An `@every` has no runs before its anchor.
+        let first = agenda.times().interval_s().map(|_| asked.anchor().unwrap_or(from));
+        let base = first.into_iter().fold(agenda.scheduled_by(from), WallTime::max);
+        let instants: Vec<WallTime> = agenda.runs_after(base).take(count).collect();
         let until = instants.last().copied().unwrap_or(from) + A_DAY;
         let changes = clock_change::between(zone, from - A_DAY, until);
-        let starts: Vec<Start> = instants.iter().map(|at| start(*at, zone, &changes)).collect();
+        let starts: Vec<Start> = instants.iter().map(|at| start(*at, agenda.start_time(*at), zone, &changes)).collect();
         Ok(Self {
             object: asked.object.clone(),
-            schedule: asked.spec.schedule.to_string(),
+            schedule: policy
+                .schedules
+                .as_ref()
+                .map_or(&*asked.cronjob.spec.schedule, |expressions| expressions.text())
+                .to_owned(),
             time_zone: zone.name(),
-            description: describe(&schedule, zone, from),
-            suspended: asked.spec.suspend,
+            description: description(agenda.times(), zone, from),
+            suspended: asked.cronjob.spec.suspend,
             never: starts.is_empty(),
             starts,
-            notes: blocked(asked, &schedule, zone, from).into_iter().chain(remarks(asked, &schedule)).collect(),
+            notes: blocked(asked, &agenda, zone, from)
+                .into_iter()
+                .chain(remarks(asked, agenda.times().interval_s()))
+                .collect(),
         })
     }
 }
 
-/// From where to ask: the last instant of an `@every` that is not after `from`, else `from`.
-fn base(schedule: &Schedule, anchor: Option<WallTime>, from: WallTime) -> WallTime {
-    let (Timing::Every { delay_s }, Some(anchor)) = (schedule.timing(), anchor) else { return from };
-    let elapsed_s = from.timestamp().saturating_sub(anchor.timestamp());
-    let passed_s = elapsed_s.max(0) / delay_s.max(1) * delay_s;
-    anchor.checked_add_signed(TimeDelta::seconds(passed_s)).unwrap_or(from)
+fn description(times: &Times, zone: Zone, from: WallTime) -> String {
+    match times {
+        Times::Upstream(schedule) => describe(schedule, zone, from),
+        Times::Matching { dst_once: false, .. } => format!("Whenever an expression matches ({}).", zone.name()),
+        Times::Matching { .. } => format!(
+            "Whenever an expression matches ({}). A time that a clock change skips or repeats runs once.",
+            zone.name()
+        ),
+    }
 }
 
-fn start(at: WallTime, zone: Zone, changes: &[ClockChange]) -> Start {
+fn start(scheduled: WallTime, at: WallTime, zone: Zone, changes: &[ClockChange]) -> Start {
     let note = changes.iter().find_map(|change| match change.place_of(at)? {
         Place::First => Some("this local time comes twice; first".to_owned()),
         Place::Second => Some("this local time comes twice; second".to_owned()),
         Place::SameDay => Some(format!("clocks change this day: {change}")),
     });
+    let jittered = (at != scheduled).then(|| {
+        format!(
+            "jitter; scheduled for {}",
+            scheduled.with_timezone(&clock_change::offset(zone, scheduled)).format("%H:%M:%S")
+        )
+    });
+    let note = jittered.into_iter().chain(note).reduce(|one, other| format!("{one}; {other}"));
     Start { local: at.with_timezone(&clock_change::offset(zone, at)), utc: at, note }
 }
 
 /// A note if `concurrencyPolicy: Forbid` and an active Job have kept a run from starting by `from`.
-fn blocked(asked: &Asked, schedule: &Schedule, zone: Zone, from: WallTime) -> Option<String> {
-    if asked.spec.policy != Policy::Forbid || asked.spec.suspend || asked.active.is_empty() {
+fn blocked(asked: &Asked, agenda: &Agenda, zone: Zone, from: WallTime) -> Option<String> {
+    let active: Vec<&str> = asked.cronjob.status.active.iter().map(|job| &*job.name).collect();
+    if asked.cronjob.spec.policy != Policy::Forbid || asked.cronjob.spec.suspend || active.is_empty() {
         return None;
     }
-    let since = asked.anchor?;
-    let first = next_start(schedule, zone, since).filter(|first| *first <= from)?;
+    let since = asked.anchor()?;
+    let first = agenda.runs_after(since).next().filter(|first| *first <= from)?;
     let local = |at: WallTime| at.with_timezone(&clock_change::offset(zone, at)).format("%Y-%m-%d %H:%M %:z");
-    let (jobs, since, first) = (asked.active.join(", "), local(since), local(first));
+    let (jobs, since, first) = (active.join(", "), local(since), local(first));
     Some(format!(
         "active Job {jobs} has blocked all runs since {since} (concurrencyPolicy: Forbid; the first was scheduled for \
          {first}); nothing starts until it finishes or is deleted"
@@ -219,24 +241,26 @@ fn blocked(asked: &Asked, schedule: &Schedule, zone: Zone, from: WallTime) -> Op
 }
 
 /// What there is to know of a schedule apart from clock changes.
-fn remarks(asked: &Asked, schedule: &Schedule) -> Vec<String> {
+fn remarks(asked: &Asked, interval_s: Option<i64>) -> Vec<String> {
     let mut notes = Vec::new();
-    if asked.spec.schedule.contains("TZ") {
+    if let Some(key) = asked.cronjob.calendar().filter(|_| asked.calendar.is_none()) {
+        notes.push(format!("the calendar is not applied: add the labelled ConfigMap {key} with -f"));
+    }
+    if asked.cronjob.spec.schedule.contains("TZ") {
         notes.push("the API server refuses TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
-    } else if asked.object.is_some() && asked.spec.time_zone.is_none() && matches!(schedule.timing(), Timing::Fields(_))
-    {
+    } else if asked.object.is_some() && asked.cronjob.spec.time_zone.is_none() && interval_s.is_none() {
         notes.push(format!(
             "spec.timeZone is not set: read in the controller's zone, here {}",
             asked.default_zone.name()
         ));
     }
-    if matches!(schedule.timing(), Timing::Every { .. }) && asked.anchor.is_none() {
+    if interval_s.is_some() && asked.anchor().is_none() {
         notes.push(
             "@every counts from the last run, or from the creation before the first; here from the time asked"
                 .to_owned(),
         );
     }
-    if matches!(schedule.timing(), Timing::Every { delay_s } if delay_s < 60) {
+    if interval_s.is_some_and(|interval_s| interval_s < 60) {
         notes.push(
             "a Job is named after the minute of its run: of several in a minute only the first one starts".to_owned(),
         );

@@ -160,6 +160,7 @@ fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast
     let default_zone = load_zone(args.time_zone.as_deref(), Zone::UTC)?;
     let Manifests { objects, mut errors, mut warnings } = Manifests::read(&args.filename, args.recursive);
     let mut forecasts = Vec::new();
+    let calendars: Vec<_> = objects.iter().filter_map(|object| object.calendar()).collect();
     for object in objects {
         let Ok(Some(decoded)) = object.cronjob().map_err(|message| errors.push(object.problem(message))) else {
             continue;
@@ -171,7 +172,13 @@ fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast
                 errors.push(object.problem(format!("{reason}; a cluster rejects this")));
             }
         }
-        match forecast(&Asked::of(decoded.flavor, &decoded.cronjob, default_zone)) {
+        let policy = decoded.cronjob.policy();
+        let calendar = calendars.iter().find(|calendar| decoded.cronjob.calendar().as_ref() == Some(&calendar.key));
+        let calendar = calendar.map(|calendar| calendar.exclusions.clone()).transpose();
+        warnings.extend(policy.warnings.iter().map(|warning| object.problem(warning)));
+        errors.extend(policy.errors.iter().chain(calendar.as_ref().err()).map(|error| object.problem(error)));
+        let Some(calendar) = calendar.ok().filter(|_| policy.errors.is_empty()) else { continue };
+        match forecast(&Asked::of(decoded.flavor, &decoded.cronjob, calendar, default_zone)) {
             Ok(forecast) => forecasts.push(forecast),
             Err(error) => errors.push(object.problem(error.explain())),
         }

@@ -38,7 +38,8 @@ use self::store::Store;
 use self::wire::Requests;
 use super::metrics::{ReflectorMetrics, ResourceMetrics};
 use crate::clock::Clock;
-use crate::model::{BatchJob, CronJob, CronJobObject, Job, JobObject, ObjectKey, Pod, Uid};
+use crate::model::{BatchJob, CronJob, Job, JobObject, ObjectKey, Pod, Uid};
+use crate::policy::CronJobObject;
 
 /// What the cache must know of an object.
 pub trait Cached: Send + Sync + 'static {

@@ -131,7 +131,7 @@ impl Requests {
     }
 
     fn query(&self) -> Query {
-        Query { uri: self.path.clone(), separator: '?' }
+        Query { uri: self.path.clone(), separator: if self.path.contains('?') { '&' } else { '?' } }
     }
 }
 

@@ -10,10 +10,11 @@ use super::permissions::Patch;
 use super::shared::Shared;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::model::{CronJobObject, Cutoff, Flavor, InvalidReason, ObjectKey, WallTime};
+use crate::model::{Cutoff, Flavor, InvalidReason, Job, ObjectKey, WallTime};
+use crate::policy::CronJobObject;
 use crate::reconcile::{
-    self, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Timetable,
-    Validity, WAKE_DELAY,
+    self, Agenda, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
+    WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
 
@@ -58,8 +59,17 @@ impl CronJobs {
         };
         let writes_history =
             options.history && (settings.flavor == Flavor::Kubernetes || permissions.allows(Patch::CronJobs).await);
+        let calendar = self.shared.calendars.of(cronjob).await;
         let failover = self.failover.describe(&self.shared, cache_is_current);
-        Context { edit, failover, beside_built_in, reads_history: options.history, writes_history, protection }
+        Context {
+            edit,
+            calendar,
+            failover,
+            beside_built_in,
+            reads_history: options.history,
+            writes_history,
+            protection,
+        }
     }
 
     /// Sends the requests of `reconcile` until it is done.
@@ -78,8 +88,10 @@ impl CronJobs {
             }
             let response = shared.calls.perform(&reconcile.base().key.namespace, priority, request).await;
             match (request, &response) {
-                (Request::CreateJob(job), Response::Job(Ok(_))) if !reconcile.was_held_back(job.at) => {
-                    let lag = shared.clock.wall().signed_duration_since(job.at);
+                (Request::CreateJob(job), Response::Job(Ok(_)))
+                    if job.request.is_none() && !reconcile.was_held_back(job.at) =>
+                {
+                    let lag = shared.clock.wall().signed_duration_since(reconcile.start_time(job.at));
                     shared.reporter.metrics().lag(lag.max(TimeDelta::zero()).to_std().unwrap_or_default());
                 }
                 (_, Response::CronJob(Ok(live))) => started = started.max(live.status.last_schedule_time),
@@ -93,7 +105,12 @@ impl CronJobs {
     fn check(&self, request: &Request, reconcile: &Reconcile<'_>, now: WallTime, started: Option<WallTime>) {
         let Some(call) = request.clone().into_call() else { return };
         let (base, newest) = (reconcile.base(), reconcile.started().max(reconcile.pending_run()));
-        if let Some(breach) = breach_of(&call, base, |key| self.shared.jobs.get(key), now, started, newest) {
+        // A Job that has exceeded `max-duration` may be deleted unfinished.
+        let expired = base.policy().max_duration.and_then(|limit| now.checked_sub_signed(limit));
+        let is_checked = |job: &Arc<Job>| job.finish.is_some() || job.creation_time >= expired;
+        if let Some(breach) =
+            breach_of(&call, base, |key| self.shared.jobs.get(key).filter(is_checked), now, started, newest)
+        {
             self.shared.reporter.report_breach(base, breach, &call);
         }
     }
@@ -113,9 +130,9 @@ impl CronJobs {
     }
 
     /// An estimate for timers, without a reconcile.
-    fn timetable(&self, key: &ObjectKey, edit: Option<&Edit>, now: WallTime) -> Option<Timetable> {
+    fn timetable(&self, key: &ObjectKey, edit: Option<&Edit>, now: WallTime) -> Option<Agenda> {
         let cutoff = edit.map(|edit| Cutoff { at: edit.at, pending: None });
-        Timetable::runnable(self.shared.cronjobs.get(key)?.as_ref(), self.shared.settings.local_zone, cutoff, now)
+        Agenda::runnable(self.shared.cronjobs.get(key)?.as_ref(), self.shared.settings.local_zone, cutoff, now)
     }
 }
 

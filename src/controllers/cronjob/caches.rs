@@ -9,7 +9,8 @@ use super::term::{CronJobBlueprint, FinalizerBlueprint};
 use crate::cluster::Change;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
-use crate::model::{CronJob, CronJobObject, JobObject, ObjectKey};
+use crate::model::{CronJob, JobObject, ObjectKey};
+use crate::policy::CronJobObject;
 use crate::reconcile::triggers::{
     lists_disowned, may_wait_for, named_after, needs_relist_check, started_by_another, unrecorded_run,
 };
@@ -35,6 +36,7 @@ impl Feed {
                 return reporter.report_unreadable(&key, uid, error);
             }
             Change::Applied { old, new, initial } => {
+                self.shared.calendars.prepare(&new);
                 let edit = old.and_then(|old| {
                     if is_leader() {
                         reporter.report_events(&new, &on_cronjob_updated(*settings, &old, &new, clock.wall()).events);

@@ -14,7 +14,8 @@ use crate::api::{
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
 use crate::controllers::requests::{JSON, JSON_PATCH, MERGE_PATCH, answer_about, answer_of, deleted, request};
-use crate::model::{ApiFailure, CronJob, CronJobObject, Flavor, Job, JobObject, ObjectKey, WallTime};
+use crate::model::{ApiFailure, CronJob, Flavor, Job, JobObject, ObjectKey, WallTime};
+use crate::policy::CronJobObject;
 use crate::reconcile::{Priority, Request, Response};
 
 /// The shortest wait in the client's queue, in real time. The sandbox's clock can run much faster.
@@ -129,6 +130,10 @@ impl Calls {
         match request {
             Request::GetCronJob { key } => Response::CronJob(sent.and_then(|body| self.cronjob(&body, key))),
             Request::GetJob { key } => Response::Job(sent.and_then(|body| self.job(&body, key))),
+            Request::CreateJob(new) if new.request.is_some() => {
+                let job = sent.and_then(|body| answer_of("Job", &body, |text| decode_job(self.flavor, text)));
+                Response::Job(job.map(Arc::new))
+            }
             Request::CreateJob(new) => {
                 Response::Job(sent.and_then(|body| self.new_job(&body, &new.cronjob, &new.name, new.at)))
             }

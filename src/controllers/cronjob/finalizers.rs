@@ -6,22 +6,22 @@ use super::shared::Shared;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{ApiFailure, JobObject, ObjectKey, RUN_FINALIZER, WallTime};
-use crate::reconcile::finalizer::{can_release, owner_of, owns};
+use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
 
 pub(super) struct Finalizers(pub(super) Arc<Shared>);
 
 /// Whether the caches show that `job` has a finalizer that it no longer needs.
 pub(super) fn looks_releasable(shared: &Shared, job: &JobObject) -> bool {
-    job.finalizer.is_some() && can_release(job, shared.owner(job).as_ref().map(|owner| &*owner.cronjob))
+    job.finalizer.is_some() && can_release_run(job, shared.owner(job).as_deref())
 }
 
 impl Finalizers {
     /// Returns false if the cache lacks a CronJob that still needs the Job.
     async fn release(&self, job: &JobObject) -> Result<bool, ApiFailure> {
-        let is_cached = self.0.owner(job).is_some_and(|owner| owns(&owner, job) && can_release(job, Some(&owner)));
+        let is_cached = self.0.owner(job).is_some_and(|owner| owns(&owner, job) && can_release_run(job, Some(&owner)));
         if let Some(owner) = owner_of(job).filter(|_| !is_cached) {
             match self.0.calls.read_cronjob(&owner).await {
-                Ok(live) if !can_release(job, Some(&live)) => return Ok(false),
+                Ok(live) if !can_release_run(job, Some(&live)) => return Ok(false),
                 Err(failure) if !failure.is_not_found() && !failure.is_unreadable() => return Err(failure),
                 _ => {}
             }

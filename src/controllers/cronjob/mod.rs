@@ -26,6 +26,7 @@ use futures::future::{BoxFuture, join};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::actor::Message;
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
 use self::jobs::Jobs;
@@ -33,6 +34,7 @@ use self::permissions::Permissions;
 use self::reporter::Reporter;
 use self::shared::Shared;
 use self::term::{CronJobBlueprint, FinalizerBlueprint};
+use super::calendars::Calendars;
 use super::controller::{Controller, run_once_begun};
 use super::readiness::Readiness;
 use super::reflectors::Source;
@@ -40,7 +42,8 @@ use super::term::{EngineSetup, Term};
 use super::{Counts, Deps, Options, Registration};
 use crate::api::decode_job_object;
 use crate::cluster::Store;
-use crate::model::Flavor;
+use crate::engine::Wake;
+use crate::model::{Flavor, ObjectKey};
 use crate::reconcile::Settings;
 
 /// One CronJob controller.
@@ -61,6 +64,7 @@ impl CronJobController {
             permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
+            calendars: Calendars::default(),
             leadership: deps.leadership.clone(),
         });
         let engine = EngineSetup::new(registration, deps, options);
@@ -95,7 +99,10 @@ impl Controller for CronJobController {
     }
 
     fn watch(&self, deps: &Deps, tasks: &TaskTracker, stop: &CancellationToken) -> Readiness {
-        let (Shared { settings, cronjobs, jobs, .. }, source) = (&*self.feed.shared, Source::of(deps));
+        let (Shared { settings, cronjobs, jobs, calendars, .. }, source) = (&*self.feed.shared, Source::of(deps));
+        let term = self.feed.term.clone();
+        let enqueue = move |key: &ObjectKey| term.send(key.clone(), Message::Changed(Wake::Now));
+        tasks.spawn(calendars.watch(&source, self.name, cronjobs.clone(), enqueue, stop.clone()));
         let feed = self.feed.clone();
         let cronjobs = source.cronjobs(settings.flavor, cronjobs, move |change| feed.on_cronjob(change));
         let feed = self.feed.clone();

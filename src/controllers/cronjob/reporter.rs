@@ -72,7 +72,8 @@ impl Reporter {
                 %cronjob,
                 scheduled_time = rfc3339(run.at, 0),
                 outcome = run.result.as_str(),
-                job = job_name(&cronjob.name, run.at),
+                job = run.request.is_none().then(|| job_name(&cronjob.name, run.at)),
+                request = run.request.as_deref(),
                 delay_s = run.delay_s,
                 duration_s = run.duration_s,
                 "run finished"

@@ -8,8 +8,10 @@ use super::permissions::Permissions;
 use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
+use crate::controllers::calendars::Calendars;
 use crate::controllers::{CronJobScope, RunOptions};
-use crate::model::{CronJobObject, Job};
+use crate::model::Job;
+use crate::policy::CronJobObject;
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
 
@@ -18,6 +20,7 @@ pub(super) struct Shared {
     pub(super) options: RunOptions,
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
+    pub(super) calendars: Calendars,
     pub(super) calls: Calls,
     pub(super) permissions: Permissions,
     pub(super) reporter: Reporter,

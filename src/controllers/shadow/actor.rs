@@ -16,8 +16,9 @@ use super::plan::{Ask, PUNCTUAL, Plan, Planner};
 use super::view::View;
 use crate::cluster::{Phase, ReflectorHealth, Store};
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
-use crate::model::{CronJobObject, ObjectKey, WallTime};
-use crate::reconcile::{Timetable, WAKE_DELAY};
+use crate::model::{ObjectKey, WallTime};
+use crate::policy::CronJobObject;
+use crate::reconcile::{Agenda, WAKE_DELAY};
 
 /// An instant is opened this long before it comes, so that no act for it can be part of what is decided on.
 const LEAD: TimeDelta = TimeDelta::seconds(1);
@@ -133,7 +134,7 @@ impl Shadows {
     async fn open_due(&self, ledger: &mut Ledger, now: WallTime) {
         while let Some(due) = ledger.next_due.filter(|due| *due <= now + LEAD) {
             let late = now > due + PUNCTUAL;
-            let at = if late { now } else { now.max(due) + WAKE_DELAY };
+            let at = if late { now } else { now.max(self.decision_time(ledger, due)) + WAKE_DELAY };
             ledger.next_due = self.next_due(ledger, now.max(due));
             if ledger.knows(due) {
                 continue;
@@ -158,8 +159,14 @@ impl Shadows {
         if cronjob.deleting {
             return None;
         }
-        let (last, local) = (cronjob.status.last_schedule_time, self.planner.settings.local_zone);
-        Timetable::new(cronjob, last, local, ledger.floor(), now).ok()?.next_due()
+        let agenda = Agenda::of(cronjob, self.planner.settings.local_zone, now).ok()?;
+        agenda.closed(ledger.floor()).until(now).next_scheduled()
+    }
+
+    /// When we would decide about the run scheduled at `due`. With jitter, that is later than the other controller.
+    fn decision_time(&self, ledger: &Ledger, due: WallTime) -> WallTime {
+        Agenda::of(&ledger.view.cronjob, self.planner.settings.local_zone, due)
+            .map_or(due, |agenda| agenda.start_time(due))
     }
 
     /// Something changed: what would we do now?
@@ -168,7 +175,8 @@ impl Shadows {
         for at in 0..ledger.cases.len() {
             if ledger.is_open_to_plans(at) {
                 let (due, view) = ledger.view_of_case(at);
-                let when = if due <= now + PUNCTUAL { now.max(due + WAKE_DELAY) } else { now };
+                let when =
+                    if due <= now + PUNCTUAL { now.max(self.decision_time(ledger, due) + WAKE_DELAY) } else { now };
                 let plan = self.plan(ledger, &view, when).await;
                 ledger.note_history(&plan, now);
                 ledger.update(at, plan, now);

@@ -13,7 +13,8 @@ use super::case::{Case, SETTLE};
 use super::feed::{Heard, Mail, News};
 use super::plan::{PUNCTUAL, Plan};
 use super::view::View;
-use crate::model::{CronJobObject, Flavor, Job, Policy, Uid, WallTime, job_name};
+use crate::model::{Flavor, Job, Policy, Uid, WallTime, job_name};
+use crate::policy::CronJobObject;
 use crate::reconcile::{ScheduleState, Settings};
 
 /// How many refused instants are remembered.

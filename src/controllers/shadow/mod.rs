@@ -30,9 +30,11 @@ pub use self::record::{API_VERSION, Difference, Planned, Record, Report, Seen, S
 
 use self::actor::Shadows;
 use self::feed::Feed;
+use self::feed::News;
 use self::judge::Judge;
 use self::plan::Planner;
 use self::tally::{ShadowMetrics, Tally};
+use super::calendars::Calendars;
 use super::controller::run_once_begun;
 use super::cronjob::Calls;
 use super::manager::{LOOP_TIMEOUT, beat};
@@ -43,7 +45,8 @@ use crate::api::decode_job;
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics, Store};
 use crate::engine::{self, Supervisor};
-use crate::model::{CronJobObject, Job};
+use crate::model::{Job, ObjectKey};
+use crate::policy::CronJobObject;
 use crate::reconcile::Settings;
 use crate::telemetry::{Health, Scope};
 use crate::workqueue;
@@ -132,7 +135,7 @@ impl Controller {
     fn new(settings: Settings, calls: Calls, judge: Judge, engine: engine::Options) -> Self {
         let name = judge.controller;
         let (cronjobs, jobs): (Store<CronJobObject>, Store<Job>) = Default::default();
-        let planner = Planner { settings, jobs: jobs.clone(), calls };
+        let planner = Planner { settings, jobs: jobs.clone(), calendars: Calendars::default(), calls };
         let kind = Shadows { planner, judge, cronjobs: cronjobs.clone(), watches: OnceLock::new() };
         let supervisor = Supervisor::new(kind, engine);
         Self { name, feed: Feed { settings, supervisor, cronjobs }, jobs }
@@ -157,6 +160,10 @@ impl Controller {
         let (tasks, watched) = (TaskTracker::new(), CancellationToken::new());
         tasks.spawn(cronjobs.run(watched.clone()));
         tasks.spawn(jobs.run(watched.clone()));
+        let (supervisor, calendars) =
+            (self.feed.supervisor.clone(), &self.feed.supervisor.reconciler().planner.calendars);
+        let enqueue = move |key: &ObjectKey| supervisor.send(key.clone(), News::Listed);
+        tasks.spawn(calendars.watch(&source, self.name, self.feed.cronjobs.clone(), enqueue, watched.clone()));
         run_once_begun(self.feed.supervisor.run(stop, budget), self.open_when_synced()).await;
         watched.cancel();
         tasks.close();

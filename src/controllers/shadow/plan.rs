@@ -11,6 +11,7 @@ use chrono::TimeDelta;
 use super::view::{Scene, View};
 use crate::api::wire;
 use crate::cluster::Store;
+use crate::controllers::calendars::Calendars;
 use crate::controllers::cronjob::Calls;
 use crate::model::{
     ApiFailure, CronJob, CronJobStatus, Cutoff, Job, NewJob, ObjectKey, ObjectReference, OwnerReference, Policy,
@@ -107,6 +108,7 @@ pub(super) struct Touched {
 pub(super) struct Planner {
     pub(super) settings: Settings,
     pub(super) jobs: Store<Job>,
+    pub(super) calendars: Calendars,
     pub(super) calls: Calls,
 }
 
@@ -154,7 +156,7 @@ impl Planner {
         let scene = Scene { view, cache: &self.jobs };
         let mut memory = Memory::default();
         memory.set_cutoff(cutoff);
-        let context = Context::default();
+        let context = Context { calendar: self.calendars.of(&view.cronjob).await, ..Context::default() };
         let mut reconcile =
             Reconcile::begin(self.settings, context, view.cronjob.clone(), &scene, &mut memory, plan.now);
         let (mut response, mut writes) = (None, Writes::default());
@@ -174,7 +176,8 @@ impl Planner {
     ) -> Response {
         match call {
             Request::GetCronJob { .. } | Request::GetJob { .. } => self.read(call, scene, &mut plan.touched, ask).await,
-            Request::CreateJob(NewJob { cronjob, name, at, .. }) => {
+            Request::CreateJob(new) => {
+                let NewJob { cronjob, name, at, .. } = &**new;
                 let job = made_up(scene, wire(self.settings.flavor).api_version, cronjob, name, *at);
                 writes.created = job.as_ref().ok().cloned();
                 Response::Job(job)

@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use crate::cluster::Store;
-use crate::model::{CronJobObject, CronJobStatus, Job, ObjectKey, Uid, WallTime};
+use crate::model::{CronJobStatus, Job, ObjectKey, Uid, WallTime};
+use crate::policy::CronJobObject;
 use crate::reconcile::JobCache;
 
 /// A CronJob and the Jobs that its uid controls.

@@ -8,9 +8,9 @@ use crate::model::{
     Cause, EventType, Job, JobResult, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult, WallTime, job_name,
 };
 use crate::reconcile::call::{Retry, StepError};
-use crate::reconcile::due::zone_of;
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::{Protection, Request, Response};
+use crate::reconcile::request::{Protection, Response};
+use crate::reconcile::zones::zone_of;
 
 /// How often a creation is tried again whose name a Job holds that the cache does not show.
 const UNSEEN_JOB_RETRY: Duration = Duration::from_secs(10);
@@ -57,18 +57,19 @@ impl Reconcile<'_> {
         }
     }
 
-    /// The request that creates the Job of a run.
-    pub(super) fn create(&self, at: WallTime) -> Request {
+    pub(super) fn new_job(&self, at: WallTime) -> NewJob {
         // The annotation shows UTC where no zone is set, whatever zone the schedule runs in.
         let zone = zone_of(&self.base.spec, self.local).ok().flatten();
-        Request::CreateJob(NewJob {
+        NewJob {
             cronjob: self.base.cronjob.clone(),
             name: job_name(&self.base.key.name, at).into(),
             at,
             offset_s: zone.map_or(0, |zone| zone.offset_s(at)),
             finalizer: self.protection == Protection::Finalizer,
             signed: self.beside_built_in,
-        })
+            request: None,
+            exposes_time: self.base.policy().is_set,
+        }
     }
 
     pub(super) fn job_key(&self, at: WallTime) -> ObjectKey {
@@ -122,7 +123,8 @@ impl Reconcile<'_> {
             self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
             return self.todo.push_front(Task::Disown(job));
         }
-        self.outcome.skew_s = job.creation_time.map(|created| created.signed_duration_since(at).num_seconds());
+        self.outcome.skew_s =
+            job.creation_time.map(|created| created.signed_duration_since(self.start_time(at)).num_seconds());
         let key = &self.base.key;
         let message = (self.profile.words.created)(&key.namespace, &key.name, &job.key.name);
         self.emit(EventType::Normal, "SuccessfulCreate", message);
@@ -184,11 +186,17 @@ impl Reconcile<'_> {
             }
             Err(failure) => return self.fail(StepError::of(&failure)),
         }
-        self.observe(at, Observation::Found);
+        self.on_found(at);
+    }
+
+    pub(super) fn on_found(&mut self, at: WallTime) {
+        // Under `max-active` earlier runs may be active too, so their lookups remain.
+        let settles_all = self.base.policy().max_active.is_none();
+        self.observe(at, if settles_all { Observation::Found } else { Observation::LookedUp });
     }
 
     fn rule_out(&mut self, at: WallTime) {
-        self.observe(at, Observation::NotFound);
+        self.observe(at, Observation::LookedUp);
     }
 
     /// A run of ours that was started and not recorded, asked for by the name of the run of `at`.

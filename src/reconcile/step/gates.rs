@@ -2,14 +2,15 @@
 
 use chrono::TimeDelta;
 
+use super::Reconcile;
 use super::outcomes::RFC_3339;
-use super::{Reconcile, Task};
-use crate::model::{Cause, EventType, InvalidReason, ObjectReference, Policy, Reason, WallTime, job_name};
+use crate::model::{EventType, InvalidReason, Reason};
+use crate::reconcile::agenda::Agenda;
 use crate::reconcile::call::{Retry, StepError};
-use crate::reconcile::due::{Timetable, zone_of};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::Validity;
-use crate::schedule::{Missed, MissedKind, quote};
+use crate::reconcile::zones::zone_of;
+use crate::schedule::quote;
 
 /// A clock that has run ahead by no more than this is nobody's concern.
 const AHEAD_BY: TimeDelta = TimeDelta::minutes(1);
@@ -24,6 +25,8 @@ impl Reconcile<'_> {
         self.heed_vanished();
         self.observe_unlisted();
         self.skip_replaced_schedule();
+        self.update_pause();
+        self.report_problems();
         let zone_first = self.profile.zone_before_suspend;
         if zone_first && !self.zone_is_usable() {
             return;
@@ -31,7 +34,7 @@ impl Reconcile<'_> {
         if self.base.spec.suspend {
             return self.hold(Reason::Suspended);
         }
-        if self.base.invalid.is_some() {
+        if self.annotation_errors().next().is_some() {
             return self.hold(Reason::InvalidAnnotation);
         }
         if !zone_first && !self.zone_is_usable() {
@@ -72,7 +75,7 @@ impl Reconcile<'_> {
 
     /// Both controllers say what is wrong with a schedule (rule `bad-schedule-speaks`); what a parser could panic on is such an
     /// error too (rule `no-parser-panic`).
-    fn usable_timetable(&mut self) -> Option<Timetable> {
+    fn usable_timetable(&mut self) -> Option<Agenda> {
         if self.base.spec.schedule.contains("TZ") {
             let message = (self.profile.words.unsupported_schedule)(&self.base.spec.schedule);
             self.emit(EventType::Warning, "UnsupportedSchedule", message);
@@ -102,7 +105,7 @@ impl Reconcile<'_> {
     }
 
     /// Rule `minute-taken`: told once for an `@every`, not for each instant that it costs.
-    fn report_taken_minutes(&mut self, timetable: &Timetable) {
+    fn report_taken_minutes(&mut self, timetable: &Agenda) {
         let Some(delay_s) = timetable.within_a_minute_s() else { return };
         if self.memory.reported_interval_s.replace(delay_s) != Some(delay_s) {
             let message = format!(
@@ -131,72 +134,5 @@ impl Reconcile<'_> {
             self.observe(at, Observation::Blocked(reason.into()));
         }
         self.stop();
-    }
-
-    fn on_due(&mut self, timetable: &Timetable, due: Missed) {
-        let Some(at) = due.newest else {
-            self.report_miss(timetable);
-            self.end_block();
-            return self.stop_with_timer();
-        };
-        if due.kind == MissedKind::Many {
-            self.observe(at, Observation::Backlog);
-        }
-        if self.is_recorded(at) || timetable.is_taken(at) {
-            return self.stop_with_timer();
-        }
-        self.skip_before(timetable, at);
-        if let Some(cause) = self.forbidden() {
-            self.observe(at, Observation::Blocked(cause));
-            return self.stop_with_timer();
-        }
-        self.todo.push_front(Task::Create(at));
-        if self.base.spec.policy == Policy::Replace {
-            self.replace_active();
-        }
-    }
-
-    fn forbidden(&self) -> Option<Cause> {
-        let entry = self.active.iter().next().filter(|_| self.base.spec.policy == Policy::Forbid)?;
-        Some(Cause { reason: Reason::Forbid, job: Some((&*entry.name).into()) })
-    }
-
-    /// Rule `miss-speaks`: all pending runs are past their deadline. The newest is reported as missed, unless Forbid
-    /// blocked it.
-    fn report_miss(&mut self, timetable: &Timetable) {
-        let Some(at) = timetable.newest().filter(|at| !timetable.is_taken(*at)) else { return };
-        self.skip_through(timetable, at);
-        let recorded = self.memory.runs.journal.history().skipped_at(at).map(|runs| runs.cause.clone());
-        let blocked = self.forbidden().or(recorded.filter(|cause| cause.reason == Reason::Forbid));
-        self.observe(at, blocked.map_or(Observation::Expired, Observation::Blocked));
-    }
-
-    /// No run is pending. A failed creation still counts as a block, because only the next run can show that it is over.
-    fn end_block(&mut self) {
-        let blocked = self.memory.runs.journal.history().blocked.as_ref();
-        let remains = |reason| reason == Reason::CreateFailed || reason == Reason::Forbid && self.forbidden().is_some();
-        if blocked.is_some_and(|blocked| !remains(blocked.cause.reason)) {
-            self.memory.runs.journal.set_blocked(None);
-        }
-    }
-
-    /// Whether the status holds this run already: by the name of its Job, or by its instant.
-    fn is_recorded(&self, at: WallTime) -> bool {
-        let name = job_name(&self.base.key.name, at);
-        let is_its_own =
-            |reference: &ObjectReference| *reference.name == *name && *reference.namespace == *self.base.key.namespace;
-        self.active.iter().any(is_its_own) || self.status.last_schedule_time >= Some(at)
-    }
-
-    /// Every active Job is fetched and deleted first (rule `snapshot-iteration`: those that are active now).
-    fn replace_active(&mut self) {
-        if !self.active.is_empty()
-            && let Some((reason, message)) = self.profile.words.replacing
-        {
-            self.emit(EventType::Warning, reason, message.to_owned());
-        }
-        for entry in self.active.to_vec().into_iter().rev() {
-            self.todo.push_front(Task::Replace(Box::new(entry)));
-        }
     }
 }

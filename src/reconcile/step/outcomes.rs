@@ -5,6 +5,7 @@ use crate::model::{
     EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, RunRecord, RunResult, SkippedRuns,
     WallTime, unix_minutes,
 };
+use crate::policy::PREFIX;
 use crate::reconcile::ledger::{Observation, Transition};
 use crate::reconcile::request::Notice;
 use crate::schedule::{COUNTED, MissedCount};
@@ -16,7 +17,10 @@ pub(super) const RFC_3339: &str = "%Y-%m-%dT%H:%M:%SZ";
 impl Reconcile<'_> {
     /// Applies an observation to the ledger and reports the transition. Returns whether there was one.
     pub(super) fn observe(&mut self, at: WallTime, observation: Observation) -> bool {
-        if matches!(observation, Observation::Started { .. } | Observation::Ended { .. }) {
+        if matches!(
+            observation,
+            Observation::Started { .. } | Observation::Ended { run: FinishedRun { request: None, .. }, .. }
+        ) {
             self.unskip(at);
         }
         let Some(transition) = self.memory.runs.apply(at, observation) else { return false };
@@ -30,6 +34,11 @@ impl Reconcile<'_> {
                 let (event_type, reason, message) = self.profile.words.forbidden;
                 self.emit_for_run(event_type, reason, message.to_owned(), at);
                 self.note(RunResult::SkippedForbid);
+            }
+            Transition::Blocked(Reason::MaxActive) => {
+                let message =
+                    format!("The run scheduled at {} waits: {PREFIX}max-active is reached", at.format(RFC_3339));
+                self.emit_for_run(EventType::Normal, "MaxActiveReached", message, at);
             }
             // The caller has the response that the event quotes.
             Transition::Blocked(_) => {}
@@ -54,9 +63,10 @@ impl Reconcile<'_> {
             self.memory.runs.was_counted_before(runs.last) || Some(runs.last) < self.status.last_schedule_time;
         let why = match (runs.cause.reason, &runs.cause.job) {
             (Reason::Forbid, Some(job)) => format!("Job {job} was still active and concurrencyPolicy is Forbid"),
+            (Reason::MaxActive, Some(job)) => format!("{PREFIX}max-active was reached; the oldest active Job is {job}"),
             (Reason::ScheduleChanged, _) => "the schedule was edited and no longer includes that time".to_owned(),
             _ => {
-                if !counted_before {
+                if !counted_before && !runs.cause.reason.is_deliberate() {
                     self.count_missed(runs.count);
                 }
                 return counted_before;
@@ -99,9 +109,11 @@ impl Reconcile<'_> {
 
     /// Records that this reconcile deleted an active Job.
     pub(super) fn observe_deleted(&mut self, job: &Job, result: JobResult) {
-        if let Some(at) = job.scheduled_time {
+        let requested = self.open_requested().into_iter().find(|(_, _, name)| *name == *job.key.name);
+        let (request, at) = requested.map(|(id, at, _)| (id, at)).unzip();
+        if let Some(at) = at.or(job.scheduled_time) {
             let deleted = || FinishedRun::new(at, result, job.creation_time, Some(self.now));
-            let run = FinishedRun::of(at, job).unwrap_or_else(deleted);
+            let run = FinishedRun { request, ..FinishedRun::of(at, job).unwrap_or_else(deleted) };
             self.observe(at, Observation::Ended { run, is_news: true });
         }
     }

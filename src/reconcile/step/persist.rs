@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Reconcile, Task, cronjob_of};
-use crate::model::{ApiFailure, CronJobObject, CronJobStatus, HISTORY_ANNOTATION, History, StoredHistory};
+use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, StoredHistory};
+use crate::policy::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::edits::fingerprint;
 use crate::reconcile::request::{Request, Response};
@@ -14,7 +15,12 @@ impl Reconcile<'_> {
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
         (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
         let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
-        self.memory.runs.journal.set_cutoff(cutoff);
+        if self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some()) {
+            self.memory.runs.journal.set_cutoff(cutoff);
+        }
+        if !self.requests_are_stored() {
+            self.memory.runs.journal.change();
+        }
         let runs = &self.memory.runs;
         if runs.unpersisted_active().is_some_and(|at| runs.needs_lookup(at)) {
             // The reconcile failed before the lookup. Without an entry in `active`, the run would pass for finished.
@@ -74,7 +80,8 @@ impl Reconcile<'_> {
         if !self.writes_history || self.base.deleting || self.base.history == StoredHistory::Newer {
             return None;
         }
-        let next = self.next_due().filter(|_| !self.base.spec.suspend);
+        let next =
+            self.valid_timetable().filter(|_| !self.base.spec.suspend).and_then(|timetable| timetable.next_run());
         self.memory.runs.journal.snapshot(next)
     }
 
@@ -95,7 +102,7 @@ impl Reconcile<'_> {
         if failure.is_not_found() {
             self.memory.on_gone(&self.base, self.now);
         } else if failure.is_conflict() {
-            self.memory.conflicted = Some(Box::new(self.cached.resource_version.clone()));
+            self.memory.conflicted = self.cached_version();
         }
     }
 

@@ -7,6 +7,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::Reconcile;
 use crate::model::Adoption;
+use crate::policy::PREFIX;
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
 use crate::reconcile::request::Validity;
@@ -21,6 +22,7 @@ impl Reconcile<'_> {
 
     /// Leaves the CronJob to the built-in controller. What this actor knows of its runs would become outdated.
     pub(super) fn let_go(&mut self) {
+        self.report_problems();
         (self.memory.runs, self.memory.schedule) = (RunLedger::default(), ScheduleState::default());
         self.validity = Validity::Valid;
         self.todo.clear();
@@ -45,10 +47,39 @@ impl Reconcile<'_> {
         if !self.is_ours() {
             return self.base.adoption.problem().map(|message| ("HalfAdopted", message)).into_iter().collect();
         }
-        self.base
-            .invalid
-            .iter()
-            .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")))
-            .collect()
+        let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
+        let errors = self
+            .annotation_errors()
+            .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
+        let mut problems: Vec<_> =
+            errors.chain(policy.warnings.iter().map(|text| ("IgnoredAnnotation", text.clone()))).collect();
+        if history.paused.is_some() {
+            let message = format!(
+                "Paused by {PREFIX}pause-after-failures. To resume, set the annotation {PREFIX}resume to a new value"
+            );
+            problems.push(("PausedAfterFailures", message));
+        }
+        let obstacle = match self.can_store_requests() {
+            true => self.at_capacity().and_then(|cause| Some(format!("Job {} is active", cause.job?))),
+            false => Some("it needs the run history, which is turned off or cannot be stored".to_owned()),
+        };
+        let waiting = policy.requests.iter().filter(|request| history.progress(&request.id).is_none());
+        let message =
+            |id| Some(("RequestWaiting", format!("{PREFIX}run.{id} has not started: {}", obstacle.as_ref()?)));
+        problems.extend(waiting.filter_map(|request| message(&request.id)));
+        problems
+    }
+
+    /// What holds all runs.
+    pub(super) fn annotation_errors(&self) -> impl Iterator<Item = &str> {
+        let calendar = match (&self.base.policy().calendar, &self.calendar) {
+            (None, _) => None,
+            (Some(name), Some(calendar)) if calendar.key.name == *name => {
+                calendar.exclusions.as_ref().err().map(String::as_str)
+            }
+            // A GET has shown the annotation before the watch did.
+            (Some(_), _) => Some("the calendar is not loaded yet"),
+        };
+        self.base.policy().errors.iter().map(String::as_str).chain(calendar)
     }
 }

@@ -1,13 +1,15 @@
 //! Makes sure that a reconcile starts from a CronJob that is new enough: after a failover, and after a conflict.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
 use super::{Reconcile, cronjob_of};
-use crate::model::{CronJobObject, Policy, WallTime, unix_minutes};
+use crate::model::{Policy, WallTime, unix_minutes};
+use crate::policy::{CronJobObject, stable_hash};
+use crate::reconcile::agenda::Agenda;
 use crate::reconcile::call::StepError;
-use crate::reconcile::due::Timetable;
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Failover, Request, Response};
 use crate::reconcile::writes::BELIEVED_FOR;
@@ -48,27 +50,33 @@ impl Reconcile<'_> {
     /// under Forbid may have blocked all others. They matter if runs must not overlap or can be reported as missed.
     fn possibly_started(&self, until: WallTime) -> Vec<WallTime> {
         let (first, spec) = (self.first_unrecorded(until), &self.base.spec);
-        if first.is_none() || spec.policy == Policy::Allow && spec.starting_deadline_s.is_none() {
+        if first.is_none()
+            || spec.policy == Policy::Allow && self.base.policy.is_none() && spec.starting_deadline_s.is_none()
+        {
             return Vec::new();
         }
         let newest = |until| self.timetable_until(until)?.newest();
         let minute_before = |at: &WallTime| WallTime::from_timestamp(unix_minutes(*at).saturating_mul(60) - 1, 0);
         let recent = std::iter::successors(newest(until), |at| newest(minute_before(at)?)).take(RECENT_LOOKUPS);
-        recent.chain(first).collect()
+        recent.chain(first).chain(self.timetable_until(until).and_then(|timetable| timetable.oldest_owed())).collect()
     }
 
     fn first_unrecorded(&self, until: WallTime) -> Option<WallTime> {
         self.timetable_until(until)?.first_unrecorded().filter(|at| *at <= until)
     }
 
-    fn timetable_until(&self, until: WallTime) -> Option<Timetable> {
-        Timetable::runnable(&self.base, self.local, self.memory.schedule.cutoff(), until).filter(|_| self.is_ours())
+    fn timetable_until(&self, until: WallTime) -> Option<Agenda> {
+        Some(self.valid_timetable().filter(|_| !self.base.spec.suspend)?.until(until))
     }
 
     /// After a conflict, the same cached version would repeat all its requests and conflict again.
     pub(super) fn refresh(&mut self) -> Option<Request> {
-        self.memory.conflicted.take_if(|version| **version != self.cached.resource_version);
+        self.memory.conflicted = self.memory.conflicted.filter(|version| Some(*version) == self.cached_version());
         self.memory.conflicted.is_some().then(|| Request::GetCronJob { key: self.base.key.clone() })
+    }
+
+    pub(super) fn cached_version(&self) -> Option<NonZeroU32> {
+        NonZeroU32::new(stable_hash([&*self.cached.resource_version]))
     }
 
     /// Continues with the CronJob from the API server. Returns false if that is not possible and the reconcile ends.

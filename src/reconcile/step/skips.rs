@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use chrono::TimeDelta;
-
 use super::Reconcile;
 use crate::model::{Cause, Policy, Reason, SkippedRuns, WallTime, job_name, unix_minutes};
-use crate::reconcile::due::Timetable;
+use crate::policy::MissedRuns;
+use crate::reconcile::agenda::Agenda;
 use crate::reconcile::ledger::Observation;
 
 /// The number of scheduled times that one reconcile examines. The rest of a longer outage joins the last range.
@@ -15,14 +14,14 @@ const EXAMINED: usize = 1500;
 
 impl Reconcile<'_> {
     /// Records the pending runs before the minute of `at` as skipped.
-    pub(super) fn skip_before(&mut self, timetable: &Timetable, at: WallTime) {
+    pub(super) fn skip_before(&mut self, timetable: &Agenda, at: WallTime) {
         if let Some(until) = WallTime::from_timestamp(unix_minutes(at) * 60 - 1, 0) {
             self.skip_through(timetable, until);
         }
     }
 
     /// Records the pending runs up to `until` as skipped, except those that have an outcome or may have a Job.
-    pub(super) fn skip_through(&mut self, timetable: &Timetable, until: WallTime) {
+    pub(super) fn skip_through(&mut self, timetable: &Agenda, until: WallTime) {
         let (mut previous, until) = (self.skipped_through(), until.min(self.now));
         let mut times = timetable.pending_times(previous).take_while(|at| *at <= until).peekable();
         if times.peek().is_none() {
@@ -45,7 +44,7 @@ impl Reconcile<'_> {
             previous = Some(at);
         }
         if let (Some(_), Some((range, _))) = (times.next(), ranges.last_mut()) {
-            (range.last, range.at_least) = (timetable.as_of(until).newest().unwrap_or(until), true);
+            (range.last, range.at_least) = (timetable.until(until).newest().unwrap_or(until), true);
         }
         for (runs, previous) in ranges {
             self.observe(runs.last, Observation::Skipped { runs, previous });
@@ -58,7 +57,7 @@ impl Reconcile<'_> {
         let old = old.after_run(self.status.last_schedule_time);
         let Some(at) = old.newest().filter(|at| !old.is_taken(*at)) else { return };
         let is_kept = self.memory.schedule.cutoff().is_some_and(|cutoff| cutoff.pending == Some(at));
-        if Some(at) <= old.window() {
+        if !is_kept && Some(at) <= old.window() {
             return self.skip_through(&old, at);
         }
         self.skip_before(&old, at);
@@ -87,46 +86,55 @@ impl Reconcile<'_> {
 
     /// The first pending run that has no outcome.
     pub(super) fn first_unsettled(&self) -> Option<WallTime> {
-        self.valid_timetable()?.pending_times(self.skipped_through()).next().filter(|at| *at <= self.now)
+        self.valid_timetable()?.pending_times(self.skipped_through()).next()
     }
 
     /// Skips up to this scheduled time are recorded.
-    fn skipped_through(&self) -> Option<WallTime> {
+    pub(super) fn skipped_through(&self) -> Option<WallTime> {
         let history = self.memory.runs.journal.history();
         history.skipped().map(|runs| runs.last).max().max(history.trimmed_through.filter(|at| *at <= self.now))
     }
 
     fn started_minutes(&self) -> BTreeSet<i64> {
         let (runs, jobs) = (&self.memory.runs, self.children.iter().filter_map(|job| self.run_of(job)));
-        let finished = runs.journal.history().finished().map(|run| run.at);
+        let finished = runs.journal.history().scheduled().map(|run| run.at);
         jobs.chain(finished).chain(runs.lookups()).chain(runs.last_started()).map(unix_minutes).collect()
     }
 
-    fn cause(&self, timetable: &Timetable, at: WallTime) -> Cause {
+    fn cause(&self, timetable: &Agenda, at: WallTime) -> Cause {
+        let late = if Some(at) <= timetable.window() { Reason::Deadline } else { Reason::Superseded };
+        self.policy_reason(timetable, at).map(Cause::from).or_else(|| self.obstacle(at)).unwrap_or(late.into())
+    }
+
+    /// Why the policy skips the pending run at `at`, if it does.
+    pub(super) fn policy_reason(&self, timetable: &Agenda, at: WallTime) -> Option<Reason> {
+        let paused = self.memory.runs.journal.history().paused.map(|_| Reason::Failures);
+        let is_late = || match self.obstacle(at) {
+            Some(cause) => cause.reason == Reason::Suspended,
+            None => Some(at) <= timetable.window(),
+        };
+        let late = || (self.base.policy().missed_runs == MissedRuns::Skip && is_late()).then_some(Reason::NoCatchUp);
+        paused.or_else(|| Some(timetable.exclusion(at)?.0)).or_else(late)
+    }
+
+    /// What kept the run at `at` from starting.
+    fn obstacle(&self, at: WallTime) -> Option<Cause> {
         let runs = &self.memory.runs;
         let blocked = runs.journal.history().blocked.as_ref();
         let held = blocked.filter(|blocked| blocked.cause.reason.is_hold() && blocked.since <= at);
-        let seen = runs.blocked_by(at).or(held.map(|blocked| &blocked.cause));
-        let late = if Some(at) <= timetable.window() { Reason::Deadline } else { Reason::Superseded };
-        seen.cloned().or_else(|| self.overlap(at)).unwrap_or(late.into())
+        runs.blocked_by(at).or(held.map(|blocked| &blocked.cause)).cloned().or_else(|| self.overlap(at))
     }
 
     /// Under Forbid, the earlier run that was active at `at`. This does not depend on which replica led at the time.
     fn overlap(&self, at: WallTime) -> Option<Cause> {
         if self.base.spec.policy != Policy::Forbid {
-            return None;
+            return self.at_capacity();
         }
         let active = self.active.iter().find(|entry| self.scheduled_time(entry) < Some(at));
         let job = active.map(|entry| Arc::from(&*entry.name)).or_else(|| {
-            let run = self.memory.runs.journal.history().finished().find(|run| run.at < at && run.end() > Some(at))?;
+            let run = self.memory.runs.journal.history().scheduled().find(|run| run.at < at && run.end() > Some(at))?;
             Some(job_name(&self.base.key.name, run.at).into())
         })?;
         Some(Cause { reason: Reason::Forbid, job: Some(job) })
-    }
-
-    /// When the pending run reaches its starting deadline, so that its outcome is reported without delay.
-    pub(super) fn expiry(&self, timetable: &Timetable) -> Option<WallTime> {
-        let deadline = TimeDelta::try_seconds(self.base.spec.starting_deadline_s?.max(1))?;
-        timetable.due().ok()?.newest.filter(|_| !self.base.spec.suspend)?.checked_add_signed(deadline)
     }
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{Reconcile, Task, cronjob_of, deleted_of, job_of};
-use crate::model::{ApiFailure, CronJobObject, EventType, Finish, Job, ObjectReference, Uid, WallTime};
+use crate::model::{ApiFailure, EventType, Finish, Job, ObjectReference, Uid, WallTime};
+use crate::policy::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::CLOCKS_DIFFER_BY;
 use crate::reconcile::profile::Stage;
@@ -73,6 +74,9 @@ impl Reconcile<'_> {
     /// Rule `own-run-recorded`: first the status, then the deletion, lest a crash between them start the run again. That happens to
     /// the newest run alone, so that a status that cannot be written keeps one Job and not all.
     fn must_be_recorded(&self, job: &Job) -> bool {
+        if job.scheduled_time.is_none() {
+            return !self.requests_are_stored();
+        }
         let newest = self.memory.started().filter(|at| *at <= self.now);
         self.unrecorded_run(job, self.base.status.last_schedule_time).is_some_and(|at| newest <= Some(at))
     }
@@ -136,6 +140,8 @@ impl Reconcile<'_> {
     pub(super) fn look_at_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<Request> {
         match job.finish {
             Some(finish) if finished => self.note_finished(job, finish),
+            // A requested run that this controller has deleted, and that its finalizer still holds.
+            None if job.deleting && job.scheduled_time.is_none() && !self.base.policy().requests.is_empty() => {}
             None if unknown && !self.is_active(&job.uid) => match self.live.clone() {
                 Some(live) => self.look_for_child(job, live),
                 None if self.own_run(job).is_none() && self.memory.writes.was_checked(&job.uid) => {}

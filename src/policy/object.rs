@@ -1,0 +1,51 @@
+//! A CronJob together with the metadata that only this controller reads.
+
+use std::ops::Deref;
+use std::sync::{Arc, LazyLock};
+
+use super::RunPolicy;
+use crate::model::{Adoption, CronJob, CronJobStatus, ObjectKey, StoredHistory};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CronJobObject {
+    /// Its starting deadline is the effective one, which may come from an annotation.
+    pub(crate) cronjob: Arc<CronJob>,
+    pub(crate) adoption: Adoption,
+    /// `None` without policy annotations.
+    pub(crate) policy: Option<Arc<RunPolicy>>,
+    pub(crate) history: StoredHistory,
+    /// `ttlSecondsAfterFinished` of the Job template.
+    pub(crate) job_ttl_s: Option<u32>,
+    /// The value of [`METRICS_LABEL`](crate::model::METRICS_LABEL).
+    pub(crate) metrics: Option<bool>,
+}
+
+impl CronJobObject {
+    /// A CronJob without any of our metadata.
+    pub(crate) fn plain(cronjob: Arc<CronJob>) -> Self {
+        let (adoption, history) = (Adoption::Unmarked, StoredHistory::Missing);
+        Self { cronjob, adoption, policy: None, history, job_ttl_s: None, metrics: None }
+    }
+
+    pub(crate) fn with_status(&self, status: CronJobStatus) -> Self {
+        Self { cronjob: Arc::new(CronJob { status, ..CronJob::clone(self) }), ..self.clone() }
+    }
+
+    pub(crate) fn policy(&self) -> &RunPolicy {
+        static DEFAULT: LazyLock<RunPolicy> = LazyLock::new(RunPolicy::default);
+        self.policy.as_deref().unwrap_or(&DEFAULT)
+    }
+
+    /// The key of its calendar ConfigMap.
+    pub(crate) fn calendar(&self) -> Option<ObjectKey> {
+        Some(ObjectKey::new(self.key.namespace.clone(), self.policy().calendar.clone()?))
+    }
+}
+
+impl Deref for CronJobObject {
+    type Target = CronJob;
+
+    fn deref(&self) -> &CronJob {
+        &self.cronjob
+    }
+}

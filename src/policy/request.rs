@@ -1,0 +1,49 @@
+//! Requests for a manual run or a backfill: the annotations `cronjob-controller.dev/run.ID`.
+
+use std::sync::Arc;
+
+use super::parse::{end_moment, is_name, start_moment};
+use super::{Moment, quoted, stable_hash};
+use crate::model::{WallTime, unix_minutes};
+
+const LONGEST_ID: usize = 40;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RunRequest {
+    pub(crate) id: Arc<str>,
+    /// Ignores the concurrency policy.
+    pub(crate) force: bool,
+    /// The range of a backfill, both ends included. `None`: one run, now.
+    pub(crate) range: Option<(Moment, Moment)>,
+}
+
+impl RunRequest {
+    /// Parses `now` or `FROM..TO`, optionally followed by `force`.
+    pub(super) fn parse(id: &str, value: &str) -> Result<Self, String> {
+        if !is_name(id, LONGEST_ID) {
+            return Err(format!("write an id of at most {LONGEST_ID} letters, digits, dots or dashes"));
+        }
+        let unforced = value.strip_suffix("force").map(|rest| rest.trim_end_matches([' ', ',']));
+        let when = unforced.unwrap_or(value);
+        let range = match when.split_once("..") {
+            Some((from, to)) => Some((start_moment(from.trim())?, end_moment(to.trim())?)),
+            None if when == "now" => None,
+            None => {
+                return Err(format!(
+                    "{} is not valid; write \"now\", \"now force\" or 2026-12-01..2026-12-07",
+                    quoted(value)
+                ));
+            }
+        };
+        Ok(Self { id: id.into(), force: unforced.is_some(), range })
+    }
+}
+
+/// The name of the Job of a requested run, which keeps it from starting twice. `at` is `None` for a manual run. The
+/// suffix has 10 characters, because a CronJob name may have 52 and a Job name 63.
+pub(crate) fn requested_job_name(cronjob: &str, id: &str, at: Option<WallTime>) -> String {
+    let minute = at.map(|at| unix_minutes(at).to_string()).unwrap_or_default();
+    let hash = u64::from(stable_hash([&minute, "/", id])) << 32 | u64::from(stable_hash([id, "/", &minute]));
+    let digits = (0..9).filter_map(|index| char::from_digit((hash >> (5 * index) & 31) as u32, 32));
+    format!("{cronjob}-{}{}", if at.is_some() { 'b' } else { 'm' }, digits.collect::<String>())
+}

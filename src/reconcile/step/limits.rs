@@ -1,0 +1,68 @@
+//! The policies `max-duration` and `pause-after-failures`.
+
+use std::sync::Arc;
+
+use chrono::{SubsecRound, TimeDelta};
+
+use super::{Reconcile, Task, job_of};
+use crate::model::{Job, JobResult, Uid};
+use crate::policy::PREFIX;
+use crate::reconcile::call::StepError;
+use crate::reconcile::request::Response;
+
+impl Reconcile<'_> {
+    /// Plans the deletion of the active Jobs that exceed `max-duration`.
+    pub(super) fn find_overdue(&mut self) {
+        let Some(limit) = self.base.policy().max_duration else { return };
+        for job in self.children.clone() {
+            // A run is recorded before its Job is deleted, or a crash could repeat it.
+            if !self.is_active(&job.uid) || !self.base.status.active.iter().any(|entry| entry.uid == job.uid) {
+                continue;
+            }
+            // creationTimestamp is rounded down to a second.
+            match job.creation_time.and_then(|created| created.checked_add_signed(limit + TimeDelta::seconds(1))) {
+                Some(end) if end <= self.now => self.todo.push_front(Task::CheckOverdue(job)),
+                end => self.revisit(end),
+            }
+        }
+    }
+
+    /// The Job was read from the API server, because it may have finished since the cache showed it.
+    pub(super) fn on_overdue_checked(&mut self, uid: &Uid, response: Response) {
+        match job_of(response) {
+            Ok(job) if job.uid == *uid && job.finish.is_none() && self.controls(&job) => {
+                self.todo.push_front(Task::DeleteOverdue(job));
+            }
+            Err(failure) if !failure.is_not_found() => self.outcome.left_over = Some(StepError::of(&failure)),
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: Response) {
+        if let Err(failure) = self.on_deleted(job, response) {
+            self.outcome.left_over = Some(StepError::of(&failure));
+            return;
+        }
+        self.observe_deleted(job, JobResult::TimedOut);
+        self.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
+    }
+
+    /// Begins or ends the pause after failures.
+    pub(super) fn update_pause(&mut self) {
+        let (policy, journal) = (self.base.policy(), &mut self.memory.runs.journal);
+        if !policy.errors.is_empty() {
+            return;
+        }
+        if policy.resume.is_some() && policy.resume != journal.history().resume {
+            let history = journal.change();
+            (history.resume, history.paused, history.consecutive_failures) = (policy.resume, None, 0);
+        }
+        let history = journal.history();
+        let paused = policy.pause_after_failures.and_then(|limit| {
+            history.paused.or((history.consecutive_failures >= limit).then(|| self.now.trunc_subsecs(0)))
+        });
+        if paused != history.paused {
+            journal.change().paused = paused;
+        }
+    }
+}
