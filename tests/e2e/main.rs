@@ -45,6 +45,23 @@ async fn every_scenario_holds_on_a_real_control_plane() {
     }
 }
 
+#[tokio::test]
+async fn every_policy_holds_on_a_real_control_plane_in_both_modes() {
+    for (mode, built_in) in [("all", ",job-controller"), ("marked", ",job-controller,cronjob-controller")] {
+        let Some(plane) = Plane::start("e2e", &[]).await else { return };
+        let Some(()) = plane.start_built_in("e2e", built_in) else { return };
+        plane.allow_calendars();
+        let plane = Arc::new(plane);
+        let kubelet = plane.start_kubelet();
+        let stages = suite::prepare(plane.clone(), suite::POLICIES.iter().collect()).await;
+        plane.start_controllers(&[&format!("--cronjob-controller={mode}")]);
+        plane.until_at_work(Duration::from_secs(60)).await;
+        play_all(&stages).await;
+        kubelet.abort();
+        assert!(!plane.log().contains("\"level\":\"ERROR\""));
+    }
+}
+
 /// Plays these rows, with the built-in Job controller beside ours or without, which gets `flags`.
 async fn hold_on_a_real_control_plane(rows: Vec<&'static Scenario>, built_in_jobs: bool, flags: &[&str]) {
     let Some(plane) = Plane::start("e2e", &[]).await else { return };

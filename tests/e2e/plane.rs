@@ -73,7 +73,20 @@ impl Plane {
     /// Starts kube-controller-manager without its namespace controller, and with the one for Jobs if `jobs`. `None` after `test` has named
     /// itself as skipped.
     pub(crate) fn start_others(&self, test: &str, jobs: bool) -> Option<()> {
-        let controllers = format!("{OTHERS}{}", if jobs { ",job-controller" } else { "" });
+        self.start_built_in(test, if jobs { ",job-controller" } else { "" })
+    }
+
+    /// Grants the optional permission to read calendars.
+    pub(crate) fn allow_calendars(&self) {
+        let plane = self.plane.lock().unwrap();
+        plane.kubectl_ok(&["create", "clusterrole", "calendars", "--verb=list,watch", "--resource=configmaps"]);
+        let account = "--serviceaccount=cronjob-controller-system:cronjob-controller";
+        plane.kubectl_ok(&["create", "clusterrolebinding", "calendars", "--clusterrole=calendars", account]);
+    }
+
+    /// Like [`Self::start_others`], with `more` controllers, each after a comma.
+    pub(crate) fn start_built_in(&self, test: &str, more: &str) -> Option<()> {
+        let controllers = format!("{OTHERS}{more}");
         self.plane.lock().unwrap().start_controller_manager(test, &controllers, OTHERS_FLAGS)
     }
 

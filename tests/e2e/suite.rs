@@ -8,7 +8,9 @@ use futures::future::{LocalBoxFuture, join_all};
 use crate::api::{Api, JOBS, K8S, VOLCANO};
 use crate::cluster::Cluster;
 use crate::scenarios::jobs::{conformance, ends, life, numbers};
-use crate::scenarios::{change, deletion, foreign, history, invalid, limits, outcomes, policies, template, time};
+use crate::scenarios::{
+    annotations, change, deletion, foreign, history, invalid, limits, outcomes, policies, template, time,
+};
 use crate::stage::Stage;
 
 type Play = for<'a> fn(&'a Stage) -> LocalBoxFuture<'a, anyhow::Result<()>>;
@@ -140,6 +142,36 @@ pub(crate) static SCENARIOS: &[Scenario] = &[
 /// Job controller, with ours in its place.
 const WITH_ALL_JOBS_OURS: [&str; 5] =
     ["k8s-starts", "k8s-run-fails", "k8s-history", "k8s-deleted-with-its-jobs", "job-managed-by-others"];
+
+/// The policy annotations. They are played in both modes of the CronJob controller.
+pub(crate) static POLICIES: &[Scenario] = &[
+    row!(K8S "pause-until" annotations::pause_until),
+    row!(VOLCANO "pause-until" annotations::pause_until),
+    row!(K8S "not-before" annotations::not_before),
+    row!(VOLCANO "not-before" annotations::not_before),
+    row!(K8S "not-after" annotations::not_after),
+    row!(VOLCANO "not-after" annotations::not_after),
+    row!(K8S "exclude" annotations::exclude),
+    row!(VOLCANO "exclude" annotations::exclude),
+    row!(K8S "missed-runs-skip" annotations::missed_runs_skip),
+    row!(VOLCANO "missed-runs-skip" annotations::missed_runs_skip),
+    row!(K8S "calendar" annotations::calendar),
+    row!(VOLCANO "calendar" annotations::calendar),
+    row!(K8S "jitter" annotations::jitter),
+    row!(VOLCANO "jitter" annotations::jitter),
+    row!(K8S "schedules" annotations::schedules),
+    row!(VOLCANO "schedules" annotations::schedules),
+    row!(K8S "catch-up-with-max-active" annotations::catch_up_with_max_active),
+    row!(VOLCANO "catch-up-with-max-active" annotations::catch_up_with_max_active),
+    row!(K8S "max-duration" annotations::max_duration),
+    row!(VOLCANO "max-duration" annotations::max_duration),
+    row!(K8S "pause-after-failures" annotations::pause_after_failures),
+    row!(VOLCANO "pause-after-failures" annotations::pause_after_failures),
+    row!(K8S "manual-run" annotations::manual_run),
+    row!(VOLCANO "manual-run" annotations::manual_run),
+    row!(K8S "backfill-with-dst-once" annotations::backfill_with_dst_once),
+    row!(VOLCANO "backfill-with-dst-once" annotations::backfill_with_dst_once),
+];
 
 impl Scenario {
     pub(crate) fn holds_with_all_jobs_ours(&self) -> bool {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::{Action, Fault};
-use cronjob_controller::sandbox::resources::{Resource, find};
+use cronjob_controller::sandbox::resources::{RESOURCES, Resource, find};
 use http::Method;
 use serde_json::{Value, json};
 
@@ -40,6 +40,8 @@ pub(crate) struct Named {
 pub(crate) enum Deed {
     /// Creates this CronJob.
     Create(CronSpec),
+    /// Creates these objects, in order.
+    Apply(Vec<Value>),
     /// Edits the spec of a CronJob: a merge patch.
     Edit { cron: Named, patch: Value },
     /// Deletes a CronJob; its Jobs go too.
@@ -74,7 +76,7 @@ impl Deed {
             | Self::Hold { cron, .. }
             | Self::ManualJob { cron, .. }
             | Self::ForeignJob { cron, .. } => Some(cron),
-            Self::Herd | Self::Quota { .. } | Self::DeleteNamespace(_) => None,
+            Self::Apply(_) | Self::Herd | Self::Quota { .. } | Self::DeleteNamespace(_) => None,
         }
     }
 
@@ -84,6 +86,16 @@ impl Deed {
             Self::Create(cron) => {
                 let path = collection(cronjobs(cron.named.api), &cron.named.namespace);
                 world.request(Method::POST, &path, manifest(&cron)).await;
+            }
+            Self::Apply(objects) => {
+                for object in objects {
+                    let is_its = |it: &&Resource| object["kind"] == it.kind && object["apiVersion"] == it.api_version();
+                    let resource = RESOURCES.iter().find(is_its).unwrap();
+                    let namespace = object["metadata"]["namespace"].as_str();
+                    let path =
+                        namespace.map_or("/api/v1/namespaces".to_owned(), |namespace| collection(resource, namespace));
+                    world.request(Method::POST, &path, object).await;
+                }
             }
             Self::Edit { cron, patch } => {
                 let path = format!("{}/{}", collection(cronjobs(cron.api), &cron.namespace), cron.name);

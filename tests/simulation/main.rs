@@ -10,6 +10,7 @@ mod engine;
 mod manifests;
 mod oracle;
 mod people;
+mod policies;
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -34,6 +35,7 @@ impl Subject for CronJobs {
     type Deed = Deed;
 
     const KIND: &'static str = "CronJob";
+    const OWN_NAMESPACE: Option<&'static str> = Some(policies::NAMESPACE);
     const PLURALS: [&'static str; 2] = ["cronjobs", "jobs"];
     const RECORDED: &'static [&'static str] = &["cronjobs", "jobs", "namespaces", "resourcequotas", "leases", "events"];
     const COUNTS: [(&'static str, &'static str); 3] =
@@ -49,7 +51,7 @@ impl Subject for CronJobs {
     }
 
     fn draw(dice: &mut Dice, plan: &Plan<Self>) -> Vec<(Ms, Deed)> {
-        people::draw(dice, plan)
+        [people::draw(dice, plan), policies::deeds(plan)].concat()
     }
 
     async fn act(world: &mut World, deed: Deed) {

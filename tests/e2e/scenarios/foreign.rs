@@ -91,7 +91,7 @@ pub(crate) async fn fields_of_others(stage: &Stage) -> anyhow::Result<()> {
     let created = stage.api.created(&stage.namespace, "c", &name);
     stage.expect("c", Picture::last(at).running([&name]).said([created])).await?;
     let metadata = stage.get(&stage.cronjob_path("c")).await?["metadata"].clone();
-    ensure!(metadata["labels"] == marks && metadata["annotations"] == marks, "{metadata}");
+    ensure!(metadata["labels"] == marks && metadata["annotations"]["example.com/mark"] == "kept", "{metadata}");
     ensure!(metadata["finalizers"] == json!(["e2e.example.com/hold"]), "{metadata}");
     let job = stage.get(&stage.job_path(&name)).await?["metadata"].clone();
     ensure!(job["labels"]["example.com/mark"] == Value::Null, "{job}");

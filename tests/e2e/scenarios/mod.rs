@@ -3,6 +3,7 @@
 //! How they save time: a CronJob that was suspended and is resumed has one run due at once (`Stage::create_overdue`). Schedules
 //! name minutes, so that nothing else becomes due while the scenario lasts.
 
+pub(crate) mod annotations;
 pub(crate) mod change;
 pub(crate) mod deletion;
 pub(crate) mod foreign;

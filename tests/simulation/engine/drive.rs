@@ -349,7 +349,7 @@ impl<'p, S: Subject> Driver<'p, S> {
         // From here on nothing is owed to anybody.
         self.unsettle(FORGETTING * 4);
         for resource in RESOURCES.iter().filter(|resource| S::PLURALS.contains(&resource.plural)) {
-            for namespace in &self.plan.namespaces {
+            for namespace in self.plan.namespaces.iter().map(String::as_str).chain(S::OWN_NAMESPACE) {
                 self.world.request(Method::DELETE, &collection(resource, namespace), json!({})).await;
             }
         }

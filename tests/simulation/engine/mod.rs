@@ -43,6 +43,8 @@ pub(crate) trait Subject: Clone + Debug {
 
     /// The kind whose objects the controllers look after, as people call it.
     const KIND: &'static str;
+    /// A namespace that the subject creates itself, besides those of the plan.
+    const OWN_NAMESPACE: Option<&'static str> = None;
     /// Its plural, and that of what the controllers make for such an object. Troubles strike both.
     const PLURALS: [&'static str; 2];
     /// Plurals of the kinds whose changes are recorded.

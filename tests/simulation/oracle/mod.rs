@@ -13,6 +13,7 @@ mod facts;
 mod jobs;
 mod outcomes;
 mod owed;
+mod policies;
 mod removals;
 mod scene;
 mod speech;
@@ -52,13 +53,15 @@ fn api_of(resource: &Resource) -> Api {
     if resource.group == "batch" { Api::Kubernetes } else { Api::Volcano }
 }
 
-fn is_of_herd(what: &What) -> bool {
-    match what {
-        What::Changed(changed) => changed.object.namespace() == HERD,
-        What::Served { request, .. } => request.namespace == HERD,
-        What::Said(said) => &*said.about.namespace == HERD,
-        _ => false,
-    }
+/// The burst is not judged, and the CronJobs with policies are judged separately.
+fn is_judged_here(what: &What) -> bool {
+    let namespace = match what {
+        What::Changed(changed) => changed.object.namespace(),
+        What::Served { request, .. } => &request.namespace,
+        What::Said(said) => &said.about.namespace,
+        _ => "",
+    };
+    ![HERD, crate::policies::NAMESPACE].contains(&namespace)
 }
 
 /// Judges a run.
@@ -72,13 +75,11 @@ pub(crate) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> (Vec<Violation>
         speech: Speech::default(),
         blamed_idle: None,
     };
-    for entry in entries.iter().filter(|entry| !is_of_herd(&entry.what)) {
+    for entry in entries.iter().filter(|entry| is_judged_here(&entry.what)) {
         oracle.pass_until(entry.at);
         oracle.take_in(entry);
     }
-    for uid in oracle.scene.crons.keys().cloned().collect::<Vec<_>>() {
-        oracle.judge_history(oracle.scene.times.now, &uid);
-    }
+    oracle.violations.extend(policies::judge(plan, entries));
     let Scene { times, crons, .. } = &oracle.scene;
     let sum = |count: fn(&Cron) -> usize| crons.values().map(|cron| count(cron) as u64).sum();
     let (due, done) = (sum(Cron::due), sum(|cron| cron.started.len()));
@@ -128,6 +129,9 @@ impl Oracle {
                     about: "memory".to_owned(),
                     what: text.clone(),
                 });
+            }
+            What::Note(note) if note == "empty" => {
+                self.scene.crons.keys().cloned().collect::<Vec<_>>().iter().for_each(|uid| self.judge_history(at, uid));
             }
             What::Started { .. } | What::Ended { .. } | What::Note(_) => {}
         }

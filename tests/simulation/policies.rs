@@ -1,0 +1,110 @@
+//! CronJobs with policy annotations and run requests, in a namespace of their own.
+
+#[path = "../support/policy_case.rs"]
+pub(crate) mod case;
+
+use chrono::TimeDelta;
+use chrono_tz::Tz;
+use serde_json::{Value, json};
+
+use self::case::{PolicyCase, Time};
+use crate::CronJobs;
+use crate::deeds::{Api, Deed, Named};
+use crate::engine::{Dice, MINUTE, Ms, Plan};
+use crate::manifests::manifest;
+use crate::people::CronSpec;
+
+pub(crate) const NAMESPACE: &str = "policies";
+pub(crate) const MAX_DURATION: Ms = 20 * MINUTE;
+pub(crate) const FAILURES: usize = 3;
+
+/// What a CronJob has besides its [`PolicyCase`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// Short Jobs with TTL 0, manual runs and a backfill.
+    Requests,
+    /// The same under Forbid.
+    SerialRequests,
+    /// Long Jobs and `max-active: 2`.
+    Capped,
+    /// Jobs that hang, and `max-duration`.
+    Hanging,
+    /// Jobs that fail, and `pause-after-failures`.
+    Failing,
+}
+
+pub(crate) struct PolicyCron {
+    pub(crate) named: Named,
+    pub(crate) kind: Kind,
+    pub(crate) case: PolicyCase,
+    /// When each request is made. The first is the backfill.
+    pub(crate) requests: Vec<Ms>,
+}
+
+pub(crate) fn crons(plan: &Plan<CronJobs>) -> Vec<PolicyCron> {
+    let mut dice = Dice::new(plan.seed, "policies");
+    let kinds = [Kind::Requests, Kind::SerialRequests, Kind::Capped, Kind::Hanging, Kind::Failing];
+    let cron = |kind: Kind| {
+        let api = *dice.pick(&[Api::Kubernetes, Api::Volcano]);
+        let zone = *dice.pick(&[Tz::UTC, Tz::Europe__Berlin, Tz::America__New_York]);
+        let count = if matches!(kind, Kind::Requests | Kind::SerialRequests) { 6 } else { 0 };
+        // Just as a fault begins, if there is one.
+        let mut when =
+            || if plan.troubles.is_empty() { MINUTE } else { dice.pick(&plan.troubles).at + dice.between(1, 2000) };
+        PolicyCron {
+            named: Named { api, namespace: NAMESPACE.to_owned(), name: format!("p{}", kind as u8) },
+            kind,
+            case: PolicyCase::draw(plan.seed.wrapping_mul(8) + kind as u64, plan.start, zone),
+            requests: (0..count).map(|_| when().min(plan.chaos - 1)).collect(),
+        }
+    };
+    kinds.map(cron).into()
+}
+
+/// Neither end is a whole minute.
+pub(crate) fn backfill_range(plan: &Plan<CronJobs>) -> [Time; 2] {
+    let start = Time::from_timestamp(plan.start.timestamp() / 60 * 60 + 30, 0).unwrap();
+    [36, 28].map(|hours| start - TimeDelta::hours(hours))
+}
+
+pub(crate) fn deeds(plan: &Plan<CronJobs>) -> Vec<(Ms, Deed)> {
+    let mut objects = vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})];
+    let mut deeds = Vec::new();
+    let range = backfill_range(plan).map(|at| at.to_rfc3339()).join("..");
+    for cron in crons(plan) {
+        let mut object = cron.manifest();
+        objects.extend([cron.case.apply(&mut object), object]);
+        for (number, at) in cron.requests.iter().enumerate() {
+            let annotations =
+                json!({format!("cronjob-controller.dev/run.r{number}"): if number == 0 { &range } else { "now" }});
+            deeds.push((
+                *at,
+                Deed::Edit { cron: cron.named.clone(), patch: json!({"metadata": {"annotations": annotations}}) },
+            ));
+        }
+    }
+    deeds.push((0, Deed::Apply(objects)));
+    deeds
+}
+
+impl PolicyCron {
+    fn manifest(&self) -> Value {
+        let (policy, duration, outcome, limit) = match self.kind {
+            Kind::Requests => ("Allow", "2s", "complete", None),
+            Kind::SerialRequests => ("Forbid", "10s", "complete", None),
+            Kind::Capped => ("Allow", "150m", "complete", Some(("max-active", "2".to_owned()))),
+            Kind::Hanging => ("Allow", "1s", "hang", Some(("max-duration", format!("{MAX_DURATION}ms")))),
+            Kind::Failing => ("Forbid", "5s", "fail", Some(("pause-after-failures", FAILURES.to_string()))),
+        };
+        let spec = json!({"concurrencyPolicy": policy, "successfulJobsHistoryLimit": 0, "failedJobsHistoryLimit": 5});
+        let annotations = json!({"sandbox.cronjob-controller.dev/duration": duration, "sandbox.cronjob-controller.dev/outcome": outcome});
+        let mut object = manifest(&CronSpec { at: 0, named: self.named.clone(), spec, annotations, daily: 0 });
+        match limit {
+            Some((key, value)) => {
+                object["metadata"]["annotations"][format!("cronjob-controller.dev/{key}")] = value.into()
+            }
+            None => object["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = 0.into(),
+        }
+        object
+    }
+}
