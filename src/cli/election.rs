@@ -3,11 +3,15 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use clap::{ArgAction, Args};
+use clap::parser::ValueSource;
+use clap::{ArgAction, ArgMatches, Args};
 
 use super::process::identity;
+use super::run_flags::Namespaces;
 use super::values::{Contradiction, parse_duration};
 use crate::cluster::{Election, ElectionError, Timing};
+
+const DEFAULT_LEASE: &str = "cronjob-controller";
 
 /// Flags about the election of a leader.
 #[derive(Debug, Args)]
@@ -31,7 +35,7 @@ pub struct ElectionArgs {
     pub leader_elect_retry_period: Duration,
 
     /// Name of the Lease.
-    #[arg(long, value_name = "NAME", default_value = "cronjob-controller")]
+    #[arg(long, value_name = "NAME", default_value = DEFAULT_LEASE)]
     pub leader_elect_resource_name: String,
 
     /// Namespace of the Lease. Default: that of the pod, else that of the kubeconfig's context.
@@ -51,6 +55,15 @@ impl ElectionArgs {
         let election = self.asked_for(namespace);
         election.check().context("cannot take part in the election (--leader-elect...)")?;
         Ok(Some(election))
+    }
+
+    /// Makes the default Lease name specific to `namespaces`. That includes the default name in a configuration file,
+    /// because `config print-defaults` writes it there.
+    pub(super) fn scope_to(&mut self, namespaces: &Namespaces, matches: &ArgMatches) {
+        let is_flag = matches.value_source("leader_elect_resource_name") == Some(ValueSource::CommandLine);
+        if !is_flag && self.leader_elect_resource_name == DEFAULT_LEASE {
+            self.leader_elect_resource_name = namespaces.lease_name(DEFAULT_LEASE);
+        }
     }
 
     /// What is wrong with flags that are each sound by themselves.

@@ -16,12 +16,12 @@ use super::controller::ControllerArgs;
 use super::election::ElectionArgs;
 use super::logging::LogArgs;
 use super::process::{any_seed, stop_on_signals};
-use super::run_flags::RunFlags;
+use super::run_flags::{Namespaces, RunFlags};
 use super::serving::{ServingArgs, Shown};
 use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
 use crate::clock::Clock;
-use crate::cluster::{self, ApiClientOptions, ConfigSource, Protocol, RateLimit, Reviews, StackError};
+use crate::cluster::{self, ApiClientOptions, ConfigSource, RateLimit, Reviews, StackError};
 use crate::controllers::{Manager, Registration, Setup};
 use crate::schedule::TZDB_VERSION;
 use crate::telemetry::{Flag, Health, Registry, Status};
@@ -126,7 +126,7 @@ pub(super) async fn execute(
     flags: Vec<Flag>,
     warnings: Vec<String>,
 ) -> anyhow::Result<()> {
-    let RunArgs { config: _, cluster, controller, election, serving, shadow, log } = args;
+    let RunArgs { config: _, cluster, controller, mut election, serving, shadow, log } = args;
     let clock = Clock::system();
     log.init(&clock)?;
     for warning in warnings {
@@ -135,9 +135,13 @@ pub(super) async fn execute(
     let stop = stop_on_signals()?;
     let more = RunFlags::from_arg_matches(&matches)?;
     let config = cluster.config(more.context.as_deref())?;
+    if let Some(namespaces) = &more.namespaces {
+        election.scope_to(namespaces, &matches);
+    }
     let election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
-    let connecting = cluster::connect(config, Protocol::default(), timing);
+    let watch_protocol = more.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
+    let connecting = cluster::connect(config, watch_protocol, timing);
     let Some(clients) = stop.run_until_cancelled(connecting).await.transpose()? else { return Ok(()) };
     tracing::info!(version = env!("CARGO_PKG_VERSION"), tzdb = TZDB_VERSION, server = clients.host, "starting");
     let (registry, health, status) = (Registry::new(), Health::default(), Status::new(&clock));
@@ -156,7 +160,7 @@ pub(super) async fn execute(
     let (options, selected) = (controller.options(serving.shutdown_budget), controller.selected());
     let working: BoxFuture<'_, anyhow::Result<()>> = if shadow.shadow {
         status.line("Shadow mode", || "writes nothing".to_owned());
-        Box::pin(shadow::prepare(&shadow.shadow_report, setup, options, &selected, &stop)?)
+        Box::pin(shadow::prepare(&shadow.shadow_report, setup, options, more.options(), &selected, &stop)?)
     } else {
         let manager = Manager::with_run_options(setup, options, more.options(), &selected);
         tell_status(&status, &manager, &selected);

@@ -1,10 +1,13 @@
 //! Flags of `run` that are not fields of [`RunArgs`](super::run::RunArgs). Programs can construct that struct, so a new
 //! field would break them.
 
+mod namespaces;
+
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Args, Command, ValueEnum};
 
+pub(super) use self::namespaces::Namespaces;
 use super::values::parse_duration;
 use crate::controllers::{CronJobScope, MetricsSelection, RunOptions};
 
@@ -13,6 +16,10 @@ pub(crate) struct RunFlags {
     /// Kubeconfig context to use, even in a Pod. Default: the kubeconfig's current-context.
     #[arg(long, value_name = "NAME", help_heading = "Cluster")]
     pub(super) context: Option<String>,
+
+    /// Namespaces to watch, comma-separated. Roles in these namespaces are sufficient. Default: all namespaces.
+    #[arg(long, value_name = "LIST", help_heading = "Controllers")]
+    pub(super) namespaces: Option<Namespaces>,
 
     /// Which CronJobs to run.
     #[arg(long, value_name = "WHICH", value_enum, default_value = "all", help_heading = "Controllers")]
@@ -66,6 +73,7 @@ impl RunFlags {
                 Scope::All => CronJobScope::All,
                 Scope::Marked => CronJobScope::Marked,
             },
+            namespaces: self.namespaces.clone().map(|it| it.0).unwrap_or_default(),
             history: self.run_history,
             hold_jobs_below_ttl: self.hold_jobs_below_ttl,
             metrics: match self.per_cronjob_metrics {

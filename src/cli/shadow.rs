@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::controllers::shadow::{Record, Report, Shadow, Summary};
-use crate::controllers::{Options, Registration, Setup};
+use crate::controllers::{Options, Registration, RunOptions, Setup};
 
 /// Lines that wait for a slow reader; some 50 MB. Beyond, records are dropped and counted.
 const MOST_WAITING: usize = 100_000;
@@ -129,6 +129,7 @@ pub(super) fn prepare(
     to: &Destination,
     setup: Setup,
     options: Options,
+    run_options: RunOptions,
     controllers: &[&Registration],
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = anyhow::Result<()>> + use<>> {
@@ -139,7 +140,7 @@ pub(super) fn prepare(
         tokio::task::spawn_blocking(move || write(out, waiting).inspect_err(|_| unwritable.cancel()));
     tracing::info!(to, "shadow mode: nothing is written to the cluster; records go to the report");
     let report = Arc::new(Lines::new(lines));
-    let shadow = Shadow::new(setup, options, controllers, report);
+    let shadow = Shadow::with_run_options(setup, options, run_options, controllers, report);
     Ok(async move {
         // The report, and with it the channel, goes when this has ended.
         shadow.run(stop).await;

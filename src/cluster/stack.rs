@@ -155,17 +155,18 @@ pub fn clients(config: Config, protocol: Protocol, election: Timing) -> Result<C
         runtime.block_on(Credentials::load(config.auth_info.clone(), Clock::system()))
     };
     let loaded = std::thread::scope(|scope| scope.spawn(load).join());
-    assemble(config, &loaded.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?, protocol, election)
+    assemble(config, &loaded.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?, protocol, protocol, election)
 }
 
-/// [`clients`] without blocking. Dropping the future kills a running credential plugin.
+/// [`clients`] without blocking. Dropping the future kills a running credential plugin. `protocol` applies
+/// to watches only; other requests use the default.
 ///
 /// # Errors
 /// See [`StackError`].
 pub(crate) async fn connect(config: Config, protocol: Protocol, election: Timing) -> Result<Clients, StackError> {
     check_server(&config)?;
     let credentials = Credentials::load(config.auth_info.clone(), Clock::system()).await?;
-    assemble(config, &credentials, protocol, election)
+    assemble(config, &credentials, Protocol::default(), protocol, election)
 }
 
 fn check_server(config: &Config) -> Result<(), StackError> {
@@ -183,6 +184,7 @@ fn assemble(
     mut config: Config,
     credentials: &Arc<Credentials>,
     protocol: Protocol,
+    watch_protocol: Protocol,
     election: Timing,
 ) -> Result<Clients, StackError> {
     config.headers.push((USER_AGENT, HeaderValue::from_static(AGENT)));
@@ -205,7 +207,7 @@ fn assemble(
     };
     Ok(Clients {
         requests: client(protocol, CONNECT_TIMEOUT)?,
-        watches: client(protocol, CONNECT_TIMEOUT)?,
+        watches: client(watch_protocol, CONNECT_TIMEOUT)?,
         leases: client(Protocol::Http1, lease_connect_timeout(election))?,
         host: address(&config.cluster_url).to_owned(),
     })

@@ -7,7 +7,8 @@ use futures::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::controller::{Controller, initialize};
+use super::controller::Controller;
+use super::namespaces::{Instances, warn_of_missing};
 use super::terms::Terms;
 use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, managed_by};
 use crate::clock::Clock;
@@ -119,13 +120,14 @@ impl Manager {
             clock,
             seed,
             run_options,
+            namespace: None,
             metrics,
             health,
             observer,
             leadership,
         };
         let needs_managed_by = managed_by::is_needed(&options, controllers);
-        let controllers = controllers.iter().map(|r| initialize(r, &deps, &options)).collect();
+        let controllers = controllers.iter().map(|r| Arc::new(Instances::new(r, &deps, &options)) as _).collect();
         Self { deps, options, controllers, events, candidate, needs_managed_by }
     }
 
@@ -159,6 +161,10 @@ impl Manager {
         background.spawn(beat(deps.health.heartbeat("loop", Scope::Live, &deps.clock, LOOP_TIMEOUT), watching.clone()));
         if needs_managed_by {
             background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(deps.watches.clone())));
+        }
+        if !deps.run_options.namespaces.is_empty() {
+            let check = warn_of_missing(deps.watches.clone(), deps.run_options.namespaces.clone());
+            background.spawn(watching.clone().run_until_cancelled_owned(check));
         }
         let budget = options.shutdown_budget;
         match candidate {

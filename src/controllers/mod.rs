@@ -14,6 +14,7 @@ mod expiry;
 mod job;
 mod managed_by;
 mod manager;
+mod namespaces;
 mod object_recorder;
 mod readiness;
 mod reflectors;
@@ -53,6 +54,8 @@ struct Deps {
     clock: Clock,
     seed: u64,
     run_options: RunOptions,
+    /// The namespace of this instance of the controller; `None` for the whole cluster.
+    namespace: Option<Arc<str>>,
     metrics: Metrics,
     health: Health,
     observer: Option<Arc<dyn Observer>>,

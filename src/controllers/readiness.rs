@@ -16,6 +16,8 @@ pub(super) struct Readiness {
 
 #[derive(Clone)]
 struct Cache {
+    /// Index of the controller instance, of which there is one per namespace.
+    instance: usize,
     /// What it holds, in words for people.
     what: &'static str,
     synced: Arc<dyn Fn() -> bool + Send + Sync>,
@@ -32,18 +34,30 @@ impl Readiness {
     pub(super) fn and<T: Cached, S: Sink<T>>(mut self, what: &'static str, reflector: &Reflector<T, S>) -> Self {
         let store = reflector.store();
         let synced = Arc::new(move || store.has_synced());
-        self.caches.push(Cache { what, synced, health: reflector.health() });
+        self.caches.push(Cache { instance: 0, what, synced, health: reflector.health() });
         self
     }
 
-    /// Whether all of them have synced; those of a kind that the server does not know have not.
-    pub(super) fn has_synced(&self) -> bool {
-        self.caches.iter().all(|cache| (cache.synced)())
+    /// Combines the instances of one controller.
+    pub(super) fn of_instances(clock: &Clock, instances: impl Iterator<Item = Self>) -> Self {
+        let numbered = |(instance, it): (usize, Self)| it.caches.into_iter().map(move |it| Cache { instance, ..it });
+        Self { clock: clock.clone(), caches: instances.enumerate().flat_map(numbered).collect() }
     }
 
-    /// Fails with what they still wait for.
+    fn instances(&self) -> impl Iterator<Item = &[Cache]> {
+        self.caches.chunk_by(|one, next| one.instance == next.instance)
+    }
+
+    /// Whether all caches of some instance have synced; those of a kind that the server does not know have not.
+    pub(super) fn has_synced(&self) -> bool {
+        self.instances().any(|caches| caches.iter().all(|cache| (cache.synced)()))
+    }
+
+    /// Fails with what they still wait for. Once an instance is ready, caches whose lists fail are not waited for.
     pub(super) fn check(&self) -> Result<(), String> {
-        self.caches.iter().try_for_each(|cache| is_ready(cache.what, (cache.synced)(), &cache.health))
+        let check = |cache: &Cache| is_ready(cache.what, (cache.synced)(), &cache.health);
+        let one_is_ready = self.instances().any(|caches| caches.iter().try_for_each(check).is_ok());
+        self.caches.iter().filter(|cache| !one_is_ready || cache.health.report().trouble.is_none()).try_for_each(check)
     }
 
     /// Fails when what fills one of the caches has come to a standstill.
@@ -61,7 +75,7 @@ fn moves(what: &str, health: &ReflectorHealth, now: Instant) -> Result<(), Strin
 
 /// A cache is ready when it has synced, or when the server does not know the kind, which is no fault of ours; nor is it that
 /// the server cannot be asked again for a while.
-pub(super) fn is_ready(what: &str, synced: bool, health: &ReflectorHealth) -> Result<(), String> {
+fn is_ready(what: &str, synced: bool, health: &ReflectorHealth) -> Result<(), String> {
     let report = health.report();
     if synced || report.absent {
         return Ok(());

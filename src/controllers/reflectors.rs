@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde_json::value::RawValue;
 
 use super::Deps;
-use crate::api::{ALL_PODS_PATH, DecodeError, decode_batch_job, decode_cronjob_object, decode_pod, wire};
+use super::namespaces::qualified;
+use crate::api::{ALL_PODS_PATH, DecodeError, decode_batch_job, decode_cronjob_object, decode_pod, pods_path, wire};
 use crate::clock::Clock;
 use crate::cluster::{Cached, Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
 use crate::model::{BatchJob, CronJobObject, Flavor, Pod, PodTemplate};
@@ -17,15 +18,21 @@ pub(super) struct Source<'a> {
     pub(super) clock: &'a Clock,
     pub(super) seed: u64,
     pub(super) metrics: &'a ReflectorMetrics,
+    /// `None` for the whole cluster.
+    pub(super) namespace: Option<&'a str>,
 }
 
 impl<'a> Source<'a> {
     pub(super) fn of(deps: &'a Deps) -> Self {
         let Deps { watches, clock, seed, metrics, .. } = deps;
-        Source { watches, clock, seed: *seed, metrics: &metrics.reflectors }
+        Source { watches, clock, seed: *seed, metrics: &metrics.reflectors, namespace: deps.namespace.as_deref() }
     }
 
-    /// The reflector of CronJobs in all namespaces: fills `store` and tells `sink`.
+    fn options(&self, path: String, resource: &str, seed: u64) -> ReflectorOptions {
+        ReflectorOptions::new(path, qualified(resource, self.namespace), seed)
+    }
+
+    /// The reflector of CronJobs: fills `store` and tells `sink`.
     pub(super) fn cronjobs<S: Sink<CronJobObject>>(
         &self,
         flavor: Flavor,
@@ -33,13 +40,13 @@ impl<'a> Source<'a> {
         sink: S,
     ) -> Reflector<CronJobObject, S> {
         let resource = format!("cronjobs.{}", wire(flavor).group);
-        let options = ReflectorOptions::new(wire(flavor).cronjobs_path(None), resource, self.seed);
+        let options = self.options(wire(flavor).cronjobs_path(self.namespace), &resource, self.seed);
         let decode = move |raw: &RawValue| decode_cronjob_object(raw.get()).map_err(|error| error.told());
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
-    /// The reflector of Jobs in all namespaces: fills `store` and tells `sink`.
+    /// The reflector of Jobs: fills `store` and tells `sink`.
     pub(super) fn jobs<T: Cached, S: Sink<T>>(
         &self,
         flavor: Flavor,
@@ -48,13 +55,13 @@ impl<'a> Source<'a> {
         sink: S,
     ) -> Reflector<T, S> {
         let seed = self.seed.wrapping_add(1);
-        let options = ReflectorOptions::new(wire(flavor).jobs_path(None), wire(flavor).jobs_resource, seed);
+        let options = self.options(wire(flavor).jobs_path(self.namespace), wire(flavor).jobs_resource, seed);
         let decode = move |raw: &RawValue| decode_job(flavor, raw.get()).map_err(|error| error.told());
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
-    /// The reflector of `batch/v1` Jobs in full, in all namespaces: fills `store` and tells `sink`. `controller` tells its metrics from
+    /// The reflector of `batch/v1` Jobs in full: fills `store` and tells `sink`. `controller` tells its metrics from
     /// those of other caches of Jobs. A Job that `has_a_use` for no template is kept without one.
     pub(super) fn batch_jobs<S: Sink<BatchJob>>(
         &self,
@@ -65,7 +72,7 @@ impl<'a> Source<'a> {
     ) -> Reflector<BatchJob, S> {
         let wire = wire(Flavor::Kubernetes);
         let resource = format!("{} of {controller}", wire.jobs_resource);
-        let options = ReflectorOptions::new(wire.jobs_path(None), resource, self.seed.wrapping_add(2));
+        let options = self.options(wire.jobs_path(self.namespace), &resource, self.seed.wrapping_add(2));
         let none = Arc::new(PodTemplate::default());
         let decode = move |raw: &RawValue| {
             let mut job = decode_batch_job(raw.get()).map_err(|error| error.told())?;
@@ -78,9 +85,10 @@ impl<'a> Source<'a> {
             .filling(store.clone())
     }
 
-    /// The reflector of the Pods of all namespaces: fills `store` with those that concern Jobs, and tells `sink` of them.
+    /// The reflector of Pods: fills `store` with those that concern Jobs, and tells `sink` of them.
     pub(super) fn pods<S: Sink<Pod>>(&self, store: &Store<Pod>, sink: S) -> Reflector<Pod, S> {
-        let options = ReflectorOptions::new(ALL_PODS_PATH, "pods", self.seed.wrapping_add(3));
+        let path = self.namespace.map_or_else(|| ALL_PODS_PATH.to_owned(), pods_path);
+        let options = self.options(path, "pods", self.seed.wrapping_add(3));
         let decode = |raw: &RawValue| decode_pod(raw.get()).map_err(|error| error.told());
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())

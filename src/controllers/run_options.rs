@@ -1,5 +1,7 @@
 //! Options for how the CronJob controllers record and report runs.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How runs are recorded and reported.
@@ -8,6 +10,8 @@ use std::time::Duration;
 pub struct RunOptions {
     /// Which CronJobs are reconciled (`--cronjob-controller`).
     pub scope: CronJobScope,
+    /// The namespaces that every controller watches (`--namespaces`); empty for all.
+    pub namespaces: BTreeSet<Arc<str>>,
     /// Whether the run history annotation is read and written (`--run-history`).
     pub history: bool,
     /// Jobs with a shorter `ttlSecondsAfterFinished` get a finalizer (`--hold-jobs-below-ttl`).
@@ -23,6 +27,7 @@ impl Default for RunOptions {
         let hold_jobs_below_ttl = Duration::from_secs(3600);
         Self {
             scope: CronJobScope::All,
+            namespaces: BTreeSet::new(),
             history: true,
             hold_jobs_below_ttl,
             metrics: MetricsSelection::All,

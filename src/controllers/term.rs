@@ -3,6 +3,7 @@
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
+use super::namespaces::qualified;
 use super::{Deps, Options, Registration};
 use crate::clock::Clock;
 use crate::engine::{self, Reconciler, Supervisor};
@@ -28,6 +29,7 @@ pub(super) trait Blueprint: Send + Sync + 'static {
 pub(super) struct EngineSetup {
     /// Of the queue.
     name: &'static str,
+    namespace: Option<Arc<str>>,
     rate_limiter: RateLimiterConfig,
     concurrent_steps: usize,
     shards: usize,
@@ -41,6 +43,7 @@ impl EngineSetup {
     pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
         Self {
             name: registration.name,
+            namespace: deps.namespace.clone(),
             rate_limiter: options.rate_limiter,
             concurrent_steps: options.concurrent_syncs,
             shards: options.shards,
@@ -74,7 +77,7 @@ impl EngineSetup {
             rate_limiter: self.rate_limiter,
             seed: self.seed,
             queue_metrics: Some((self.queue_metrics.clone(), self.name.to_owned())),
-            metrics: Some(self.engine_metrics.supervisor(self.name)),
+            metrics: Some(self.engine_metrics.supervisor(&qualified(self.name, self.namespace.as_deref()))),
             ..engine::Options::new(self.clock.clone())
         }
     }

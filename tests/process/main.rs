@@ -9,5 +9,6 @@ mod config;
 mod controlplane;
 mod documents;
 mod layers;
+mod namespaces;
 mod ports;
 mod restore;

@@ -76,6 +76,8 @@ struct Controllers {
     job_controller_name: Option<String>,
     #[schemars(extend("x-flag" = "job-managed-by"))]
     job_managed_by: Option<String>,
+    #[schemars(extend("x-flag" = "namespaces"))]
+    namespaces: Option<Vec<String>>,
     #[schemars(extend("x-flag" = "queue-rate-limiter"))]
     queue_rate_limiter: Option<String>,
     #[schemars(extend("x-flag" = "run-history"))]

@@ -39,12 +39,13 @@ impl Trouble {
             format!("{} {}: {}", failure.code, failure.reason, failure.message)
         };
         match failure.code {
+            403 => Self::Again(format!("{text} (check the RBAC permissions, and that a watched namespace exists)")),
             404 => Self::Absent,
             410 => Self::Expired(text),
             429 => Self::Throttled(failure.retry_after.unwrap_or_default(), text),
             // Servers in trouble, and what stands before one that is away: it sends us elsewhere, or has codes of its own (521). Among
             // them 504: the server has not seen the version that we ask for, yet or any more; its version will tell.
-            0 | 300..=399 | 401 | 403 | 408 | 500.. => Self::Again(text),
+            0 | 300..=399 | 401 | 408 | 500.. => Self::Again(text),
             _ => Self::Anew(text),
         }
     }

@@ -80,9 +80,9 @@ impl Calls {
     }
 
     /// The version that the server's CronJobs have by now.
-    pub(super) async fn version_of_cronjobs(&self) -> Result<Box<str>, ApiFailure> {
+    pub(super) async fn version_of_cronjobs(&self, namespace: Option<&str>) -> Result<Box<str>, ApiFailure> {
         // One object says it as well as all of them.
-        let path = wire(self.flavor).cronjobs_path(None) + "?limit=1";
+        let path = wire(self.flavor).cronjobs_path(namespace) + "?limit=1";
         let urgency = Urgency { lane: Lane::Read, due: None, tenant: "".into() };
         let body = self.api.send(urgency, request(Method::GET, path, JSON, Vec::new())?).await?;
         answer_of("CronJobList", &body, decode_list_version)

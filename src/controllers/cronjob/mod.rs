@@ -55,10 +55,11 @@ impl CronJobController {
         let shared = Arc::new(Shared {
             settings: Settings { flavor, local_zone: options.local_zone },
             options: deps.run_options.clone(),
+            namespace: deps.namespace.clone(),
             cronjobs: Store::default(),
             jobs: Jobs::default(),
             calls: Calls::new(deps.api.clone(), deps.clock.clone(), flavor, options.job_managed_by.clone()),
-            permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor),
+            permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor, deps.namespace.clone()),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
             leadership: deps.leadership.clone(),

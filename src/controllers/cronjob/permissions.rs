@@ -1,5 +1,6 @@
 //! Optional RBAC permissions, checked with a SelfSubjectAccessReview when they are first needed.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::Method;
@@ -36,12 +37,13 @@ pub(super) struct Permissions {
     api: ApiClient,
     clock: Clock,
     group: &'static str,
+    namespace: Option<Arc<str>>,
     reviews: [Mutex<Review>; 2],
 }
 
 impl Permissions {
-    pub(super) fn new(api: ApiClient, clock: Clock, flavor: Flavor) -> Self {
-        Self { api, clock, group: wire(flavor).group, reviews: Default::default() }
+    pub(super) fn new(api: ApiClient, clock: Clock, flavor: Flavor, namespace: Option<Arc<str>>) -> Self {
+        Self { api, clock, group: wire(flavor).group, namespace, reviews: Default::default() }
     }
 
     /// If the review fails, the previous result stands. Without one the permission counts as missing.
@@ -54,7 +56,11 @@ impl Permissions {
             };
             let allowed = Box::pin(timeout(TIMEOUT, self.review(resource))).await.ok().flatten();
             if allowed == Some(false) && review.allowed != allowed {
-                tracing::warn!("no permission to patch {resource}.{}: {effect}", self.group);
+                tracing::warn!(
+                    namespace = self.namespace.as_deref(),
+                    "no permission to patch {resource}.{}: {effect}",
+                    self.group
+                );
             }
             review.valid_until = Some(self.clock.mono() + if allowed.is_some() { VALID_FOR } else { RETRY_AFTER });
             review.allowed = allowed.or(review.allowed);
@@ -63,7 +69,8 @@ impl Permissions {
     }
 
     async fn review(&self, resource: &str) -> Option<bool> {
-        let attributes = json!({"verb": "patch", "group": self.group, "resource": resource});
+        let namespace = self.namespace.as_deref().unwrap_or_default();
+        let attributes = json!({"verb": "patch", "group": self.group, "resource": resource, "namespace": namespace});
         let body = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
             "spec": {"resourceAttributes": attributes}});
         let request = request(Method::POST, PATH.to_owned(), JSON, body.to_string().into_bytes()).ok()?;

@@ -16,6 +16,8 @@ use crate::reconcile::finalizer::owner_of;
 pub(super) struct Shared {
     pub(super) settings: Settings,
     pub(super) options: RunOptions,
+    /// `None` for the whole cluster.
+    pub(super) namespace: Option<Arc<str>>,
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
     pub(super) calls: Calls,

@@ -19,6 +19,7 @@ mod record;
 mod tally;
 mod view;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -36,9 +37,10 @@ use self::tally::{ShadowMetrics, Tally};
 use super::controller::run_once_begun;
 use super::cronjob::Calls;
 use super::manager::{LOOP_TIMEOUT, beat};
-use super::readiness::is_ready;
+use super::namespaces::{instances, qualified, warn_of_missing};
+use super::readiness::Readiness;
 use super::reflectors::Source;
-use super::{Options, Registration, Serves, Setup};
+use super::{Options, Registration, RunOptions, Serves, Setup};
 use crate::api::decode_job;
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics, Store};
@@ -62,7 +64,7 @@ pub struct Shadow {
 struct Shared {
     watches: kube::Client,
     clock: Clock,
-    seed: u64,
+    namespaces: BTreeSet<Arc<str>>,
     health: Health,
     reflectors: ReflectorMetrics,
 }
@@ -71,6 +73,9 @@ struct Shared {
 #[derive(Clone)]
 struct Controller {
     name: &'static str,
+    /// `None` for the whole cluster.
+    namespace: Option<Arc<str>>,
+    seed: u64,
     feed: Feed,
     jobs: Store<Job>,
 }
@@ -78,6 +83,17 @@ struct Controller {
 impl Shadow {
     /// Builds the shadows of those of `controllers` that serve CronJobs; nothing runs yet. Of `setup` the observer is not used: nothing is said to users.
     pub fn new(setup: Setup, options: Options, controllers: &[&Registration], report: Arc<dyn Report>) -> Self {
+        Self::with_run_options(setup, options, RunOptions::default(), controllers, report)
+    }
+
+    /// Like [`Self::new`], limited to [`RunOptions::namespaces`].
+    pub(crate) fn with_run_options(
+        setup: Setup,
+        options: Options,
+        run_options: RunOptions,
+        controllers: &[&Registration],
+        report: Arc<dyn Report>,
+    ) -> Self {
         let Setup { clients, client_options, clock, seed, registry, health, .. } = setup;
         let client_options = ApiClientOptions { host: clients.host, ..client_options };
         let requests = registry.register(RequestMetrics::register);
@@ -89,8 +105,8 @@ impl Shadow {
         let names = controllers.iter().map(|registration| registration.name);
         let tally = Tally::new(shadow_metrics, report, names, clock.wall());
         let open = Arc::new(AtomicUsize::new(0));
-        let shared = Shared { watches: clients.watches, clock, seed, health, reflectors };
-        let initialize = |registration: &&Registration| {
+        let shared = Shared { watches: clients.watches, clock, namespaces: run_options.namespaces, health, reflectors };
+        let initialize = |(registration, (namespace, seed)): (&&Registration, (Option<Arc<str>>, u64))| {
             let Serves::CronJobs(flavor) = registration.serves else { return None };
             let engine_options = engine::Options {
                 shards: options.shards,
@@ -98,15 +114,16 @@ impl Shadow {
                 rate_limiter: options.rate_limiter,
                 seed,
                 queue_metrics: Some((queues.clone(), registration.name.to_owned())),
-                metrics: Some(metrics.supervisor(registration.name)),
+                metrics: Some(metrics.supervisor(&qualified(registration.name, namespace.as_deref()))),
                 ..engine::Options::new(shared.clock.clone())
             };
             let settings = Settings { flavor, local_zone: options.local_zone };
             let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, options.job_managed_by.clone());
             let judge = Judge { controller: registration.name, tally: tally.clone(), open: open.clone() };
-            Some(Controller::new(settings, calls, judge, engine_options))
+            Some(Controller::new(settings, calls, judge, engine_options, namespace))
         };
-        let controllers = controllers.iter().filter_map(initialize).collect();
+        let per_namespace = |registration| std::iter::repeat(registration).zip(instances(&shared.namespaces, seed));
+        let controllers = controllers.iter().flat_map(per_namespace).filter_map(initialize).collect();
         Self { shared, options, controllers, tally, open }
     }
 
@@ -116,10 +133,13 @@ impl Shadow {
         let (tasks, stop) = (TaskTracker::new(), stop.child_token());
         // Dropping this future ends what it started.
         let _stops = stop.clone().drop_guard();
-        for controller in controllers {
-            let (shared, stop, budget) = (shared.clone(), stop.clone(), options.shutdown_budget);
-            tasks.spawn(async move { controller.run(&shared, budget, stop).await });
+        for instances in controllers.chunk_by(|one, next| one.name == next.name) {
+            let started =
+                instances.iter().map(|it| it.clone().start(&shared, &tasks, options.shutdown_budget, stop.clone()));
+            let readiness = Readiness::of_instances(&shared.clock, started);
+            shared.health.check(instances[0].name, Scope::Ready, move || readiness.check());
         }
+        tasks.spawn(stop.clone().run_until_cancelled_owned(warn_of_missing(shared.watches, shared.namespaces)));
         tasks.spawn(beat(shared.health.heartbeat("loop", Scope::Live, &shared.clock, LOOP_TIMEOUT), stop.clone()));
         tasks.close();
         stop.cancelled().await;
@@ -129,38 +149,42 @@ impl Shadow {
 }
 
 impl Controller {
-    fn new(settings: Settings, calls: Calls, judge: Judge, engine: engine::Options) -> Self {
-        let name = judge.controller;
+    fn new(
+        settings: Settings,
+        calls: Calls,
+        judge: Judge,
+        engine: engine::Options,
+        namespace: Option<Arc<str>>,
+    ) -> Self {
+        let (name, seed) = (judge.controller, engine.seed);
         let (cronjobs, jobs): (Store<CronJobObject>, Store<Job>) = Default::default();
         let planner = Planner { settings, jobs: jobs.clone(), calls };
         let kind = Shadows { planner, judge, cronjobs: cronjobs.clone(), watches: OnceLock::new() };
         let supervisor = Supervisor::new(kind, engine);
-        Self { name, feed: Feed { settings, supervisor, cronjobs }, jobs }
+        Self { name, namespace, seed, feed: Feed { settings, supervisor, cronjobs }, jobs }
     }
 
-    /// Runs until `stop`.
-    async fn run(self, shared: &Shared, budget: Duration, stop: CancellationToken) {
-        let Shared { watches, clock, seed, health, reflectors } = shared;
-        let (flavor, source) = (self.feed.settings.flavor, Source { watches, clock, seed: *seed, metrics: reflectors });
+    /// Spawns the watches and the supervisor, which run until `stop`.
+    fn start(self, shared: &Shared, tasks: &TaskTracker, budget: Duration, stop: CancellationToken) -> Readiness {
+        let Shared { watches, clock, reflectors, .. } = shared;
+        let (flavor, namespace) = (self.feed.settings.flavor, self.namespace.as_deref());
+        let source = Source { watches, clock, seed: self.seed, metrics: reflectors, namespace };
         let told = self.feed.clone();
         let cronjobs = source.cronjobs(flavor, &self.feed.cronjobs, move |change| told.on_cronjob(change));
         let told = self.feed.clone();
         let jobs = source.jobs(flavor, decode_job, &self.jobs, move |change| told.on_job(change));
         let watching = [cronjobs.health(), jobs.health()];
-        // Set once, as `run` takes the value.
-        drop(self.feed.supervisor.reconciler().watches.set(watching.clone()));
-        let (stores, [of_cronjobs, of_jobs]) = (self.clone(), watching);
-        health.check(self.name, Scope::Ready, move || {
-            is_ready("CronJobs", stores.feed.cronjobs.has_synced(), &of_cronjobs)?;
-            is_ready("Jobs", stores.jobs.has_synced(), &of_jobs)
-        });
-        let (tasks, watched) = (TaskTracker::new(), CancellationToken::new());
+        // Set once: an instance is started once.
+        drop(self.feed.supervisor.reconciler().watches.set(watching));
+        let readiness = Readiness::new(clock).and("CronJobs", &cronjobs).and("Jobs", &jobs);
+        let watched = CancellationToken::new();
         tasks.spawn(cronjobs.run(watched.clone()));
         tasks.spawn(jobs.run(watched.clone()));
-        run_once_begun(self.feed.supervisor.run(stop, budget), self.open_when_synced()).await;
-        watched.cancel();
-        tasks.close();
-        tasks.wait().await;
+        tasks.spawn(async move {
+            run_once_begun(self.feed.supervisor.run(stop, budget), self.open_when_synced()).await;
+            watched.cancel();
+        });
+        readiness
     }
 
     /// Lets the shadows look once the caches have synced.
