@@ -133,7 +133,7 @@ mod sandbox {
             KillOnDrop::spawn(binary().args(["sandbox", "--speed", "20000", "--seed", "1"]).stdout(Stdio::piped()));
         let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines();
         let head = read_until(&mut lines, "created 11 of 12 objects");
-        assert!(head.iter().any(|line| line.contains("refused  CronJob shop/invalid-minute")), "{head:#?}");
+        assert!(head.iter().any(|line| line.contains("rejected CronJob shop/invalid-minute")), "{head:#?}");
         read_until(&mut lines, "shop/allow-metrics        started");
         read_until(&mut lines, "ml/gpu-training           started");
         signal(&child.0, "TERM");
@@ -193,7 +193,7 @@ mod sandbox {
         std::fs::write(&file, precious).unwrap();
         let output = run(&["sandbox", "--for", "1s", "--kubeconfig", path]);
         assert_eq!(output.status.code(), Some(1));
-        assert!(text(&output.stderr).contains("left as it is"), "{}", text(&output.stderr));
+        assert!(text(&output.stderr).contains("not overwritten"), "{}", text(&output.stderr));
         assert_eq!(std::fs::read(&file).unwrap(), precious);
         std::fs::remove_file(&file).unwrap();
         for _twice in 0..2 {

@@ -9,7 +9,7 @@ use clap_complete::Shell;
 #[derive(Debug, Args)]
 #[command(after_help = "Example, for this session of bash:\n  source <(cronjob-controller completions bash)")]
 pub struct CompletionsArgs {
-    /// The shell to write for.
+    /// Shell to generate completions for.
     pub shell: Shell,
 }
 

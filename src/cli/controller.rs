@@ -18,52 +18,53 @@ use crate::workqueue::RateLimiterConfig;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Controllers")]
 pub struct ControllerArgs {
-    /// Controllers to run: "*" is all that are on by default, "NAME" enables one, "-NAME" disables one.
+    /// Controllers to run: "*" enables the default ones, "NAME" enables one, "-NAME" disables one.
     ///
-    /// Names: kubernetes-cronjob (CronJobs of batch/v1), volcano-cronjob (CronJobs of batch.volcano.sh/v1alpha1),
-    /// cronjob-controller (both); off by default: kubernetes-job (Pods of Jobs of batch/v1), kubernetes-ttl-after-finished (deletes
-    /// such Jobs ttlSecondsAfterFinished after their end). Of two entries for one controller the first decides. Without "*" only what is named runs:
-    /// all but one is "*,-NAME".
+    /// On by default: kubernetes-cronjob (batch/v1) and volcano-cronjob (batch.volcano.sh/v1alpha1); cronjob-controller
+    /// means both. Off by default: kubernetes-job (runs batch/v1 Jobs) and kubernetes-ttl-after-finished (deletes
+    /// finished Jobs). The first entry for a controller wins. Without "*" only the named controllers run, so use
+    /// "*,-NAME" to disable one.
     #[arg(long, value_name = "LIST", default_value = "*", allow_hyphen_values = true)]
     pub controllers: ControllerList,
 
-    /// Features to switch, as NAME=true|false, comma-separated.
+    /// Feature gates, as comma-separated NAME=true|false pairs.
     ///
-    /// VolcanoJobSupport, CronVolcanoJobSupport: with either one false, volcano-cronjob does not start. Both are true by default.
+    /// volcano-cronjob requires VolcanoJobSupport and CronVolcanoJobSupport. Both default to true.
     #[arg(long, value_name = "GATES", default_value = "")]
     pub feature_gates: FeatureGates,
 
-    /// CronJobs that each controller works on at the same time; 1 to 4096.
+    /// Number of CronJobs that each controller reconciles concurrently; 1 to 4096.
     ///
-    /// Those with nothing left to do but record what was done do not count. Twice as many as requests may be in flight keep a herd's runs
-    /// ahead of its records; fewer start fewer runs at once.
+    /// Reconciles that only have results left to record do not count. At twice the limit on requests in flight, a burst
+    /// creates its Jobs ahead of its status updates.
     #[arg(long, value_name = "N", default_value = "256", value_parser = parse_syncs, visible_alias = "worker-threads-for-cronjob")]
     pub concurrent_cron_job_syncs: usize,
 
-    /// Zone of CronJobs without spec.timeZone, by its IANA name. Default: the variable TZ if it is an IANA name, else UTC.
+    /// IANA time zone for CronJobs without spec.timeZone. Default: the TZ environment variable if it is an IANA name,
+    /// otherwise UTC.
     #[arg(long, value_name = "ZONE", value_parser = parse_zone)]
     pub default_time_zone: Option<Zone>,
 
-    /// spec.managedBy of the Jobs that CronJobs of batch/v1 start, where their template has none; it says which controller runs their
-    /// Pods. Default: none, which is the built-in one.
+    /// spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it. Default: unset, which
+    /// selects the built-in Job controller.
     #[arg(long, value_name = "NAME", value_parser = parse_manager)]
     pub job_managed_by: Option<Arc<str>>,
 
-    /// Which Jobs kubernetes-job looks after.
+    /// Which Jobs kubernetes-job manages.
     ///
-    /// Any other Job is left alone. With "all", which the flag alone means, the Job controller of kube-controller-manager must be off.
+    /// The flag without a value means "all", which requires the built-in Job controller to be off.
     #[arg(long, value_name = "WHICH", value_enum, num_args = 0..=1, require_equals = true, default_value = "marked", default_missing_value = "all")]
     pub job_controller: Option<JobScope>,
 
-    /// The name by which spec.managedBy gives a Job to kubernetes-job.
+    /// The spec.managedBy value that assigns a Job to kubernetes-job.
     #[arg(long, value_name = "NAME", default_value = MANAGED_BY_US, value_parser = parse_manager)]
     pub job_controller_name: Arc<str>,
 
-    /// Jobs that kubernetes-job works on at the same time, and that kubernetes-ttl-after-finished deletes; 1 to 4096.
+    /// Number of Jobs that kubernetes-job and kubernetes-ttl-after-finished each reconcile concurrently; 1 to 4096.
     #[arg(long, value_name = "N", default_value = "128", value_parser = parse_job_syncs)]
     pub concurrent_job_syncs: usize,
 
-    /// How long a CronJob waits after an error: "default" at most 30 s, "peers" as in the built-in controller at most 1000 s.
+    /// Backoff after a failed CronJob reconcile: up to 30 s with "default", up to 1000 s with "peers" (as upstream).
     #[arg(long, value_name = "LIMITER", value_enum, default_value_t = RateLimiterChoice::Default)]
     pub queue_rate_limiter: RateLimiterChoice,
 }
@@ -74,9 +75,9 @@ const MOST_SYNCS: usize = 4096;
 /// Value of `--queue-rate-limiter`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum RateLimiterChoice {
-    /// Each key by itself: 5 ms, doubling to 30 s, with jitter.
+    /// Per key: 5 ms, doubling to 30 s, with jitter.
     Default,
-    /// As the peers: each key 5 ms, doubling to 1000 s, and 10 a second (burst 100) for all keys together.
+    /// As upstream: 5 ms per key, doubling to 1000 s, and 10 per second (burst 100) overall.
     Peers,
 }
 
@@ -85,7 +86,7 @@ pub enum RateLimiterChoice {
 pub enum JobScope {
     /// Jobs whose spec.managedBy is --job-controller-name.
     Marked,
-    /// Those, and Jobs that the built-in controller would look after.
+    /// Marked Jobs, and those that the built-in controller would manage.
     All,
 }
 
@@ -102,7 +103,7 @@ impl ControllerArgs {
         }
         let names = asked_for.iter().map(|controller| controller.name).collect::<Vec<_>>().join(", ");
         let message =
-            format!("no controller runs: the feature gates switch off all that --controllers names ({names})");
+            format!("no controller runs: the feature gates disable every controller in --controllers ({names})");
         vec![Contradiction::new(&["feature-gates", "controllers"], message)]
     }
 
@@ -111,14 +112,13 @@ impl ControllerArgs {
             return Vec::new();
         }
         if self.hands_jobs_to_us() {
-            let message =
-                "hands the Jobs to our own Job controller, which does not run: name kubernetes-job in --controllers";
+            let message = "assigns Jobs to kubernetes-job, which is disabled: add it to --controllers";
             return vec![Contradiction::new(&["job-managed-by", "controllers"], message.to_owned())];
         }
         if self.job_controller != Some(JobScope::All) {
             return Vec::new();
         }
-        let message = "has no effect unless --controllers names kubernetes-job".to_owned();
+        let message = "has no effect unless --controllers includes kubernetes-job".to_owned();
         vec![Contradiction::new(&["job-controller", "controllers"], message)]
     }
 
@@ -154,7 +154,7 @@ impl ControllerArgs {
     /// How the controllers work; tells in the log which zone schedules without one mean.
     pub fn options(&self, shutdown_budget: Duration) -> Options {
         let local_zone = self.local_zone(std::env::var("TZ").ok().as_deref());
-        tracing::info!(zone = local_zone.name(), "zone of CronJobs without spec.timeZone");
+        tracing::info!(zone = local_zone.name(), "default time zone for CronJobs without spec.timeZone");
         let options = Options {
             concurrent_syncs: self.concurrent_cron_job_syncs,
             local_zone,
@@ -195,11 +195,11 @@ impl ControllerArgs {
     pub(super) fn contradictions_in_sandbox(&self) -> Vec<Contradiction> {
         let is_off = |it: &Registration| it.serves == Serves::Jobs && self.controllers.decides(it) == Some(false);
         if self.job_controller.is_some() && REGISTRY.iter().any(is_off) {
-            let message = "one starts kubernetes-job, the other switches it off";
+            let message = "one flag enables kubernetes-job and the other disables it";
             return vec![Contradiction::new(&["job-controller", "controllers"], message)];
         }
         if !self.runs_jobs_in_sandbox() && self.hands_jobs_to_us() {
-            let message = "hands the Jobs to our own Job controller, which does not run: add --job-controller";
+            let message = "assigns Jobs to kubernetes-job, which is disabled: add --job-controller";
             return vec![Contradiction::new(&["job-managed-by"], message)];
         }
         Vec::new()

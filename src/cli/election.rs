@@ -17,28 +17,27 @@ const DEFAULT_LEASE: &str = "cronjob-controller";
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Leader election")]
 pub struct ElectionArgs {
-    /// Work only while holding a Lease that one replica at a time can hold; "--leader-elect=false" always works, for a single
-    /// replica.
+    /// Run the controllers only while holding the leader Lease. Disable this only with a single replica.
     #[arg(long, value_name = "BOOL", default_value_t = true, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub leader_elect: bool,
 
-    /// How long the others wait after the last renewal that they saw before one of them takes over; whole seconds.
+    /// How long standby replicas wait after the last observed renewal before acquiring the Lease; whole seconds.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
     pub leader_elect_lease_duration: Duration,
 
-    /// How long a leader goes on trying to renew before it stops working; less than the lease duration.
+    /// How long the leader retries a renewal before it stops leading; less than the lease duration.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     pub leader_elect_renew_deadline: Duration,
 
-    /// Time between two renewals, and between two tries.
+    /// Interval between attempts to acquire or renew the Lease.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
     pub leader_elect_retry_period: Duration,
 
-    /// Name of the Lease.
+    /// Name of the Lease. With --namespaces, the default name gets a hash of the list as a suffix.
     #[arg(long, value_name = "NAME", default_value = DEFAULT_LEASE)]
     pub leader_elect_resource_name: String,
 
-    /// Namespace of the Lease. Default: that of the pod, else that of the kubeconfig's context.
+    /// Namespace of the Lease. Default: the namespace of the Pod or of the kubeconfig context.
     #[arg(long, value_name = "NAMESPACE")]
     pub leader_elect_resource_namespace: Option<String>,
 }
@@ -53,7 +52,7 @@ impl ElectionArgs {
             return Ok(None);
         }
         let election = self.asked_for(namespace);
-        election.check().context("cannot take part in the election (--leader-elect...)")?;
+        election.check().context("invalid leader election settings (--leader-elect...)")?;
         Ok(Some(election))
     }
 

@@ -10,12 +10,12 @@ use crate::telemetry::{self, LogError, LogFormat};
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Logs")]
 pub struct LogArgs {
-    /// Level (error, warn, info, debug, trace, off), or levels for parts of the program
+    /// Log level (error, warn, info, debug, trace, off), or levels per module
     /// ("warn,cronjob_controller::cluster=debug").
     #[arg(long, value_name = "FILTER", default_value = "info", value_parser = parse_filter)]
     pub log_level: String,
 
-    /// Form of a log line: text or json. Lines go to standard error.
+    /// Log format: text or json. Logs go to standard error.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub logging_format: LogFormat,
 }
@@ -27,7 +27,7 @@ fn parse_filter(text: &str) -> Result<String, String> {
     let is_level = |part: &&str| part.is_empty() || part.contains(['=', '[']) || part.parse::<LevelFilter>().is_ok();
     match text.split(',').find(|part| !is_level(part)) {
         Some(part) => Err(format!(
-            "{part:?} is no level (error, warn, info, debug, trace, off); for a part of the program: {part}=debug"
+            "{part:?} is not a log level (error, warn, info, debug, trace, off); for a module, use {part}=debug"
         )),
         None => Ok(text.to_owned()),
     }

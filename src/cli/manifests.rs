@@ -36,7 +36,7 @@ pub enum ManifestError {
         document: usize,
     },
     /// The directory holds no manifest.
-    #[error("{} holds no .yaml, .yml or .json file", path.display())]
+    #[error("{} contains no .yaml, .yml or .json file", path.display())]
     NoFiles {
         /// The directory.
         path: PathBuf,

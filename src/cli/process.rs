@@ -22,10 +22,10 @@ pub(super) fn stop_on_signals() -> std::io::Result<CancellationToken> {
                 _ = interrupt.recv() => {}
             }
             if told.is_cancelled() {
-                tracing::warn!("told to end a second time: ending at once");
+                tracing::warn!("received a second signal; exiting immediately");
                 std::process::exit(1);
             }
-            tracing::info!("told to end: no new work from now on");
+            tracing::info!("received a signal; shutting down");
             told.cancel();
         }
     });

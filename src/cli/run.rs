@@ -34,27 +34,26 @@ Examples:
     cronjob-controller run --logging-format json
   From a workstation, with the current context of ~/.kube/config:
     cronjob-controller run --kubeconfig ~/.kube/config --log-level debug
-  Only Volcano's CronJobs, zones as in Shanghai where none is given:
+  Only Volcano CronJobs, with a default time zone:
     cronjob-controller run --controllers volcano-cronjob --default-time-zone Asia/Shanghai
   With a configuration file (cronjob-controller config print-defaults writes one):
     cronjob-controller run --config config.yaml
-  Beside the controller in charge, writing nothing but a report of what would change (docs/shadow.md):
+  Read-only, reporting differences from the active controller (docs/shadow.md):
     cronjob-controller run --shadow --shadow-report differences.jsonl
 
 Each flag can also be set by an environment variable, CRONJOB_CONTROLLER_ and the flag in capitals
-with _ for - (CRONJOB_CONTROLLER_KUBE_API_QPS), and by the configuration file. A flag goes before a
-variable, a variable before the file. RUST_LOG counts as CRONJOB_CONTROLLER_LOG_LEVEL where that is
+with _ for - (CRONJOB_CONTROLLER_KUBE_API_QPS), and by the configuration file. Flags override
+variables, which override the file. RUST_LOG is used if CRONJOB_CONTROLLER_LOG_LEVEL is
 not set.
 
-Switch the built-in controller off first (kube-controller-manager
---controllers=*,-cronjob-controller): two controllers do not start a run twice, since the name
-of its Job follows from its time, but they fight over the status.
+Pass --cronjob-controller=marked, or disable the built-in controller (kube-controller-manager
+--controllers=*,-cronjob-controller). Otherwise both controllers write each CronJob's status.
 
-Ends on SIGTERM or SIGINT with code 0 after the steps in flight are done; code 1 when it cannot
-run; 2 for invalid flags.")]
+Exit codes: 0 after SIGTERM or SIGINT, once running reconciles finish; 1 on a fatal error;
+2 for invalid flags.")]
 #[command(args = RunFlags::definitions())]
 pub struct RunArgs {
-    /// Configuration file, of apiVersion cronjob-controller.config/v1alpha1 and kind ControllerConfiguration. Default: none.
+    /// Configuration file (apiVersion cronjob-controller.config/v1alpha1, kind ControllerConfiguration). Default: none.
     #[arg(long, value_name = "FILE", help_heading = "Configuration")]
     pub config: Option<PathBuf>,
     /// Which cluster.
@@ -81,20 +80,21 @@ pub struct RunArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Cluster")]
 pub struct ClusterArgs {
-    /// Kubeconfig file. Default: the service account of the pod, else the files in KUBECONFIG, else ~/.kube/config.
+    /// Kubeconfig file. Default: the Pod's service account, then KUBECONFIG, then ~/.kube/config.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
 
-    /// Address of the API server, instead of the one in the kubeconfig ("https://10.0.0.1:6443"). Without any kubeconfig it is asked without credentials.
+    /// API server URL ("https://10.0.0.1:6443"); overrides the kubeconfig. Without a kubeconfig, requests are
+    /// anonymous.
     #[arg(long, value_name = "URL", value_parser = ServerParser)]
     pub master: Option<http::Uri>,
 
-    /// Most requests a second to the API server, not counting watches; 0 is no limit of ours: the server's priority and
-    /// fairness rules decide, and its 429 answers are obeyed.
+    /// Maximum requests per second to the API server, excluding watches. 0 leaves throttling to API Priority and
+    /// Fairness and its 429 responses.
     #[arg(long, value_name = "QPS", default_value = "0", value_parser = parse_qps)]
     pub kube_api_qps: f32,
 
-    /// Requests that may go at once before --kube-api-qps holds; at least 1. Without --kube-api-qps it means nothing.
+    /// Burst allowed above --kube-api-qps; at least 1. Ignored if --kube-api-qps is 0.
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     pub kube_api_burst: u32,
 }
@@ -105,12 +105,12 @@ impl RunArgs {
         let mut found =
             [self.controller.contradictions(), self.election.contradictions(), self.serving.contradictions()].concat();
         if self.shadow.shadow && self.controller.runs_more_than_cronjobs() {
-            let message = "decides on CronJobs only: --controllers must not name a controller of Jobs";
+            let message = "supports CronJobs only: --controllers must not include a Job controller";
             found.push(Contradiction::new(&["shadow", "controllers"], message));
         }
         if !self.shadow.shadow && self.shadow.shadow_report != Destination::Stdout {
             // Whoever wants a report does not want the cluster changed.
-            found.push(Contradiction::new(&["shadow-report"], "needs --shadow beside it"));
+            found.push(Contradiction::new(&["shadow-report"], "requires --shadow"));
         }
         found
     }
@@ -182,7 +182,7 @@ fn tell_status(status: &Status, manager: &Manager, selected: &[&Registration]) {
     status.line("Time zone data", || TZDB_VERSION.to_owned());
     let leadership = manager.leadership();
     status.line("Leader", move || match &leadership {
-        None => "this process, without election".to_owned(),
+        None => "this process (leader election is disabled)".to_owned(),
         Some(leadership) => leadership.to_string(),
     });
     let counts = Arc::new(manager.counter());
@@ -226,7 +226,7 @@ impl TypedValueParser for ServerParser {
 fn parse_server(text: &str) -> Result<http::Uri, String> {
     // Flags are shown to operators, so none may hold a secret; nor may what is said about it.
     if text.contains('@') {
-        return Err("must not hold a user or password: those stand in the kubeconfig".to_owned());
+        return Err("must not contain a user or password: put credentials in the kubeconfig".to_owned());
     }
     let wrong = || format!("{text:?} is not an address such as https://10.0.0.1:6443");
     let uri: http::Uri = text.parse().map_err(|_| wrong())?;

@@ -32,8 +32,8 @@ use crate::telemetry::{Health, Registry};
 const MARK: &str = "# Written by cronjob-controller sandbox.\n";
 
 /// Help of `--job-controller`, which means less here than for `run`.
-const JOB_CONTROLLER: &str = "Run our Job controller in the place of the stand-in. With or without a value, it takes all Jobs \
-that name no other manager, since nobody else would run them";
+const JOB_CONTROLLER: &str = "Run the Job controller instead of simulating Jobs. With any value, it manages all Jobs \
+whose spec.managedBy names no other controller";
 
 /// How long steps in flight may take when the sandbox ends; its server answers at once.
 const SHUTDOWN_BUDGET: Duration = Duration::from_secs(2);
@@ -56,49 +56,50 @@ Examples:
   Look inside while it runs:
     cronjob-controller sandbox --port 6440 --kubeconfig /tmp/sandbox.yaml
     kubectl --kubeconfig /tmp/sandbox.yaml get jobs -A -w
-  With our Job controller in the place of the stand-in, which then only plays the nodes:
+  With the Job controller, simulating only the nodes:
     cronjob-controller sandbox --job-controller
-  Only the API server, for the controllers in a process of their own:
+  Only the API server, for the controllers in a separate process:
     cronjob-controller sandbox --server-only --kubeconfig /tmp/sandbox.yaml
     cronjob-controller run --kubeconfig /tmp/sandbox.yaml
 
-Annotations on metadata of a jobTemplate tell the stand-in how its Jobs go:
+Annotations in jobTemplate.metadata control the simulated Jobs:
   sandbox.cronjob-controller.dev/duration: 90s       how long they run, in sandbox time
   sandbox.cronjob-controller.dev/outcome: complete   complete, fail or hang
 
-Nothing is kept: when it ends, it is gone. Ctrl-C ends it with code 0, or 1 if a manifest could not be read."
+No state is saved. Ctrl-C exits with code 0, or 1 if a manifest could not be read."
 )]
 pub struct SandboxArgs {
     /// Manifest, or a directory of them, to create at the start; may be repeated. Default: the samples in config/samples.
     #[arg(short = 'f', long = "filename", value_name = "FILE|DIR")]
     pub files: Vec<PathBuf>,
 
-    /// How many times faster than real time the sandbox's time runs, from the present on; at least 1.
+    /// Speed of the sandbox clock relative to real time; at least 1.
     #[arg(long, value_name = "N", default_value_t = 120, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub speed: u32,
 
-    /// End after this much real time. Default: run until Ctrl-C.
+    /// Exit after this much real time. Default: run until Ctrl-C.
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_positive_duration)]
     pub run_for: Option<Duration>,
 
-    /// Port of the API server on 127.0.0.1, plain HTTP; 0 takes any free one.
+    /// Port of the API server on 127.0.0.1 (plain HTTP); 0 picks a free port.
     #[arg(long, value_name = "PORT", default_value_t = 0)]
     pub port: u16,
 
-    /// Where to write a kubeconfig for the sandbox; a file that is not one of a sandbox is left alone and ends this. Default: a file in the directory for temporary files, removed at the end.
+    /// Where to write the sandbox's kubeconfig. Only an earlier sandbox kubeconfig is overwritten. Default: a temporary
+    /// file, removed on exit.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
 
-    /// Only the API server, for a controller in a process of its own: no controllers, nothing that runs Jobs, no samples; time as it is.
+    /// Run only the API server, in real time: no controllers, simulated Jobs or samples.
     #[arg(long, conflicts_with_all = ["speed", "controllers", "job_controller"])]
     pub server_only: bool,
 
-    /// Changes of each kind that the server remembers for watches; one that goes on from before them is told 410, and lists anew. They stay in
-    /// memory: with large objects, give a smaller number.
+    /// Watch events kept in memory per resource. A watch from an older resourceVersion gets 410 Gone. Lower this for
+    /// large objects.
     #[arg(long, value_name = "N", default_value_t = 50_000, value_parser = clap::value_parser!(u32).range(1..))]
     pub watch_history: u32,
 
-    /// Seed of everything that is drawn at random. Default: another one each time, printed at the start.
+    /// Random seed. Default: a new one, printed at startup.
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
 
@@ -153,7 +154,7 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
     let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
     start_server(&cluster, listener, &tasks, &closing);
     if args.files.is_empty() && !objects.is_empty() {
-        say(format_args!("the samples; invalid-minute is refused, to show how:"));
+        say(format_args!("loading the samples; invalid-minute is rejected on purpose:"));
     }
     if !objects.is_empty() {
         create_all(&cluster.client(), objects).await?;
@@ -258,7 +259,7 @@ impl Kubeconfig {
         };
         anyhow::ensure!(
             may_be_written,
-            "{} exists and is no kubeconfig of a sandbox; it is left as it is (--kubeconfig)",
+            "{} exists and is not a sandbox kubeconfig; it was not overwritten (--kubeconfig)",
             written.path.display()
         );
         std::fs::write(&written.path, format!("{MARK}{}", kubeconfig(address)))

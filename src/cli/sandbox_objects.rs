@@ -22,10 +22,10 @@ pub(super) async fn create_all(client: &kube::Client, mut objects: Vec<Object>) 
         match create(client, object).await {
             Ok(Outcome::Created) => created += 1,
             Ok(Outcome::Skipped(why)) => say(format_args!("skipped  {object} of {}: {why}", object.source)),
-            Err(why) => say(format_args!("refused  {object} of {}: {why}", object.source)),
+            Err(why) => say(format_args!("rejected {object} of {}: {why}", object.source)),
         }
     }
-    anyhow::ensure!(created > 0, "nothing was created: there was no object, or each was skipped or refused");
+    anyhow::ensure!(created > 0, "nothing was created: there was no object, or each was skipped or rejected");
     say(format_args!("created {created} of {} objects", objects.len()));
     say(format_args!(""));
     Ok(())

@@ -29,35 +29,36 @@ const PATHS: &str = "/flagz /metrics /statusz";
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Operation")]
 pub struct ServingArgs {
-    /// Where /metrics, /statusz and /flagz are served: ":PORT" is every address, 0 is off.
+    /// Address for /metrics, /statusz and /flagz. ":PORT" listens on all interfaces; 0 disables it.
     #[arg(long, value_name = "ADDRESS", default_value = ":8443")]
     pub metrics_bind_address: BindAddress,
 
-    /// Serve metrics over TLS, to whoever the API server knows by bearer token and lets get the path.
+    /// Serve metrics over HTTPS. Clients need a bearer token with get permission on the path.
     ///
-    /// Asked by TokenReview and SubjectAccessReview; answers are kept for up to a minute. false serves them in plain HTTP to
-    /// everybody.
+    /// TokenReview and SubjectAccessReview results are cached for up to a minute. false serves plain HTTP without
+    /// authentication.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub metrics_secure: bool,
 
-    /// PEM file with the certificate of the metrics port, and those between it and the root. Default: a certificate made at
-    /// the start, signed by itself.
+    /// PEM file with the certificate chain of the metrics port. Default: a self-signed certificate.
     ///
-    /// Read again when it changes, at the latest after 10 seconds; one that cannot be used leaves the old one in its place, at the
-    /// start one signed by itself.
+    /// Reloaded within 10 seconds of a change. If it is invalid, the previous certificate stays in use, or a
+    /// self-signed one at startup.
     #[arg(long, value_name = "FILE")]
     pub tls_cert_file: Option<PathBuf>,
 
-    /// PEM file with the private key that belongs to --tls-cert-file.
+    /// PEM file with the private key for --tls-cert-file.
     #[arg(long, value_name = "FILE")]
     pub tls_private_key_file: Option<PathBuf>,
 
-    /// Where /healthz, /livez and /readyz are served, plain HTTP; 0 is off.
+    /// Address for /healthz, /livez and /readyz (plain HTTP); 0 disables it.
     #[arg(long, value_name = "ADDRESS", default_value = ":8081")]
     pub health_probe_bind_address: BindAddress,
 
-    /// How long steps in flight may take after SIGTERM before they are cut off. Keep it at least 10 s below the pod's
-    /// terminationGracePeriodSeconds: their events and the hand-over come after it.
+    /// How long running reconciles may continue after SIGTERM.
+    ///
+    /// Keep it at least 10 s below the Pod's terminationGracePeriodSeconds, to leave time for writing events and
+    /// releasing the Lease.
     #[arg(long, value_name = "DURATION", default_value = "25s", value_parser = parse_duration)]
     pub shutdown_budget: Duration,
 }
@@ -87,22 +88,23 @@ impl ServingArgs {
         let mut found = Vec::new();
         match (&self.tls_cert_file, &self.tls_private_key_file) {
             (Some(_), None) => {
-                found.push(Contradiction::new(&["tls-cert-file"], "needs --tls-private-key-file beside it"));
+                found.push(Contradiction::new(&["tls-cert-file"], "requires --tls-private-key-file"));
             }
             (None, Some(_)) => {
-                found.push(Contradiction::new(&["tls-private-key-file"], "needs --tls-cert-file beside it"));
+                found.push(Contradiction::new(&["tls-private-key-file"], "requires --tls-cert-file"));
             }
             _ => {}
         }
         if !self.metrics_secure && self.tls_cert_file.is_some() {
             found.push(Contradiction::new(
                 &["metrics-secure", "tls-cert-file"],
-                "a certificate is of no use on a plain port",
+                "must be true when a certificate is set",
             ));
         }
         if self.metrics_secure && self.shared_address() {
             let address = self.metrics_bind_address;
-            let why = format!("{address} is for metrics and for probes, but probes show no token: take two ports");
+            let why =
+                format!("{address} cannot serve both secure metrics and probes, which send no token: use two ports");
             found.push(Contradiction::new(&["metrics-bind-address", "health-probe-bind-address"], why));
         }
         found

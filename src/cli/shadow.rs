@@ -29,13 +29,13 @@ const MOST_WAITING: usize = 100_000;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Shadow mode")]
 pub struct ShadowArgs {
-    /// Watch and decide, but write nothing, and report where the controller in charge does otherwise than this one would.
+    /// Write nothing to the cluster, and report where the active controller behaves differently from this one.
     ///
-    /// Needs no rights but get, list and watch on CronJobs and Jobs. There is no leader election.
+    /// Needs only get, list and watch permissions on CronJobs and Jobs. Disables leader election.
     #[arg(long, value_name = "BOOL", default_value_t = false, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub shadow: bool,
 
-    /// Where the records of --shadow go, one JSON object a line: a file that is appended to, or "-" for standard output.
+    /// File that --shadow appends its JSON lines to, or "-" for standard output.
     #[arg(long, value_name = "FILE", default_value = "-")]
     pub shadow_report: Destination,
 }
@@ -95,7 +95,7 @@ impl Lines {
     fn put(&self, report: &impl Serialize) {
         let Some(line) = line_of(report) else { return };
         if self.lines.try_send(line).is_err() && self.dropped.fetch_add(1, Ordering::Relaxed) == 0 {
-            tracing::error!("the report is not read fast enough, or not at all: records are dropped");
+            tracing::error!("the report output is blocked or too slow; dropping records");
         }
     }
 }
@@ -146,7 +146,7 @@ pub(super) fn prepare(
         shadow.run(stop).await;
         writer
             .await
-            .context("the writer of the report ended")?
+            .context("the report writer failed")?
             .with_context(|| format!("cannot write to {to} (--shadow-report)"))
     })
 }

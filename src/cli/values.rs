@@ -70,10 +70,10 @@ pub fn parse_manager(text: &str) -> Result<Arc<str>, String> {
     };
     let (domain, path) = text.split_once('/').unwrap_or_default();
     if !is_domain(domain) || !is_path(path) || text.len() > LONGEST {
-        return Err(format!("{text:?} is not a path behind a domain of at most {LONGEST} bytes, such as acme.io/foo"));
+        return Err(format!("{text:?} is not a domain-prefixed path of at most {LONGEST} bytes, such as acme.io/foo"));
     }
     if text == MANAGED_BY_BUILT_IN {
-        return Err(format!("{text} is the built-in controller, which looks after every Job that names nobody"));
+        return Err(format!("{text} is the built-in controller, which manages every Job without spec.managedBy"));
     }
     Ok(text.into())
 }

@@ -333,7 +333,7 @@ impl Tokens {
         if waited >= LONG_WAIT && self.warned.is_none_or(|warned| now - warned >= WARNED_AGAIN) {
             self.warned = Some(now);
             let waited_s = waited.as_secs();
-            tracing::warn!(waited_s, "requests wait for --kube-api-qps: runs start late, events may be lost");
+            tracing::warn!(waited_s, "requests are throttled by --kube-api-qps: runs start late, events may be lost");
         }
     }
 }

@@ -19,7 +19,7 @@ pub(crate) async fn open(client: &Client, request: Request<Body>) -> Result<Resp
     if response.status().is_success() {
         return match page(response.headers()) {
             Some(kind) => Err(ApiFailure {
-                message: format!("the answer is {kind}, not JSON: it is not the API server's").into(),
+                message: format!("the response is {kind}, not JSON; it may come from a proxy").into(),
                 ..ApiFailure::default()
             }),
             None => Ok(response),

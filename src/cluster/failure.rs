@@ -47,12 +47,12 @@ pub(crate) fn no_answer(error: &dyn Error) -> ApiFailure {
 
 /// No answer within the time allowed.
 pub(crate) fn too_late(allowed: Duration) -> ApiFailure {
-    ApiFailure { message: format!("no answer within {} s", allowed.as_secs_f64()).into(), ..ApiFailure::default() }
+    ApiFailure { message: format!("no response within {} s", allowed.as_secs_f64()).into(), ..ApiFailure::default() }
 }
 
 /// No answer within the time for which this process was known to lead.
 pub(crate) fn too_late_for_leader() -> ApiFailure {
-    ApiFailure { message: "no answer before the lease could have passed to another".into(), ..ApiFailure::default() }
+    ApiFailure { message: "no response before the Lease could have expired".into(), ..ApiFailure::default() }
 }
 
 #[cfg(test)]

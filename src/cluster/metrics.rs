@@ -118,13 +118,9 @@ pub(crate) struct LaneMetrics {
 
 impl LaneMetrics {
     fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "api_requests_in_flight",
-            "Requests sent and not answered yet, by lane",
-            self.in_flight.clone(),
-        );
-        registry.register("api_requests_queued", "Requests that wait for a slot, by lane", self.queued.clone());
-        registry.register("api_requests_limit", "Requests allowed in flight at the moment", self.limit.clone());
+        registry.register("api_requests_in_flight", "Requests in flight, by lane", self.in_flight.clone());
+        registry.register("api_requests_queued", "Queued requests, by lane", self.queued.clone());
+        registry.register("api_requests_limit", "Current limit on requests in flight", self.limit.clone());
     }
 
     pub(crate) fn in_flight(&self, lane: Lane) -> Gauge {
@@ -192,20 +188,20 @@ impl ReflectorMetrics {
     /// Metrics that `registry` shows.
     pub fn register(registry: &mut Registry) -> Self {
         let it = Self::default();
-        registry.register("reflector_lists", "Full lists begun, by resource", it.lists.clone());
+        registry.register("reflector_lists", "Full lists started, by resource", it.lists.clone());
         registry.register(
             "reflector_interruptions",
-            "Lists and watches that ended otherwise than by their time-out, by resource and reason",
+            "Lists and watches that were interrupted, by resource and reason",
             it.interruptions.clone(),
         );
         registry.register(
             "reflector_undecodable_objects",
-            "Objects left out of the cache because they could not be read, by resource",
+            "Failures to decode an object, by resource",
             it.undecodable.clone(),
         );
         registry.register(
             "reflector_unreadable_objects",
-            "Objects that are missing in the cache at the moment because they cannot be read, by resource",
+            "Objects missing from the cache because they cannot be decoded, by resource",
             it.unreadable.clone(),
         );
         registry.register("reflector_objects", "Objects in the cache, by resource", it.objects.clone());
@@ -286,14 +282,14 @@ impl EventMetrics {
     /// Metrics that `registry` shows.
     pub fn register(registry: &mut Registry) -> Self {
         let it = Self::default();
-        registry.register("events_recorded", "Events handed to the recorder", it.recorded.clone());
-        registry.register("events_dropped_queue_full", "Events dropped because too many wait", it.dropped_full.clone());
+        registry.register("events_recorded", "Events submitted to the recorder", it.recorded.clone());
         registry.register(
-            "events_dropped_spam",
-            "Events dropped by the filter against floods",
-            it.dropped_spam.clone(),
+            "events_dropped_queue_full",
+            "Events dropped because the queue was full",
+            it.dropped_full.clone(),
         );
-        registry.register("events_failed", "Events that the API server did not take", it.failed.clone());
+        registry.register("events_dropped_spam", "Events dropped by the spam filter", it.dropped_spam.clone());
+        registry.register("events_failed", "Events that could not be written to the API server", it.failed.clone());
         it
     }
 }

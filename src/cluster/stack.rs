@@ -108,7 +108,7 @@ pub enum StackError {
     #[error("the credentials or certificates of the cluster configuration are unusable")]
     Credentials(#[source] BoxError),
     /// The token of the user, or what a plugin gives for one, cannot be put into a header.
-    #[error("the token of the kubeconfig's user cannot be sent: it holds a line break or another control character")]
+    #[error("the token of the kubeconfig's user cannot be sent: it contains a line break or another control character")]
     Token,
     /// `tokenFile` of the user, or that of the pod's service account, is of no use.
     #[error("token file {path} cannot be used")]

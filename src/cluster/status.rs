@@ -83,7 +83,7 @@ fn foreign_text(code: u16, body: &[u8]) -> Box<str> {
     }
     let text = String::from_utf8_lossy(body.get(..MAX_FOREIGN_TEXT).unwrap_or(body));
     match text.trim() {
-        "" => format!("the server answered with status {code}").into(),
+        "" => format!("the server responded with status {code}").into(),
         text => text.into(),
     }
 }
@@ -127,7 +127,7 @@ mod tests {
     fn an_answer_that_is_no_status_still_tells_something() {
         let proxy = ApiFailure::from_status(502, b"<html>bad gateway</html>");
         assert_eq!(&*proxy.message, "<html>bad gateway</html>");
-        assert_eq!(&*ApiFailure::from_status(500, b"").message, "the server answered with status 500");
+        assert_eq!(&*ApiFailure::from_status(500, b"").message, "the server responded with status 500");
         assert_eq!(ApiFailure::from_status(500, &[0xff; 9000]).message.chars().count(), MAX_FOREIGN_TEXT);
     }
 }

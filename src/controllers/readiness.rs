@@ -70,7 +70,11 @@ impl Readiness {
 /// A watch that fails again and again still moves: a restart would not mend the server or the way to it.
 fn moves(what: &str, health: &ReflectorHealth, now: Instant) -> Result<(), String> {
     let late = now.saturating_duration_since(health.report().moves_by);
-    if late.is_zero() { Ok(()) } else { Err(format!("the watch of {what} should have moved {} s ago", late.as_secs())) }
+    if late.is_zero() {
+        Ok(())
+    } else {
+        Err(format!("the watch of {what} is stalled: progress was due {} s ago", late.as_secs()))
+    }
 }
 
 /// A cache is ready when it has synced, or when the server does not know the kind, which is no fault of ours; nor is it that
@@ -118,7 +122,7 @@ mod tests {
         }
         tokio::time::advance(minutes(1)).await;
         let told = moves("Jobs", &health, clock.mono());
-        assert_eq!(told, Err("the watch of Jobs should have moved 60 s ago".to_owned()));
+        assert_eq!(told, Err("the watch of Jobs is stalled: progress was due 60 s ago".to_owned()));
         health.on_progress(Phase::Watching, clock.mono());
         assert_eq!(moves("Jobs", &health, clock.mono()), Ok(()));
     }

@@ -27,13 +27,13 @@ pub(super) fn request(
     if path.contains("//") || path.ends_with('/') {
         return Err(ApiFailure { code: 400, ..unusable(format!("not sent: the path {path} lacks a name")) });
     }
-    ApiRequest::new(method, path, content, body).map_err(|error| unusable(format!("cannot make a request: {error}")))
+    ApiRequest::new(method, path, content, body).map_err(|error| unusable(format!("cannot build the request: {error}")))
 }
 
 /// Decodes a good answer. One that cannot be read leaves open what the server did, like no answer at all.
 fn readable<T>(body: &Bytes, decode: impl FnOnce(&str) -> Result<T, DecodeError>) -> Result<T, ApiFailure> {
-    let text = std::str::from_utf8(body).map_err(|error| unusable(format!("the answer is not UTF-8: {error}")))?;
-    decode(text).map_err(|error| ApiFailure::unreadable(format!("the answer cannot be read: {}", error.told())))
+    let text = std::str::from_utf8(body).map_err(|error| unusable(format!("the response is not UTF-8: {error}")))?;
+    decode(text).map_err(|error| ApiFailure::unreadable(format!("the response cannot be read: {}", error.told())))
 }
 
 /// Decodes a good answer that must be of this kind; whatever else came counts as no answer.
@@ -43,7 +43,11 @@ pub(super) fn answer_of<T>(
     decode: impl FnOnce(&str) -> Result<T, DecodeError>,
 ) -> Result<T, ApiFailure> {
     let told = Told::by(body).kind;
-    if told == kind { readable(body, decode) } else { Err(unusable(format!("the answer is no {kind} but {told:?}"))) }
+    if told == kind {
+        readable(body, decode)
+    } else {
+        Err(unusable(format!("expected a {kind} in the response, got {told:?}")))
+    }
 }
 
 /// Decodes a good answer about the object `asked`. Only that object can be [unreadable](ApiFailure::unreadable); whatever else came (a
@@ -58,7 +62,7 @@ pub(super) fn answer_about<T>(
     if (told == kind || told.is_empty()) && namespace == *asked.namespace && name == *asked.name {
         return readable(body, decode);
     }
-    Err(unusable(format!("the answer about {kind} {asked} is {told} {namespace}/{name}")))
+    Err(unusable(format!("requested {kind} {asked}, got {told} {namespace}/{name}")))
 }
 
 /// Reads a good answer to a deletion: the object as it still stands, or a Status. Whatever else came counts as no answer.
@@ -67,7 +71,7 @@ pub(super) fn deleted(kind: &str, body: &Bytes) -> Result<(), ApiFailure> {
     if told == kind || told == "Status" {
         return Ok(());
     }
-    Err(unusable(format!("the answer to the deletion of a {kind} is neither it nor a Status")))
+    Err(unusable(format!("the response to deleting a {kind} is neither the object nor a Status")))
 }
 
 /// What a body says that it is; nothing if it says nothing that can be read.

@@ -74,8 +74,8 @@ impl Terms {
         tokio::select! {
             biased;
             lost = self.elector.hold() => {
-                let next = if stop.is_cancelled() { "ends" } else { "stands by again" };
-                tracing::warn!(%lost, next, "leads no more");
+                let next = if stop.is_cancelled() { "exit" } else { "standby" };
+                tracing::warn!(%lost, next, "lost leadership");
             }
             () = &mut work => return true,
         }

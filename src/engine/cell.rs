@@ -66,7 +66,7 @@ impl<K: Reconciler> Cells<K> {
             // A message that makes `fold` panic must not take the watch down with it; a step shall look at the rest.
             catch_unwind(AssertUnwindSafe(|| reconciler.fold(key, mailbox, message, now))).unwrap_or_else(|_| {
                 self.metrics.as_ref().inspect(|metrics| metrics.on_panicked_fold());
-                tracing::error!(%key, "a message could not be folded: panic");
+                tracing::error!(%key, "panic while merging a message into a mailbox");
                 Wake::Now
             })
         };
@@ -113,7 +113,7 @@ impl<K: Reconciler> Cells<K> {
         let mail = reconciler.collect(key, &cell.mailbox);
         cell.unseen = false;
         if std::mem::replace(&mut cell.stepping, true) {
-            tracing::error!(%key, "two steps of one object at once: this is a bug");
+            tracing::error!(%key, "concurrent reconciles of one object; this is a bug");
             self.metrics.as_ref().inspect(|metrics| metrics.on_overlap());
         }
         Some((mail, cell.state.take()))

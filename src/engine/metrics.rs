@@ -69,20 +69,12 @@ impl Metrics {
             overlaps: Family::default(),
         };
         registry.register("engine_actors", "Actors, one per object", metrics.actors.clone());
-        registry.register("engine_steps", "Steps of actors by their result", metrics.steps.clone());
-        registry.register(
-            "engine_panicked_messages",
-            "Messages whose reading panicked",
-            metrics.panicked_folds.clone(),
-        );
-        registry.register(
-            "engine_clock_steps",
-            "Steps of the wall clock that re-armed timers",
-            metrics.clock_steps.clone(),
-        );
+        registry.register("engine_steps", "Reconciles, by result", metrics.steps.clone());
+        registry.register("engine_panicked_messages", "Messages that caused a panic", metrics.panicked_folds.clone());
+        registry.register("engine_clock_steps", "Wall clock jumps that reset the timers", metrics.clock_steps.clone());
         registry.register(
             "engine_overlapping_steps",
-            "Steps that began while another of the same object ran: bugs of this program",
+            "Concurrent reconciles of one object; each is a bug",
             metrics.overlaps.clone(),
         );
         metrics

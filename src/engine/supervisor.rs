@@ -242,7 +242,7 @@ impl<K: Reconciler> Engine<K> {
             biased;
             () = ends.cut.cancelled() => {
                 self.cut_off.fetch_add(1, Ordering::Relaxed);
-                tracing::warn!(key = %*key, "a step was cut off");
+                tracing::warn!(key = %*key, "reconcile cancelled");
             }
             () = self.visit(&key, place) => {}
         }

@@ -79,7 +79,7 @@ impl<K: Reconciler> Engine<K> {
         let due = || self.reconciler.due(key, &self.cells.mail(&self.reconciler, key)?, now);
         catch_unwind(AssertUnwindSafe(due)).unwrap_or_else(|_| {
             self.metrics.as_ref().inspect(|metrics| metrics.on_panicked_fold());
-            tracing::error!(%key, "it could not be told when an object is due: panic");
+            tracing::error!(%key, "panic while computing the next scheduled time");
             None
         })
     }

@@ -41,7 +41,7 @@ impl<K: Reconciler> Engine<K> {
             // The key waited when its actor went.
             Ok(None) => visit.ended = true,
             Err(panic) => {
-                tracing::error!(%key, panic = text_of(&*panic), "a step panicked");
+                tracing::error!(%key, panic = text_of(&*panic), "reconcile panicked");
                 if let Some(state) = visit.state.take() {
                     self.reconciler.discard(*state);
                 }

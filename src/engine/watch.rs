@@ -22,7 +22,7 @@ impl<K: Reconciler> Engine<K> {
             let step = drift - *armed_at.get_or_insert_with(|| self.drift_at_start.get());
             if step.abs() > TOLERANCE {
                 armed_at = Some(drift);
-                tracing::warn!(step_ms = step.num_milliseconds(), "the wall clock was stepped: arming timers anew");
+                tracing::warn!(step_ms = step.num_milliseconds(), "the wall clock jumped; resetting timers");
                 self.metrics.as_ref().inspect(|metrics| metrics.on_clock_step());
                 self.on_clock_step(step > TimeDelta::zero());
             }

@@ -35,7 +35,7 @@ impl ApiFailure {
     pub fn withheld() -> Self {
         Self {
             reason: WITHHELD.into(),
-            message: "not sent: this process does not lead at the moment".into(),
+            message: "not sent: this process is not the leader".into(),
             retry_after: Some(WITHHELD_FOR),
             ..Self::default()
         }
@@ -58,7 +58,7 @@ impl ApiFailure {
 
     /// No answer came that fits the request.
     pub fn no_answer() -> Self {
-        Self { message: "no answer to this request".into(), ..Self::default() }
+        Self { message: "no response to this request".into(), ..Self::default() }
     }
 
     /// The object is there and cannot be read: see [`ApiFailure::unreadable`].

@@ -133,7 +133,7 @@ impl Access {
             Ok(false) => "no",
             Err(error) => {
                 let (code, reason) = (error.code, &*error.reason);
-                tracing::warn!(review, code, reason, %error, "the API server does not say who may read the secure port");
+                tracing::warn!(review, code, reason, %error, "cannot authenticate or authorize a metrics request");
                 "error"
             }
         };
@@ -194,13 +194,14 @@ fn unknown(path: &str, why: &Unanswered) -> Response {
         Unanswered::TooMany(wait) => return too_many(*wait),
         Unanswered::Failed(error) => error,
     };
-    let cause = if error.is_ambiguous() { "no answer from the API server" } else { "the API server refuses to say" };
+    let cause =
+        if error.is_ambiguous() { "no response from the API server" } else { "the API server rejected the review" };
     let headers = [(header::CONTENT_TYPE, "text/plain; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
     (StatusCode::INTERNAL_SERVER_ERROR, headers, format!("Internal Server Error: {path:?}: {cause}\n")).into_response()
 }
 
 fn too_many(wait: Duration) -> Response {
-    let message = "Too many requests of unknown users, please try again later.".to_owned();
+    let message = "Too many unauthenticated requests, please try again later.".to_owned();
     let mut response = refusal(StatusCode::TOO_MANY_REQUESTS, "TooManyRequests", message);
     // In whole seconds, and not too early.
     response.headers_mut().insert(header::RETRY_AFTER, (wait.as_secs() + 1).into());

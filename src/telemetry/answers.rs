@@ -169,12 +169,12 @@ async fn settled<V: Answer>(
         };
         // A turn that comes at the last moment would only bother the server.
         if inner.clock.mono() >= until {
-            return Err(failed("no turn in time"));
+            return Err(failed("timed out in the review queue"));
         }
         // Whoever asks the same later would meet the panic again.
-        AssertUnwindSafe(answer).catch_unwind().await.unwrap_or_else(|_panic| Err(failed("the question panicked")))
+        AssertUnwindSafe(answer).catch_unwind().await.unwrap_or_else(|_panic| Err(failed("the review panicked")))
     };
-    let outcome = timeout_at(until, asking).await.unwrap_or_else(|_late| Err(failed("no answer in time")));
+    let outcome = timeout_at(until, asking).await.unwrap_or_else(|_late| Err(failed("the review timed out")));
     let mut entries = inner.lock();
     let now = inner.clock.mono();
     let known = match (&outcome, yes) {
@@ -208,7 +208,7 @@ fn make_room<V: Answer>(entries: &mut HashMap<Key, Entry<V>>, now: Instant) -> R
         Entry::Known { answer, until } => Some(((answer.is_yes(), *until), *key)),
         Entry::Asked(_) => None,
     });
-    let (_, first) = known.min_by_key(|(rank, _)| *rank).ok_or_else(|| failed("too many questions at a time"))?;
+    let (_, first) = known.min_by_key(|(rank, _)| *rank).ok_or_else(|| failed("too many concurrent reviews"))?;
     entries.remove(&first);
     Ok(())
 }

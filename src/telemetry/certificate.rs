@@ -75,7 +75,7 @@ pub enum CertificateError {
     #[error("the certificate and its key cannot be used: {0}")]
     Pair(#[from] rustls::Error),
     /// No certificate could be made.
-    #[error("cannot make a certificate: {0}")]
+    #[error("cannot generate a certificate: {0}")]
     Make(#[from] rcgen::Error),
 }
 
@@ -112,7 +112,7 @@ impl Certificate {
                 let pair = texts.and_then(|texts| seen.insert(texts).pair(certificate, key));
                 pair.or_else(|error| {
                     metrics.on_load(false);
-                    tracing::error!(%error, "the certificate cannot be used; one made here is shown until the files change");
+                    tracing::error!(%error, "cannot load the certificate; serving a self-signed one until the files change");
                     self_signed()
                 })?
             }
@@ -160,7 +160,7 @@ impl Certificate {
                 self.metrics.on_expiry(end(&pair));
                 *self.shown.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(pair);
                 self.metrics.on_load(true);
-                tracing::info!(certificate = %certificate.display(), "a changed certificate is in use");
+                tracing::info!(certificate = %certificate.display(), "certificate reloaded");
             }
             Err(error) => self.keep(&error),
         }
@@ -169,7 +169,7 @@ impl Certificate {
 
     fn keep(&self, error: &CertificateError) {
         self.metrics.on_load(false);
-        tracing::error!(%error, "a changed certificate cannot be used; the old one stays");
+        tracing::error!(%error, "cannot reload the certificate; keeping the previous one");
     }
 }
 

@@ -98,11 +98,7 @@ impl ControllerMetrics {
         );
         registry.register("cron_invalid", "CronJobs that cannot run, by reason", all.invalid);
         registry.register("cron_crowded", "CronJobs with more than 100 active Jobs", all.crowded);
-        registry.register(
-            "cron_broken_invariants",
-            "Requests that must never be sent: bugs of this program",
-            all.broken,
-        );
+        registry.register("cron_broken_invariants", "Requests that violated an invariant; each is a bug", all.broken);
         registry.register(
             "cron_schedule_lag_seconds",
             "Time from the scheduled time until the Job is created, except for runs that Forbid blocked",

@@ -71,7 +71,7 @@ impl Health {
         let watched = heartbeat.clone();
         self.check(name, scope, move || {
             let silent = watched.silent_for();
-            if silent <= limit { Ok(()) } else { Err(format!("no sign of life for {} s", silent.as_secs())) }
+            if silent <= limit { Ok(()) } else { Err(format!("no heartbeat for {} s", silent.as_secs())) }
         });
         heartbeat
     }
@@ -221,7 +221,7 @@ mod tests {
         tokio::time::advance(Duration::from_secs(30)).await;
         assert_eq!(health.one(Scope::Live, "loop"), Some(Ok(())));
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert_eq!(health.one(Scope::Live, "loop"), Some(Err("no sign of life for 31 s".to_owned())));
+        assert_eq!(health.one(Scope::Live, "loop"), Some(Err("no heartbeat for 31 s".to_owned())));
         heartbeat.beat();
         assert_eq!(health.one(Scope::Live, "loop"), Some(Ok(())));
     }

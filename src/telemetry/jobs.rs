@@ -80,20 +80,20 @@ impl JobMetrics {
     pub fn register(&self, to: &mut Registered) {
         self.make_series();
         let it = self.clone();
-        to.register("job_controller_job_syncs", "Steps of Jobs, by completion mode, result and action", it.syncs);
+        to.register("job_controller_job_syncs", "Job reconciles, by completion mode, result and action", it.syncs);
         to.register(
             "job_controller_job_sync_duration_seconds",
-            "Time that a step of a Job took, by completion mode, result and action",
+            "Duration of Job reconciles, by completion mode, result and action",
             it.sync_duration,
         );
         to.register(
             "job_controller_jobs_finished",
-            "Jobs that ended, by completion mode, result and reason",
+            "Finished Jobs, by completion mode, result and reason",
             it.finished,
         );
         to.register(
             "job_controller_job_pods_finished",
-            "Pods that ended and were counted, by completion mode and result",
+            "Finished Pods that were counted, by completion mode and result",
             it.pods_finished,
         );
         to.register(
@@ -103,19 +103,19 @@ impl JobMetrics {
         );
         to.register(
             "job_controller_terminated_pods_tracking_finalizer",
-            "Pods that ended with the tracking finalizer (add), and that have it no more (delete)",
+            "Terminated Pods seen with the tracking finalizer (add), and after its removal (delete)",
             it.tracking,
         );
         to.register(
             "job_controller_job_finished_indexes",
-            "Indexes that ended, by status and kind of backoffLimit",
+            "Finished indexes, by status and kind of backoffLimit",
             it.finished_indexes,
         );
-        to.register("job_controller_job_pods_creation", "Creations of Pods, by reason and status", it.pods_creation);
-        to.register("job_controller_jobs_by_external_controller", "Jobs that somebody else manages", it.external);
+        to.register("job_controller_job_pods_creation", "Pod creations, by reason and status", it.pods_creation);
+        to.register("job_controller_jobs_by_external_controller", "Jobs managed by another controller", it.external);
         to.register(
             "ttl_after_finished_controller_job_deletion_duration_seconds",
-            "Time from when a Job could be deleted for its ttlSecondsAfterFinished until it was",
+            "Time from the expiry of ttlSecondsAfterFinished until the Job was deleted",
             it.expiry,
         );
     }

@@ -99,7 +99,7 @@ pub fn log_panics() {
         let payload = panic.payload();
         let text =
             payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-        let what = text.unwrap_or("panic without a text");
+        let what = text.unwrap_or("panic without a message");
         let at = panic.location().map(ToString::to_string).unwrap_or_default();
         tracing::error!(panic = what, at, "panicked");
     }));

@@ -30,11 +30,11 @@ impl PortMetrics {
             let _at_zero = metrics.loads.get_or_create(&[("result", result)]);
         }
         let all = metrics.clone();
-        let help = "Questions to the API server about who reads the secure port, by answer";
+        let help = "TokenReviews and SubjectAccessReviews for the metrics port, by result";
         registry.register("cronjob_controller_access_reviews", help, all.reviews);
-        let help = "New certificates of the secure port by whether they could be used";
+        let help = "Certificate reloads of the metrics port, by result";
         registry.register("cronjob_controller_tls_certificate_loads", help, all.loads);
-        let help = "End of the certificate that the secure port shows, in seconds since the Unix epoch; 0 without one";
+        let help = "Expiry of the metrics certificate in seconds since the Unix epoch; 0 without one";
         registry.register("cronjob_controller_tls_certificate_expiry_timestamp_seconds", help, all.expiry_s);
         metrics
     }

@@ -38,5 +38,5 @@ fn an_exported_object_is_created_without_its_unknown_fields() {
 #[test]
 fn a_rejected_name_is_escaped() {
     let manifest = CRONJOB.replace("export", r#""a\e[31m\nb""#);
-    check(SANDBOX, &[("a.yaml", &manifest)], 1, &[r"refused  CronJob default/a\u001b[31m\nb of"]);
+    check(SANDBOX, &[("a.yaml", &manifest)], 1, &[r"rejected CronJob default/a\u001b[31m\nb of"]);
 }

@@ -51,7 +51,7 @@ fn every_fault_of_a_file_is_told_and_ends_with_code_2() {
         assert_eq!(lines.len(), 3, "{told}");
         for (at, field) in [
             (4, "metrics.bindAdress: unknown field"),
-            (6, "shutdownBudget: expected a text"),
+            (6, "shutdownBudget: expected a string"),
             (5, "metrics.bindAddress: \"here\""),
         ] {
             let start = format!("error: {path}:{at}: {field}");

@@ -40,7 +40,8 @@ async fn flagz_tells_which_layer_set_each_flag() {
     ] {
         assert!(page.lines().any(|found| found == line), "{line} is not in\n{page}");
     }
-    running.logged("CRONJOB_CONTROLLER_TYPO is the variable of no flag", |line| line["level"] == "WARN");
+    running
+        .logged("environment variable CRONJOB_CONTROLLER_TYPO does not match any flag", |line| line["level"] == "WARN");
     assert!(!running.seen.iter().any(|line| line.to_string().contains("METRICS_SERVICE_HOST")), "{:#?}", running.seen);
 
     let controller = |line: &serde_json::Value| line["controller"] == "kubernetes-cronjob";

@@ -173,7 +173,7 @@ mod tests {
         assert_eq!(syncs["default"], 256);
         assert_eq!(syncs["x-flag"], "concurrent-cron-job-syncs");
         assert_eq!(syncs["x-environment"], "CRONJOB_CONTROLLER_CONCURRENT_CRON_JOB_SYNCS");
-        assert!(syncs["description"].as_str().unwrap().starts_with("CronJobs that each controller works on"));
+        assert!(syncs["description"].as_str().unwrap().starts_with("Number of CronJobs that each controller"));
         assert_eq!(syncs["type"], json!(["integer", "null"]));
         assert_eq!(schema["additionalProperties"], false);
     }

@@ -97,7 +97,7 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
         _ => Vec::new(),
     };
     let unknown = environment.unknown(&layers.run);
-    let warnings = unknown.iter().map(|name| format!("{name} is the variable of no flag")).collect();
+    let warnings = unknown.iter().map(|name| format!("environment variable {name} does not match any flag")).collect();
     Ok(Loaded { args, run: matches.subcommand_matches(RUN).cloned().unwrap_or_default(), flags, warnings })
 }
 

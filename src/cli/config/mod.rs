@@ -44,13 +44,13 @@ pub struct ConfigArgs {
 /// The commands about the configuration file.
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
-    /// Write a configuration file that says what holds without one.
+    /// Print a configuration file with the default values.
     PrintDefaults,
-    /// Write the JSON Schema of the configuration file.
+    /// Print the JSON Schema of the configuration file.
     PrintSchema,
-    /// Say all that is wrong with a configuration file.
+    /// Check a configuration file and report every error.
     Validate {
-        /// The file.
+        /// Configuration file to check.
         file: PathBuf,
     },
 }
@@ -168,7 +168,7 @@ fn read_file(path: &Path, bytes: &[u8]) -> (Vec<Setting>, Vec<Fault>) {
 
 /// A file that sets every flag that has a default to it, and names the others.
 fn defaults(run: &Command) -> String {
-    let mut out = String::from("# What `cronjob-controller run` does without a file, variables or flags.\n");
+    let mut out = String::from("# The default configuration of `cronjob-controller run`.\n");
     write_defaults(&mut out, run, 0, &places());
     out
 }

@@ -37,7 +37,7 @@ pub(super) fn read(bytes: &[u8], accepts: &dyn Fn(&str, &str) -> bool) -> (Vec<F
         Ok(text) => reading.document(text),
         Err(error) => {
             let before = bytes.iter().take(error.valid_up_to()).filter(|byte| **byte == b'\n').count();
-            reading.wrong(before as u64 + 1, "", "not a text in UTF-8".to_owned());
+            reading.wrong(before as u64 + 1, "", "not valid UTF-8".to_owned());
         }
     }
     (reading.found, reading.wrong)
@@ -71,7 +71,7 @@ impl Node {
             Self::Null => "nothing",
             Self::Switch(_) => "true or false",
             Self::Number(_) => "a number",
-            Self::Text(_) => "a text",
+            Self::Text(_) => "a string",
             Self::List(_) => "a list",
             Self::Map(_) => "fields",
         }
@@ -129,13 +129,13 @@ impl Reading<'_> {
         for (key, node) in entries {
             let line = key.referenced.line();
             let Some(name) = key.value.name() else {
-                self.wrong(line, path, format!("a field's name must be a text, found {}", key.value.told()));
+                self.wrong(line, path, format!("a field name must be a string, found {}", key.value.told()));
                 continue;
             };
             let path = below(path, &name);
             let known = places.iter().find(|(known, _)| *known == name);
             match (lines.get(&name), known) {
-                (Some(first), _) => self.wrong(line, &path, format!("stands twice, first in line {first}")),
+                (Some(first), _) => self.wrong(line, &path, format!("duplicate field, first set in line {first}")),
                 (None, Some((_, place))) => self.visit(&path, node, place),
                 (None, None) => {
                     self.wrong(line, &path, format!("unknown field; the fields here are {}", names(places)));
@@ -191,11 +191,11 @@ fn text(node: &Node, form: Form) -> Result<String, String> {
         (Form::Switches, Node::Map(entries)) => {
             let mut switches = BTreeMap::new();
             for (key, node) in entries {
-                let told = || format!("a name must be a text, found {}", key.value.told());
+                let told = || format!("a name must be a string, found {}", key.value.told());
                 let name = key.value.name().ok_or_else(told)?;
                 let on = text(&node.value, Form::Switch).map_err(|error| format!("{name}: {error}"))?;
                 if switches.insert(name.clone(), on).is_some() {
-                    return Err(format!("{name}: stands twice"));
+                    return Err(format!("{name}: duplicate key"));
                 }
             }
             Ok(switches.iter().map(|(name, on)| format!("{name}={on}")).collect::<Vec<_>>().join(","))
@@ -205,9 +205,9 @@ fn text(node: &Node, form: Form) -> Result<String, String> {
                 Form::Switch => "true or false",
                 Form::Whole => "a whole number",
                 Form::Number => "a number",
-                Form::Text => "a text",
-                Form::List => "a list of texts",
-                Form::Switches => "names with true or false",
+                Form::Text => "a string",
+                Form::List => "a list of strings",
+                Form::Switches => "a map of names to true or false",
             };
             Err(format!("expected {expected}, found {}", node.told()))
         }
@@ -221,8 +221,8 @@ fn is_finite(number: &str) -> bool {
 /// An error of the reader without what it says to programmers.
 fn told(error: &serde_saphyr::Error) -> String {
     match error {
-        serde_saphyr::Error::MultipleDocuments { .. } => "expected one document, found another behind it".to_owned(),
-        serde_saphyr::Error::InvalidScalar { .. } => "not YAML: a value is not what its tag says".to_owned(),
+        serde_saphyr::Error::MultipleDocuments { .. } => "expected one document, found a second".to_owned(),
+        serde_saphyr::Error::InvalidScalar { .. } => "not YAML: a value does not match its tag".to_owned(),
         other => format!("not YAML: {}", other.render_with_formatter(&UserMessageFormatter)),
     }
 }
@@ -345,7 +345,7 @@ mod tests {
         let set = found("leaderElection: {resourceNamespace: on}\n");
         assert_eq!(set[0].1, "leader-elect-resource-namespace=on");
         let told = wrong(&format!("{HEAD}metrics: {{secure: yes}}\n"));
-        assert_eq!(told, ["3 metrics.secure: expected true or false, found a text"]);
+        assert_eq!(told, ["3 metrics.secure: expected true or false, found a string"]);
     }
 
     #[test]
@@ -363,10 +363,10 @@ mod tests {
             wrong(&text),
             [
                 "4 metrics.bindAdress: unknown field; the fields here are bindAddress, secure, tlsCertFile, tlsPrivateKeyFile",
-                "5 metrics.secure: expected true or false, found a text",
+                "5 metrics.secure: expected true or false, found a string",
                 "6 health: expected the fields bindAddress, found a number",
-                "8 logging.level: expected a text, found a number",
-                "10 controllers.enabled: expected a list of texts, found a text",
+                "8 logging.level: expected a string, found a number",
+                "10 controllers.enabled: expected a list of strings, found a string",
                 "12 featureGates: A: expected true or false, found a number",
             ]
             .into_iter()
@@ -385,8 +385,8 @@ mod tests {
         assert_eq!(
             told,
             [
-                "3 leaderElection.leaseDuration: expected a text, found a number; write \"15s\"",
-                "3 leaderElection.resourceName: expected a text, found a number; write \"7\"",
+                "3 leaderElection.leaseDuration: expected a string, found a number; write \"15s\"",
+                "3 leaderElection.resourceName: expected a string, found a number; write \"7\"",
             ]
         );
     }
@@ -409,11 +409,11 @@ mod tests {
         let broken = wrong(&format!("{HEAD}metrics: [\n"));
         assert!(broken.len() == 1 && broken[0].contains(": not YAML: "), "{broken:?}");
         let twice = wrong(&format!("{HEAD}metrics:\n  secure: true\n  secure: false\n"));
-        assert_eq!(twice, ["5 metrics.secure: stands twice, first in line 4"]);
+        assert_eq!(twice, ["5 metrics.secure: duplicate field, first set in line 4"]);
         let twice = wrong(&format!("{HEAD}featureGates: {{A: true, A: true}}\n"));
-        assert_eq!(twice, ["3 featureGates: A: stands twice"]);
+        assert_eq!(twice, ["3 featureGates: A: duplicate key"]);
         let two = wrong(&format!("{HEAD}---\n{HEAD}"));
-        assert_eq!(two, ["4 : expected one document, found another behind it"]);
+        assert_eq!(two, ["4 : expected one document, found a second"]);
     }
 
     #[test]
@@ -442,6 +442,6 @@ mod tests {
     #[test]
     fn bytes_that_are_no_text_are_told_with_their_line() {
         let (_, wrong) = read(&[HEAD.as_bytes(), b"metrics: \xff\n"].concat(), &accepts);
-        assert_eq!(wrong, [Wrong { line: 3, field: String::new(), message: "not a text in UTF-8".to_owned() }]);
+        assert_eq!(wrong, [Wrong { line: 3, field: String::new(), message: "not valid UTF-8".to_owned() }]);
     }
 }

@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 /// The file.
 #[derive(JsonSchema)]
 #[schemars(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(description = "Configuration of `cronjob-controller run`. Flags and environment variables go before it.")]
+#[schemars(description = "Configuration of `cronjob-controller run`. Flags and environment variables override it.")]
 pub(super) struct ControllerConfiguration {
     api_version: ApiVersion,
     kind: Kind,

@@ -222,7 +222,7 @@ fn blocked(asked: &Asked, schedule: &Schedule, zone: Zone, from: WallTime) -> Op
 fn remarks(asked: &Asked, schedule: &Schedule) -> Vec<String> {
     let mut notes = Vec::new();
     if asked.spec.schedule.contains("TZ") {
-        notes.push("the API server refuses TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
+        notes.push("the API server rejects TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
     } else if asked.object.is_some() && asked.spec.time_zone.is_none() && matches!(schedule.timing(), Timing::Fields(_))
     {
         notes.push(format!(
@@ -232,7 +232,7 @@ fn remarks(asked: &Asked, schedule: &Schedule) -> Vec<String> {
     }
     if matches!(schedule.timing(), Timing::Every { .. }) && asked.anchor.is_none() {
         notes.push(
-            "@every counts from the last run, or from the creation before the first; here from the time asked"
+            "@every counts from the last run, or from the creation before the first; here it starts at --from"
                 .to_owned(),
         );
     }

@@ -29,14 +29,14 @@ Examples:
     cronjob-controller next --schedule '30 2 * * *' --time-zone America/New_York --from 2026-03-07
   Every CronJob in a file (both APIs, several documents, lists), as data:
     cronjob-controller next -f cronjobs.yaml -o json
-  Of a cluster:
+  From a cluster:
     kubectl get cronjobs -A -o yaml | cronjob-controller next -f -
 
-The answers are those of the controllers: what robfig/cron's Next gives, its habits at clock
+The times are those that the controllers use. They match robfig/cron, its handling of clock
 changes included. For @every the count starts at the last run or the creation of the CronJob
 where the file has them, else at --from.
 
-Ends with code 2 if a schedule, a zone or a file is not valid; the message is that of the
+Exits with code 2 if a schedule, a zone or a file is not valid; the message is that of the
 controllers' events.")]
 pub struct NextArgs {
     /// Schedule: five fields (minute, hour, day of month, month, day of week), or @hourly, @daily, @weekly, @monthly, @yearly,
@@ -56,15 +56,16 @@ pub struct NextArgs {
     #[arg(short = 'R', long, conflicts_with = "schedule")]
     recursive: bool,
 
-    /// Starts after this instant: RFC 3339 ("2026-03-07T18:00:00-05:00"), or a date, meaning its midnight in the zone of --time-zone. Default: now.
+    /// List times after this one: RFC 3339 ("2026-03-07T18:00:00-05:00"), or a date for midnight in --time-zone.
+    /// Default: now.
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
     from: Option<Moment>,
 
-    /// How many starts to list.
+    /// Number of scheduled times to list.
     #[arg(long, short = 'n', value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=1000))]
     count: u16,
 
-    /// Form of the answer. json and yaml are a list with one entry for each schedule.
+    /// Output format. json and yaml print a list with one entry per schedule.
     #[arg(long, short = 'o', value_name = "FORM", value_enum, default_value_t = Form::Table)]
     output: Form,
 }
@@ -72,7 +73,7 @@ pub struct NextArgs {
 /// Value of `--output`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Form {
-    /// For people.
+    /// Human-readable table.
     Table,
     /// JSON.
     Json,

@@ -49,7 +49,7 @@ fn of_several_instants_in_a_minute_the_first_one_is_shown() {
       Fri 2026-03-06 12:00:20 +00:00  20s
       Fri 2026-03-06 12:01:00 +00:00  1m0s
       Fri 2026-03-06 12:02:00 +00:00  2m0s
-    Note:      @every counts from the last run, or from the creation before the first; here from the time asked
+    Note:      @every counts from the last run, or from the creation before the first; here it starts at --from
     Note:      a Job is named after the minute of its run: of several in a minute only the first one starts
     ");
 }

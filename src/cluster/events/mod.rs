@@ -81,7 +81,7 @@ impl EventRecorder {
             self.metrics.dropped_full.inc();
             let recorded = refused.into_inner();
             let EventContent { reason, ref message, .. } = recorded.event;
-            tracing::warn!(object = %recorded.about.name, reason, message, "event dropped: too many wait, or shut down");
+            tracing::warn!(object = %recorded.about.name, reason, message, "event dropped: the queue is full or shut down");
         }
     }
 }

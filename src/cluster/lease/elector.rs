@@ -48,7 +48,7 @@ pub enum Lost {
     #[error("{0} holds the Lease")]
     To(String),
     /// Another held the Lease while this process was suspended, and gave it back.
-    #[error("another held the Lease in between")]
+    #[error("another replica held the Lease in the meantime")]
     InBetween,
     /// It could not be renewed in time.
     #[error("the Lease was not renewed in time")]
@@ -104,7 +104,7 @@ impl Elector {
             lease_duration_s = lease_duration.as_secs_f64(),
             renew_deadline_s = renew_deadline.as_secs_f64(),
             retry_period_s = retry_period.as_secs_f64(),
-            "takes part in the election of a leader"
+            "starting leader election"
         );
     }
 
@@ -112,7 +112,7 @@ impl Elector {
     pub async fn look(&mut self) {
         match self.api.get(self.election.timing.request_deadline()).await {
             Ok(lease) => _ = self.observe(lease),
-            Err(failure) => tracing::debug!(error = %failure, "the Lease is not known yet"),
+            Err(failure) => tracing::debug!(error = %failure, "cannot read the Lease yet"),
         }
     }
 
@@ -193,7 +193,7 @@ impl Elector {
                     Attempt::Won => break,
                     Attempt::Held { .. } => match self.ended_by_another() {
                         Some(lost) => return lost,
-                        None => tracing::debug!("somebody edits the Lease"),
+                        None => tracing::debug!("the Lease was modified by another client"),
                     },
                     Attempt::Failed(failure) => tracing::warn!(error = %failure, "the Lease was not renewed"),
                 }

@@ -36,12 +36,12 @@ impl LeaderMetrics {
         let it = Self::default();
         registry.register(
             "leader_election_master_status",
-            "Whether this process leads in the election on the Lease of this name (1) or not (0)",
+            "1 if this process holds the named Lease, otherwise 0",
             it.master.clone(),
         );
         registry.register(
             "leader_election_slowpath",
-            "Renewals for which the Lease had to be read first, by its name",
+            "Renewals that had to read the Lease first, by Lease name",
             it.slow_path.clone(),
         );
         it
@@ -109,7 +109,7 @@ impl Leadership {
             if age <= lease_duration + TOLERANCE {
                 return Ok(());
             }
-            Err(format!("believes to lead, but renewed the Lease {} s ago", age.as_secs()))
+            Err(format!("still acting as leader, but last renewed the Lease {} s ago", age.as_secs()))
         });
     }
 
@@ -165,9 +165,9 @@ impl fmt::Display for Leadership {
             _ if renewed.is_some() => write!(f, "this process, {}", self.identity),
             "" => f.write_str("nobody"),
             holder if holder == &*self.identity => {
-                write!(f, "not known; this process, {holder}, led before and stands by")
+                write!(f, "unknown; this process, {holder}, was the leader and is on standby")
             }
-            holder => write!(f, "{holder}, this process stands by"),
+            holder => write!(f, "{holder}, this process is on standby"),
         }
     }
 }
@@ -185,8 +185,8 @@ mod tests {
         leadership.on_renewed(clock.mono(), None);
         assert_eq!(leadership.to_string(), "this process, me");
         leadership.on_ended();
-        assert_eq!(leadership.to_string(), "not known; this process, me, led before and stands by");
+        assert_eq!(leadership.to_string(), "unknown; this process, me, was the leader and is on standby");
         leadership.on_holder("other");
-        assert_eq!(leadership.to_string(), "other, this process stands by");
+        assert_eq!(leadership.to_string(), "other, this process is on standby");
     }
 }

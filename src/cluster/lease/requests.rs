@@ -77,7 +77,11 @@ impl LeaseApi {
         self.count(answer.as_ref().map(|(code, _)| *code), &method, begun);
         let lease = Lease::parse(&answer?.1)?;
         // A proxy's word is no answer: a record without a holder would be taken, and one that is not stored won.
-        if lease.is_stored_as(&self.namespace, &self.name) { Ok(lease) } else { Err(unreadable("another object came")) }
+        if lease.is_stored_as(&self.namespace, &self.name) {
+            Ok(lease)
+        } else {
+            Err(unreadable("the response contains a different object"))
+        }
     }
 
     /// Counts a request that was sent at `begun`; `answer` is the code of a success.
@@ -96,7 +100,7 @@ impl LeaseApi {
 }
 
 fn no_request(error: http::Error) -> ApiFailure {
-    ApiFailure { message: format!("cannot make a request: {error}").into(), ..ApiFailure::default() }
+    ApiFailure { message: format!("cannot build the request: {error}").into(), ..ApiFailure::default() }
 }
 
 /// An open watch of one Lease.
@@ -112,7 +116,7 @@ impl LeaseWatch {
     pub(super) async fn next(&mut self) -> Result<Option<Lease>, String> {
         loop {
             let line = self.lines.next().await.map_err(|error| error.to_string())?;
-            let line = line.ok_or_else(|| "the server ended it".to_owned())?;
+            let line = line.ok_or_else(|| "the server closed the watch".to_owned())?;
             let frame: Frame<'_> = serde_json::from_slice(&line).map_err(|error| error.to_string())?;
             let object = frame.object.get();
             match &*frame.kind {
@@ -120,7 +124,7 @@ impl LeaseWatch {
                 "DELETED" => return Ok(None),
                 "BOOKMARK" => {}
                 "ERROR" => return Err(failure_from_frame(object).to_string()),
-                other => return Err(format!("unknown type of frame: {other}")),
+                other => return Err(format!("unknown watch event type: {other}")),
             }
         }
     }

@@ -56,7 +56,7 @@ impl Elector {
             match self.attempt().await {
                 Attempt::Won => return,
                 Attempt::Failed(failure) => {
-                    tracing::warn!(error = %failure, "cannot stand for election");
+                    tracing::warn!(error = %failure, "cannot acquire the Lease");
                     let again_at = self.api.clock.mono() + self.pause();
                     sleep_until(again_at).await;
                 }
@@ -140,7 +140,7 @@ impl Elector {
         match self.api.watch(held.lease.version(), self.election.timing.request_deadline().min(left)).await {
             Ok(watch) => lookout.watch = Some(watch),
             Err(failure) => {
-                tracing::info!(error = %failure, "the Lease cannot be watched; it is read every now and then")
+                tracing::info!(error = %failure, "cannot watch the Lease; polling instead")
             }
         }
     }
@@ -159,7 +159,7 @@ impl Lookout {
     /// The watch was silent, though there was something to show.
     fn give_up(&mut self, now: Instant) {
         if self.watch.take().is_some() {
-            tracing::info!("the watch of the Lease fell silent; another is opened");
+            tracing::info!("the Lease watch is idle; reconnecting");
             self.reopen_at = now;
         }
     }

@@ -12,7 +12,7 @@ const MAX_LINE_BYTES: usize = 64 << 20;
 #[derive(Debug, Error)]
 pub(crate) enum LinesError {
     /// The connection broke.
-    #[error("the stream broke")]
+    #[error("the stream was interrupted")]
     Broken(#[source] kube::Error),
     /// A line without end.
     #[error("a line of the stream is longer than {MAX_LINE_BYTES} bytes")]

@@ -117,7 +117,7 @@ fn read_page(body: &[u8]) -> Result<Page<'_>, Trouble> {
     let page: Page<'_> = serde_json::from_slice(body).map_err(|e| Trouble::Again(format!("unreadable list: {e}")))?;
     // Else any object would be an empty list, and take out everything.
     if page.metadata.resource_version.is_empty() {
-        return Err(Trouble::Again("the answer is no list: it has no version".to_owned()));
+        return Err(Trouble::Again("the list response has no resourceVersion".to_owned()));
     }
     Ok(page)
 }

@@ -130,7 +130,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             }
             Trouble::Again(why) => (self.pauses.before_resuming(now), why),
             Trouble::NoStreaming(why) => {
-                tracing::info!(resource = %self.options.resource, why, "streamed lists do not work here; paged lists from now on");
+                tracing::info!(resource = %self.options.resource, why, "streaming lists are not supported; using paginated lists");
                 self.streaming = false;
                 return Duration::ZERO;
             }
@@ -150,13 +150,13 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
     fn on_absent(&mut self, now: Instant) -> Duration {
         if !self.health.report().absent {
-            tracing::warn!(resource = %self.options.resource, "the server does not know this kind; waiting for it to appear");
+            tracing::warn!(resource = %self.options.resource, "the API server does not serve this resource; waiting for it to appear");
         }
         self.take_out_all();
         // What the kind's server can do is found out anew when it appears.
         self.streaming = self.options.streamed_lists;
         let pause = self.options.absent_recheck;
-        self.health.on_trouble(Phase::Absent, "the server does not know this kind".into(), now, pause);
+        self.health.on_trouble(Phase::Absent, "the API server does not serve this resource".into(), now, pause);
         pause
     }
 }

@@ -99,7 +99,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Watches that were silent before a list that shows something new have held it back. Without that, silence is nothing to count.
     fn count_held_back(&mut self) {
         for _watch in 0..std::mem::take(&mut self.silent) {
-            tracing::warn!(resource = %self.options.resource, "a watch was silent about what a list shows");
+            tracing::warn!(resource = %self.options.resource, "a relist found changes that the watch missed");
             self.metrics.on_interruption(Interruption::silent);
         }
     }
@@ -108,12 +108,12 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     fn leave_out(&mut self, raw: &RawValue, error: &str) -> Option<String> {
         self.metrics.undecodable.inc();
         let Some(object) = identity(raw) else {
-            tracing::error!(resource = %self.options.resource, error, "left out an object without readable metadata");
+            tracing::error!(resource = %self.options.resource, error, "ignoring an object with invalid metadata");
             // No object has this name: only a list tells whether it is still there.
             self.store.on_unreadable(&ObjectKey::new("", ""));
             return None;
         };
-        tracing::error!(resource = %self.options.resource, object = %object.key, error, "left out an unreadable object");
+        tracing::error!(resource = %self.options.resource, object = %object.key, error, "ignoring an object that cannot be decoded");
         if let Some(last) = self.store.on_unreadable(&object.key) {
             self.tell(Change::Deleted { last });
         }

@@ -79,7 +79,9 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             // A server that does not know streamed lists may ignore the wish and never send the end; that shows as silence.
             let until = watch.dead_at.min(self.clock.mono() + self.options.patience);
             let line = match timeout_at(until, watch.lines.next()).await {
-                Err(_silent) => return Err(Trouble::NoStreaming("no end of the streamed list".into())),
+                Err(_silent) => {
+                    return Err(Trouble::NoStreaming("timed out waiting for the end of the streaming list".into()));
+                }
                 Ok(line) => line.map_err(|e| Trouble::Again(e.to_string()))?,
             };
             let line = line.ok_or_else(|| Trouble::Again("the stream ended before the end of the list".into()))?;
@@ -147,7 +149,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Versions of one server only grow; smaller ones are those of another, or of data restored from a backup.
     pub(super) fn refuse_to_go_back(&self, version: &str) -> Result<(), Trouble> {
         match self.version.as_deref().and_then(|seen| compare_versions(version, seen)) {
-            Some(Ordering::Less) => Err(Trouble::Anew(format!("the server went back to version {version}"))),
+            Some(Ordering::Less) => Err(Trouble::Anew(format!("the server went back to resourceVersion {version}"))),
             _ => Ok(()),
         }
     }
@@ -165,7 +167,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Silence by itself is no trouble: of a quiet kind there may be nothing to show for ten minutes, not even a bookmark where etcd reports
     /// its progress no oftener. So the version is asked for first, and a list made only if the next watch shows nothing as well.
     fn on_silence(&mut self, watch: &Watch) {
-        tracing::debug!(resource = %self.options.resource, "the watch fell silent");
+        tracing::debug!(resource = %self.options.resource, "the watch is idle; reconnecting");
         self.was_cut_off = true;
         self.silent += u32::from(watch.frames == 0);
         if self.silent > 1 {
@@ -176,7 +178,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     fn on_end(&mut self, watch: &Watch) -> Result<(), Trouble> {
         let lasted = self.clock.mono().saturating_duration_since(watch.opened);
         if lasted < TOO_SHORT && !watch.fruitful {
-            return Err(self.on_unopened("the watch ended at once".into()));
+            return Err(self.on_unopened("the watch closed immediately".into()));
         }
         Ok(())
     }
@@ -184,7 +186,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// One frame. While a list is streamed its objects move no version.
     fn on_line(&mut self, line: &Bytes, listing: bool) -> Result<Seen, Trouble> {
         let frame: Frame<'_> = serde_json::from_slice(line).map_err(|e| {
-            let why = format!("unreadable frame: {e}");
+            let why = format!("invalid watch event: {e}");
             // What is no list comes from a proxy while the server is away.
             if listing { Trouble::Again(why) } else { Trouble::Anew(why) }
         })?;
@@ -199,7 +201,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
                 bookmark.map(|b| b.version)
             }
             "ERROR" => return Err(on_error(frame.object.get(), listing)),
-            other => return Err(Trouble::Anew(format!("unknown type of frame: {other}"))),
+            other => return Err(Trouble::Anew(format!("unknown watch event type: {other}"))),
         };
         let mut news = false;
         if !listing && let Some(version) = version.filter(|v| !v.is_empty()) {

@@ -129,7 +129,7 @@ impl Reporter {
 
     /// Counts what must never be.
     pub(super) fn report_breach(&self, cronjob: &CronJob, breach: Breach, call: &Call) {
-        tracing::error!(controller = self.controller, cronjob = %cronjob.key, breach = breach.as_str(), ?call, "this is a bug");
+        tracing::error!(controller = self.controller, cronjob = %cronjob.key, breach = breach.as_str(), ?call, "a request violates an invariant; this is a bug");
         self.metrics.broken(breach);
     }
 }

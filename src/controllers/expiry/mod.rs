@@ -76,7 +76,7 @@ impl ExpiredJobs {
 /// When the Job may be deleted; `None`: never. A Job that ended nobody knows when may not be, until it says when.
 fn due(job: &BatchJob) -> Option<WallTime> {
     expires_at(job).unwrap_or_else(|error| {
-        tracing::warn!(job = %job.key, %error, "not deleted after its end");
+        tracing::warn!(job = %job.key, %error, "cannot evaluate the TTL of a finished Job");
         None
     })
 }
@@ -115,7 +115,7 @@ impl Reconciler for ExpiredJobs {
                 Ok(later) => done(later),
                 Err(failure) => {
                     let retry = retry_after(&failure, refusals);
-                    tracing::warn!(job = %key, error = %failure, ?retry, "cannot be deleted after its end; trying again");
+                    tracing::warn!(job = %key, error = %failure, ?retry, "cannot delete an expired Job; retrying");
                     Next::failed(retry, None)
                 }
             },

@@ -83,7 +83,7 @@ impl Reconciler for Shadows {
             return Next::gone();
         };
         if mail.incomplete {
-            tracing::warn!(cronjob = %key, "changes came too fast to follow; beginning anew with what the caches show");
+            tracing::warn!(cronjob = %key, "too many watch events to follow; restarting from the cache");
             self.judge.forget(actor.ledger.take().map_or(0, |ledger| ledger.cases.len()));
         }
         let begun = actor.ledger.take();

@@ -86,7 +86,7 @@ impl Judge {
             let nothing = || Plan::nothing(ledger.view.clone(), now);
             let plan = plan.unwrap_or_else(nothing);
             let rule = question(ledger, planner, &plan).deleted(&job);
-            let message = format!("{} was deleted, which we would have kept; perhaps by somebody else", job.key.name);
+            let message = format!("{} was deleted, which we would have kept; perhaps by another client", job.key.name);
             let finding = Finding { rule, ..Finding::new(Difference::Deleted, instant_of(&job, now), &plan, message) };
             self.report(&ledger.view.cronjob, finding.of_deletion(&job));
         }
@@ -167,7 +167,7 @@ fn on_seen(ledger: &mut Ledger, planner: &Planner, case: &Case, seen: &SeenJob) 
             Finding { rule, ..Finding::new(Difference::Started, due, &case.plan, message) }
         }
         None if ledger.refused.contains(&due) => {
-            let message = format!("{name} was started after all, when the next instant had come");
+            let message = format!("{name} was started after all, after the next scheduled time");
             Finding::new(Difference::Late, due, &case.plan, message)
         }
         None => {
@@ -204,7 +204,7 @@ fn on_missing(ledger: &mut Ledger, planner: &Planner, case: &Case) -> Finding {
     };
     ledger.started = ledger.started.max(Some(theirs));
     let rule = question(ledger, planner, &case.plan).elsewhere(due, theirs);
-    let message = format!("{} was started in the place of {ours}", seen.job.key.name);
+    let message = format!("{} was started instead of {ours}", seen.job.key.name);
     Finding { rule, ..Finding::new(Difference::Elsewhere, due, &case.plan, message) }.with_job(&seen)
 }
 
@@ -251,7 +251,7 @@ fn unmoved(plan: &Plan) -> String {
         Action::Exists => "a Job of the run's name exists".to_owned(),
         Action::Suspended => "the CronJob is suspended".to_owned(),
         Action::Invalid => "its schedule or zone cannot be used".to_owned(),
-        Action::Start | Action::Replace | Action::None => "we hold no such run due".to_owned(),
+        Action::Start | Action::Replace | Action::None => "no such run is scheduled".to_owned(),
     }
 }
 

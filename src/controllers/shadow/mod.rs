@@ -192,12 +192,7 @@ impl Controller {
         self.feed.cronjobs.synced().await;
         self.jobs.synced().await;
         let (cronjobs, jobs) = (self.feed.cronjobs.len(), self.jobs.len());
-        tracing::info!(
-            controller = self.name,
-            cronjobs,
-            jobs,
-            "caches have synced; watching what the controller in charge does"
-        );
+        tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; observing the active controller");
         self.feed.supervisor.open();
     }
 }

@@ -34,9 +34,9 @@ pub(super) struct ShadowMetrics {
 impl ShadowMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let metrics = Self::default();
-        let help = "Due instants judged in shadow mode, by how the controller in charge differed";
+        let help = "Scheduled times compared in shadow mode, by how the active controller differed";
         registry.register("cron_shadow_instants", help, metrics.instants.clone());
-        let help = "Due instants that the controller in charge decided otherwise, by the rule that explains it";
+        let help = "Scheduled times that the active controller handled differently, by the rule that explains it";
         registry.register("cron_shadow_differences", help, metrics.differences.clone());
         metrics
     }

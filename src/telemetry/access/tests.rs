@@ -110,9 +110,9 @@ async fn who_may_not_is_told_what_is_missing_also_on_pages_that_do_not_exist() {
 #[tokio::test(start_paused = true)]
 async fn without_an_answer_of_the_api_server_the_page_stays_closed() {
     let port = Port::new();
-    let lost = "Internal Server Error: \"/metrics\": no answer from the API server\n";
+    let lost = "Internal Server Error: \"/metrics\": no response from the API server\n";
     assert_eq!(port.ask("/metrics", Some("Bearer lost")).await, (500, lost.to_owned()));
-    let refused = "Internal Server Error: \"/metrics\": the API server refuses to say\n";
+    let refused = "Internal Server Error: \"/metrics\": the API server rejected the review\n";
     assert_eq!(port.ask("/metrics", Some("Bearer mute")).await, (500, refused.to_owned()));
     assert_eq!(port.ask("/metrics", Some("Bearer lost")).await.0, 500);
     assert_eq!(port.asked(), ["whose lost", "whose mute", "may mute get /metrics", "whose lost"]);

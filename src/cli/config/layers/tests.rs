@@ -43,7 +43,7 @@ fn faults(result: Result<Loaded, LoadError>, path: &Path) -> Vec<String> {
 fn the_sandbox_is_not_told_to_run_jobs_and_not_to() {
     let line = ["cronjob-controller", "sandbox", "--job-controller", "--controllers=*,-kubernetes-job"].map(Into::into);
     let told = faults(load(&line, &Environment::of(&[])), Path::new("/no/file"));
-    assert_eq!(told, ["--job-controller, --controllers: one starts kubernetes-job, the other switches it off"]);
+    assert_eq!(told, ["--job-controller, --controllers: one flag enables kubernetes-job and the other disables it"]);
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn a_file_that_leaves_no_controller_to_run_is_refused() {
         ),
         (
             "controllers:\n  enabled: [volcano-cronjob]\nfeatureGates: {VolcanoJobSupport: false}\n",
-            "FILE:5: featureGates: no controller runs: the feature gates switch off all that --controllers names (volcano-cronjob)",
+            "FILE:5: featureGates: no controller runs: the feature gates disable every controller in --controllers (volcano-cronjob)",
         ),
     ] {
         let (_folder, path) = file(body);
@@ -182,8 +182,8 @@ fn a_contradiction_between_settings_is_told_where_one_of_them_stands() {
     assert_eq!(
         told,
         [
-            "FILE:4: metrics.tlsCertFile: needs --tls-private-key-file beside it",
-            "FILE:5: health.bindAddress: :8443 is for metrics and for probes, but probes show no token: take two ports",
+            "FILE:4: metrics.tlsCertFile: requires --tls-private-key-file",
+            "FILE:5: health.bindAddress: :8443 cannot serve both secure metrics and probes, which send no token: use two ports",
             "FILE:7: leaderElection.renewDeadline: the lease duration must be greater than the renew deadline",
         ]
     );
@@ -217,5 +217,5 @@ fn other_commands_know_no_layers() {
 #[test]
 fn a_variable_of_no_flag_is_warned_of() {
     let loaded = loaded(None, &[("CRONJOB_CONTROLLER_KUBE_API_QSP", "1")], &[]).unwrap();
-    assert_eq!(loaded.warnings, ["CRONJOB_CONTROLLER_KUBE_API_QSP is the variable of no flag"]);
+    assert_eq!(loaded.warnings, ["environment variable CRONJOB_CONTROLLER_KUBE_API_QSP does not match any flag"]);
 }
