@@ -1,70 +1,82 @@
-# What `cronjob-controller run` does without a file, variables or flags.
+# The default configuration of `cronjob-controller run`.
 apiVersion: cronjob-controller.config/v1alpha1
 kind: ControllerConfiguration
 clientConnection:
-  # Requests that may go at once before --kube-api-qps holds; at least 1. Without --kube-api-qps it means nothing
+  # Burst allowed above --kube-api-qps; at least 1. Ignored if --kube-api-qps is 0
   burst: 30
-  # Kubeconfig context to use, even in a pod. Default: the kubeconfig's current-context
+  # Kubeconfig context to use, even in a Pod. Default: the kubeconfig's current-context
   # context:
-  # Kubeconfig file. Default: the service account of the pod, else the files in KUBECONFIG, else ~/.kube/config
+  # Kubeconfig file. Default: the Pod's service account, then KUBECONFIG, then ~/.kube/config
   # kubeconfig:
-  # Address of the API server, instead of the one in the kubeconfig ("https://10.0.0.1:6443"). Without any kubeconfig it is asked without credentials
+  # API server URL ("https://10.0.0.1:6443"); overrides the kubeconfig. Without a kubeconfig, requests are anonymous
   # master:
-  # Most requests a second to the API server, not counting watches; 0 is no limit of ours: the server's priority and fairness rules decide, and its 429 answers are obeyed
+  # Maximum requests per second to the API server, excluding watches. 0 leaves throttling to API Priority and Fairness and its 429 responses
   qps: 0
 controllers:
-  # CronJobs that each controller works on at the same time; 1 to 4096
+  # Number of CronJobs that each controller reconciles concurrently; 1 to 4096
   concurrentCronJobSyncs: 256
-  # Jobs that kubernetes-job works on at the same time, and that kubernetes-ttl-after-finished deletes; 1 to 4096
+  # Number of Jobs that kubernetes-job and kubernetes-ttl-after-finished each reconcile concurrently; 1 to 4096
   concurrentJobSyncs: 128
-  # Zone of CronJobs without spec.timeZone, by its IANA name. Default: the variable TZ if it is an IANA name, else UTC
+  # Which CronJobs to run
+  cronJobController: "all"
+  # IANA time zone for CronJobs without spec.timeZone. Default: the TZ environment variable if it is an IANA name, otherwise UTC
   # defaultTimeZone:
-  # Controllers to run: "*" is all that are on by default, "NAME" enables one, "-NAME" disables one
+  # Controllers to run: "*" enables the default ones, "NAME" enables one, "-NAME" disables one
   enabled: ["*"]
-  # Which Jobs kubernetes-job looks after
+  # Jobs with a shorter ttlSecondsAfterFinished get a finalizer until their run is recorded; "0s" turns this off
+  holdJobsBelowTtl: "1h"
+  # Which Jobs kubernetes-job manages
   jobController: "marked"
-  # The name by which spec.managedBy gives a Job to kubernetes-job
+  # The spec.managedBy value that assigns a Job to kubernetes-job
   jobControllerName: "cronjob-controller.dev/job-controller"
-  # spec.managedBy of the Jobs that CronJobs of batch/v1 start, where their template has none; it says which controller runs their Pods. Default: none, which is the built-in one
+  # spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it. Default: unset, which selects the built-in Job controller
   # jobManagedBy:
-  # How long a CronJob waits after an error: "default" at most 30 s, "peers" as in the built-in controller at most 1000 s
+  # Namespaces to watch, comma-separated. Roles in these namespaces are sufficient. Default: all namespaces
+  # namespaces:
+  # Backoff after a failed CronJob reconcile: up to 30 s with "default", up to 1000 s with "peers" (as upstream)
   queueRateLimiter: "default"
-# Features to switch, as NAME=true|false, comma-separated
+  # Store the recent outcomes of each CronJob in its annotation cronjob-controller.dev/history
+  runHistory: true
+# Feature gates, as comma-separated NAME=true|false pairs
 featureGates: {}
 health:
-  # Where /healthz, /livez and /readyz are served, plain HTTP; 0 is off
+  # Address for /healthz, /livez and /readyz (plain HTTP); 0 disables it
   bindAddress: ":8081"
 leaderElection:
-  # Work only while holding a Lease that one replica at a time can hold; "--leader-elect=false" always works, for a single replica
+  # Run the controllers only while holding the leader Lease. Disable this only with a single replica
   leaderElect: true
-  # How long the others wait after the last renewal that they saw before one of them takes over; whole seconds
+  # How long standby replicas wait after the last observed renewal before acquiring the Lease; whole seconds
   leaseDuration: "15s"
-  # How long a leader goes on trying to renew before it stops working; less than the lease duration
+  # How long the leader retries a renewal before it stops leading; less than the lease duration
   renewDeadline: "10s"
-  # Name of the Lease
+  # Name of the Lease. With --namespaces, the default name gets a hash of the list as a suffix
   resourceName: "cronjob-controller"
-  # Namespace of the Lease. Default: that of the pod, else that of the kubeconfig's context
+  # Namespace of the Lease. Default: the namespace of the Pod or of the kubeconfig context
   # resourceNamespace:
-  # Time between two renewals, and between two tries
+  # Interval between attempts to acquire or renew the Lease
   retryPeriod: "2s"
 logging:
-  # Form of a log line: text or json. Lines go to standard error
+  # Log format: text or json. Logs go to standard error
   format: "text"
-  # Level (error, warn, info, debug, trace, off), or levels for parts of the program ("warn,cronjob_controller::cluster=debug")
+  # Log level (error, warn, info, debug, trace, off), or levels per module ("warn,cronjob_controller::cluster=debug")
   level: "info"
 metrics:
-  # Where /metrics, /statusz and /flagz are served: ":PORT" is every address, 0 is off
+  # Address for /metrics, /statusz and /flagz. ":PORT" listens on all interfaces; 0 disables it
   bindAddress: ":8443"
-  # Serve metrics over TLS, to whoever the API server knows by bearer token and lets get the path
+  # Which CronJobs have metrics of their own
+  perCronJob: "all"
+  # Maximum number of CronJobs with metrics of their own. Unhealthy ones are exported first
+  perCronJobLimit: 1000
+  # Serve metrics over HTTPS. Clients need a bearer token with get permission on the path
   secure: true
-  # PEM file with the certificate of the metrics port, and those between it and the root. Default: a certificate made at the start, signed by itself
+  # PEM file with the certificate chain of the metrics port. Default: a self-signed certificate
   # tlsCertFile:
-  # PEM file with the private key that belongs to --tls-cert-file
+  # PEM file with the private key for --tls-cert-file
   # tlsPrivateKeyFile:
 shadow:
-  # Watch and decide, but write nothing, and report where the controller in charge does otherwise than this one would
+  # Write nothing to the cluster, and report where the active controller behaves differently from this one
   enabled: false
-  # Where the records of --shadow go, one JSON object a line: a file that is appended to, or "-" for standard output
+  # File that --shadow appends its JSON lines to, or "-" for standard output
   report: "-"
-# How long steps in flight may take after SIGTERM before they are cut off. Keep it at least 10 s below the pod's terminationGracePeriodSeconds: their events and the hand-over come after it
+# How long running reconciles may continue after SIGTERM
 shutdownBudget: "25s"
