@@ -362,7 +362,7 @@ mod tests {
         assert_eq!(
             wrong(&text),
             [
-                "4 metrics.bindAdress: unknown field; the fields here are bindAddress, secure, tlsCertFile, tlsPrivateKeyFile",
+                "4 metrics.bindAdress: unknown field; the fields here are bindAddress, perCronJob, perCronJobLimit, secure, tlsCertFile, tlsPrivateKeyFile",
                 "5 metrics.secure: expected true or false, found a string",
                 "6 health: expected the fields bindAddress, found a number",
                 "8 logging.level: expected a string, found a number",

@@ -84,6 +84,7 @@ fn every_flag_is_reached_from_the_file_and_from_its_variable() {
         ("controllers: {jobController: marked}", "job-controller", "marked"),
         ("controllers: {jobControllerName: acme.io/x}", "job-controller-name", "acme.io/x"),
         ("controllers: {jobManagedBy: acme.io/y}", "job-managed-by", "acme.io/y"),
+        ("controllers: {namespaces: [a, b]}", "namespaces", "a,b"),
         ("controllers: {queueRateLimiter: peers}", "queue-rate-limiter", "peers"),
         ("controllers: {cronJobController: marked}", "cronjob-controller", "marked"),
         ("controllers: {runHistory: false}", "run-history", "false"),
@@ -141,7 +142,7 @@ fn all_faults_are_told_where_they_stand() {
     assert_eq!(
         told,
         [
-            "FILE:4: metrics.bindAdress: unknown field; the fields here are bindAddress, secure, tlsCertFile, tlsPrivateKeyFile",
+            "FILE:4: metrics.bindAdress: unknown field; the fields here are bindAddress, perCronJob, perCronJobLimit, secure, tlsCertFile, tlsPrivateKeyFile",
             "FILE:6: logging.format: \"xml\" is not a log format: text or json",
             "FILE:8: controllers.queueRateLimiter: invalid value 'none' for '--queue-rate-limiter <LIMITER>' [possible values: default, peers]",
             "FILE:9: controllers.concurrentCronJobSyncs: concurrent-cron-job-syncs must be greater than 0, but got 0",
