@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::controllers::shadow::{Record, Report, Shadow, Summary};
-use crate::controllers::{Options, Registration, Setup};
+use crate::controllers::{Options, Registration, RunOptions, Setup};
 
 /// Lines that wait for a slow reader; some 50 MB. Beyond, records are dropped and counted.
 const MOST_WAITING: usize = 100_000;
@@ -29,13 +29,13 @@ const MOST_WAITING: usize = 100_000;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Shadow mode")]
 pub struct ShadowArgs {
-    /// Watch and decide, but write nothing, and report where the controller in charge does otherwise than this one would.
+    /// Write nothing to the cluster, and report where the active controller behaves differently from this one.
     ///
-    /// Needs no rights but get, list and watch on CronJobs and Jobs. There is no leader election.
+    /// Needs only get, list and watch permissions on CronJobs and Jobs. Disables leader election.
     #[arg(long, value_name = "BOOL", default_value_t = false, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub shadow: bool,
 
-    /// Where the records of --shadow go, one JSON object a line: a file that is appended to, or "-" for standard output.
+    /// File that --shadow appends its JSON lines to, or "-" for standard output.
     #[arg(long, value_name = "FILE", default_value = "-")]
     pub shadow_report: Destination,
 }
@@ -95,7 +95,7 @@ impl Lines {
     fn put(&self, report: &impl Serialize) {
         let Some(line) = line_of(report) else { return };
         if self.lines.try_send(line).is_err() && self.dropped.fetch_add(1, Ordering::Relaxed) == 0 {
-            tracing::error!("the report is not read fast enough, or not at all: records are dropped");
+            tracing::error!("the report output is blocked or too slow; dropping records");
         }
     }
 }
@@ -129,6 +129,7 @@ pub(super) fn prepare(
     to: &Destination,
     setup: Setup,
     options: Options,
+    run_options: RunOptions,
     controllers: &[&Registration],
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = anyhow::Result<()>> + use<>> {
@@ -139,13 +140,13 @@ pub(super) fn prepare(
         tokio::task::spawn_blocking(move || write(out, waiting).inspect_err(|_| unwritable.cancel()));
     tracing::info!(to, "shadow mode: nothing is written to the cluster; records go to the report");
     let report = Arc::new(Lines::new(lines));
-    let shadow = Shadow::new(setup, options, controllers, report);
+    let shadow = Shadow::with_run_options(setup, options, run_options, controllers, report);
     Ok(async move {
         // The report, and with it the channel, goes when this has ended.
         shadow.run(stop).await;
         writer
             .await
-            .context("the writer of the report ended")?
+            .context("the report writer failed")?
             .with_context(|| format!("cannot write to {to} (--shadow-report)"))
     })
 }

@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 /// The file.
 #[derive(JsonSchema)]
 #[schemars(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(description = "Configuration of `cronjob-controller run`. Flags and environment variables go before it.")]
+#[schemars(description = "Configuration of `cronjob-controller run`. Flags and environment variables override it.")]
 pub(super) struct ControllerConfiguration {
     api_version: ApiVersion,
     kind: Kind,
@@ -76,6 +76,8 @@ struct Controllers {
     job_controller_name: Option<String>,
     #[schemars(extend("x-flag" = "job-managed-by"))]
     job_managed_by: Option<String>,
+    #[schemars(extend("x-flag" = "namespaces"))]
+    namespaces: Option<Vec<String>>,
     #[schemars(extend("x-flag" = "queue-rate-limiter"))]
     queue_rate_limiter: Option<String>,
     #[schemars(extend("x-flag" = "run-history"))]

@@ -247,7 +247,7 @@ fn remarks(asked: &Asked, interval_s: Option<i64>) -> Vec<String> {
         notes.push(format!("the calendar is not applied: add the labelled ConfigMap {key} with -f"));
     }
     if asked.cronjob.spec.schedule.contains("TZ") {
-        notes.push("the API server refuses TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
+        notes.push("the API server rejects TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
     } else if asked.object.is_some() && asked.cronjob.spec.time_zone.is_none() && interval_s.is_none() {
         notes.push(format!(
             "spec.timeZone is not set: read in the controller's zone, here {}",
@@ -256,7 +256,7 @@ fn remarks(asked: &Asked, interval_s: Option<i64>) -> Vec<String> {
     }
     if interval_s.is_some() && asked.anchor().is_none() {
         notes.push(
-            "@every counts from the last run, or from the creation before the first; here from the time asked"
+            "@every counts from the last run, or from the creation before the first; here it starts at --from"
                 .to_owned(),
         );
     }

@@ -39,12 +39,13 @@ impl Trouble {
             format!("{} {}: {}", failure.code, failure.reason, failure.message)
         };
         match failure.code {
+            403 => Self::Again(format!("{text} (check the RBAC permissions, and that a watched namespace exists)")),
             404 => Self::Absent,
             410 => Self::Expired(text),
             429 => Self::Throttled(failure.retry_after.unwrap_or_default(), text),
             // Servers in trouble, and what stands before one that is away: it sends us elsewhere, or has codes of its own (521). Among
             // them 504: the server has not seen the version that we ask for, yet or any more; its version will tell.
-            0 | 300..=399 | 401 | 403 | 408 | 500.. => Self::Again(text),
+            0 | 300..=399 | 401 | 408 | 500.. => Self::Again(text),
             _ => Self::Anew(text),
         }
     }
@@ -129,7 +130,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             }
             Trouble::Again(why) => (self.pauses.before_resuming(now), why),
             Trouble::NoStreaming(why) => {
-                tracing::info!(resource = %self.options.resource, why, "streamed lists do not work here; paged lists from now on");
+                tracing::info!(resource = %self.options.resource, why, "streaming lists are not supported; using paginated lists");
                 self.streaming = false;
                 return Duration::ZERO;
             }
@@ -149,13 +150,13 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
     fn on_absent(&mut self, now: Instant) -> Duration {
         if !self.health.report().absent {
-            tracing::warn!(resource = %self.options.resource, "the server does not know this kind; waiting for it to appear");
+            tracing::warn!(resource = %self.options.resource, "the API server does not serve this resource; waiting for it to appear");
         }
         self.take_out_all();
         // What the kind's server can do is found out anew when it appears.
         self.streaming = self.options.streamed_lists;
         let pause = self.options.absent_recheck;
-        self.health.on_trouble(Phase::Absent, "the server does not know this kind".into(), now, pause);
+        self.health.on_trouble(Phase::Absent, "the API server does not serve this resource".into(), now, pause);
         pause
     }
 }
