@@ -18,6 +18,7 @@ pub mod jobs;
 pub mod latest;
 mod lru;
 mod manifest;
+mod migration;
 pub mod model;
 pub mod reconcile;
 #[cfg(feature = "sandbox")]

@@ -61,6 +61,11 @@ const ROOMS: &[Room] = &[
         never: &["axum", "clap"],
     },
     Room {
+        name: "migration",
+        may_use: &["model", "clock", "api", "reconcile", "cluster", "controllers::managed_by"],
+        never: &["axum", "clap"],
+    },
+    Room {
         name: "cli",
         may_use: &[
             "model",
@@ -78,6 +83,7 @@ const ROOMS: &[Room] = &[
             "cluster",
             "sandbox",
             "controllers",
+            "migration",
         ],
         never: &[],
     },

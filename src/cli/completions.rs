@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use clap::{Args, CommandFactory};
+use clap::Args;
 use clap_complete::Shell;
 
 /// Arguments of `completions`.
@@ -16,7 +16,7 @@ pub struct CompletionsArgs {
 /// Writes the script to standard output.
 pub fn execute(args: &CompletionsArgs) -> ExitCode {
     let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut super::Args::command(), "cronjob-controller", &mut script);
+    clap_complete::generate(args.shell, &mut super::command(), "cronjob-controller", &mut script);
     match super::print(&script) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => super::failed(&error.into()),
@@ -31,7 +31,7 @@ mod tests {
     fn every_shell_gets_a_script_that_knows_the_commands() {
         for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
             let mut script = Vec::new();
-            clap_complete::generate(shell, &mut super::super::Args::command(), "cronjob-controller", &mut script);
+            clap_complete::generate(shell, &mut super::super::command(), "cronjob-controller", &mut script);
             let script = String::from_utf8(script).unwrap();
             assert!(script.contains("completions") && script.contains("time-zone"), "{shell}");
         }

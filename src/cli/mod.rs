@@ -7,9 +7,10 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 use clap::builder::Styles;
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::config::{Environment, Loaded};
+use self::migration::MigrationCommand;
 use self::terminal::print;
 use crate::schedule::TZDB_VERSION;
 
@@ -19,6 +20,7 @@ pub mod controller;
 pub mod election;
 pub mod logging;
 pub mod manifests;
+mod migration;
 pub mod next;
 mod process;
 pub mod run;
@@ -83,14 +85,26 @@ pub enum Command {
     Completions(completions::CompletionsArgs),
 }
 
+/// The whole command line: [`Args`] and the commands that are not variants of [`Command`].
+fn command() -> clap::Command {
+    MigrationCommand::augment_subcommands(Args::command())
+}
+
 /// Reads the command line of this process and does what it says.
 pub fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
     // Without styles, any control character in a usage error comes from the input.
-    let matches = Args::command().styles(Styles::plain()).try_get_matches_from(&line);
-    if let Some(error) = matches.as_ref().err().filter(|error| error.use_stderr()) {
-        terminal::usage_error(error, &line);
-        return ExitCode::from(INVALID_INPUT);
+    let matches = match command().styles(Styles::plain()).try_get_matches_from(&line) {
+        Ok(matches) => matches,
+        Err(error) if error.use_stderr() => {
+            terminal::usage_error(&error, &line);
+            return ExitCode::from(INVALID_INPUT);
+        }
+        // Prints the help or the version, with styles, and exits.
+        Err(_) => command().get_matches_from(&line),
+    };
+    if matches.subcommand_name().is_some_and(MigrationCommand::has_subcommand) {
+        return on_runtime(async { migration::execute(MigrationCommand::from_arg_matches(&matches)?).await });
     }
     let Loaded { args, run, flags, warnings } = match config::load(&line, &Environment::of_process()) {
         Ok(loaded) => loaded,
@@ -99,7 +113,7 @@ pub fn main() -> ExitCode {
     match args.command {
         Command::Run(args) => on_runtime(run::execute(*args, run, flags, warnings)),
         #[cfg(feature = "sandbox")]
-        Command::Sandbox(args) => on_runtime(sandbox::run(*args, matches.as_ref().is_ok_and(sandbox::is_recursive))),
+        Command::Sandbox(args) => on_runtime(sandbox::run(*args, sandbox::is_recursive(&matches))),
         Command::Next(args) => next::execute(&args),
         Command::Config(args) => config::execute(&args),
         Command::Completions(args) => completions::execute(&args),
@@ -149,12 +163,12 @@ mod tests {
 
     #[test]
     fn the_command_line_is_sound() {
-        Args::command().debug_assert();
+        command().debug_assert();
     }
 
     #[test]
     fn every_flag_explains_itself() {
-        for command in Args::command().get_subcommands() {
+        for command in command().get_subcommands() {
             for arg in command.get_arguments() {
                 assert!(arg.get_help().is_some(), "{} {} has no help", command.get_name(), arg.get_id());
             }
@@ -189,7 +203,7 @@ mod tests {
 
     #[test]
     fn the_version_names_the_zone_data() {
-        let version = Args::command().render_version();
+        let version = command().render_version();
         assert_eq!(version, format!("cronjob-controller {} (tzdb {TZDB_VERSION})\n", env!("CARGO_PKG_VERSION")));
     }
 }

@@ -15,7 +15,6 @@ pub(super) fn print(text: &[u8]) -> io::Result<()> {
 }
 
 /// Writes exactly one line to standard output.
-#[cfg(feature = "sandbox")]
 pub(super) fn line(text: impl Display) -> io::Result<()> {
     writeln!(io::stdout().lock(), "{}", escape::line(&text.to_string()))
 }

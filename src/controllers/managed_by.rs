@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Options, Registration, Serves};
 
 /// The first release in which the feature gate `JobManagedBy` is on by default.
-const STORED_SINCE: (u32, u32) = (1, 32);
+pub(crate) const STORED_SINCE: (u32, u32) = (1, 32);
 
 /// The timeout of a version request, and the delay before the next attempt.
 const RETRY: Duration = Duration::from_secs(30);
@@ -36,7 +36,7 @@ pub(super) async fn check(client: kube::Client) {
 }
 
 /// Major and minor of a version such as `v1.31.4-eks-2d5f260`.
-fn release(version: &str) -> Option<(u32, u32)> {
+pub(crate) fn release(version: &str) -> Option<(u32, u32)> {
     let mut parts = version.strip_prefix('v')?.split('.');
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }

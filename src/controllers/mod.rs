@@ -12,7 +12,7 @@ mod controller;
 mod cronjob;
 mod expiry;
 mod job;
-mod managed_by;
+pub(crate) mod managed_by;
 mod manager;
 mod object_recorder;
 mod readiness;

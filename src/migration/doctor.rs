@@ -1,0 +1,127 @@
+//! `doctor`: read-only checks of an installation and of the objects that depend on it.
+
+use std::collections::BTreeSet;
+
+use anyhow::Context;
+use chrono::TimeDelta;
+
+use super::installation::{EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions};
+use super::objects::{CronJobEntry, JobEntry};
+use super::{Client, Installation, Report, Scope, Selection};
+use crate::controllers::managed_by;
+use crate::model::{Adoption, Flavor, ObjectKey, RUN_FINALIZER};
+
+const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
+
+/// A working controller removes the finalizer of a finished or deleted Job well within this time.
+const FINALIZER_GRACE: TimeDelta = TimeDelta::minutes(2);
+
+/// Checks the server version, the leader, the permissions of `account`, the CronJobs' marks and the Jobs' finalizers.
+pub(crate) async fn check_installation(
+    client: &Client,
+    scope: &Scope,
+    installation: &Installation,
+    account: &ObjectKey,
+    report: &dyn Report,
+) -> anyhow::Result<()> {
+    check_version(client, report).await?;
+    let (lease, leader) = (&installation.lease, installation.leader(client).await);
+    match &leader {
+        Ok(Some(holder)) => report.info(format!("leader: {holder}")),
+        Ok(None) => report.error(format!("no controller holds the Lease {lease}; check the Deployment, or --lease")),
+        Err(failure) => report.warning(format!("cannot check the leader: {failure}")),
+    }
+    let cronjobs = scope.cronjobs(client, &Selection::All, report).await?;
+    let jobs = scope.jobs(client, report).await?;
+
+    let mut flavors: BTreeSet<Flavor> = cronjobs.iter().map(|entry| entry.flavor).collect();
+    flavors.insert(scope.api.unwrap_or(Flavor::Kubernetes));
+    let mut rules: Vec<Rule> = flavors.into_iter().flat_map(cronjob_rules).chain([EVENT_RULE]).collect();
+    if jobs.iter().any(|job| job.managed_by.as_ref() == Some(&installation.job_controller)) {
+        rules.extend(JOB_CONTROLLER_RULES);
+    }
+    for namespace in scope.namespaces.iter().map(Option::as_deref) {
+        let place = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
+        match missing_permissions(client, account, namespace, &rules).await {
+            Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {place}")),
+            Ok(missing) => report.error(format!("service account {account} lacks in {place}: {}", missing.join(", "))),
+            Err(failure) => report.warning(format!("cannot check the permissions in {place}: {failure}")),
+        }
+    }
+
+    check_marks(&cronjobs, report);
+    let (is_down, now) = (matches!(leader, Ok(None)), installation.clock.wall());
+    let is_stuck = |job: &&JobEntry| is_down || job.ended.is_some_and(|ended| now - ended > FINALIZER_GRACE);
+    report_dependent_jobs(jobs.iter().filter(is_stuck), installation, report);
+    Ok(())
+}
+
+/// Reports each object that would be stranded without the installation.
+pub(crate) async fn check_uninstall(
+    client: &Client,
+    scope: &Scope,
+    installation: &Installation,
+    report: &dyn Report,
+) -> anyhow::Result<()> {
+    let manager = &installation.job_controller;
+    for entry in scope.cronjobs(client, &Selection::All, report).await? {
+        if entry.marks.is_parked() {
+            report.error(format!("{entry} is adopted and would not run; run `cronjob-controller release`"));
+        }
+        if entry.managed_by.as_ref() == Some(manager) {
+            report.error(format!("{entry} gives its Jobs to {manager}; remove spec.jobTemplate.spec.managedBy"));
+        }
+    }
+    report_dependent_jobs(scope.jobs(client, report).await?.iter(), installation, report);
+    Ok(())
+}
+
+async fn check_version(client: &Client, report: &dyn Report) -> anyhow::Result<()> {
+    let info = client.get("/version").await.context("cannot read the API server's version")?;
+    let version = info["gitVersion"].as_str().unwrap_or_default();
+    match managed_by::release(version) {
+        None => report.warning(format!("cannot parse the API server's version {version:?}")),
+        Some(release) if release < OLDEST_SUPPORTED => {
+            let (major, minor) = OLDEST_SUPPORTED;
+            report.error(format!("Kubernetes {version} is not supported; use {major}.{minor} or newer"));
+        }
+        Some(release) if release < managed_by::STORED_SINCE => report.warning(format!(
+            "Kubernetes {version} drops spec.managedBy by default, so the built-in Job controller starts the Pods"
+        )),
+        Some(_) => report.info(format!("version: Kubernetes {version}")),
+    }
+    Ok(())
+}
+
+fn check_marks(cronjobs: &[CronJobEntry], report: &dyn Report) {
+    let adopted = cronjobs.iter().filter(|entry| entry.marks.adoption() == Adoption::Marked).count();
+    report.info(format!("CronJobs: {adopted} of {} adopted", cronjobs.len()));
+    for entry in cronjobs {
+        // With nothing adopted, the installation may be in `all` mode, where 0 is a valid deadline.
+        if adopted == 0 && entry.marks.adoption() == Adoption::DeadlineOnly && !entry.marks.is_parked() {
+            report.warning(format!("{entry} runs only with --cronjob-controller=all: its starting deadline is 0"));
+        } else if let Some(problem) = entry.marks.adoption().problem() {
+            report.error(format!("{entry} is half-adopted. {problem}"));
+        }
+        if let Err(error) = entry.marks.deadline_s() {
+            report.error(format!("{entry}: {error}"));
+        }
+    }
+}
+
+fn report_dependent_jobs<'a>(
+    jobs: impl Iterator<Item = &'a JobEntry>,
+    Installation { job_controller, .. }: &Installation,
+    report: &dyn Report,
+) {
+    for entry in jobs {
+        if entry.job.finalizer.is_some() {
+            report.error(format!(
+                "{entry} still has the finalizer {RUN_FINALIZER}; `cronjob-controller release --all` removes it"
+            ));
+        }
+        if entry.depends_on(job_controller) {
+            report.error(format!("{entry} is unfinished and only {job_controller} can run it"));
+        }
+    }
+}

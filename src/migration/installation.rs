@@ -1,0 +1,91 @@
+//! What the API server knows about an installation: its leader and its permissions.
+
+use chrono::{DateTime, TimeDelta};
+use serde_json::json;
+
+use super::client::{Client, encoded};
+use crate::api::wire;
+use crate::clock::Clock;
+use crate::model::{ApiFailure, Flavor, ObjectKey};
+
+/// How far this machine's clock may be ahead of the leader's.
+const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
+
+pub(crate) struct Installation {
+    pub(crate) lease: ObjectKey,
+    /// The `spec.managedBy` of its Job controller.
+    pub(crate) job_controller: String,
+    pub(crate) clock: Clock,
+}
+
+impl Installation {
+    /// The holder of the Lease, unless it has expired.
+    pub(super) async fn leader(&self, client: &Client) -> Result<Option<String>, ApiFailure> {
+        let (namespace, name) = (encoded(&self.lease.namespace), encoded(&self.lease.name));
+        let lease = client.find(&format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}")).await?;
+        Ok(lease.and_then(|lease| {
+            let spec = &lease["spec"];
+            let renewed = DateTime::parse_from_rfc3339(spec["renewTime"].as_str()?).ok()?;
+            let duration = TimeDelta::try_seconds(spec["leaseDurationSeconds"].as_i64()?)?;
+            let is_valid = self.clock.wall().signed_duration_since(renewed) - CLOCK_SKEW <= duration;
+            spec["holderIdentity"].as_str().filter(|holder| is_valid && !holder.is_empty()).map(str::to_owned)
+        }))
+    }
+}
+
+/// API group, resource and verbs.
+pub(super) type Rule = (&'static str, &'static str, &'static [&'static str]);
+
+pub(super) const EVENT_RULE: Rule = ("", "events", &["create", "patch"]);
+
+pub(super) const JOB_CONTROLLER_RULES: [Rule; 3] = [
+    ("batch", "jobs/status", &["patch"]),
+    ("batch", "jobs/finalizers", &["update"]),
+    ("", "pods", &["list", "watch", "create", "patch", "delete"]),
+];
+
+pub(super) fn cronjob_rules(flavor: Flavor) -> [Rule; 4] {
+    let group = wire(flavor).group;
+    [
+        match flavor {
+            Flavor::Kubernetes => (group, "cronjobs", &["get", "list", "watch"]),
+            Flavor::Volcano => (group, "cronjobs", &["get", "list", "watch", "patch"]),
+        },
+        (group, "cronjobs/status", &["patch"]),
+        (group, "cronjobs/finalizers", &["update"]),
+        (group, "jobs", &["get", "list", "watch", "create", "patch", "delete"]),
+    ]
+}
+
+/// The permissions in `rules` that a service account lacks, in one namespace or cluster-wide.
+pub(super) async fn missing_permissions(
+    client: &Client,
+    account: &ObjectKey,
+    namespace: Option<&str>,
+    rules: &[Rule],
+) -> Result<Vec<String>, ApiFailure> {
+    const API: &str = "/apis/authorization.k8s.io/v1";
+    // The administrator of a namespace may create only local reviews.
+    let path = match namespace {
+        Some(namespace) => format!("{API}/namespaces/{}/localsubjectaccessreviews", encoded(namespace)),
+        None => format!("{API}/subjectaccessreviews"),
+    };
+    let user = format!("system:serviceaccount:{}:{}", account.namespace, account.name);
+    let own_group = format!("system:serviceaccounts:{}", account.namespace);
+    let groups = ["system:authenticated", "system:serviceaccounts", &own_group];
+    let mut missing = Vec::new();
+    for &(group, target, verbs) in rules {
+        let (resource, subresource) = target.split_once('/').unwrap_or((target, ""));
+        for verb in verbs {
+            let attributes = json!({
+                "namespace": namespace, "group": group, "resource": resource, "subresource": subresource, "verb": verb,
+            });
+            let spec = json!({"user": user, "groups": groups, "resourceAttributes": attributes});
+            let review = json!({"metadata": {"namespace": namespace}, "spec": spec});
+            if client.review(&path, &review).await?["status"]["allowed"] != true {
+                missing.push(format!("{verb} {target} ({})", if group.is_empty() { "core" } else { group }));
+            }
+        }
+    }
+    Ok(missing)
+}

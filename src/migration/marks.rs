@@ -1,0 +1,118 @@
+//! The fields that decide which controller runs a CronJob, and their values after `adopt` and `release`.
+
+use anyhow::Context;
+use serde_json::{Value, json};
+
+use crate::model::{Adoption, DEADLINE_ANNOTATION, HISTORY_ANNOTATION, MANAGED_LABEL};
+
+const PREFIX: &str = "cronjob-controller.dev/";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Marks {
+    label: Option<String>,
+    spec_deadline_s: Option<i64>,
+    annotated_deadline: Option<String>,
+    /// Keys of the annotations that only this controller applies.
+    pub(super) policies: Vec<String>,
+}
+
+impl Marks {
+    pub(super) fn of(cronjob: &Value) -> Self {
+        let annotations = &cronjob["metadata"]["annotations"];
+        let keys = annotations.as_object().into_iter().flat_map(|map| map.keys());
+        let is_policy =
+            |key: &str| key.starts_with(PREFIX) && ![HISTORY_ANNOTATION, DEADLINE_ANNOTATION].contains(&key);
+        Self {
+            label: cronjob["metadata"]["labels"][MANAGED_LABEL].as_str().map(str::to_owned),
+            spec_deadline_s: cronjob["spec"]["startingDeadlineSeconds"].as_i64(),
+            annotated_deadline: annotations[DEADLINE_ANNOTATION].as_str().map(str::to_owned),
+            policies: keys.filter(|key| is_policy(key)).cloned().collect(),
+        }
+    }
+
+    pub(super) fn adoption(&self) -> Adoption {
+        Adoption::of(self.label.as_deref(), self.spec_deadline_s)
+    }
+
+    /// Whether the spec's deadline of 0 stands in for another deadline, or for none.
+    pub(super) fn is_parked(&self) -> bool {
+        self.adoption() == Adoption::Marked || self.spec_deadline_s == Some(0) && self.annotated_deadline.is_some()
+    }
+
+    /// Why the CronJob is adopted only by name.
+    pub(super) fn exclusion(&self) -> Option<String> {
+        if self.label.as_deref() == Some("false") {
+            return Some(format!("it has the label {MANAGED_LABEL}=false"));
+        }
+        let is_dormant = self.spec_deadline_s == Some(0) && !self.is_parked();
+        is_dormant.then(|| "spec.startingDeadlineSeconds is 0, so the built-in controller never runs it".to_owned())
+    }
+
+    /// The real deadline. One in the spec wins: a manifest has set it, and the built-in controller applies it.
+    pub(super) fn deadline_s(&self) -> anyhow::Result<Option<i64>> {
+        if self.spec_deadline_s.is_some() && !self.is_parked() {
+            return Ok(self.spec_deadline_s);
+        }
+        let parse = |text: &str| {
+            let seconds = text.trim().parse().ok().filter(|seconds| *seconds >= 0);
+            seconds.with_context(|| format!("annotation {DEADLINE_ANNOTATION}: {text:?} is not a number of seconds"))
+        };
+        self.annotated_deadline.as_deref().map(parse).transpose()
+    }
+
+    pub(super) fn adopted(&self) -> anyhow::Result<Self> {
+        let annotated_deadline = self.deadline_s()?.map(|seconds| seconds.to_string());
+        Ok(Self { label: Some("true".to_owned()), spec_deadline_s: Some(0), annotated_deadline, ..self.clone() })
+    }
+
+    pub(super) fn released(&self) -> anyhow::Result<Self> {
+        let label = self.label.clone().filter(|value| value != "true");
+        Ok(Self { label, spec_deadline_s: self.deadline_s()?, annotated_deadline: None, ..self.clone() })
+    }
+
+    /// A merge patch that sets or removes each field.
+    pub(super) fn patch(&self) -> Value {
+        json!({
+            "metadata": {
+                "labels": {MANAGED_LABEL: self.label},
+                "annotations": {DEADLINE_ANNOTATION: self.annotated_deadline},
+            },
+            "spec": {"startingDeadlineSeconds": self.spec_deadline_s},
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn marks(label: Option<&str>, spec_deadline_s: Option<i64>, annotation: Option<&str>) -> Marks {
+        let (label, annotated_deadline) = (label.map(str::to_owned), annotation.map(str::to_owned));
+        Marks { label, spec_deadline_s, annotated_deadline, policies: Vec::new() }
+    }
+
+    #[test]
+    fn release_undoes_adopt_and_both_can_be_repeated() {
+        for deadline_s in [None, Some(0), Some(300)] {
+            let original = marks(None, deadline_s, None);
+            let adopted = original.adopted().unwrap();
+            assert_eq!(adopted.adoption(), Adoption::Marked);
+            assert_eq!(adopted.adopted().unwrap(), adopted);
+            assert_eq!(adopted.released().unwrap(), original);
+            assert_eq!(original.released().unwrap(), original);
+        }
+    }
+
+    #[test]
+    fn a_half_adopted_cronjob_keeps_its_real_deadline() {
+        for (half, deadline_s) in [
+            (marks(Some("true"), Some(60), Some("300")), Some(60)),
+            (marks(Some("true"), None, Some("300")), Some(300)),
+            (marks(Some("true"), None, None), None),
+            (marks(None, Some(0), Some("300")), Some(300)),
+        ] {
+            assert_eq!(half.released().unwrap(), marks(None, deadline_s, None));
+            assert_eq!(half.adopted().unwrap().deadline_s().unwrap(), deadline_s);
+        }
+    }
+}

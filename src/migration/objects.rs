@@ -1,0 +1,183 @@
+//! Selects, reads and updates the CronJobs and Jobs of both APIs.
+
+use std::fmt;
+
+use anyhow::{Context, bail};
+use serde_json::Value;
+
+use super::Report;
+use super::client::{Client, MERGE_PATCH};
+use super::marks::Marks;
+use crate::api::{DecodeError, decode_cronjob, decode_job_object, wire};
+use crate::model::{CronJob, Flavor, JobObject, WallTime};
+
+const CONFLICT_RETRIES: usize = 8;
+
+/// Where a command looks.
+pub(crate) struct Scope {
+    /// `None` selects every API that the server has.
+    pub(crate) api: Option<Flavor>,
+    /// An entry of `None` stands for all namespaces.
+    pub(crate) namespaces: Vec<Option<String>>,
+}
+
+pub(crate) enum Selection {
+    All,
+    Names(Vec<String>),
+    Labels(String),
+}
+
+pub(super) struct CronJobEntry {
+    pub(super) flavor: Flavor,
+    pub(super) cronjob: CronJob,
+    pub(super) marks: Marks,
+    /// `managedBy` of the Job template.
+    pub(super) managed_by: Option<String>,
+}
+
+pub(super) struct JobEntry {
+    pub(super) flavor: Flavor,
+    pub(super) job: JobObject,
+    /// When it finished, or else when it was deleted.
+    pub(super) ended: Option<WallTime>,
+    pub(super) managed_by: Option<String>,
+}
+
+impl Scope {
+    async fn flavors(&self, client: &Client) -> anyhow::Result<Vec<Flavor>> {
+        if let Some(flavor) = self.api {
+            return Ok(vec![flavor]);
+        }
+        // Discovery is open to every user. A list could get 403 even though Volcano is not installed.
+        let discovery = match client.get(&format!("/apis/{}", wire(Flavor::Volcano).api_version)).await {
+            Err(failure) if failure.code == 404 => Value::Null,
+            response => response.context("cannot discover the server's APIs")?,
+        };
+        let served = discovery["resources"].as_array().into_iter().flatten().any(|it| it["name"] == "cronjobs");
+        Ok([Flavor::Kubernetes].into_iter().chain(served.then_some(Flavor::Volcano)).collect())
+    }
+
+    pub(super) async fn cronjobs(
+        &self,
+        client: &Client,
+        selection: &Selection,
+        report: &dyn Report,
+    ) -> anyhow::Result<Vec<CronJobEntry>> {
+        let (names, selector) = match selection {
+            Selection::All => (None, ""),
+            Selection::Names(names) => (Some(names), ""),
+            Selection::Labels(selector) => (None, selector.as_str()),
+        };
+        let mut missing = names.cloned().unwrap_or_default();
+        let mut entries = Vec::new();
+        for flavor in self.flavors(client).await? {
+            for namespace in &self.namespaces {
+                let visit = |object: &Value| {
+                    let is_named = |name: &String| object["metadata"]["name"] == *name;
+                    if names.is_none_or(|names| names.iter().any(is_named)) {
+                        missing.retain(|name| !is_named(name));
+                        entries.extend(CronJobEntry::decode(flavor, object).map_err(|it| report.error(it.told())));
+                    }
+                };
+                client.list(&wire(flavor).cronjobs_path(namespace.as_deref()), selector, visit).await?;
+            }
+        }
+        for name in missing {
+            report.error(format!("CronJob {name:?} not found"));
+        }
+        Ok(entries)
+    }
+
+    pub(super) async fn jobs(&self, client: &Client, report: &dyn Report) -> anyhow::Result<Vec<JobEntry>> {
+        let mut entries = Vec::new();
+        for flavor in self.flavors(client).await? {
+            for namespace in &self.namespaces {
+                let visit = |object: &Value| {
+                    entries.extend(JobEntry::decode(flavor, object).map_err(|error| report.error(error.told())));
+                };
+                client.list(&wire(flavor).jobs_path(namespace.as_deref()), "", visit).await?;
+            }
+        }
+        Ok(entries)
+    }
+}
+
+impl CronJobEntry {
+    fn decode(flavor: Flavor, object: &Value) -> Result<Self, DecodeError> {
+        let managed_by = object["spec"]["jobTemplate"]["spec"]["managedBy"].as_str().map(str::to_owned);
+        Ok(Self { flavor, cronjob: decode_cronjob(&object.to_string())?, marks: Marks::of(object), managed_by })
+    }
+
+    /// Sends the merge patch that `plan` returns, and plans again after a conflict. Returns whether there was a patch.
+    pub(super) async fn update(
+        &mut self,
+        client: &Client,
+        subresource: &str,
+        plan: impl Fn(&Self) -> anyhow::Result<Option<Vec<u8>>>,
+    ) -> anyhow::Result<bool> {
+        let path = wire(self.flavor).cronjob_path(&self.cronjob.key.namespace, &self.cronjob.key.name);
+        for _ in 0..CONFLICT_RETRIES {
+            let Some(patch) = plan(self)? else { return Ok(false) };
+            match client.patch(&format!("{path}{subresource}"), MERGE_PATCH, patch).await {
+                Ok(Some(object)) => return self.replace(&object).map(|()| true),
+                Ok(None) => return Ok(true),
+                Err(failure) if failure.is_conflict() => self.replace(&client.get(&path).await?)?,
+                Err(failure) => return Err(failure.into()),
+            }
+        }
+        bail!("another client keeps changing it; repeat the command")
+    }
+
+    fn replace(&mut self, object: &Value) -> anyhow::Result<()> {
+        let live = Self::decode(self.flavor, object)?;
+        if live.cronjob.uid != self.cronjob.uid {
+            bail!("it was recreated meanwhile; repeat the command");
+        }
+        *self = live;
+        Ok(())
+    }
+
+    /// The merge patch that sets `target`, unless it is set already.
+    pub(super) fn patch_to(&self, target: &Marks) -> Option<Vec<u8>> {
+        (*target != self.marks).then(|| {
+            let mut patch = target.patch();
+            patch["metadata"]["resourceVersion"] = (*self.cronjob.resource_version).into();
+            patch.to_string().into_bytes()
+        })
+    }
+}
+
+impl JobEntry {
+    pub(super) fn decode(flavor: Flavor, object: &Value) -> Result<Self, DecodeError> {
+        let managed_by = object["spec"]["managedBy"].as_str().map(str::to_owned);
+        let job = decode_job_object(flavor, &object.to_string())?;
+        let deleted = object["metadata"]["deletionTimestamp"].as_str().and_then(|time| time.parse().ok());
+        Ok(Self { flavor, ended: job.finish.and(job.completion_time).or(deleted), job, managed_by })
+    }
+
+    /// Whether only the Job controller of this name can finish the Job.
+    pub(super) fn depends_on(&self, job_controller: &str) -> bool {
+        self.managed_by.as_deref() == Some(job_controller) && self.job.finish.is_none() && !self.job.deleting
+    }
+}
+
+impl fmt::Display for CronJobEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "cronjob.{} {}", wire(self.flavor).group, self.cronjob.key)
+    }
+}
+
+impl fmt::Display for JobEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "job.{} {}", wire(self.flavor).group, self.job.key)
+    }
+}
+
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.namespaces.iter().map(Option::as_deref).collect::<Option<Vec<_>>>() {
+            Some(names) => write!(f, "namespace {}", names.join(", ")),
+            None => f.write_str("any namespace"),
+        }
+    }
+}
