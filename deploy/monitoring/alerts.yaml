@@ -28,7 +28,8 @@ groups:
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollernoleader
       - alert: CronJobControllerTwoLeaders
         # Over all namespaces: one Lease cannot have two, but two installations have two Leases.
-        expr: sum(leader_election_master_status and on (job, instance) cronjob_controller_build_info) > 1
+        # Installations that divide the cluster's namespaces have different Lease names.
+        expr: max(sum by (name) (leader_election_master_status and on (job, instance) cronjob_controller_build_info)) > 1
         for: 2m
         labels:
           severity: warning
@@ -239,6 +240,24 @@ groups:
           summary: "CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} should have started {{ $value | humanizeDuration }} ago."
           description: It is not suspended and no Job of it is active. Its events say why it did not start.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjoboverdue
+      - alert: CronJobAdoptedNotRunning
+        # Needs only kube-state-metrics, with its default labels, so it also works after an uninstall. The last line
+        # excludes CronJobs that a leader reports on: it may skip or delay their runs on purpose.
+        expr: |
+          (time() - kube_cronjob_next_schedule_time > 300)
+          and on (namespace, cronjob) (kube_cronjob_spec_starting_deadline_seconds == 0)
+          unless on (namespace, cronjob) (kube_cronjob_spec_suspend == 1)
+          unless on (namespace, cronjob) (
+            kube_cronjob_status_active > 0 and on (namespace, cronjob) kube_cronjob_info{concurrency_policy="Forbid"}
+          )
+          unless on (namespace, cronjob) label_replace(cron_consecutive_failures, "namespace", "$1", "cronjob_namespace", "(.+)")
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No controller starts CronJob {{ $labels.namespace }}/{{ $labels.cronjob }}."
+          description: The built-in controller ignores it because startingDeadlineSeconds is 0. Restore cronjob-controller or release the CronJob.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobadoptednotrunning
       - alert: CronJobBlocked
         expr: time() - max by (controller, cronjob_namespace, cronjob, reason) (cron_blocked_since_timestamp_seconds) > 900
         for: 5m

@@ -397,3 +397,47 @@ tests:
               summary: CronJob shop/backup has not succeeded for longer than its schedule implies.
               description: Two scheduled times and the usual duration of a run have passed since the last success.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess
+
+  - name: installations with different Lease names may both lead
+    interval: 1m
+    input_series:
+      - {series: 'cronjob_controller_build_info{job="cc", instance="a", namespace="s"}', values: '1x20'}
+      - {series: 'cronjob_controller_build_info{job="cc", instance="b", namespace="t"}', values: '1x20'}
+      - {series: 'leader_election_master_status{job="cc", instance="a", namespace="s", name="cc.s"}', values: '1x20'}
+      - {series: 'leader_election_master_status{job="cc", instance="b", namespace="t", name="cc.t"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: CronJobControllerTwoLeaders, eval_time: 10m, exp_alerts: []}
+
+  - name: adopted CronJobs without a controller
+    interval: 1m
+    input_series:
+      - {series: 'kube_cronjob_next_schedule_time{namespace="n", cronjob="stranded"}', values: '60x20'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="n", cronjob="stranded"}', values: '0x20'}
+      - {series: 'kube_cronjob_status_active{namespace="n", cronjob="stranded"}', values: '0x20'}
+      - {series: 'kube_cronjob_info{namespace="n", cronjob="stranded", concurrency_policy="Forbid"}', values: '1x20'}
+      - {series: 'kube_cronjob_next_schedule_time{namespace="n", cronjob="replacing"}', values: '60x20'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="n", cronjob="replacing"}', values: '0x20'}
+      - {series: 'kube_cronjob_status_active{namespace="n", cronjob="replacing"}', values: '1x20'}
+      - {series: 'kube_cronjob_info{namespace="n", cronjob="replacing", concurrency_policy="Replace"}', values: '1x20'}
+      - {series: 'kube_cronjob_next_schedule_time{namespace="n", cronjob="busy"}', values: '60x20'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="n", cronjob="busy"}', values: '0x20'}
+      - {series: 'kube_cronjob_status_active{namespace="n", cronjob="busy"}', values: '1x20'}
+      - {series: 'kube_cronjob_info{namespace="n", cronjob="busy", concurrency_policy="Forbid"}', values: '1x20'}
+      - {series: 'kube_cronjob_next_schedule_time{namespace="n", cronjob="built-in"}', values: '60x20'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="n", cronjob="built-in"}', values: '60x20'}
+      - {series: 'kube_cronjob_status_active{namespace="n", cronjob="built-in"}', values: '0x20'}
+      - {series: 'kube_cronjob_info{namespace="n", cronjob="built-in", concurrency_policy="Allow"}', values: '1x20'}
+      - {series: 'kube_cronjob_next_schedule_time{namespace="n", cronjob="skipping"}', values: '60x20'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="n", cronjob="skipping"}', values: '0x20'}
+      - {series: 'kube_cronjob_status_active{namespace="n", cronjob="skipping"}', values: '0x20'}
+      - {series: 'kube_cronjob_info{namespace="n", cronjob="skipping", concurrency_policy="Allow"}', values: '1x20'}
+      - {series: 'cron_consecutive_failures{namespace="s", cronjob_namespace="n", cronjob="skipping"}', values: '0x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="CronJobAdoptedNotRunning", alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (cronjob) (ALERTS{alertname="CronJobAdoptedNotRunning", alertstate="firing"})
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{cronjob="stranded"}', value: 1}
+          - {labels: '{cronjob="replacing"}', value: 1}

@@ -15,7 +15,9 @@ use crate::objects::{
 use crate::support::binaries::find;
 
 /// Everything that the chart can make.
-pub(crate) const ALL: [&str; 9] = [
+pub(crate) const ALL: [&str; 11] = [
+    "adoptionPolicy.create=true",
+    "rbac.calendars=true",
     "rbac.jobs=true",
     "metrics.serviceMonitor.create=true",
     "metrics.prometheusRule.create=true",
@@ -49,12 +51,12 @@ fn comparable(object: &Value) -> Value {
     object
 }
 
-fn comparables<'a>(objects: impl IntoIterator<Item = &'a Value>) -> BTreeMap<String, Value> {
+pub(crate) fn comparables<'a>(objects: impl IntoIterator<Item = &'a Value>) -> BTreeMap<String, Value> {
     objects.into_iter().map(|object| (name(object), comparable(object))).collect()
 }
 
 /// Object by object, so that a difference is printed alone.
-fn assert_equal(chart: &BTreeMap<String, Value>, kustomize: &BTreeMap<String, Value>) {
+pub(crate) fn assert_equal(chart: &BTreeMap<String, Value>, kustomize: &BTreeMap<String, Value>) {
     assert_eq!(chart.keys().collect::<Vec<_>>(), kustomize.keys().collect::<Vec<_>>());
     for (name, object) in chart {
         assert_eq!(object, &kustomize[name], "{name}: the chart's on the left, kustomize's on the right");
@@ -74,6 +76,8 @@ fn the_chart_makes_what_install_yaml_holds() {
 fn the_chart_makes_what_the_optional_components_hold() {
     let test = "the_chart_makes_what_the_optional_components_hold";
     let values = [
+        "adoptionPolicy.create=true",
+        "rbac.calendars=true",
         "rbac.jobs=true",
         "metrics.serviceMonitor.create=true",
         "metrics.prometheusRule.create=true",
@@ -192,6 +196,10 @@ fn values_that_make_no_sense_are_refused() {
     let Some(helm) = find("values_that_make_no_sense_are_refused", "helm") else { return };
     for (value, complaint) in [
         (r#"replicaCount="two""#, "/replicaCount"),
+        (r#"namespaces=["a,b"]"#, "/namespaces/0"),
+        (r#"namespaces=["a"],adoptionPolicy.create=true"#, "cluster-scoped"),
+        (r#"extraArgs=["--namespaces=a"]"#, "set namespaces"),
+        (r#"extraArgs=["--cronjob-controller=marked"]"#, "set cronJobs"),
         ("nonsense=1", "nonsense"),
         ("metrics.serviceMonitor.enabled=true", "enabled"),
         (r#"logging.format="xml""#, "/logging/format"),

@@ -8,6 +8,7 @@ mod support;
 mod chart;
 mod container;
 mod containerd;
+mod managed;
 mod manifests;
 #[cfg(feature = "sandbox")]
 mod monitoring;

@@ -14,9 +14,10 @@ use crate::objects::{
 };
 use crate::support::binaries::find;
 
-const OVERLAYS: [&str; 3] = ["default", "ha", "demo"];
+const OVERLAYS: [&str; 4] = ["default", "managed", "ha", "demo"];
 /// The labels last, so that they reach what the others add.
-const COMPONENTS: [&str; 7] = ["apf", "jobs", "networkpolicy", "pdb", "prometheus", "volcano", "labels"];
+const COMPONENTS: [&str; 9] =
+    ["adoption", "apf", "calendars", "jobs", "networkpolicy", "pdb", "prometheus", "volcano", "labels"];
 
 #[test]
 fn what_is_made_of_other_files_is_up_to_date() {
@@ -177,7 +178,11 @@ fn the_roles_grant_what_is_used_and_nothing_else() {
         grant(role, group, "cronjobs/status", &["patch"]);
         grant(role, group, "cronjobs/finalizers", &["update"]);
         grant(role, group, "jobs", &["get", "list", "watch", "create", "delete"]);
+        // Removes our finalizer.
+        grant(role, group, "jobs", &["patch"]);
     }
+    // Stores the run history.
+    grant("ClusterRole/cronjob-controller-volcano", "batch.volcano.sh", "cronjobs", &["patch"]);
     grant("ClusterRole/cronjob-controller", "", "events", &["create", "patch"]);
     let election = "Role/cronjob-controller-leader-election";
     grant(election, "coordination.k8s.io", "leases", &["create"]);

@@ -43,9 +43,10 @@ pub(crate) fn charted_text(test: &str, release: &str, values: &[&str]) -> Option
     Some(printed(&find(test, "helm")?, &arguments))
 }
 
-/// The objects of [`charted_text`].
+/// The objects of [`charted_text`], without hooks.
 pub(crate) fn charted(test: &str, release: &str, values: &[&str]) -> Option<Vec<Value>> {
-    charted_text(test, release, values).map(|text| parse(&text))
+    let is_installed = |object: &Value| object["metadata"]["annotations"]["helm.sh/hook"].is_null();
+    Some(parse(&charted_text(test, release, values)?).into_iter().filter(is_installed).collect())
 }
 
 /// The objects in a YAML text, without empty documents.

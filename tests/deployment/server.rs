@@ -162,7 +162,8 @@ fn helm_installs_upgrades_rolls_back_and_removes(test: &str, plane: &ControlPlan
     assert_eq!(plane.kubectl_ok(&budget), "", "the budget went with the second replica");
     run(&["rollback", "blue", "1"]);
     assert_eq!(replicas(), "2");
-    run(&["uninstall", "blue"]);
+    // No Job controller runs here; tests/managed covers the hook.
+    run(&["uninstall", "blue", "--no-hooks"]);
     let kinds = "clusterroles,clusterrolebindings,flowschemas,deployments,services,serviceaccounts,roles,rolebindings";
     let left = plane.kubectl_ok(&["get", kinds, "-n", "blue", "-l", "app.kubernetes.io/instance=blue", "-o", "name"]);
     assert_eq!(left, "");

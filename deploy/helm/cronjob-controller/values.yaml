@@ -1,6 +1,22 @@
 # Replicas: one works, the others stand by with full caches. The PodDisruptionBudget is made from two on.
 replicaCount: 2
 
+# "all" runs every CronJob; the built-in controller must be off. "marked" runs only adopted CronJobs beside it and, with
+# rbac.jobs, also their Jobs. values-managed.yaml sets both.
+cronJobs: all
+
+# Limits the installation to these existing namespaces. It gets Roles, its own Lease and no cluster-scoped object.
+namespaces: []
+
+# A MutatingAdmissionPolicy that adopts the CronJobs written to namespaces with the label
+# cronjob-controller.dev/managed=true. Needs Kubernetes 1.36.
+adoptionPolicy:
+  create: false
+
+# A pre-delete hook that fails `helm uninstall` while CronJobs or Jobs depend on the installation.
+uninstallCheck:
+  create: true
+
 image:
   repository: cronjob-controller
   # Default: the chart's appVersion.
@@ -46,6 +62,8 @@ rbac:
   # Rights on Pods and on the status of Jobs. true also switches kubernetes-job and kubernetes-ttl-after-finished on, unless the
   # controllers are set in extraArgs, extraEnv or config. They look after Jobs whose spec.managedBy names them; see docs/jobs.md.
   jobs: false
+  # Permission to list and watch ConfigMaps, which hold calendars.
+  calendars: false
 
 # A FlowSchema that takes the lease's requests past our own herd of Job creations.
 priorityAndFairness:

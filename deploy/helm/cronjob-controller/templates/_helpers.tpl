@@ -73,8 +73,10 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- $where -}}
 {{- end -}}
 
+{{- /* The alert on two leaders compares Leases by name, so an installation for some namespaces gets a unique one. */ -}}
 {{- define "cc.leaseName" -}}
-{{- include "cc.setting" (list . "leaderElection" "resourceName") | default "cronjob-controller" -}}
+{{- $own := printf "%s.%s" (include "cc.fullname" .) .Release.Namespace -}}
+{{- include "cc.setting" (list . "leaderElection" "resourceName") | default (ternary "cronjob-controller" $own (empty .Values.namespaces)) -}}
 {{- end -}}
 
 {{- define "cc.leaseNamespace" -}}
@@ -90,8 +92,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "cc.controllers" -}}
 {{- $kubernetes := ternary "-kubernetes-cronjob" "" (not .Values.rbac.kubernetes) -}}
 {{- $volcano := ternary "-volcano-cronjob" "" (not .Values.rbac.volcano) -}}
-{{- $jobs := ternary "" "kubernetes-job,kubernetes-ttl-after-finished" (not .Values.rbac.jobs) -}}
-{{- list "*" $kubernetes $volcano $jobs | compact | join "," -}}
+{{- $jobs := ternary "" "kubernetes-job" (not .Values.rbac.jobs) -}}
+{{- $ttl := ternary "kubernetes-ttl-after-finished" "" (and (ne $jobs "") (not (include "cc.marked" .))) -}}
+{{- list "*" $kubernetes $volcano $jobs $ttl | compact | join "," -}}
 {{- end -}}
 
 {{- /* Fails for what other objects of the chart would not follow. */ -}}
@@ -103,13 +106,15 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
   "leader-elect" "set config.leaderElection.leaderElect"
   "leader-elect-resource-name" "set config.leaderElection.resourceName, which the Role follows"
   "leader-elect-resource-namespace" "set config.leaderElection.resourceNamespace, which the Role follows"
+  "cronjob-controller" "set cronJobs"
+  "namespaces" "set namespaces, which the Roles and the Lease follow"
   "logging-format" "set logging.format" -}}
 {{- range $flag, $instead := $owned -}}
 {{- with include "cc.given" (list $ $flag) -}}
 {{- fail (printf "%s: --%s cannot be set here: %s" . $flag $instead) -}}
 {{- end -}}
 {{- end -}}
-{{- range $field := list (list "metrics" "bindAddress" "metrics-bind-address") (list "health" "bindAddress" "health-probe-bind-address") (list "logging" "format" "logging-format") -}}
+{{- range $field := list (list "metrics" "bindAddress" "metrics-bind-address") (list "health" "bindAddress" "health-probe-bind-address") (list "logging" "format" "logging-format") (list "controllers" "namespaces" "namespaces") (list "controllers" "cronJobController" "cronjob-controller") -}}
 {{- if include "cc.setting" (list $ (index $field 0) (index $field 1)) -}}
 {{- fail (printf "config.%s.%s cannot be set here: %s" (index $field 0) (index $field 1) (get $owned (index $field 2))) -}}
 {{- end -}}
@@ -122,6 +127,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 {{- if and .Values.rbac.jobs (not .Values.rbac.kubernetes) -}}
 {{- fail "rbac.jobs=true: the Job controller needs the rights on Jobs as well, set rbac.kubernetes=true" -}}
+{{- end -}}
+{{- if and .Values.namespaces .Values.metrics.readers -}}
+{{- fail "metrics.readers needs a ClusterRoleBinding: leave it out when namespaces is set" -}}
+{{- end -}}
+{{- if and .Values.namespaces (.Values.adoptionPolicy).create -}}
+{{- fail "adoptionPolicy.create=true: the policy is cluster-scoped, leave it out when namespaces is set" -}}
 {{- end -}}
 {{- if eq (int .Values.metrics.port) 8081 -}}
 {{- fail "metrics.port=8081: probes are there, take another" -}}
@@ -152,4 +163,44 @@ subjects:
   - kind: ServiceAccount
     name: {{ include "cc.serviceAccount" .root | quote }}
     namespace: {{ .root.Release.Namespace | quote }}
+{{- end -}}
+
+{{- define "cc.marked" -}}
+{{- if eq (toString .Values.cronJobs) "marked" -}}true{{- end -}}
+{{- end -}}
+
+{{- /* Not empty if the user selects the controllers. */ -}}
+{{- define "cc.customControllers" -}}
+{{- or (include "cc.given" (list . "controllers")) (include "cc.setting" (list . "controllers" "enabled")) -}}
+{{- end -}}
+
+{{- define "cc.jobControllerName" -}}
+{{- $name := include "cc.setting" (list . "controllers" "jobControllerName") | default "cronjob-controller.dev/job-controller" -}}
+{{- $variable := "CRONJOB_CONTROLLER_JOB_CONTROLLER_NAME" -}}
+{{- range .Values.extraEnv -}}
+{{- if eq (toString .name) $variable -}}{{- $name = printf "$(%s)" $variable -}}{{- end -}}
+{{- end -}}
+{{- range .Values.extraArgs -}}
+{{- if hasPrefix "--job-controller-name=" . -}}{{- $name = trimPrefix "--job-controller-name=" . -}}{{- end -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
+{{- /* The flag of release and doctor that covers the installation's namespaces. */ -}}
+{{- define "cc.scopeFlag" -}}
+{{- with .Values.namespaces -}}--namespace={{ join "," . }}{{- else -}}--all-namespaces{{- end -}}
+{{- end -}}
+
+{{- /* YAML with the security contexts "pod" and "container". */ -}}
+{{- define "cc.securityContexts" -}}
+{{- $podContext := deepCopy (.Values.podSecurityContext | default dict) }}
+{{- $containerContext := deepCopy (.Values.securityContext | default dict) }}
+{{- /* containerd rejects a Pod that has runAsGroup without runAsUser. A container gets its image's user. */}}
+{{- if and (hasKey $podContext "runAsGroup") (kindIs "invalid" $podContext.runAsUser) }}
+{{- if kindIs "invalid" $containerContext.runAsGroup }}
+{{- $_ := set $containerContext "runAsGroup" $podContext.runAsGroup }}
+{{- end }}
+{{- $_ := unset $podContext "runAsGroup" }}
+{{- end }}
+{{- toYaml (dict "pod" $podContext "container" $containerContext) -}}
 {{- end -}}

@@ -46,17 +46,9 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . | quote }}
       {{- end }}
-      {{- $podContext := deepCopy (.Values.podSecurityContext | default dict) }}
-      {{- $containerContext := deepCopy (.Values.securityContext | default dict) }}
-      {{- /* containerd rejects a Pod that has runAsGroup without runAsUser. A container gets its image's user. */}}
-      {{- if and (hasKey $podContext "runAsGroup") (kindIs "invalid" $podContext.runAsUser) }}
-      {{- if kindIs "invalid" $containerContext.runAsGroup }}
-      {{- $_ := set $containerContext "runAsGroup" $podContext.runAsGroup }}
-      {{- end }}
-      {{- $_ := unset $podContext "runAsGroup" }}
-      {{- end }}
+      {{- $contexts := include "cc.securityContexts" . | fromYaml }}
       securityContext:
-        {{- toYaml $podContext | nindent 8 }}
+        {{- toYaml $contexts.pod | nindent 8 }}
       containers:
         - name: controller
           image: {{ include "cc.image" . | quote }}
@@ -67,8 +59,18 @@ spec:
             {{- if ne (int .Values.metrics.port) 8443 }}
             - --metrics-bind-address=:{{ .Values.metrics.port }}
             {{- end }}
-            {{- if not (or (include "cc.given" (list . "controllers")) (include "cc.setting" (list . "controllers" "enabled")) (eq (include "cc.controllers" .) "*")) }}
+            {{- if not (or (include "cc.customControllers" .) (eq (include "cc.controllers" .) "*")) }}
             - --controllers={{ include "cc.controllers" . }}
+            {{- end }}
+            {{- if include "cc.marked" . }}
+            - --cronjob-controller=marked
+            {{- if and .Values.rbac.jobs (not (or (include "cc.given" (list . "job-managed-by")) (include "cc.setting" (list . "controllers" "jobManagedBy")) (include "cc.customControllers" .))) }}
+            - {{ printf "--job-managed-by=%s" (include "cc.jobControllerName" .) | quote }}
+            {{- end }}
+            {{- end }}
+            {{- with .Values.namespaces }}
+            - --namespaces={{ join "," . }}
+            - --leader-elect-resource-name={{ include "cc.leaseName" $ }}
             {{- end }}
             {{- if .Values.metrics.tls.secretName }}
             - --tls-cert-file=/etc/cronjob-controller/tls/tls.crt
@@ -108,7 +110,7 @@ spec:
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
-            {{- toYaml $containerContext | nindent 12 }}
+            {{- toYaml $contexts.container | nindent 12 }}
           {{- if or .Values.config .Values.metrics.tls.secretName .Values.extraVolumeMounts }}
           volumeMounts:
             {{- if .Values.config }}

@@ -1,4 +1,4 @@
-{{- if .Values.priorityAndFairness.create }}
+{{- if and .Values.priorityAndFairness.create (not .Values.namespaces) }}
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:

@@ -1,53 +1,37 @@
 {{- if .Values.rbac.create }}
 {{- $name := include "cc.fullname" . }}
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: {{ $name | quote }}
-  labels:
-    {{- include "cc.labels" . | nindent 4 }}
-rules:
-  {{- if .Values.rbac.kubernetes }}
-  {{- include "cc.runRules" "batch" | nindent 2 }}
-  {{- end }}
-  - apiGroups: [""]
-    resources: ["events"]
-    verbs: ["create", "patch"]
----
-{{ include "cc.binding" (dict "root" . "role" $name) }}
+{{- $roles := dict $name (include "cc.eventRule" .) }}
+{{- if .Values.rbac.kubernetes }}
+{{- $_ := set $roles $name (printf "%s\n%s" (include "cc.runRules" "batch") (include "cc.eventRule" .)) }}
+{{- end }}
 {{- if .Values.rbac.volcano }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: "{{ $name }}-volcano"
-  labels:
-    {{- include "cc.labels" . | nindent 4 }}
-rules:
-  {{- include "cc.runRules" "batch.volcano.sh" | nindent 2 }}
----
-{{ include "cc.binding" (dict "root" . "role" (printf "%s-volcano" $name)) }}
+{{- $_ := set $roles (printf "%s-volcano" $name) (include "cc.runRules" "batch.volcano.sh") }}
 {{- end }}
 {{- if .Values.rbac.jobs }}
+{{- $_ := set $roles (printf "%s-jobs" $name) (include "cc.jobRules" .) }}
+{{- end }}
+{{- if .Values.rbac.calendars }}
+{{- $_ := set $roles (printf "%s-calendars" $name) (include "cc.calendarRule" .) }}
+{{- end }}
+{{- range $role, $rules := $roles }}
+{{- range $namespace := $.Values.namespaces | default (list "") }}
+{{- $binding := dict "root" $ "role" $role }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
+kind: {{ ternary "ClusterRole" "Role" (empty $namespace) }}
 metadata:
-  name: "{{ $name }}-jobs"
+  name: {{ $role | quote }}
+  {{- with $namespace }}
+  {{- $_ := set $binding "namespace" . }}
+  namespace: {{ . | quote }}
+  {{- end }}
   labels:
-    {{- include "cc.labels" . | nindent 4 }}
+    {{- include "cc.labels" $ | nindent 4 }}
 rules:
-  - apiGroups: ["batch"]
-    resources: ["jobs/status"]
-    verbs: ["patch"]
-  - apiGroups: ["batch"]
-    resources: ["jobs/finalizers"]
-    verbs: ["update"]
-  - apiGroups: [""]
-    resources: ["pods"]
-    verbs: ["list", "watch", "create", "patch", "delete"]
+  {{- $rules | nindent 2 }}
 ---
-{{ include "cc.binding" (dict "root" . "role" (printf "%s-jobs" $name)) }}
+{{ include "cc.binding" $binding }}
+{{- end }}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -65,8 +49,12 @@ rules:
     resources: ["leases"]
     resourceNames: [{{ include "cc.leaseName" . | quote }}]
     verbs: ["get", "watch", "update"]
+  {{- if .Values.namespaces }}
+  {{- include "cc.eventRule" . | nindent 2 }}
+  {{- end }}
 ---
 {{ include "cc.binding" (dict "root" . "role" (printf "%s-leader-election" $name) "namespace" (include "cc.leaseNamespace" .)) }}
+{{- if not .Values.namespaces }}
 {{- if eq (include "cc.metricsScheme" .) "https" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -121,6 +109,7 @@ subjects:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
+{{- end }}
 
 {{- /* The rules of deploy/kustomize/base/rbac.yaml for CronJobs and Jobs of one API group. */ -}}
 {{- define "cc.runRules" -}}
@@ -136,4 +125,28 @@ subjects:
 - apiGroups: [{{ quote . }}]
   resources: ["jobs"]
   verbs: ["get", "list", "watch", "create", "patch", "delete"]
+{{- end -}}
+
+{{- define "cc.eventRule" -}}
+- apiGroups: [""]
+  resources: ["events"]
+  verbs: ["create", "patch"]
+{{- end -}}
+
+{{- define "cc.jobRules" -}}
+- apiGroups: ["batch"]
+  resources: ["jobs/status"]
+  verbs: ["patch"]
+- apiGroups: ["batch"]
+  resources: ["jobs/finalizers"]
+  verbs: ["update"]
+- apiGroups: [""]
+  resources: ["pods"]
+  verbs: ["list", "watch", "create", "patch", "delete"]
+{{- end -}}
+
+{{- define "cc.calendarRule" -}}
+- apiGroups: [""]
+  resources: ["configmaps"]
+  verbs: ["list", "watch"]
 {{- end -}}
