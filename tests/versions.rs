@@ -113,3 +113,29 @@ async fn cronjobs_and_jobs_run_on_this_release() {
         plane.eventually("standby", "the warning", || plane.logged("standby").find(DROPS_MANAGED_BY)).await;
     }
 }
+
+/// Adoption relies on this behavior, which the API does not promise.
+#[tokio::test]
+async fn the_built_in_controller_starts_no_run_of_an_adopted_cronjob() {
+    const BUILT_IN: &str = "kube-controller-manager";
+    let Some(mut plane) = ControlPlane::start("parked", Options::without_accounts()).await else { return };
+    let kubeconfig = plane.admin_kubeconfig();
+    let command = |args: &[&str]| {
+        let output = support::process::binary().env("KUBECONFIG", &kubeconfig).args(args).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    let (job, _) = plane.create_overdue_cronjob("parked");
+    command(&["adopt", "parked", "--force"]);
+    let Some(()) = plane.start_controller_manager("parked", "cronjob", &[]) else { return };
+    // The controller prunes the entry in each reconcile. The second round proves that the first reconcile has ended.
+    for _ in 0..2 {
+        plane
+            .patch_status("cronjob/parked", &json!({"active": [{"namespace": "default", "name": "gone", "uid": "1"}]}));
+        let pruned = || (plane.object("cronjob/parked")?["status"]["active"][0]["name"] != "gone").then_some(());
+        plane.eventually(BUILT_IN, "a reconcile", pruned).await;
+    }
+    assert_eq!(plane.object(&job), None);
+    assert_eq!(plane.kubectl_ok(&["get", "events", "--field-selector=type=Warning", "-o", "name"]), "");
+    command(&["release", "parked"]);
+    plane.eventually(BUILT_IN, "the overdue run", || plane.object(&job)).await;
+}
