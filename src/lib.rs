@@ -18,6 +18,7 @@ pub mod jobs;
 pub mod latest;
 mod lru;
 mod manifest;
+mod migration;
 pub mod model;
 mod policy;
 pub mod reconcile;

@@ -13,7 +13,7 @@ mod controller;
 mod cronjob;
 mod expiry;
 mod job;
-mod managed_by;
+pub(crate) mod managed_by;
 mod manager;
 mod namespaces;
 mod object_recorder;
