@@ -113,7 +113,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: 2 replicas of cronjob-controller say that they lead, instead of 1.
+              summary: 2 replicas of cronjob-controller report being the leader, instead of 1.
               description: Two installations work on the same CronJobs, or a scrape is stale. A run starts twice only if its first Job is gone already; status and events are written twice.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollertwoleaders
       - {alertname: CronJobControllerNoLeader, eval_time: 8m, exp_alerts: []}
@@ -138,15 +138,15 @@ tests:
           - exp_labels: {severity: warning, namespace: s}
             exp_annotations:
               summary: 19.8% of cronjob-controller's requests fail.
-              description: The API server answers with 5xx or 429, or not at all. Runs start late; none is lost as long as its deadline has not passed.
+              description: The API server responds with 5xx or 429, or not at all. Runs start late; none is lost as long as its deadline has not passed.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerapierrors
       - alertname: CronJobControllerForbidden
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: critical, namespace: s, method: PATCH, code: "403"}
             exp_annotations:
-              summary: The API server answers PATCH requests of cronjob-controller with 403.
-              description: A rule of its roles is missing, or its token is not accepted. Refused creations (POST) are told by CronJobRunsFail, because quotas and webhooks refuse with 403 as well.
+              summary: The API server rejects PATCH requests of cronjob-controller with 403.
+              description: An RBAC permission is missing or the token is invalid. CronJobRunsFail covers rejected POST requests, because quotas and webhooks also return 403.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerforbidden
 
   - name: what goes wrong inside
@@ -441,3 +441,22 @@ tests:
         exp_samples:
           - {labels: '{cronjob="stranded"}', value: 1}
           - {labels: '{cronjob="replacing"}', value: 1}
+  - name: an invalid annotation is reported, and a CronJob with policies is not overdue
+    interval: 1m
+    input_series:
+      - series: 'cron_invalid_annotations{controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup"}'
+        values: '1x60'
+      - series: 'cron_has_policy{namespace="s", cronjob_namespace="shop", cronjob="backup"}'
+        values: '1x60'
+      - series: 'kube_cronjob_next_schedule_time{namespace="shop", cronjob="backup"}'
+        values: '0x60'
+    alert_rule_test:
+      - {eval_time: 30m, alertname: CronJobOverdue, exp_alerts: []}
+      - eval_time: 10m
+        alertname: CronJobAnnotationInvalid
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup}
+            exp_annotations:
+              summary: CronJob shop/backup has an invalid annotation or calendar.
+              description: No run starts until it is fixed. The event InvalidAnnotation has the details.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobannotationinvalid

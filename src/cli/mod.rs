@@ -47,9 +47,9 @@ static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (tzdb {TZDB_VERS
 
 /// What the help ends with. The image has no sandbox.
 const EXAMPLES: &str = if cfg!(feature = "sandbox") {
-    "Try it without a cluster:\n  cronjob-controller sandbox\nAsk when a schedule comes due:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
+    "Try it without a cluster:\n  cronjob-controller sandbox\nList the next scheduled times:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
 } else {
-    "Ask when a schedule comes due:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
+    "List the next scheduled times:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
 };
 
 /// The command line.
@@ -57,7 +57,7 @@ const EXAMPLES: &str = if cfg!(feature = "sandbox") {
 #[command(
     name = "cronjob-controller",
     version = VERSION.as_str(),
-    about = "Starts the Jobs of CronJobs, of batch/v1 and of batch.volcano.sh/v1alpha1, at the second they are due",
+    about = "Runs Kubernetes (batch/v1) and Volcano (batch.volcano.sh/v1alpha1) CronJobs on schedule",
     after_help = EXAMPLES,
     max_term_width = 120,
     subcommand_required = true,
@@ -74,12 +74,12 @@ pub struct Args {
 pub enum Command {
     /// Run the controllers against a cluster.
     Run(Box<run::RunArgs>),
-    /// Run an API server, the controllers and a stand-in for the kubelet in this process, faster than time.
+    /// Run an API server, the controllers and a simulated kubelet in one process, with an accelerated clock.
     #[cfg(feature = "sandbox")]
     Sandbox(Box<sandbox::SandboxArgs>),
-    /// Say when a schedule, or the CronJobs in a file, start next, and what daylight saving does to them.
+    /// List the next scheduled times of a schedule or of CronJob manifests, with daylight saving effects.
     Next(next::NextArgs),
-    /// Write or check a configuration file of `run`.
+    /// Print or validate a configuration file for `run`.
     Config(config::ConfigArgs),
     /// Write a completion script for a shell to standard output.
     Completions(completions::CompletionsArgs),

@@ -50,8 +50,8 @@ pub fn is_gone(uid: &Uid, answer: Answer) -> Result<bool, StepError> {
         Answer::Job(Ok(job)) => Ok(job.uid != *uid),
         Answer::Job(Err(failure)) if failure.is_not_found() => Ok(true),
         Answer::Job(Err(failure)) if failure.is_unreadable() => Ok(false),
-        Answer::Job(Err(failure)) => Err(StepError::of("asking for the Job of an orphan Pod: ", &failure)),
-        _ => Err(StepError::of("asking for the Job of an orphan Pod: ", &ApiFailure::no_answer())),
+        Answer::Job(Err(failure)) => Err(StepError::of("getting the Job of an orphan Pod: ", &failure)),
+        _ => Err(StepError::of("getting the Job of an orphan Pod: ", &ApiFailure::no_answer())),
     }
 }
 

@@ -289,7 +289,7 @@ impl<'a> Step<'a> {
             Task::ListPods => self.on_listed(answer),
             Task::ReadJob => self.on_read(answer),
             Task::Announce => {
-                self.on_status_written("tracking status: announcing the end: ", answer);
+                self.on_status_written("tracking status: adding the interim condition: ", answer);
             }
             Task::DeleteActive(pod) => self.on_active_deleted(&pod, answer),
             Task::UntrackSurplus(pod) => self.on_surplus_untracked(&pod, answer),

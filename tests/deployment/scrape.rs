@@ -46,7 +46,7 @@ fn scraped() -> String {
     );
     let port = running.port("metrics-bind-address");
     for controller in &REGISTRY {
-        running.logged("caches have synced; work begins", |line| line["controller"] == controller.name);
+        running.logged("caches have synced; starting workers", |line| line["controller"] == controller.name);
     }
     // Some metrics of requests appear with the first request of their kind.
     for _try in 0..600 {

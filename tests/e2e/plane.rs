@@ -126,7 +126,7 @@ impl Plane {
     /// Waits until all controllers work, or `patience` is over.
     pub(crate) async fn until_at_work(&self, patience: Duration) {
         let until = self.clock.mono() + patience;
-        while self.log().matches("work begins").count() < 4 && self.clock.mono() < until {
+        while self.log().matches("starting workers").count() < 4 && self.clock.mono() < until {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }

@@ -45,7 +45,7 @@ async fn flagz_tells_which_layer_set_each_flag() {
     assert!(!running.seen.iter().any(|line| line.to_string().contains("METRICS_SERVICE_HOST")), "{:#?}", running.seen);
 
     let controller = |line: &serde_json::Value| line["controller"] == "kubernetes-cronjob";
-    running.logged("caches have synced; work begins", controller);
+    running.logged("caches have synced; starting workers", controller);
     let (code, page) = get_plain(port, "/statusz").await.unwrap();
     assert_eq!(code, 200);
     for start in [

@@ -69,7 +69,7 @@ async fn a_certificate_that_cannot_be_used_keeps_no_controller_from_its_work() {
             .args(["--tls-cert-file=no/such/tls.crt", "--tls-private-key-file=no/such/tls.key"]),
     );
     let (metrics, probes) = (running.port("metrics-bind-address"), running.port("health-probe-bind-address"));
-    running.logged("caches have synced; work begins", |_| true);
+    running.logged("caches have synced; starting workers", |_| true);
     assert_eq!(get_plain(probes, "/readyz").await.unwrap(), (200, "ok".to_owned()));
     assert_eq!(get_secure(metrics, "/metrics", None).await.unwrap().0, 401);
 }

@@ -86,7 +86,7 @@ impl CronJobController {
         cronjobs.synced().await;
         jobs.synced().await;
         let (cronjobs, jobs) = (cronjobs.len(), jobs.len());
-        tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; work begins");
+        tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; starting workers");
         term.begin();
         finalizers.begin();
         shared.jobs.store.list().iter().for_each(|job| self.feed.check_finalizer(job));

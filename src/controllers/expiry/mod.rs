@@ -192,7 +192,7 @@ impl ExpiryController {
     /// Lets the steps of the term run once the caches have synced.
     async fn begin_when_synced(&self) {
         self.jobs.synced().await;
-        tracing::info!(controller = self.name, jobs = self.jobs.len(), "caches have synced; work begins");
+        tracing::info!(controller = self.name, jobs = self.jobs.len(), "caches have synced; starting workers");
         self.term.begin();
     }
 }

@@ -67,7 +67,12 @@ impl JobController {
         let Feed { jobs, pods, term, orphans, .. } = &self.feed;
         jobs.synced().await;
         pods.synced().await;
-        tracing::info!(controller = self.name, jobs = jobs.len(), pods = pods.len(), "caches have synced; work begins");
+        tracing::info!(
+            controller = self.name,
+            jobs = jobs.len(),
+            pods = pods.len(),
+            "caches have synced; starting workers"
+        );
         let took_over = orphans.is_standing_by();
         term.begin();
         orphans.begin();

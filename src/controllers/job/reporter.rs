@@ -50,7 +50,7 @@ impl Reporter {
 
     /// Tells of something that failed about an object and is tried again.
     pub(super) fn report_failed(&self, about: &dyn std::fmt::Display, error: &dyn std::fmt::Display) {
-        tracing::warn!(controller = self.controller, %about, %error, "step failed");
+        tracing::warn!(controller = self.controller, %about, %error, "reconcile failed");
     }
 
     /// Counts what a watch event means.

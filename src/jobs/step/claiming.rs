@@ -132,7 +132,7 @@ impl Step<'_> {
         };
         match list_of(answer) {
             Ok(list) if is_old(&list) => {
-                self.fail(StepError::new("the server lists Pods as they were before".to_owned()))
+                self.fail(StepError::new("the API server returned a stale Pod list".to_owned()))
             }
             Ok(list) => self.listed = Some(list),
             Err(failure) => self.fail(StepError::of("", &failure)),
@@ -152,7 +152,7 @@ impl Step<'_> {
                     self.open();
                 }
             }
-            Ok(live) => self.fail(StepError::new(format!("Job {} is another by now: {}", live.key, live.uid))),
+            Ok(live) => self.fail(StepError::new(format!("Job {} was recreated: {}", live.key, live.uid))),
             Err(failure) => self.fail(StepError::of("", &failure)),
         }
     }
