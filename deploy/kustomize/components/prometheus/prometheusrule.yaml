@@ -25,8 +25,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: "No replica of cronjob-controller in {{ $labels.namespace }} leads."
-            description: Without a leader no CronJob starts. The replicas cannot write their Lease, or somebody else holds it.
+            summary: "No replica of cronjob-controller in {{ $labels.namespace }} is the leader."
+            description: Without a leader no CronJob starts. The replicas cannot write their Lease, or another client holds it.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollernoleader
         - alert: CronJobControllerTwoLeaders
           # Over all namespaces: one Lease cannot have two, but two installations have two Leases.
@@ -36,7 +36,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $value }} replicas of cronjob-controller say that they lead, instead of 1."
+            summary: "{{ $value }} replicas of cronjob-controller report being the leader, instead of 1."
             description: Two installations work on the same CronJobs, or a scrape is stale. A run starts twice only if its first Job is gone already; status and events are written twice.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollertwoleaders
         - alert: CronJobControllerStuck
@@ -45,8 +45,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.name }} has worked on one object for {{ $value | humanizeDuration }}."
-            description: A step takes milliseconds; every request in it has a deadline. This one waits for an API server that answers slowly, or hangs.
+            summary: "{{ $labels.name }} has been reconciling one object for {{ $value | humanizeDuration }}."
+            description: A reconcile normally takes milliseconds. This one is waiting for a slow API server, or is stuck.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerstuck
         - alert: CronJobControllerApiErrors
           expr: |
@@ -61,7 +61,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $value | humanizePercentage }} of cronjob-controller's requests fail."
-            description: The API server answers with 5xx or 429, or not at all. Runs start late; none is lost as long as its deadline has not passed.
+            description: The API server responds with 5xx or 429, or not at all. Runs start late; none is lost as long as its deadline has not passed.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerapierrors
         - alert: CronJobControllerForbidden
           expr: |
@@ -72,8 +72,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: "The API server answers {{ $labels.method }} requests of cronjob-controller with {{ $labels.code }}."
-            description: A rule of its roles is missing, or its token is not accepted. Refused creations (POST) are told by CronJobRunsFail, because quotas and webhooks refuse with 403 as well.
+            summary: "The API server rejects {{ $labels.method }} requests of cronjob-controller with {{ $labels.code }}."
+            description: An RBAC permission is missing or the token is invalid. CronJobRunsFail covers rejected POST requests, because quotas and webhooks also return 403.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerforbidden
         - alert: CronJobControllerCacheInterrupted
           expr: sum by (namespace, pod, resource) (increase(reflector_interruptions_total{reason!~"absent|no_streaming"}[15m])) > 5
@@ -81,8 +81,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "The list or watch of {{ $labels.resource }} breaks again and again."
-            description: Decisions are made on a cache that is behind. New CronJobs and edits are noticed late; a run is not started twice.
+            summary: "The list or watch of {{ $labels.resource }} keeps failing."
+            description: The cache is stale. New CronJobs and edits are noticed late; a run is not started twice.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollercacheinterrupted
         - alert: CronJobControllerPanics
           expr: |
@@ -91,8 +91,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.name }} hit a defect of its own."
-            description: The step is tried again after a pause and other CronJobs go on. The log has the message; please report it.
+            summary: "{{ $labels.name }} panicked."
+            description: The reconcile is retried with backoff and other CronJobs are unaffected. The log has the message; please report it.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerpanics
         - alert: CronJobControllerBrokenInvariant
           expr: |
@@ -101,8 +101,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.controller }}{{ $labels.name }} did what it must never do."
-            description: A request was sent that a check of our own holds to be wrong, or two steps worked on one object at a time. The log names the object; please report it.
+            summary: "{{ $labels.controller }}{{ $labels.name }} violated an invariant."
+            description: A request failed an internal check but was sent, or one object was reconciled concurrently. The log names the object; please report it.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerbrokeninvariant
         - alert: CronJobControllerUnreadableObjects
           # Each replica misses the same ones.
@@ -110,7 +110,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "Some {{ $labels.resource }} cannot be read and are left out."
+            summary: "Some {{ $labels.resource }} cannot be decoded and are ignored."
             description: A CronJob that cannot be read starts nothing. It has a Warning event UnreadableObject that says why.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerunreadableobjects
         - alert: CronJobControllerClockSteps
@@ -119,7 +119,7 @@ spec:
             severity: warning
           annotations:
             summary: "The clock of {{ $labels.pod }} jumps."
-            description: Timers are set anew after each step of the wall clock, but what is due is decided by that clock.
+            description: Timers are reset after each jump, but scheduled times follow the wall clock.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerclocksteps
         - alert: CronJobControllerCertificateBroken
           # A series that is new has counted from nothing: what a pod meets before it is scraped for the first time is no increase.
@@ -133,8 +133,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.pod }} cannot use the certificate that its metrics port should show."
-            description: The old one stays in its place until it expires, in a new pod one signed by itself; then scrapers that verify it read nothing any more.
+            summary: "{{ $labels.pod }} cannot load its metrics certificate."
+            description: The previous certificate stays in use. Scrapes that verify it fail once it expires, or once a new Pod serves a self-signed one.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollercertificatebroken
         - alert: CronJobControllerCertificateExpires
           # 0 is no certificate: metrics in plain HTTP.
@@ -144,7 +144,7 @@ spec:
             severity: warning
           annotations:
             summary: "The certificate of {{ $labels.pod }}'s metrics port expires in {{ $value | humanizeDuration }}."
-            description: Scrapers that verify it read nothing any more from then on. Runs do not depend on it.
+            description: Scrapes that verify it will fail after that. Runs do not depend on it.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollercertificateexpires
     - name: cronjobs
       rules:
@@ -156,7 +156,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.controller }} cannot create Jobs."
-            description: The API server refuses them; a quota or an admission webhook is the usual cause. The CronJob has a Warning event FailedCreate with the server's words.
+            description: The API server rejects them; a quota or an admission webhook is the usual cause. The CronJob has a Warning event FailedCreate with the server's message.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsfail
         - alert: CronJobRunsMissed
           # As above: a pod counts what an outage cost before it is scraped for the first time.
@@ -168,8 +168,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.controller }} let {{ $value | humanize }} due runs pass without a Job."
-            description: Their deadline had passed, or newer runs were due already, when the controller came to them.
+            summary: "{{ $labels.controller }} missed {{ $value | humanize }} scheduled runs."
+            description: Their deadline had passed, or newer runs were due already, when the CronJob was reconciled.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsmissed
         - alert: CronJobRunsLate
           expr: |
@@ -179,87 +179,8 @@ spec:
             severity: warning
           annotations:
             summary: "Runs of {{ $labels.controller }} start {{ $value | humanizeDuration }} late (99th percentile)."
-            description: More is due at once than the API server creates, or the controllers are throttled or short of CPU.
+            description: A burst of runs exceeds the API server's capacity, or the controllers are throttled or short of CPU.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunslate
-        - alert: CronJobsInvalid
-          expr: sum by (namespace, controller, reason) (cron_invalid) > 0
-          for: 30m
-          labels:
-            severity: info
-          annotations:
-            summary: "{{ $value }} CronJobs of {{ $labels.controller }} never start: their {{ $labels.reason }} is invalid."
-            description: Each has a Warning event with the reason. They wait for an edit.
-            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobsinvalid
-        - alert: CronJobsCrowded
-          expr: sum by (namespace, controller) (cron_crowded) > 0
-          for: 15m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $value }} CronJobs of {{ $labels.controller }} have more than 100 active Jobs."
-            description: Their Jobs come faster than they end, and policy Allow lets them pile up until the control plane drowns.
-            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobscrowded
-    # Nothing of this exists unless the Job controller runs. kube-controller-manager exports the same names.
-    - name: jobs
-      rules:
-        - alert: JobStepsFail
-          expr: |
-            sum by (namespace) (rate(job_controller_job_syncs_total{result="error"}[10m]) and on (job, instance) cronjob_controller_build_info)
-            / sum by (namespace) (rate(job_controller_job_syncs_total[10m]) and on (job, instance) cronjob_controller_build_info) > 0.2
-          for: 10m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $value | humanizePercentage }} of the steps of Jobs fail."
-            description: Pods are not created, or what ended is not counted. Each is tried again, after a minute at the latest.
-            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobstepsfail
-        - alert: JobPodsNotCounted
-          expr: |
-            sum by (namespace, pod) (
-              job_controller_terminated_pods_tracking_finalizer_total{event="add"} and on (job, instance) cronjob_controller_build_info
-            )
-            - sum by (namespace, pod) (job_controller_terminated_pods_tracking_finalizer_total{event="delete"}) > 0
-            unless on (namespace, pod) sum by (namespace, pod) (increase(job_controller_terminated_pods_tracking_finalizer_total{event="delete"}[15m])) > 0
-          for: 15m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $value }} Pods that ended keep the finalizer of their Jobs, as {{ $labels.pod }} sees it."
-            description: Nothing was counted for a quarter of an hour. Such Pods cannot be deleted, and their Jobs do not end.
-            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobpodsnotcounted
-    # From outside: needs kube-state-metrics. Sees what our own metrics cannot, such as a controller that is switched off.
-    - name: cronjobs-kube-state-metrics
-      rules:
-        - alert: CronJobOverdue
-          expr: |
-            (time() - kube_cronjob_next_schedule_time > 600)
-            unless on (namespace, cronjob) (kube_cronjob_status_active > 0)
-            unless on (namespace, cronjob) (kube_cronjob_spec_suspend == 1)
-          for: 5m
-          labels:
-            severity: warning
-          annotations:
-            summary: "CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} should have started {{ $value | humanizeDuration }} ago."
-            description: It is not suspended and no Job of it is active. Its events say why it did not start.
-            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjoboverdue
-        - alert: CronJobAdoptedNotRunning
-          # Needs only kube-state-metrics, with its default labels, so it also works after an uninstall. The last line
-          # excludes CronJobs that a leader reports on: it may skip or delay their runs on purpose.
-          expr: |
-            (time() - kube_cronjob_next_schedule_time > 300)
-            and on (namespace, cronjob) (kube_cronjob_spec_starting_deadline_seconds == 0)
-            unless on (namespace, cronjob) (kube_cronjob_spec_suspend == 1)
-            unless on (namespace, cronjob) (
-              kube_cronjob_status_active > 0 and on (namespace, cronjob) kube_cronjob_info{concurrency_policy="Forbid"}
-            )
-            unless on (namespace, cronjob) label_replace(cron_consecutive_failures, "namespace", "$1", "cronjob_namespace", "(.+)")
-          for: 5m
-          labels:
-            severity: critical
-          annotations:
-            summary: "No controller starts CronJob {{ $labels.namespace }}/{{ $labels.cronjob }}."
-            description: The built-in controller ignores it because startingDeadlineSeconds is 0. Restore cronjob-controller or release the CronJob.
-            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobadoptednotrunning
         - alert: CronJobBlocked
           expr: time() - max by (controller, cronjob_namespace, cronjob, reason) (cron_blocked_since_timestamp_seconds) > 900
           for: 5m
@@ -287,3 +208,92 @@ spec:
             summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has not succeeded for longer than its schedule implies."
             description: Two scheduled times and the usual duration of a run have passed since the last success.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess
+        - alert: CronJobAnnotationInvalid
+          expr: max by (controller, cronjob_namespace, cronjob) (cron_invalid_annotations) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has an invalid annotation or calendar."
+            description: No run starts until it is fixed. The event InvalidAnnotation has the details.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobannotationinvalid
+        - alert: CronJobsInvalid
+          expr: sum by (namespace, controller, reason) (cron_invalid) > 0
+          for: 30m
+          labels:
+            severity: info
+          annotations:
+            summary: "{{ $value }} CronJobs of {{ $labels.controller }} never start: their {{ $labels.reason }} is invalid."
+            description: Each has a Warning event with the reason. They wait for an edit.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobsinvalid
+        - alert: CronJobsCrowded
+          expr: sum by (namespace, controller) (cron_crowded) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} CronJobs of {{ $labels.controller }} have more than 100 active Jobs."
+            description: Jobs start faster than they finish. With concurrencyPolicy Allow they accumulate and can overload the control plane.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobscrowded
+    # Nothing of this exists unless the Job controller runs. kube-controller-manager exports the same names.
+    - name: jobs
+      rules:
+        - alert: JobStepsFail
+          expr: |
+            sum by (namespace) (rate(job_controller_job_syncs_total{result="error"}[10m]) and on (job, instance) cronjob_controller_build_info)
+            / sum by (namespace) (rate(job_controller_job_syncs_total[10m]) and on (job, instance) cronjob_controller_build_info) > 0.2
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value | humanizePercentage }} of Job reconciles fail."
+            description: Pods are not created, or finished Pods are not counted. Each Job is requeued within a minute.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobstepsfail
+        - alert: JobPodsNotCounted
+          expr: |
+            sum by (namespace, pod) (
+              job_controller_terminated_pods_tracking_finalizer_total{event="add"} and on (job, instance) cronjob_controller_build_info
+            )
+            - sum by (namespace, pod) (job_controller_terminated_pods_tracking_finalizer_total{event="delete"}) > 0
+            unless on (namespace, pod) sum by (namespace, pod) (increase(job_controller_terminated_pods_tracking_finalizer_total{event="delete"}[15m])) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} terminated Pods still have the Job tracking finalizer, according to {{ $labels.pod }}."
+            description: Nothing was counted for a quarter of an hour. Such Pods cannot be deleted, and their Jobs do not end.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobpodsnotcounted
+    # From outside: needs kube-state-metrics. Sees what our own metrics cannot, such as a controller that is switched off.
+    - name: cronjobs-kube-state-metrics
+      rules:
+        - alert: CronJobOverdue
+          expr: |
+            (time() - kube_cronjob_next_schedule_time > 600)
+            unless on (namespace, cronjob) (kube_cronjob_status_active > 0)
+            unless on (namespace, cronjob) (kube_cronjob_spec_suspend == 1)
+            unless on (namespace, cronjob) label_replace(cron_has_policy, "namespace", "$1", "cronjob_namespace", "(.+)")
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} should have started {{ $value | humanizeDuration }} ago."
+            description: It is not suspended and no Job of it is active. Its events say why it did not start.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjoboverdue
+        - alert: CronJobAdoptedNotRunning
+          # Needs only kube-state-metrics, with its default labels, so it also works after an uninstall. The last line
+          # excludes CronJobs that a leader reports on: it may skip or delay their runs on purpose.
+          expr: |
+            (time() - kube_cronjob_next_schedule_time > 300)
+            and on (namespace, cronjob) (kube_cronjob_spec_starting_deadline_seconds == 0)
+            unless on (namespace, cronjob) (kube_cronjob_spec_suspend == 1)
+            unless on (namespace, cronjob) (
+              kube_cronjob_status_active > 0 and on (namespace, cronjob) kube_cronjob_info{concurrency_policy="Forbid"}
+            )
+            unless on (namespace, cronjob) label_replace(cron_consecutive_failures, "namespace", "$1", "cronjob_namespace", "(.+)")
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "No controller starts CronJob {{ $labels.namespace }}/{{ $labels.cronjob }}."
+            description: The built-in controller ignores it because startingDeadlineSeconds is 0. Restore cronjob-controller or release the CronJob.
+            runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobadoptednotrunning
