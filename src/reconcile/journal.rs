@@ -107,9 +107,10 @@ impl Journal {
         }
     }
 
-    /// Drops the skips that were recorded under a clock that was ahead, and ends a retry delay that is over.
-    pub(super) fn forget_future(&mut self, now: WallTime) {
-        let is_ahead = |at: WallTime| at.signed_duration_since(now) > TimeDelta::minutes(1);
+    /// Drops the skips that were recorded under a clock that was ahead, unless `last_run` keeps them from starting.
+    /// Also ends a retry delay that is over.
+    pub(super) fn forget_future(&mut self, now: WallTime, last_run: Option<WallTime>) {
+        let is_ahead = |at: WallTime| Some(at) > last_run && at.signed_duration_since(now) > TimeDelta::minutes(1);
         if self.history().skipped().any(|runs| is_ahead(runs.last)) {
             self.change().runs.retain(|record| !matches!(record, RunRecord::Skipped(runs) if is_ahead(runs.last)));
         }

@@ -244,13 +244,13 @@ impl RunLedger {
     }
 
     /// Forgets what was reported under a clock that was ahead: those scheduled times are still to come.
-    pub(super) fn forget_future(&mut self, now: WallTime) {
+    pub(super) fn forget_future(&mut self, now: WallTime, last_schedule_time: Option<WallTime>) {
         for through in [&mut self.counted_through, &mut self.reported_through] {
             if *through > RunId::scheduled(now) {
                 *through = RunId::default();
             }
         }
-        self.journal.forget_future(now);
+        self.journal.forget_future(now, last_schedule_time.max(self.last_started()));
     }
 
     fn get(&self, at: WallTime) -> Option<&Run> {

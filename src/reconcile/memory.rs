@@ -116,6 +116,7 @@ impl Memory {
     pub(super) fn accept_reset(&mut self, last: Option<WallTime>, now: WallTime) {
         if let Some(at) = self.runs.last_persisted().filter(|at| *at > now && last < Some(*at)) {
             self.runs.apply(at, Observation::Revoked);
+            self.runs.forget_future(now, last);
         }
     }
 }

@@ -243,9 +243,6 @@ fn blocked(asked: &Asked, agenda: &Agenda, zone: Zone, from: WallTime) -> Option
 /// What there is to know of a schedule apart from clock changes.
 fn remarks(asked: &Asked, interval_s: Option<i64>) -> Vec<String> {
     let mut notes = Vec::new();
-    if let Some(key) = asked.cronjob.calendar().filter(|_| asked.calendar.is_none()) {
-        notes.push(format!("the calendar is not applied: add the labelled ConfigMap {key} with -f"));
-    }
     if asked.cronjob.spec.schedule.contains("TZ") {
         notes.push("the API server rejects TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
     } else if asked.object.is_some() && asked.cronjob.spec.time_zone.is_none() && interval_s.is_none() {

@@ -175,6 +175,10 @@ fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast
         }
         let policy = decoded.cronjob.policy();
         let calendar = calendars.iter().find(|calendar| decoded.cronjob.calendar().as_ref() == Some(&calendar.key));
+        if let Some(key) = decoded.cronjob.calendar().filter(|_| calendar.is_none()) {
+            warnings
+                .push(object.problem(format!("its calendar is not applied; add the labelled ConfigMap {key} with -f")));
+        }
         let calendar = calendar.map(|calendar| calendar.exclusions.clone()).transpose();
         warnings.extend(policy.warnings.iter().map(|warning| object.problem(warning)));
         errors.extend(policy.errors.iter().chain(calendar.as_ref().err()).map(|error| object.problem(error)));

@@ -197,7 +197,7 @@ fn a_run_that_a_read_showed_has_started_however_late_the_cache_is() {
 fn a_miss_reported_under_a_clock_that_was_ahead_hides_no_later_miss() {
     let mut runs = RunLedger::default();
     assert!(runs.apply(at(60), Observation::Expired).is_some() && runs.apply(at(60), Observation::Expired).is_none());
-    runs.forget_future(at(5));
+    runs.forget_future(at(5), None);
     assert!(runs.apply(at(4), Observation::Expired).is_some());
 }
 

@@ -23,6 +23,7 @@ impl Reconcile<'_> {
         ) {
             self.unskip(at);
         }
+        let previous_skip = self.skipped_through();
         let Some(transition) = self.memory.runs.apply(at, observation) else { return false };
         match transition {
             Transition::Backlog => {
@@ -50,7 +51,8 @@ impl Reconcile<'_> {
                 }
             }
             Transition::Final(record) => {
-                let counted_before = matches!(&record, RunRecord::Skipped(runs) if self.report_skipped(runs));
+                let counted_before =
+                    matches!(&record, RunRecord::Skipped(runs) if self.report_skipped(runs, previous_skip));
                 self.notices.push(Notice::Final { record, counted_before });
             }
         }
@@ -58,7 +60,7 @@ impl Reconcile<'_> {
     }
 
     /// Returns whether an earlier leader has counted the runs. That includes runs before one that it started.
-    fn report_skipped(&mut self, runs: &SkippedRuns) -> bool {
+    fn report_skipped(&mut self, runs: &SkippedRuns, previous: Option<WallTime>) -> bool {
         let counted_before =
             self.memory.runs.was_counted_before(runs.last) || Some(runs.last) < self.status.last_schedule_time;
         let why = match (runs.cause.reason, &runs.cause.job) {
@@ -77,7 +79,10 @@ impl Reconcile<'_> {
             1 => format!("Skipped the run scheduled at {first}: {why}"),
             _ => format!("Skipped the runs scheduled from {first} to {last}: {why}"),
         };
-        self.warn("RunSkipped", message, Some(runs.last));
+        // The event is named after the minute, which a short `@every` repeats.
+        if previous.map(unix_minutes) != Some(unix_minutes(runs.last)) {
+            self.warn("RunSkipped", message, Some(runs.last));
+        }
         counted_before
     }
 

@@ -102,7 +102,7 @@ impl Reconcile<'_> {
         if self.reads_history && runs.journal.load(&base.history) {
             schedule.restore(&base, runs.journal.history().cutoff, self.local);
         }
-        runs.forget_future(self.now);
+        runs.forget_future(self.now, base.status.last_schedule_time);
         if schedule.is_new() && !Arc::ptr_eq(&self.cached, &base) {
             schedule.follow(&self.cached, self.edit.as_deref(), self.local, self.now);
         }

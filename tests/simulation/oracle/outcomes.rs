@@ -41,7 +41,7 @@ impl Entry {
     }
 
     fn describes(&self, Fate { job, deleted, .. }: &Fate) -> bool {
-        let duration = job.completed.zip(job.created).map(|(end, start)| (end - start) / 1000);
+        let duration = job.completed.zip(job.created).map(|(end, start)| (end - start).max(0) / 1000);
         match &*self.result {
             "succeeded" => job.end == Some(End::Succeeded) && self.duration == duration,
             "failed" => job.end == Some(End::Failed),

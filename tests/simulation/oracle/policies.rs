@@ -19,8 +19,8 @@ struct Watched {
     requested: usize,
     names: BTreeSet<String>,
     started: BTreeSet<Wall>,
-    /// The creation time of each unfinished Job.
-    running: BTreeMap<String, Wall>,
+    /// The creation time of each unfinished Job, by the server's clock and by the fastest replica's.
+    running: BTreeMap<String, (Wall, Wall)>,
 }
 
 pub(super) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> Vec<Violation> {
@@ -87,14 +87,14 @@ impl Watched {
             return self.on_start(times.latest_wall(at), name, &job);
         }
         let is_over = job.end.is_some() || job.deleting || changed.change == Change::Deleted;
-        let Some(created) = is_over.then(|| self.running.remove(name)).flatten() else { return Ok(()) };
+        let Some((created, _)) = is_over.then(|| self.running.remove(name)).flatten() else { return Ok(()) };
         let timed_out = self.cron.kind == Kind::Hanging && times.latest_wall(at) >= created + MAX_DURATION as Wall;
         check(job.end.is_some() || timed_out, || format!("{name} was deleted early"))
     }
 
     fn on_start(&mut self, now: Wall, name: &str, job: &Job) -> Result<(), String> {
         check(self.names.insert(name.to_owned()), || format!("{name} started twice"))?;
-        self.running.insert(name.to_owned(), job.created.unwrap());
+        self.running.insert(name.to_owned(), (job.created.unwrap(), now));
         let is_within = match self.cron.kind {
             Kind::SerialRequests => self.running.len() == 1,
             Kind::Capped => self.running.len() <= 2,
@@ -126,7 +126,8 @@ impl Watched {
                 format!("{slot:?} did not start")
             })?;
         }
-        let is_overdue = |created: &Wall| (from..now - 2000).contains(&(created + MAX_DURATION as Wall));
+        let is_overdue =
+            |(created, seen): &(Wall, Wall)| (from..now - 2000).contains(&(created + MAX_DURATION as Wall).max(*seen));
         check(self.cron.kind != Kind::Hanging || !self.running.values().any(is_overdue), || {
             "a Job outlives max-duration".into()
         })
