@@ -68,7 +68,7 @@ const ROOMS: &[Room] = &[
     },
     Room {
         name: "migration",
-        may_use: &["model", "clock", "api", "reconcile", "cluster", "controllers::managed_by"],
+        may_use: &["model", "clock", "policy", "api", "reconcile", "cluster", "controllers::managed_by"],
         never: &["axum", "clap"],
     },
     Room {

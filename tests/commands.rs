@@ -225,6 +225,27 @@ mod sandbox {
 }
 
 #[test]
+fn next_reports_annotations_that_will_not_take_effect() {
+    let sample = include_str!("../config/policies/jitter.yaml");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (key, value, expected) in [
+        ("dev/run.a", "2026-12-31..2027-01-02", "run.a will be rejected: its range includes the future"),
+        ("dev/run.a", "2020-01-01..2026-01-01", "its range has more than 1000"),
+        ("io/jitter", "5m", "cronjob-controller.io/jitter is ignored"),
+        ("dev/history", r#"{"v":1,"uid":"u","paused":"2026-12-31T00:00:00Z","runs":[]}"#, "paused after failures"),
+    ] {
+        let mut cronjob: serde_json::Value = serde_saphyr::from_str(sample).unwrap();
+        cronjob["metadata"]["uid"] = "u".into();
+        cronjob["metadata"]["annotations"]["cronjob-controller.dev/pause-after-failures"] = "1".into();
+        cronjob["metadata"]["annotations"][format!("cronjob-controller.{key}")] = value.into();
+        std::fs::write(&file, cronjob.to_string()).unwrap();
+        let output = run(&["next", "-f", file.path().to_str().unwrap(), "--from", "2027-01-01"]);
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert!(printed.contains(expected), "{printed}");
+    }
+}
+
+#[test]
 fn next_applies_the_policies_of_the_samples() {
     let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/config/policies");
     for (name, from, first) in [

@@ -56,6 +56,8 @@ struct Record<'a> {
 #[derive(Serialize, Deserialize)]
 struct WireProgress {
     id: Arc<str>,
+    #[serde(default)]
+    hash: u32,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     backfill: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -164,14 +166,14 @@ impl Record<'_> {
 }
 
 impl WireProgress {
-    fn of(Progress { id, is_backfill, through, done, active }: &Progress) -> Self {
+    fn of(Progress { id, hash, is_backfill, through, done, active }: &Progress) -> Self {
         let active = active.iter().copied().map(Time).collect();
-        Self { id: id.clone(), backfill: *is_backfill, through: through.map(Time), done: *done, active }
+        Self { id: id.clone(), hash: *hash, backfill: *is_backfill, through: through.map(Time), done: *done, active }
     }
 
     fn into_model(self) -> Progress {
         let (through, active) = (self.through.map(|time| time.0), self.active.iter().map(|time| time.0).collect());
-        Progress { id: self.id, is_backfill: self.backfill, through, done: self.done, active }
+        Progress { id: self.id, hash: self.hash, is_backfill: self.backfill, through, done: self.done, active }
     }
 }
 
@@ -245,7 +247,7 @@ mod tests {
         r#""blocked":{"at":"2026-03-01T11:00:00Z","reason":"Forbid","job":"c-1"},"failures":2,"#,
         r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
         r#""trimmed":"2026-03-01T07:00:00Z","closed":"2026-03-01T06:00:00Z","paused":"2026-03-01T09:00:03Z","#,
-        r#""resume":5,"requests":[{"id":"r","backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
+        r#""resume":5,"requests":[{"id":"r","hash":3,"backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
         r#""active":["2026-03-01T09:00:00Z"]}],"#,
         r#""runs":[{"at":"2026-03-01T08:00:00Z","request":"r","result":"unknown"},"#,
         r#"{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,

@@ -18,7 +18,7 @@ use crate::jobs::names::MANAGED_BY_US;
 use crate::migration::{self, Client, DryRun, Installation, Report, Scope, Selection};
 use crate::model::{Flavor, ObjectKey};
 
-/// The Lease and the service account of the shipped manifests.
+/// The Lease of the shipped manifests.
 const INSTALLED_AS: &str = "cronjob-controller-system/cronjob-controller";
 
 #[derive(Debug, Subcommand)]
@@ -29,7 +29,7 @@ pub(super) enum MigrationCommand {
         /// Print the change instead of making it.
         #[arg(short, long, value_name = "FORMAT")]
         output: Option<Output>,
-        /// Adopt even if no controller holds the Lease.
+        /// Adopt even if the controller has no leader or no permission, or a policy is invalid.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -48,15 +48,12 @@ pub(super) enum MigrationCommand {
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Check the server version, the leader, permissions, half-adopted CronJobs and left-over finalizers.
+    /// Check the server version, the leader, permissions, half-adopted CronJobs, policies and left-over finalizers.
     #[command(after_help = "Example:\n  cronjob-controller doctor -A")]
     Doctor {
         /// Check instead that no CronJob or Job depends on the installation.
         #[arg(long)]
         before_uninstall: bool,
-        /// The controller's service account.
-        #[arg(long, value_name = "NAMESPACE/NAME", default_value = INSTALLED_AS, value_parser = parse_key)]
-        service_account: ObjectKey,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -119,6 +116,9 @@ pub(super) struct Cluster {
     /// The controller's Lease.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = INSTALLED_AS, value_parser = parse_key)]
     lease: ObjectKey,
+    /// The controller's service account. Default: named like the Lease.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
+    service_account: Option<ObjectKey>,
     /// The spec.managedBy that names the installation's Job controller.
     #[arg(long, value_name = "NAME", default_value = MANAGED_BY_US)]
     job_controller_name: String,
@@ -186,7 +186,9 @@ impl Cluster {
             Api::Volcano => Flavor::Volcano,
         });
         let (lease, job_controller) = (self.lease, self.job_controller_name);
-        Ok((client, Scope { api, namespaces }, Installation { lease, job_controller, clock: Clock::system() }))
+        let service_account = self.service_account.unwrap_or_else(|| lease.clone());
+        let installation = Installation { lease, service_account, job_controller, clock: Clock::system() };
+        Ok((client, Scope { api, namespaces }, installation))
     }
 }
 
@@ -229,12 +231,12 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             let (client, scope, installation) = cluster.connect(Some(&change)).await?;
             migration::release(&client, &scope, &change.targets.selection(), &installation, wait, report).await?;
         }
-        MigrationCommand::Doctor { before_uninstall, service_account, cluster } => {
+        MigrationCommand::Doctor { before_uninstall, cluster } => {
             let (client, scope, installation) = cluster.connect(None).await?;
             if before_uninstall {
                 migration::check_uninstall(&client, &scope, &installation, report).await?;
             } else {
-                migration::check_installation(&client, &scope, &installation, &service_account, report).await?;
+                migration::check_installation(&client, &scope, &installation, report).await?;
             }
             if report.errors.get() == 0 {
                 report.info(format!("no problems found in {scope}"));

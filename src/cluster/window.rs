@@ -241,12 +241,15 @@ impl Flow {
         let timed_out = matches!(code, 0 | 500..) && latency >= SHORTEST_TIMEOUT;
         self.slow = timed_out || latency >= SLOW;
         self.keep_until = Some(now + if self.slow { SLOW_FOR } else { LONGEST_CREDIT });
+        // A late response is timely only if the flow is known to be that slow. Otherwise it may have queued.
+        let is_timely =
+            latency < LONGEST_CREDIT || self.lowest_latency.is_some_and(|lowest| latency <= lowest + QUEUE_DELAY);
         let credits = if self.lowest_latency.is_none() { shared } else { &mut self.credits };
         let lowest = self.lowest_latency.map_or(latency, |lowest| lowest.min(latency));
         self.lowest_latency = Some(lowest);
         if self.slow {
             credits.expiries.clear();
-        } else {
+        } else if is_timely {
             credits.expiries.push(Reverse(now + (2 * lowest + QUEUE_DELAY).min(LONGEST_CREDIT)));
         }
     }

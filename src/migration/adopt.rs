@@ -1,15 +1,19 @@
 //! `adopt`: marks CronJobs for this controller.
 
+use std::collections::BTreeMap;
+
 use anyhow::{bail, ensure};
 use futures::{StreamExt, stream};
 use serde_json::Value;
 
+use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
 use super::objects::CronJobEntry;
+use super::policies::Calendars;
 use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
 use crate::api::wire;
 use crate::model::Adoption;
 
-/// Adopts the selected CronJobs. If `installation` is given, it must have a leader.
+/// Adopts the selected CronJobs. If `installation` is given, it must be able to run them.
 pub(crate) async fn adopt(
     client: &Client,
     scope: &Scope,
@@ -17,7 +21,7 @@ pub(crate) async fn adopt(
     installation: Option<&Installation>,
     report: &dyn Report,
 ) -> anyhow::Result<()> {
-    let entries = candidates(client, scope, selection, report).await?;
+    let mut entries = candidates(client, scope, selection, report).await?;
     if let Some(installation) = installation.filter(|_| client.dry_run == DryRun::None) {
         match installation.leader(client).await {
             Ok(Some(_)) => {}
@@ -29,17 +33,53 @@ pub(crate) async fn adopt(
             Err(failure) => report.warning(format!("cannot check that the controller is running: {failure}")),
         }
     }
+    if let Some(installation) = installation {
+        entries = runnable(client, installation, entries, report).await;
+    }
     let total = entries.len();
     let results = stream::iter(entries).map(|mut entry| async { (mark(client, &mut entry).await, entry) });
     let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));
     while let Some(((result, entry), count)) = results.next().await {
         match result {
-            Ok(true) => report.info(format!("[{count}/{total}] {entry} adopted{}", client.suffix())),
+            Ok(true) => {
+                let policies = entry.policies().map(|keys| format!("; now in effect: {keys}")).unwrap_or_default();
+                report.info(format!("[{count}/{total}] {entry} adopted{}{policies}", client.suffix()));
+            }
             Ok(false) => report.info(format!("[{count}/{total}] {entry} unchanged")),
             Err(error) => report.error(format!("{entry}: {error:#}")),
         }
     }
     Ok(())
+}
+
+/// Reports and drops the CronJobs that would stop running if they were adopted.
+async fn runnable(
+    client: &Client,
+    Installation { service_account: account, .. }: &Installation,
+    entries: Vec<CronJobEntry>,
+    report: &dyn Report,
+) -> Vec<CronJobEntry> {
+    let calendars = Calendars::read(client, &entries, report).await;
+    let (mut reviews, mut runnable) = (BTreeMap::new(), Vec::new());
+    for entry in entries {
+        let namespace = &entry.cronjob.key.namespace;
+        let mut rules: Vec<Rule> = vec![(wire(entry.flavor).group, "jobs", &["create"])];
+        rules.extend(entry.cronjob.calendar().map(|_| CALENDAR_RULE));
+        let review = (namespace.clone(), rules);
+        if !reviews.contains_key(&review) {
+            let missing = missing_permissions(client, account, Some(namespace), &review.1).await;
+            let warn = |failure| report.warning(format!("cannot check the permissions in {namespace}: {failure}"));
+            reviews.insert(review.clone(), missing.map_err(warn).unwrap_or_default().join(", "));
+        }
+        let missing = reviews.get(&review).filter(|missing| !missing.is_empty());
+        let denied = missing.map(|it| format!("service account {account} (see --service-account) may not {it} there"));
+        let obstacle = denied.or_else(|| calendars.errors_of(&entry).next().cloned());
+        match obstacle {
+            Some(why) => report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force")),
+            None => runnable.push(entry),
+        }
+    }
+    runnable
 }
 
 /// The same change as kustomize patches. CronJobs that are adopted already are included.
@@ -71,7 +111,7 @@ async fn candidates(
     let mut entries = scope.cronjobs(client, selection, report).await?;
     if !matches!(selection, Selection::Names(_)) {
         if entries.is_empty() {
-            report.warning("no CronJobs found".to_owned());
+            report.error(format!("no CronJobs found in {scope}"));
         }
         entries.retain(|entry| {
             let Some(reason) = entry.marks.exclusion() else { return true };

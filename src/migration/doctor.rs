@@ -5,23 +5,23 @@ use std::collections::BTreeSet;
 use anyhow::Context;
 use chrono::TimeDelta;
 
-use super::installation::{EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions};
+use super::installation::{CALENDAR_RULE, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions};
 use super::objects::{CronJobEntry, JobEntry};
+use super::policies::Calendars;
 use super::{Client, Installation, Report, Scope, Selection};
 use crate::controllers::managed_by;
-use crate::model::{Adoption, Flavor, ObjectKey, RUN_FINALIZER};
+use crate::model::{Adoption, Flavor, RUN_FINALIZER, StoredHistory};
 
 const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
 
 /// A working controller removes the finalizer of a finished or deleted Job well within this time.
 const FINALIZER_GRACE: TimeDelta = TimeDelta::minutes(2);
 
-/// Checks the server version, the leader, the permissions of `account`, the CronJobs' marks and the Jobs' finalizers.
+/// Checks the server version, the leader, the permissions, the CronJobs' marks and policies and the Jobs' finalizers.
 pub(crate) async fn check_installation(
     client: &Client,
     scope: &Scope,
     installation: &Installation,
-    account: &ObjectKey,
     report: &dyn Report,
 ) -> anyhow::Result<()> {
     check_version(client, report).await?;
@@ -40,16 +40,31 @@ pub(crate) async fn check_installation(
     if jobs.iter().any(|job| job.managed_by.as_ref() == Some(&installation.job_controller)) {
         rules.extend(JOB_CONTROLLER_RULES);
     }
+    if cronjobs.iter().any(|entry| entry.cronjob.calendar().is_some()) {
+        rules.push(CALENDAR_RULE);
+    }
+    let account = &installation.service_account;
     for namespace in scope.namespaces.iter().map(Option::as_deref) {
         let place = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
         match missing_permissions(client, account, namespace, &rules).await {
             Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {place}")),
-            Ok(missing) => report.error(format!("service account {account} lacks in {place}: {}", missing.join(", "))),
+            Ok(missing) => report.error(format!(
+                "service account {account} (see --service-account) lacks in {place}: {}",
+                missing.join(", ")
+            )),
             Err(failure) => report.warning(format!("cannot check the permissions in {place}: {failure}")),
         }
     }
 
     check_marks(&cronjobs, report);
+    let calendars = Calendars::read(client, &cronjobs, report).await;
+    for entry in &cronjobs {
+        calendars.errors_of(entry).for_each(|error| report.error(format!("{entry}: {error}")));
+        entry.cronjob.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));
+        if entry.cronjob.is_paused_after_failures() {
+            report.warning(format!("{entry} is paused after failures"));
+        }
+    }
     let (is_down, now) = (matches!(leader, Ok(None)), installation.clock.wall());
     let is_stuck = |job: &&JobEntry| is_down || job.ended.is_some_and(|ended| now - ended > FINALIZER_GRACE);
     report_dependent_jobs(jobs.iter().filter(is_stuck), installation, report);
@@ -103,8 +118,10 @@ fn check_marks(cronjobs: &[CronJobEntry], report: &dyn Report) {
         } else if let Some(problem) = entry.marks.adoption().problem() {
             report.error(format!("{entry} is half-adopted. {problem}"));
         }
-        if let Err(error) = entry.marks.deadline_s() {
-            report.error(format!("{entry}: {error}"));
+        // In `all` mode, the controller writes a history to CronJobs that are not adopted.
+        let may_be_ours = entry.marks.is_parked() || adopted == 0 && entry.cronjob.history != StoredHistory::Missing;
+        if let Some(policies) = entry.policies().filter(|_| !may_be_ours) {
+            report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
     }
 }

@@ -13,6 +13,7 @@ const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
 
 pub(crate) struct Installation {
     pub(crate) lease: ObjectKey,
+    pub(crate) service_account: ObjectKey,
     /// The `spec.managedBy` of its Job controller.
     pub(crate) job_controller: String,
     pub(crate) clock: Clock,
@@ -37,6 +38,8 @@ impl Installation {
 pub(super) type Rule = (&'static str, &'static str, &'static [&'static str]);
 
 pub(super) const EVENT_RULE: Rule = ("", "events", &["create", "patch"]);
+
+pub(super) const CALENDAR_RULE: Rule = ("", "configmaps", &["list", "watch"]);
 
 pub(super) const JOB_CONTROLLER_RULES: [Rule; 3] = [
     ("batch", "jobs/status", &["patch"]),

@@ -3,9 +3,8 @@
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use crate::model::{Adoption, DEADLINE_ANNOTATION, HISTORY_ANNOTATION, MANAGED_LABEL};
-
-const PREFIX: &str = "cronjob-controller.dev/";
+use crate::model::{Adoption, DEADLINE_ANNOTATION, MANAGED_LABEL};
+use crate::policy::is_policy_key;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Marks {
@@ -20,13 +19,11 @@ impl Marks {
     pub(super) fn of(cronjob: &Value) -> Self {
         let annotations = &cronjob["metadata"]["annotations"];
         let keys = annotations.as_object().into_iter().flat_map(|map| map.keys());
-        let is_policy =
-            |key: &str| key.starts_with(PREFIX) && ![HISTORY_ANNOTATION, DEADLINE_ANNOTATION].contains(&key);
         Self {
             label: cronjob["metadata"]["labels"][MANAGED_LABEL].as_str().map(str::to_owned),
             spec_deadline_s: cronjob["spec"]["startingDeadlineSeconds"].as_i64(),
             annotated_deadline: annotations[DEADLINE_ANNOTATION].as_str().map(str::to_owned),
-            policies: keys.filter(|key| is_policy(key)).cloned().collect(),
+            policies: keys.filter(|key| is_policy_key(key)).cloned().collect(),
         }
     }
 

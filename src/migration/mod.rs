@@ -10,6 +10,7 @@ mod doctor;
 mod installation;
 mod marks;
 mod objects;
+mod policies;
 mod record;
 mod release;
 

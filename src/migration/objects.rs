@@ -8,8 +8,9 @@ use serde_json::Value;
 use super::Report;
 use super::client::{Client, MERGE_PATCH};
 use super::marks::Marks;
-use crate::api::{DecodeError, decode_cronjob, decode_job_object, wire};
-use crate::model::{CronJob, Flavor, JobObject, WallTime};
+use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
+use crate::model::{Flavor, JobObject, WallTime};
+use crate::policy::{CronJobObject, PREFIX};
 
 const CONFLICT_RETRIES: usize = 8;
 
@@ -29,7 +30,7 @@ pub(crate) enum Selection {
 
 pub(super) struct CronJobEntry {
     pub(super) flavor: Flavor,
-    pub(super) cronjob: CronJob,
+    pub(super) cronjob: CronJobObject,
     pub(super) marks: Marks,
     /// `managedBy` of the Job template.
     pub(super) managed_by: Option<String>,
@@ -105,7 +106,14 @@ impl Scope {
 impl CronJobEntry {
     fn decode(flavor: Flavor, object: &Value) -> Result<Self, DecodeError> {
         let managed_by = object["spec"]["jobTemplate"]["spec"]["managedBy"].as_str().map(str::to_owned);
-        Ok(Self { flavor, cronjob: decode_cronjob(&object.to_string())?, marks: Marks::of(object), managed_by })
+        Ok(Self { flavor, cronjob: decode_cronjob_object(&object.to_string())?, marks: Marks::of(object), managed_by })
+    }
+
+    /// The keys of its policies and open requests, which only this controller acts on.
+    pub(super) fn policies(&self) -> Option<String> {
+        let requests = self.cronjob.open_requests().map(|request| format!("{PREFIX}run.{}", request.id));
+        let keys: Vec<_> = self.marks.policies.iter().cloned().chain(requests).collect();
+        (!keys.is_empty()).then(|| keys.join(", "))
     }
 
     /// Sends the merge patch that `plan` returns, and plans again after a conflict. Returns whether there was a patch.

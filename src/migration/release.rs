@@ -118,8 +118,8 @@ impl Release<'_> {
 
     fn warn_of_consequences(&self, entry: &CronJobEntry) {
         let warn = |text: &str| self.report.warning(format!("{entry}: {text}"));
-        if !entry.marks.policies.is_empty() {
-            warn(&format!("these policies will stop applying: {}", entry.marks.policies.join(", ")));
+        if let Some(policies) = entry.policies() {
+            warn(&format!("the built-in controller ignores {policies}, and may start a skipped run at once"));
         }
         if matches!(entry.marks.deadline_s(), Ok(Some(0))) {
             warn("the built-in controller will not run it, because spec.startingDeadlineSeconds is 0");
@@ -184,7 +184,8 @@ impl Release<'_> {
             if is_down {
                 let lease = &self.installation.lease;
                 self.report.error(format!(
-                    "{problem}, but no controller holds the Lease {lease}; start the controller or delete the Job"
+                    "{problem}, but no controller holds the Lease {lease}; start the controller, name its Lease with \
+                     --lease, or delete the Job"
                 ));
             } else if wait.is_some() {
                 self.report.error(format!("{problem}; wait longer or delete the Job"));

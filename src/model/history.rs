@@ -29,6 +29,8 @@ impl StoredHistory {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
     pub(crate) id: Arc<str>,
+    /// The hash of the value that was last acted on.
+    pub(crate) hash: u32,
     pub(crate) is_backfill: bool,
     /// The scheduled time of the last run that started.
     pub(crate) through: Option<WallTime>,

@@ -15,7 +15,7 @@ use chrono::{NaiveDateTime, TimeDelta};
 pub(crate) use self::calendar::{CALENDAR_LABEL, Calendar};
 pub(crate) use self::exclusions::Exclusions;
 pub(crate) use self::object::CronJobObject;
-pub(crate) use self::parse::PREFIX;
+pub(crate) use self::parse::{PREFIX, is_policy_key};
 pub(crate) use self::request::{RunRequest, requested_job_name};
 pub(crate) use self::times::{Expressions, Times};
 use crate::model::WallTime;

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
-use super::RunPolicy;
+use super::{RunPolicy, RunRequest};
 use crate::model::{Adoption, CronJob, CronJobStatus, ObjectKey, StoredHistory};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +34,19 @@ impl CronJobObject {
     pub(crate) fn policy(&self) -> &RunPolicy {
         static DEFAULT: LazyLock<RunPolicy> = LazyLock::new(RunPolicy::default);
         self.policy.as_deref().unwrap_or(&DEFAULT)
+    }
+
+    /// The requests that the stored history does not show as done.
+    pub(crate) fn open_requests(&self) -> impl Iterator<Item = &RunRequest> {
+        let is_open = |request: &&RunRequest| self.history.get().progress(&request.id).is_none_or(|it| !it.done);
+        self.policy().requests.iter().filter(is_open)
+    }
+
+    /// Whether the stored history shows a pause after failures that the annotations have not ended.
+    pub(crate) fn is_paused_after_failures(&self) -> bool {
+        let (policy, history) = (self.policy(), self.history.get());
+        let is_resumed = policy.resume.is_some() && policy.resume != history.resume;
+        history.paused.is_some() && policy.pause_after_failures.is_some() && !is_resumed
     }
 
     /// The key of its calendar ConfigMap.

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
 
 use super::{Exclusions, Expressions, Jitter, MissedRuns, Moment, RunPolicy, RunRequest, quoted, stable_hash};
-use crate::model::{CronJob, Policy};
+use crate::model::{CronJob, HISTORY_ANNOTATION, Policy};
 use crate::schedule::{Zone, parse_duration_ns};
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
@@ -36,11 +36,15 @@ const YEARS: RangeInclusive<i32> = 1970..=9998;
 impl RunPolicy {
     /// `None` if `cronjob` has no policy annotation.
     pub(crate) fn parse<'a>(cronjob: &CronJob, annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Self> {
-        let ours = annotations.filter_map(|(key, value)| Some((key.strip_prefix(PREFIX)?, value.trim())));
-        let mut ours = ours.filter(|(key, _)| *key != "history").peekable();
+        let ours = annotations.filter(|(key, _)| key.starts_with("cronjob-controller") && *key != HISTORY_ANNOTATION);
+        let mut ours = ours.filter_map(|(full, value)| Some((full, full.split_once('/')?.1, value.trim()))).peekable();
         ours.peek()?;
         let (mut policy, mut limit) = (Self::default(), None);
-        for (key, value) in ours {
+        for (full, key, value) in ours {
+            if !full.starts_with(PREFIX) {
+                policy.warn(format!("{full} is ignored: the prefix of policies is {PREFIX}"));
+                continue;
+            }
             let result = match key.strip_prefix("run.") {
                 Some(id) => {
                     policy.add_request(id, value).unwrap_or_else(|error| policy.ignore(key, &error));
@@ -130,10 +134,20 @@ impl RunPolicy {
     }
 
     fn ignore(&mut self, key: &str, why: &str) {
+        self.warn(format!("{PREFIX}{key} is ignored: {why}"));
+    }
+
+    fn warn(&mut self, text: String) {
         if self.warnings.len() < MOST_WARNINGS {
-            self.warnings.push(format!("{PREFIX}{key} is ignored: {why}"));
+            self.warnings.push(text);
         }
     }
+}
+
+/// Whether the annotation sets a policy that the built-in controller lacks. Requests are not policies.
+pub(crate) fn is_policy_key(key: &str) -> bool {
+    let others = ["resume", "run.ID", "starting-deadline-seconds"];
+    key.strip_prefix(PREFIX).is_some_and(|key| KEYS.contains(&key) && !others.contains(&key))
 }
 
 fn suggestion(key: &str) -> String {

@@ -15,6 +15,8 @@ pub(crate) struct RunRequest {
     pub(crate) force: bool,
     /// The range of a backfill, both ends included. `None`: one run, now.
     pub(crate) range: Option<(Moment, Moment)>,
+    /// Of the value without `force`. It shows when an id is reused for other runs.
+    pub(crate) hash: u32,
 }
 
 impl RunRequest {
@@ -35,7 +37,7 @@ impl RunRequest {
                 ));
             }
         };
-        Ok(Self { id: id.into(), force: unforced.is_some(), range })
+        Ok(Self { id: id.into(), force: unforced.is_some(), range, hash: stable_hash([when]) })
     }
 }
 

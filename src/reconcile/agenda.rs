@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 
 use super::zones::{times_of, zone_of};
 use crate::model::{CronJob, Cutoff, Reason, WallTime, unix_minutes};
-use crate::policy::{CronJobObject, Exclusions, MissedRuns, RunPolicy, Times};
+use crate::policy::{CronJobObject, Exclusions, MissedRuns, Moment, RunPolicy, Times};
 use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, ParseError, Zone};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
@@ -198,11 +198,27 @@ impl Agenda {
         None
     }
 
-    /// The agenda for a backfill that begins at `from`: of the policy, only `exclude` and `calendar` apply.
-    pub(super) fn for_backfill(&self, from: WallTime) -> Self {
+    /// The run of a backfill that follows `through` and whether it is the last, or why the backfill is rejected. Of the
+    /// policy, only `exclude` and `calendar` apply.
+    pub(crate) fn next_backfill(
+        &self,
+        (from, to): (Moment, Moment),
+        through: Option<WallTime>,
+        now: WallTime,
+    ) -> Result<(WallTime, bool), String> {
+        const LONGEST: usize = 1000;
+        let (from, to) = (from.resolve(self.zone()), to.resolve(self.zone()));
         let exclude = self.policy.as_ref().map(|policy| policy.exclude.clone()).unwrap_or_default();
         let policy = Some(Arc::new(RunPolicy { exclude, ..RunPolicy::default() }));
-        Self { policy, last_run: None, created: Some(from), ..self.clone() }
+        let agenda = Self { policy, last_run: None, created: Some(from), ..self.clone() }.after_run(through);
+        let after = through.into_iter().fold(from - TimeDelta::seconds(1), WallTime::max);
+        let times: Vec<_> = agenda.runs_after(after).take_while(|at| *at <= to).take(LONGEST + 1).collect();
+        match times[..] {
+            [] => Err("its range has no scheduled time left".to_owned()),
+            _ if times.len() > LONGEST => Err(format!("its range has more than {LONGEST} scheduled times")),
+            [.., last] if last > now && through.is_none() => Err("its range includes the future".to_owned()),
+            [first, ..] => Ok((first, times.len() == 1)),
+        }
     }
 
     /// What is pending within the deadline.

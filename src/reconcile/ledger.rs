@@ -3,10 +3,9 @@
 //! [`RunLedger::apply`] is the only way to change a run. Events, metrics, logs and the history derive from the
 //! [`Transition`] that it returns. Without policy annotations, the stored outcomes never decide whether a run starts.
 
-use std::sync::Arc;
-
 use super::journal::Journal;
 use crate::model::{Blocked, Cause, FinishedRun, Reason, RunRecord, SkippedRuns, WallTime, unix_minutes};
+use crate::policy::RunRequest;
 
 /// A new leader emits `MissSchedule` again for this many minutes before the failover, because the previous leader may
 /// not have sent it. The event has the same name, so it is stored once.
@@ -82,14 +81,11 @@ pub(super) enum Observation {
     Closed,
     /// It is a run of a request, and has a Job.
     RequestStarted {
-        id: Arc<str>,
-        is_backfill: bool,
+        request: RunRequest,
         is_last: bool,
     },
     /// The request starts no further run.
-    RequestRejected {
-        id: Arc<str>,
-    },
+    RequestRejected(RunRequest),
     /// It is the newest pending run, and its starting deadline has passed.
     Expired,
     /// `status.lastScheduleTime` on the API server covers it.
@@ -165,12 +161,16 @@ impl RunLedger {
             }
             Observation::NotSkipped { rest } => self.journal.change().split_skipped(at, rest),
             Observation::Closed => self.journal.change().closed_through = Some(at),
-            Observation::RequestStarted { id, is_backfill, is_last } => {
-                let progress = self.journal.change().progress_mut(&id);
-                (progress.through, progress.is_backfill, progress.done) = (Some(at), is_backfill, is_last);
+            Observation::RequestStarted { request, is_last } => {
+                let progress = self.journal.change().progress_mut(&request.id);
+                (progress.hash, progress.is_backfill) = (request.hash, request.range.is_some());
+                (progress.through, progress.done) = (Some(at), is_last);
                 progress.active.push(at);
             }
-            Observation::RequestRejected { id } => self.journal.change().progress_mut(&id).done = true,
+            Observation::RequestRejected(request) => {
+                let progress = self.journal.change().progress_mut(&request.id);
+                (progress.hash, progress.done) = (request.hash, true);
+            }
             Observation::Expired if self.reported_through < id => {
                 self.reported_through = id;
                 transition = Some(Transition::Expired);

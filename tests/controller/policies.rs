@@ -179,6 +179,10 @@ async fn a_manual_run_obeys_the_concurrency_policy_unless_forced() {
             world.pass_until(&today("08:30:00")).await;
             assert_eq!((world.created(api.group), api.outcomes(&world).len()), (2, 2));
             assert_eq!(world.times_said("c", "UnexpectedJob") + world.times_said("c", "OrphanedJob"), 0);
+            for (reused, warnings) in [("now force", 0), ("2026-02-10..2026-02-10", 1)] {
+                set(api, &world, json!({"run.a": reused})).await;
+                assert_eq!((world.created(api.group), world.times_said("c", "IgnoredAnnotation")), (2, warnings));
+            }
             world.end().await;
         }
     }

@@ -9,6 +9,7 @@ use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::process::run;
 
 const FINALIZER: &str = "cronjob-controller.dev/record-run";
+const JITTER: &str = "cronjob-controller.dev/jitter";
 const FOREIGN_FINALIZER: &str = "example.com/keep";
 
 #[test]
@@ -30,6 +31,7 @@ async fn the_commands_work_without_a_controller() {
         release_records_runs_before_it_removes_finalizers(&plane, api);
     }
     doctor_names_missing_permissions(&plane);
+    cronjobs_that_would_not_run_are_reported(&plane);
     if plane.minor_version() >= 32 {
         unfinished_jobs_are_not_stranded_silently(&plane);
     }
@@ -44,7 +46,7 @@ fn adopt_and_release_round_trip(plane: &ControlPlane, api: &str) {
     let mut labelled = cronjob(api, "a", Some(300));
     labelled["metadata"]["labels"] = json!({"team": "shop"});
     labelled["metadata"]["annotations"] =
-        json!({"cronjob-controller.dev/jitter": "5m", "cronjob-controller.dev/history": "", "example.com/x": ""});
+        json!({JITTER: "5m", "cronjob-controller.dev/history": "", "example.com/x": ""});
     for object in [labelled, cronjob(api, "b", None), cronjob(api, "dormant", Some(0))] {
         plane.send("create", &object);
     }
@@ -56,7 +58,7 @@ fn adopt_and_release_round_trip(plane: &ControlPlane, api: &str) {
     assert_eq!(state(), original);
 
     let output = plane.command(0, "adopt --force -l team=shop");
-    assert_eq!(output, format!("[1/1] cronjob.{} default/a adopted\n", group(api)));
+    assert_eq!(output, format!("[1/1] cronjob.{} default/a adopted; now in effect: {JITTER}\n", group(api)));
     let output = plane.command(0, "adopt --force -A --all");
     for expected in ["default/a unchanged", "default/b adopted", "default/dormant skipped"] {
         assert_has(&output, expected);
@@ -67,7 +69,7 @@ fn adopt_and_release_round_trip(plane: &ControlPlane, api: &str) {
     assert_has(&plane.command(1, "doctor"), "default/dormant is half-adopted");
     assert_has(&plane.command(1, "doctor --before-uninstall"), "default/b is adopted");
 
-    assert_has(&plane.command(0, "release --all"), "will stop applying: cronjob-controller.dev/jitter\n");
+    assert_has(&plane.command(0, "release --all"), &format!("the built-in controller ignores {JITTER}, and may"));
     assert_eq!(state(), original);
     assert_has(&plane.command(1, "doctor"), "default/dormant runs only with --cronjob-controller=all");
     assert_has(&plane.command(0, "release a"), "default/a unchanged");
@@ -163,6 +165,23 @@ fn doctor_names_missing_permissions(plane: &ControlPlane) {
     assert_has(&plane.command(1, "doctor --api=volcano"), "permissions: complete in namespace default");
     assert_has(&plane.command(1, "doctor -A --service-account=default/other"), "patch jobs (batch)");
     assert_has(&plane.command(0, "doctor --as=editor"), "warning: cannot check the permissions");
+}
+
+fn cronjobs_that_would_not_run_are_reported(plane: &ControlPlane) {
+    assert_has(&plane.command(1, "adopt --force --all -n typo"), "no CronJobs found in namespace typo");
+    plane.send("create", &cronjob(APIS[0], "a", None));
+    assert_has(&plane.command(1, "adopt a --dry-run --service-account=default/other"), "may not create jobs (batch)");
+    plane.ctl(&format!("annotate cronjobs.batch a {JITTER}=soon"));
+    assert_has(&plane.command(1, "adopt a --dry-run"), &format!("would not run: {JITTER}: \"soon\""));
+    plane.ctl("annotate cronjobs.batch a cronjob-controller.dev/calendar=days");
+    let output = plane.command(1, "doctor");
+    for expected in ["\"soon\" is not valid", "default/days does not exist", "list configmaps", "a is not adopted"] {
+        assert_has(&output, expected);
+    }
+    plane.ctl("create configmap days --from-literal=days=someday");
+    plane.ctl("label configmap days cronjob-controller.dev/calendar=true");
+    assert_has(&plane.command(1, "doctor"), "someday");
+    plane.ctl("delete cronjobs.batch a");
 }
 
 fn unfinished_jobs_are_not_stranded_silently(plane: &ControlPlane) {

@@ -118,6 +118,9 @@ fn regression_seeds_pass() {
         (2697, 24), // A run started twice after the response to its creation was lost.
         (2808, 24), // Two runs overlapped under Forbid after an outage.
         (4371, 24), // Two events got the same name.
+        // Skipped runs were reported twice or dropped from the history.
+        (31, 24),
+        (47, 24),
     ]);
 }
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::clock_change::{self, ClockChange, Place};
 use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, WallTime};
-use crate::policy::{CronJobObject, Exclusions, Times};
+use crate::policy::{CronJobObject, Exclusions, PREFIX, Times};
 use crate::reconcile::Agenda;
 use crate::schedule::{ParseError, Zone, ZoneError, describe};
 
@@ -191,6 +191,7 @@ impl Forecast {
             starts,
             notes: blocked(asked, &agenda, zone, from)
                 .into_iter()
+                .chain(policy_notes(&asked.cronjob, &agenda, from))
                 .chain(remarks(asked, agenda.times().interval_s()))
                 .collect(),
         })
@@ -238,6 +239,17 @@ fn blocked(asked: &Asked, agenda: &Agenda, zone: Zone, from: WallTime) -> Option
         "active Job {jobs} has blocked all runs since {since} (concurrencyPolicy: Forbid; the first was scheduled for \
          {first}); nothing starts until it finishes or is deleted"
     ))
+}
+
+/// Notes for a pause after failures and for each backfill that the controller would reject.
+fn policy_notes(cronjob: &CronJobObject, agenda: &Agenda, now: WallTime) -> Vec<String> {
+    let paused = format!("paused after failures; no scheduled run starts until {PREFIX}resume gets a new value");
+    let rejected = cronjob.open_requests().filter_map(|request| {
+        let through = cronjob.history.get().progress(&request.id).and_then(|progress| progress.through);
+        let why = agenda.next_backfill(request.range?, through, now).err()?;
+        Some(format!("{PREFIX}run.{} will be rejected: {why}", request.id))
+    });
+    cronjob.is_paused_after_failures().then_some(paused).into_iter().chain(rejected).collect()
 }
 
 /// What there is to know of a schedule apart from clock changes.

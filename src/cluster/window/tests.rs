@@ -28,7 +28,7 @@ async fn burst(
     kind: WriteKind,
     webhook: &Webhook,
     count: usize,
-    namespaces: std::ops::Range<usize>,
+    namespaces: impl Iterator<Item = usize> + Clone,
 ) -> (Duration, Duration) {
     let start = window.clock.mono();
     let writes = namespaces.cycle().take(count).map(async |namespace| {
@@ -55,6 +55,17 @@ async fn a_serial_webhook_for_jobs_and_pods_stays_busy_and_never_times_out() {
             );
             assert!(jobs.0.max(pods.0) < WEBHOOK_TIMEOUT, "{each_ms} ms, {namespaces} namespaces: {jobs:?} {pods:?}");
             assert_eq!(jobs.1.max(pods.1), serial.each * 300);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn responses_that_queued_do_not_raise_the_limit() {
+    for each_ms in [950, 990, 1000, 1010] {
+        for writes in 1..6 {
+            let namespaces = (0..20).flat_map(|namespace| std::iter::repeat_n(namespace, writes));
+            let (latency, _) = burst(&window(), JOBS, &webhook(1, each_ms), 20 * writes, namespaces).await;
+            assert!(latency < Duration::from_millis(8500), "{each_ms} ms, {writes} in each namespace: {latency:?}");
         }
     }
 }

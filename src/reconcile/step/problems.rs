@@ -59,6 +59,12 @@ impl Reconcile<'_> {
             );
             problems.push(("PausedAfterFailures", message));
         }
+        for request in &policy.requests {
+            if history.progress(&request.id).is_some_and(|progress| progress.done && progress.hash != request.hash) {
+                let message = format!("{PREFIX}run.{} is ignored: this id was used before; use a new one", request.id);
+                problems.push(("IgnoredAnnotation", message));
+            }
+        }
         let obstacle = match self.can_store_requests() {
             true => self.at_capacity().and_then(|cause| Some(format!("Job {} is active", cause.job?))),
             false => Some("it needs the run history, which is turned off or cannot be stored".to_owned()),

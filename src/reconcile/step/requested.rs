@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use chrono::{SubsecRound, TimeDelta};
+use chrono::SubsecRound;
 
 use super::{Reconcile, Task, cronjob_of, job_of};
 use crate::model::{
@@ -16,10 +16,8 @@ use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Request, Response};
 
-const LONGEST_BACKFILL: usize = 1000;
 /// The runs of one backfill that may be active at once.
 const MOST_ACTIVE: usize = 10;
-const SECOND: TimeDelta = TimeDelta::seconds(1);
 
 /// The next run of a request.
 #[derive(Clone, Debug)]
@@ -65,8 +63,7 @@ impl Reconcile<'_> {
 
     fn on_requested_job(&mut self, run: &RequestedRun, job: &Job) {
         let at = run.at.or(job.creation_time).unwrap_or(self.now.trunc_subsecs(0));
-        let (id, is_backfill) = (run.request.id.clone(), run.at.is_some());
-        self.observe(at, Observation::RequestStarted { id, is_backfill, is_last: run.is_last });
+        self.observe(at, Observation::RequestStarted { request: run.request.clone(), is_last: run.is_last });
         if job.finish.is_none() && !self.is_active(&job.uid) {
             self.list(job);
         }
@@ -215,27 +212,16 @@ impl Reconcile<'_> {
                 key: ObjectKey::new(self.base.key.namespace.clone(), name),
             })
         };
-        let Some((from, to)) = request.range else {
+        let Some(range) = request.range else {
             return if progress.is_none() { Ok(run(None, true)) } else { Err("it began as a backfill".to_owned()) };
         };
         let Some(agenda) = self.valid_timetable() else { return Ok(None) };
-        let (from, to) = (from.resolve(agenda.zone()), to.resolve(agenda.zone()));
-        let through = progress.and_then(|progress| progress.through);
-        let agenda = agenda.for_backfill(from).after_run(through);
-        let times = agenda.runs_after(through.unwrap_or(from - SECOND).max(from - SECOND)).take_while(|at| *at <= to);
-        let times: Vec<_> = times.take(LONGEST_BACKFILL + 1).collect();
-        match times[..] {
-            [] => Err("its range has no scheduled time left".to_owned()),
-            _ if times.len() > LONGEST_BACKFILL => {
-                Err(format!("its range has more than {LONGEST_BACKFILL} scheduled times"))
-            }
-            [.., last] if last > self.now && through.is_none() => Err("its range includes the future".to_owned()),
-            [first, ..] => Ok(run(Some(first), times.len() == 1).filter(|_| first <= self.now)),
-        }
+        let (first, is_last) = agenda.next_backfill(range, progress.and_then(|progress| progress.through), self.now)?;
+        Ok(run(Some(first), is_last).filter(|_| first <= self.now))
     }
 
     fn reject(&mut self, request: &RunRequest, why: &str) {
-        self.observe(self.now, Observation::RequestRejected { id: request.id.clone() });
+        self.observe(self.now, Observation::RequestRejected(request.clone()));
         let message = format!("{PREFIX}run.{} is not carried out: {why}. Use a new id to request it again", request.id);
         self.warn("RequestRejected", message, None);
     }
