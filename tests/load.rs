@@ -28,6 +28,15 @@ fn a_herd_is_counted_by_the_server_and_beside_the_floor() {
 }
 
 #[test]
+fn the_controller_and_the_bare_client_create_the_same_jobs_and_pods() {
+    let report = measure(&["pods", "--cronjobs=12", "--namespaces=3", "--pairs=1", "--warm-up=0"]);
+    for name in ["bare client", "cronjob-controller"] {
+        assert_eq!(report["tables"]["requests until the last Pod"][name]["POST jobs"], 12.0, "{report:#}");
+        assert!(report["tables"]["time to Pod"][name]["p50 s"].as_f64().unwrap() > 0.0, "{report:#}");
+    }
+}
+
+#[test]
 fn what_is_due_alone_is_compared_with_plain_posts() {
     let report = measure(&["alone", "--cronjobs=6", "--every=6", "--length=6"]);
     // Six of them, and what else was due in the last second. Not counted is what was due before the controller was ready, which on a
@@ -45,7 +54,7 @@ fn a_start_is_compared_with_a_bare_read() {
 
 #[test]
 fn memory_is_asked_of_the_kernel_also_while_listing_anew() {
-    let report = measure(&["memory", "--cronjobs=20", "--history=1", "--length=1"]);
+    let report = measure(&["memory", "--cronjobs=20", "--history=1", "--run-history", "--length=1"]);
     for row in ["steady, MiB", "peak while listing anew, MiB"] {
         assert!(report["tables"]["idle"][row]["measured"].as_f64().unwrap() > 1.0, "{report:#}");
     }
@@ -101,6 +110,8 @@ fn options_without_effect_are_refused() {
         ["alone", "--cronjobs=0"],
         ["alone", "--cronjobs=61"],
         ["herd", "--binary=/no"],
+        ["pods", "--marked"],
+        ["pods", "--jitter=5"],
     ] {
         assert!(bench::args::Args::read(["herd"].iter().chain(&wrong)).is_err(), "{wrong:?}");
     }

@@ -20,7 +20,7 @@ use super::progress::{bar, spinner};
 use super::report::{Curve, Report, alone_report};
 use super::server::Server;
 use super::subject::Subject;
-use super::world::{JSON, Schedule, World, send, start};
+use super::world::{Extras, JSON, Schedule, World, send, start};
 
 /// Plain POSTs, one after the other, to compare with; no more than there are instants.
 const MOST_POSTS: usize = 100;
@@ -55,6 +55,7 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
         namespaces: 1,
         history: args.history(),
         schedule: Schedule::EverySeconds(period_s),
+        extras: Extras::of(args),
     };
     let instants = args.length();
     let own = ["alone", "herd", "probe"].map(|name| server.own_name(name));
@@ -126,7 +127,7 @@ struct Plain(CronJob);
 impl Plain {
     async fn new(client: &Client, name: String) -> anyhow::Result<Self> {
         let far = Schedule::Far(Clock::system().wall());
-        let world = World { name, cronjobs: 1, namespaces: 1, history: 0, schedule: far };
+        let world = World { name, cronjobs: 1, namespaces: 1, history: 0, schedule: far, extras: Extras::default() };
         world.create_namespaces(client).await?;
         Ok(Self(world.try_one(client).await?))
     }

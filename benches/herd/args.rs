@@ -16,6 +16,8 @@ use super::jobs::Sizes;
 pub(crate) enum Scenario {
     /// Many CronJobs due at one instant.
     Herd,
+    /// The same with the Job controller, until each Pod exists.
+    Pods,
     /// One CronJob due at a time, on an idle server; with --beside, while a herd runs in another namespace.
     Alone,
     /// CronJobs spread over the minutes of an hour, for hours of virtual time, in this process.
@@ -60,9 +62,9 @@ pub(crate) struct Args {
     pub(crate) scenario: Scenario,
 
     /// CronJobs (of the herd; in `alone`: those that are due one at a time). Default: 5000 in `herd`, 60 in `alone`, 20000 in
-    /// `cold-start`, 100000 in `memory` and `idle`, 1000 in `steady`.
+    /// `cold-start`, 100000 in `memory` and `idle`, 1000 in `steady`, 2000 in `pods`.
     #[arg(long, value_name = "N", value_parser = at_least_one)]
-    cronjobs: Option<usize>,
+    pub(crate) cronjobs: Option<usize>,
 
     /// Namespaces that they are spread over.
     #[arg(long, value_name = "K", default_value_t = 1, value_parser = at_least_one)]
@@ -70,7 +72,7 @@ pub(crate) struct Args {
 
     /// Finished Jobs that each CronJob has at the beginning. Default: none in `herd` and `alone`, else 4.
     #[arg(long, value_name = "H")]
-    history: Option<usize>,
+    pub(crate) history: Option<usize>,
 
     /// In `herd`: CronJobs besides that are not due.
     #[arg(long, value_name = "N", default_value_t = 0)]
@@ -85,7 +87,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeconfig: Option<PathBuf>,
 
-    /// In `herd` and `jobs`: kube-controller-manager to measure beside us, with nothing but the controller in question; needs a
+    /// In `herd`, `pods` and `jobs`: kube-controller-manager to measure beside us, with nothing but the controller in question; needs a
     /// real server.
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) peer: Option<PathBuf>,
@@ -98,6 +100,28 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) binary: Option<PathBuf>,
 
+    /// In `herd`: compare with another build of this controller instead of the bare client.
+    #[arg(long, value_name = "PATH", value_parser = program, conflicts_with_all = ["peer", "jitter"])]
+    pub(crate) against: Option<PathBuf>,
+
+    /// In `herd`: give each CronJob this jitter, and measure from its offset time.
+    #[arg(long, value_name = "SECONDS", conflicts_with_all = ["peer", "every"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=600))]
+    pub(crate) jitter: Option<u32>,
+
+    /// In `pods`: run in marked mode beside kube-controller-manager, which keeps its default limits.
+    #[arg(long, requires = "peer", conflicts_with = "peer_workers")]
+    pub(crate) marked: bool,
+
+    /// In `pods`: the least time from our start to the burst. For its first minute, the Job controller reads each Job
+    /// and its Pods from the API server before it creates a Pod.
+    #[arg(long, value_name = "SECONDS", default_value_t = 63)]
+    pub(crate) warm_up: u8,
+
+    /// In `memory`: give each CronJob a full run history annotation.
+    #[arg(long)]
+    pub(crate) run_history: bool,
+
     /// Processes of ours; of several one leads and the others stand by.
     #[arg(long, value_name = "R", default_value_t = 1, value_parser = at_least_one)]
     pub(crate) replicas: usize,
@@ -108,13 +132,13 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with = "peer")]
     pub(crate) service_account: bool,
 
-    /// In `herd`, `cold-start` and `jobs`: how often everything is measured; figures are medians.
+    /// In `herd`, `pods`, `cold-start` and `jobs`: how often everything is measured; figures are medians.
     #[arg(long, value_name = "P", default_value_t = 5, value_parser = at_least_one)]
     pub(crate) pairs: usize,
 
     /// Due instants to wait for in `alone` (default: 500); hours in `steady` (24); seconds in `idle` and `memory` (60).
     #[arg(long, value_name = "N", value_parser = at_least_one)]
-    length: Option<usize>,
+    pub(crate) length: Option<usize>,
 
     /// In `alone`: CronJobs of a herd in another namespace, due in the middle of it.
     #[arg(long, value_name = "N", default_value_t = 0)]
@@ -133,7 +157,7 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// In `herd` and `alone`: where to draw the arrivals over time, as SVG.
+    /// In `herd`, `pods` and `alone`: where to draw the arrivals over time, as SVG.
     #[arg(long, value_name = "FILE")]
     pub(crate) plot: Option<PathBuf>,
 
@@ -143,25 +167,30 @@ pub(crate) struct Args {
 
     /// What cargo passes to every benchmark.
     #[arg(long, hide = true)]
-    bench: bool,
+    pub(crate) bench: bool,
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 19] = {
-    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Steady};
-    const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs];
+const HEEDED: [(&str, &[Scenario]); 24] = {
+    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Steady};
+    const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods];
     [
-        ("cronjobs", &[Herd, Alone, ColdStart, Memory, Idle, Steady]),
-        ("namespaces", &[Herd, ColdStart, Memory, Idle]),
+        ("cronjobs", &[Herd, Pods, Alone, ColdStart, Memory, Idle, Steady]),
+        ("namespaces", &[Herd, Pods, ColdStart, Memory, Idle]),
         ("history", &[Herd, Alone, ColdStart, Memory, Idle]),
+        ("against", &[Herd]),
+        ("jitter", &[Herd]),
+        ("marked", &[Pods]),
+        ("warm_up", &[Pods]),
+        ("run_history", &[Memory]),
         ("others", &[Herd]),
         ("server", WITH_SERVER),
         ("kubeconfig", WITH_SERVER),
-        ("peer", &[Herd, Jobs]),
+        ("peer", &[Herd, Pods, Jobs]),
         ("binary", WITH_SERVER),
         ("replicas", WITH_SERVER),
         ("service_account", &[Herd, Alone, ColdStart, Memory, Idle]),
-        ("pairs", &[Herd, ColdStart, Jobs]),
+        ("pairs", &[Herd, Pods, ColdStart, Jobs]),
         ("length", &[Alone, Memory, Idle, Steady]),
         ("beside", &[Alone]),
         ("jobs", &[Jobs]),
@@ -169,7 +198,7 @@ const HEEDED: [(&str, &[Scenario]); 19] = {
         ("completions", &[Jobs]),
         ("parallelism", &[Jobs]),
         ("every", &[Herd, Alone]),
-        ("plot", &[Herd, Alone]),
+        ("plot", &[Herd, Pods, Alone]),
     ]
 };
 
@@ -210,6 +239,7 @@ impl Args {
     pub(crate) fn cronjobs(&self) -> usize {
         self.cronjobs.unwrap_or(match self.scenario {
             Scenario::Herd => 5_000,
+            Scenario::Pods => 2_000,
             Scenario::Alone => 60,
             Scenario::ColdStart => 20_000,
             Scenario::Memory | Scenario::Idle => 100_000,

@@ -15,7 +15,7 @@ use super::progress::bar;
 use super::report::{Report, cold_report};
 use super::server::Server;
 use super::subject::Subject;
-use super::world::{Schedule, World};
+use super::world::{Extras, Schedule, World};
 
 /// One for each minute of the hour.
 const OVERDUE: usize = 60;
@@ -45,13 +45,21 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
         namespaces: args.namespaces,
         history: args.history(),
         schedule: Schedule::Far(now),
+        extras: Extras::of(args),
     };
     world.create(&admin.requests, "idle CronJobs").await?;
     let mut found = Found { bare_s: vec![], first_s: vec![], all_s: vec![], peak_mib: vec![], inversions: 0 };
     for pair in 0..args.pairs {
         // Fresh ones each time: those of the last time are up to date, and would be due again within the hour.
         let name = server.own_name(&format!("due-{pair}"));
-        let overdue = World { name, cronjobs: OVERDUE, namespaces: 1, history: 0, schedule: Schedule::Overdue };
+        let overdue = World {
+            name,
+            cronjobs: OVERDUE,
+            namespaces: 1,
+            history: 0,
+            schedule: Schedule::Overdue,
+            extras: Extras::default(),
+        };
         overdue.create(&admin.requests, "overdue CronJobs").await?;
         // Nobody is always first.
         for reads in [pair % 2 == 0, pair % 2 == 1] {

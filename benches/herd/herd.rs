@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use chrono::{DurationRound, TimeDelta};
+use chrono::{SubsecRound, TimeDelta};
 use cronjob_controller::clock::Clock;
 use kube::Client;
 
@@ -13,18 +13,19 @@ use super::figures::{median, quantile, sorted};
 use super::floor;
 use super::observer::Observer;
 use super::process::Usage;
-use super::progress::{bar, spinner};
-use super::report::{Curve, Report};
+use super::progress::{bar, spinner, tell};
+use super::report::{Curve, Report, Table, strings};
 use super::server::Server;
 use super::subject::Subject;
 use super::turns::herd_report;
-use super::world::{Schedule, World};
+use super::variants::offset;
+use super::world::{Extras, Schedule, World};
 
 /// Both controllers wait so long after an instant before they look whether it is due.
 pub(crate) const DELTA_S: f64 = 0.1;
 
 /// How long before the instant counting begins. Ready must be a little sooner.
-const BEFORE: TimeDelta = TimeDelta::seconds(2);
+pub(crate) const BEFORE: TimeDelta = TimeDelta::seconds(2);
 
 /// Time without a Job after which something is wrong.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -51,6 +52,8 @@ pub(crate) struct Run {
     pub(crate) peak_mib: f64,
     /// Of the subject before the instant.
     pub(crate) steady_mib: f64,
+    /// `UnexpectedJob` events of the built-in controller, in marked mode.
+    pub(crate) false_warnings: usize,
 }
 
 /// Who was measured, and each of its runs.
@@ -74,7 +77,16 @@ impl Row {
         self.median(|run| quantile(&run.lags_s, q))
     }
 
-    fn curve(&self) -> Curve {
+    pub(crate) fn lag_table(title: &'static str, rows: &[Self]) -> Table {
+        let cells = |row: &Self| {
+            let p99 = sorted(row.runs.iter().map(|run| quantile(&run.lags_s, 0.99)));
+            [row.lag(0.5), row.lag(0.99), row.lag(1.0), quantile(&p99, 0.0), quantile(&p99, 1.0)].map(Some).into()
+        };
+        let columns = strings(&["p50 s", "p99 s", "max s", "lowest p99", "highest p99"]);
+        Table { title, columns, rows: rows.iter().map(|row| (row.name.clone(), cells(row))).collect() }
+    }
+
+    pub(crate) fn curve(&self) -> Curve {
         // The run in the middle stands for all.
         let typical = self.median(|run| run.span_s);
         let off = |run: &Run| (run.span_s - typical).abs();
@@ -84,21 +96,13 @@ impl Row {
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
-    let mut rows: Vec<Row> = floor::IN_FLIGHT.map(|n| format!("floor, {n} in flight")).map(row).into();
-    rows.push(row("ours".to_owned()));
-    rows.extend(args.peer.as_ref().map(|_| row("peer".to_owned())));
-    for pair in 0..args.pairs {
-        for turn in 0..rows.len() {
-            // Nobody is always first.
-            let at = (turn + pair) % rows.len();
-            let run = match floor::IN_FLIGHT.get(at) {
-                Some(in_flight) => floor::run(args, *in_flight).await,
-                None => herd(args, &rows[at].name).await,
-            };
-            let run = run.with_context(|| rows[at].name.clone())?;
-            rows[at].runs.push(run);
-        }
-    }
+    let floors = floor::IN_FLIGHT.map(|n| format!("floor, {n} in flight"));
+    let names = floors.iter().map(String::as_str).chain(["ours"]).chain(args.peer.as_ref().map(|_| "peer"));
+    let measure = async |name: &str| match floors.iter().position(|floor| floor == name) {
+        Some(at) => floor::run(args, floor::IN_FLIGHT[at]).await,
+        None => herd(args, name).await,
+    };
+    let rows = alternate(args, &names.collect::<Vec<_>>(), measure).await?;
     let floors = floor::IN_FLIGHT.len();
     let best = (0..floors).min_by(|a, b| rows[*a].median(|r| r.span_s).total_cmp(&rows[*b].median(|r| r.span_s)));
     let best = best.context("there are floors")?;
@@ -106,8 +110,22 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
     Ok(Report { curves, ..herd_report(args, &rows, best) })
 }
 
-fn row(name: String) -> Row {
-    Row { name, runs: Vec::new() }
+/// Measures each of `names` once per pair, rotating the order.
+pub(crate) async fn alternate(
+    args: &Args,
+    names: &[&str],
+    measure: impl AsyncFn(&str) -> anyhow::Result<Run>,
+) -> anyhow::Result<Vec<Row>> {
+    let mut rows: Vec<_> = names.iter().map(|name| Row { name: (*name).to_owned(), runs: Vec::new() }).collect();
+    for pair in 0..args.pairs {
+        for turn in 0..names.len() {
+            let row = &mut rows[(turn + pair) % names.len()];
+            let run = measure(&row.name).await.with_context(|| row.name.clone())?;
+            tell(&format!("{}: p99 {:.3} s", row.name, quantile(&run.lags_s, 0.99)));
+            row.runs.push(run);
+        }
+    }
+    Ok(rows)
 }
 
 /// Fills the server with the CronJobs of the herd, which it returns, and the others.
@@ -124,6 +142,7 @@ pub(crate) async fn fill(
         namespaces: args.namespaces,
         history: args.history(),
         schedule: args.every.map_or(schedule, Schedule::EverySeconds),
+        extras: Extras::of(args),
     };
     if args.others > 0 {
         let (name, far) = (server.own_name("others"), Schedule::Far(Clock::system().wall()));
@@ -134,23 +153,31 @@ pub(crate) async fn fill(
 }
 
 /// One herd of us, or of the peer.
-async fn herd(args: &Args, name: &str) -> anyhow::Result<Run> {
+pub(crate) async fn herd(args: &Args, name: &str) -> anyhow::Result<Run> {
+    with_enough_lead(args, async |lead_s| try_herd(args, name, lead_s).await).await
+}
+
+/// Repeats `attempt` with more seconds for its setup until it returns a run.
+pub(crate) async fn with_enough_lead(
+    args: &Args,
+    attempt: impl AsyncFn(i64) -> anyhow::Result<Option<Run>>,
+) -> anyhow::Result<Run> {
     let mut lead_s = lead_s(args);
     for _ in 1..ATTEMPTS {
-        if let Some(run) = try_herd(args, name, lead_s).await? {
+        if let Some(run) = attempt(lead_s).await? {
             return Ok(run);
         }
         lead_s *= 2;
     }
-    try_herd(args, name, lead_s).await?.context("the server is not filled and the subject not ready in time")
+    attempt(lead_s).await?.context("the server is not filled and the subject not ready in time")
 }
 
-/// Guess of the time to fill the server and to start the subject: 20 s, and a second for every 4,000 requests to the sandbox or 800 to a
+/// Guess of the time to fill the server and to start the subject: 10 s, and a second for every 4,000 requests to the sandbox or 400 to a
 /// real server.
 fn lead_s(args: &Args) -> i64 {
-    let requests = args.cronjobs() * (1 + 2 * args.history()) + args.others;
-    let per_s = if args.server == Choice::Sandbox { 4000 } else { 800 };
-    20 + (requests / per_s) as i64
+    let requests = args.cronjobs() * (2 + 2 * args.history()) + args.others;
+    let per_s = if args.server == Choice::Sandbox { 4000 } else { 400 };
+    10 + (requests / per_s) as i64
 }
 
 /// `None` when the instant came too early.
@@ -158,8 +185,8 @@ async fn try_herd(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Option
     let server = Server::start(args).await?;
     let admin = server.admin_clients().await?;
     let clock = Clock::system();
-    let due = (clock.wall() + TimeDelta::seconds(lead_s + 60)).duration_trunc(TimeDelta::minutes(1))?;
-    let world = fill(args, &server, &admin.requests, Schedule::At(due), name).await?;
+    let due = clock.wall().trunc_subsecs(0) + TimeDelta::seconds(lead_s);
+    let world = fill(args, &server, &admin.requests, Schedule::Hourly(due), name).await?;
     let mut subject = Subject::start(args, name, &server)?;
     if args.every.is_none() {
         let waiting = spinner(&format!("{name}: caches fill"));
@@ -183,8 +210,8 @@ async fn try_herd(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Option
     arrivals.truncate(world.cronjobs);
     subject.check()?;
     subject.keep_logs(args)?;
-    let delta = TimeDelta::milliseconds(100);
-    let lags_s = arrivals.iter().map(|arrival| arrival.after(arrival.due + delta));
+    let delta = |arrival| args.jitter.map_or(TimeDelta::milliseconds(100), |jitter_s| offset(arrival, jitter_s));
+    let lags_s = arrivals.iter().map(|arrival| arrival.after(arrival.due + delta(arrival)));
     tally.end(&server, &admin.requests, lags_s).await.map(Some)
 }
 
@@ -223,6 +250,7 @@ impl Tally {
             server_cpu_s: served.cpu_s - self.server.cpu_s,
             peak_mib: subject.peak_mib,
             steady_mib: self.subject.resident_mib,
+            false_warnings: 0,
         })
     }
 }

@@ -16,7 +16,7 @@ use super::progress::{bar, spinner};
 use super::report::{Report, idle_report};
 use super::server::{Server, WATCH_HISTORY};
 use super::subject::Subject;
-use super::world::{Schedule, World, each, send};
+use super::world::{Extras, Schedule, World, each, send};
 
 /// Memory in MiB, times in seconds.
 #[derive(Debug, Default)]
@@ -47,6 +47,7 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
         namespaces: args.namespaces,
         history: args.history(),
         schedule: Schedule::Far(clock.wall()),
+        extras: Extras::of(args),
     };
     (found.cronjobs, found.history) = (world.cronjobs, world.history);
     world.create(&admin.requests, "idle CronJobs").await?;

@@ -9,15 +9,16 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::args::{Args, at_least_one};
-use super::herd::{Row, Run, Tally};
+use super::herd::{Row, Run, Tally, alternate};
 use super::kubelet;
 use super::observer::Observer;
 use super::progress::bar;
 use super::report::Report;
 use super::server::Server;
 use super::subject::Subject;
+use super::template::pod;
 use super::turns::jobs_report;
-use super::world::{JSON, create_namespace, each, pod, send};
+use super::world::{JSON, create_namespace, each, send};
 
 /// Time without a finished Job after which something is wrong.
 const PATIENCE: Duration = Duration::from_secs(900);
@@ -82,20 +83,11 @@ impl Sizes {
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
-    let subjects = ["ours"].into_iter().chain(args.peer.as_ref().map(|_| "peer"));
-    let rows = || subjects.clone().map(|name| Row { name: name.to_owned(), runs: Vec::new() }).collect();
+    let names: Vec<_> = ["ours"].into_iter().chain(args.peer.as_ref().map(|_| "peer")).collect();
     let mut loads = args.sizes.loads();
     for load in &mut loads {
-        load.rows = rows();
-        for pair in 0..args.pairs {
-            for turn in 0..load.rows.len() {
-                // Nobody is always first.
-                let at = (turn + pair) % load.rows.len();
-                let name = load.rows[at].name.clone();
-                let run = load.measure(args, &name).await.with_context(|| format!("{name}: {}", load.name))?;
-                load.rows[at].runs.push(run);
-            }
-        }
+        let rows = alternate(args, &names, async |name| load.measure(args, name).await).await;
+        load.rows = rows.with_context(|| load.name.clone())?;
     }
     Ok(jobs_report(args, &loads))
 }

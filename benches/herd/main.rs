@@ -1,8 +1,8 @@
 //! The load benchmark: the release binary against a server in another process, watched from outside, beside the floor and the
 //! peer. `docs/performance.md` says what the numbers mean.
 //!
-//! One way through the files: [`args`] says what is wanted; a scenario ([`herd`], [`alone`], [`cold`], [`idle`], [`steady`], [`jobs`])
-//! starts a [`server`], fills it with a [`world`], starts a [`subject`] (us or the peer) or the [`floor`], and listens with an
+//! One way through the files: [`args`] says what is wanted; a scenario ([`herd`], [`alone`], [`cold`], [`idle`], [`steady`], [`jobs`],
+//! [`pods`]) starts a [`server`], fills it with a [`world`], starts a [`subject`] (us or the peer) or the [`floor`], and listens with an
 //! [`observer`]; what it finds are [`figures`], which [`report`] and [`turns`] print and [`plot`] draws.
 //!
 //! Invariants
@@ -27,6 +27,7 @@ mod jobs;
 mod kubelet;
 mod observer;
 pub(crate) mod plot;
+mod pods;
 mod process;
 mod progress;
 pub(crate) mod report;
@@ -34,7 +35,9 @@ mod server;
 mod steady;
 mod subject;
 pub(crate) mod target;
+mod template;
 mod turns;
+mod variants;
 mod watch;
 mod world;
 
@@ -87,7 +90,12 @@ pub(crate) fn measure(args: &Args) -> anyhow::Result<Report> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let report = match args.scenario {
-            Scenario::Herd => herd::run(args).await,
+            Scenario::Herd => match (&args.against, args.jitter) {
+                (Some(binary), _) => variants::against(args, binary).await,
+                (None, Some(_)) => variants::jitter(args).await,
+                (None, None) => herd::run(args).await,
+            },
+            Scenario::Pods => pods::run(args).await,
             Scenario::Alone => alone::run(args).await,
             Scenario::ColdStart => cold::run(args).await,
             Scenario::Jobs => jobs::run(args).await,

@@ -31,6 +31,7 @@ const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 #[derive(Clone, Debug)]
 pub(crate) struct Arrival {
     pub(crate) namespace: String,
+    pub(crate) name: String,
     /// The due instant that it says it is for.
     pub(crate) due: WallTime,
     pub(crate) seen: WallTime,
@@ -54,9 +55,14 @@ pub(crate) struct Observer {
 impl Observer {
     /// Watches Jobs that come after now in namespaces whose names begin with one of `own`: a server that was given may have others.
     pub(crate) async fn start(client: &Client, own: &[String]) -> anyhow::Result<Self> {
+        Self::of_new(client, JOBS, own).await
+    }
+
+    /// The same for the collection at `path`.
+    pub(crate) async fn of_new(client: &Client, path: &str, own: &[String]) -> anyhow::Result<Self> {
         let own: Vec<_> = own.iter().map(|name| format!("\"namespace\":\"{name}").into_bytes()).collect();
         let is_own = move |line: &[u8]| own.iter().any(|name| line.windows(name.len()).any(|part| part == name));
-        Self::counting(client, METADATA, move |line| line.starts_with(ADDED) && is_own(line)).await
+        Self::counting(client, path, METADATA, move |line| line.starts_with(ADDED) && is_own(line)).await
     }
 
     /// Watches Jobs that are complete after now.
@@ -66,11 +72,12 @@ impl Observer {
             line.windows(COMPLETE.len()).any(|part| part == COMPLETE)
                 && serde_json::from_slice::<Frame>(line).is_ok_and(|frame| ended.insert(frame.object.metadata.name))
         };
-        Self::counting(client, WHOLE, is_new).await
+        Self::counting(client, JOBS, WHOLE, is_new).await
     }
 
     async fn counting(
         client: &Client,
+        path: &str,
         accept: &'static str,
         mut counts: impl FnMut(&[u8]) -> bool + Send + 'static,
     ) -> anyhow::Result<Self> {
@@ -85,7 +92,7 @@ impl Observer {
             frames.extend(lines);
             told.send_replace(frames.len());
         };
-        let stop = listen(client, JOBS, accept, take).await?;
+        let stop = listen(client, path, accept, take).await?;
         Ok(Self { clock, frames, count, _stop: stop })
     }
 
@@ -103,8 +110,8 @@ impl Observer {
                 return Ok(());
             }
             let more = tokio::time::timeout(patience, self.count.changed()).await;
-            let more = more.with_context(|| format!("{seen} of {wanted} Jobs came, then none for {patience:?}"))?;
-            ensure!(more.is_ok(), "the watch ended after {seen} Jobs");
+            let more = more.with_context(|| format!("{seen} of {wanted} objects came, then none for {patience:?}"))?;
+            ensure!(more.is_ok(), "the watch ended after {seen} objects");
         }
     }
 
@@ -152,5 +159,5 @@ fn read(seen: WallTime, line: &[u8]) -> anyhow::Result<Arrival> {
     let Frame { object: Object { metadata } } = serde_json::from_slice(line)?;
     let due = metadata.annotations.get(SCHEDULED).context("a Job without the instant it is for")?;
     let due = chrono::DateTime::parse_from_rfc3339(due)?.to_utc();
-    Ok(Arrival { namespace: metadata.namespace, due, seen })
+    Ok(Arrival { namespace: metadata.namespace, name: metadata.name, due, seen })
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::figures::number;
 use super::report::Curve;
 
 const WIDTH: f64 = 900.0;
@@ -19,9 +20,11 @@ pub(crate) fn svg(title: &str, curves: &[Curve]) -> String {
     let most = curves.iter().map(|curve| curve.at_s.len()).max().unwrap_or(1).max(1) as f64;
     let x = |at: f64| MARGIN + at.max(0.0) / end * (WIDTH - 2.0 * MARGIN);
     let y = |count: f64| HEIGHT - MARGIN - count / most * (HEIGHT - 2.0 * MARGIN);
+    let (title, setup) = title.split_once("; ").unwrap_or((title, ""));
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" font-size=\"12\">\n\
-         <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n<text x=\"{MARGIN}\" y=\"24\">{title}</text>\n"
+         <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n<text x=\"{MARGIN}\" y=\"24\" font-size=\"17\">{title}</text>\n\
+         <text x=\"{MARGIN}\" y=\"43\" fill=\"#555\">{setup}</text>\n"
     );
     // Writing to a String cannot fail.
     for tick in 0..=TICKS {
@@ -31,11 +34,12 @@ pub(crate) fn svg(title: &str, curves: &[Curve]) -> String {
             out,
             "<line x1=\"{MARGIN}\" x2=\"{right}\" y1=\"{level:.1}\" y2=\"{level:.1}\" stroke=\"#ddd\"/>\
              <text x=\"{left}\" y=\"{level:.1}\" text-anchor=\"end\">{count:.0}</text>\
-             <text x=\"{place:.1}\" y=\"{below}\" text-anchor=\"middle\">{at:.2} s</text>",
+             <text x=\"{place:.1}\" y=\"{below}\" text-anchor=\"middle\">{at} s</text>",
             right = WIDTH - MARGIN,
             left = MARGIN - 6.0,
             level = y(count),
             place = x(at),
+            at = number(at),
             below = HEIGHT - MARGIN + 18.0,
         );
     }
@@ -44,7 +48,7 @@ pub(crate) fn svg(title: &str, curves: &[Curve]) -> String {
         let _ = writeln!(
             out,
             "<polyline fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\" points=\"{}\"/>\
-             <text x=\"{}\" y=\"{}\" fill=\"{colour}\">{}</text>",
+             <text x=\"{}\" y=\"{}\" fill=\"{colour}\" font-size=\"15\">{}</text>",
             points(curve, x, y),
             WIDTH - MARGIN - 200.0,
             HEIGHT - MARGIN - 14.0 - 18.0 * number as f64,

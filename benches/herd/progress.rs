@@ -23,7 +23,7 @@ pub(crate) fn spinner(what: &str) -> ProgressBar {
     spinner
 }
 
-fn tell(what: &str) {
+pub(crate) fn tell(what: &str) {
     if !stderr().is_terminal() {
         eprintln!("{what}");
     }

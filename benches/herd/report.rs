@@ -92,7 +92,11 @@ pub(crate) fn title(args: &Args, what: &str) -> String {
     let load = load.split(' ').next().unwrap_or_default().to_owned();
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let account = if args.service_account { ", as a service account" } else { "" };
-    let peer = args.peer.as_ref().map_or(String::new(), |_| format!("; a peer with {} workers", args.peer_workers));
+    let peer = match args.peer {
+        None => String::new(),
+        Some(_) if args.marked => "; upstream at its default limits".to_owned(),
+        Some(_) => format!("; upstream unthrottled, {} workers", args.peer_workers),
+    };
     format!("{what}; {server}{account}{peer}; {cores} cores, load {load} at the end")
 }
 
@@ -162,7 +166,11 @@ pub(crate) fn idle_report(args: &Args, found: &Idle) -> Report {
         row("CPU while idle, % of a core", share),
     ];
     let mut targets = vec![
-        Target::new("a CronJob with its Jobs, KiB", each_kib, Bound::AtMost(8.0).only_if(many)),
+        Target::new(
+            "a CronJob with its Jobs, KiB",
+            each_kib,
+            Bound::AtMost(6.0).only_if(found.cronjobs >= 20_000 && found.history == 4),
+        ),
         Target::new("steady, MiB", found.steady_mib, Bound::AtMost(1024.0).only_if(many)),
         Target::new("CPU while idle, % of a core", share, Bound::AtMost(1.0).only_if(found.cronjobs == 100_000)),
     ];

@@ -22,12 +22,18 @@ pub(crate) struct Subject {
     probes: Vec<u16>,
 }
 
-/// Flags of ours that let only the CronJob controller run, or only the Job controller.
-const OUR_CRONJOBS: &[&str] = &["--controllers=kubernetes-cronjob"];
-const OUR_JOBS: &[&str] = &["--controllers=kubernetes-job", "--job-controller=all"];
-/// The same of the peer, and its flag for the number of workers.
-const THEIR_CRONJOBS: [&str; 2] = ["--controllers=cronjob-controller", "--concurrent-cron-job-syncs"];
-const THEIR_JOBS: [&str; 2] = ["--controllers=job-controller", "--concurrent-job-syncs"];
+/// Selects our controllers for the scenario.
+fn our_flags(args: &Args) -> &'static [&'static str] {
+    const BOTH: &str = "--controllers=kubernetes-cronjob,kubernetes-job";
+    match args.scenario {
+        Scenario::Pods if args.marked => {
+            &[BOTH, "--cronjob-controller=marked", "--job-managed-by=cronjob-controller.dev/job-controller"]
+        }
+        Scenario::Pods => &[BOTH, "--job-controller=all"],
+        Scenario::Jobs => &["--controllers=kubernetes-job", "--job-controller=all"],
+        _ => &["--controllers=kubernetes-cronjob"],
+    }
+}
 
 impl Subject {
     /// Starts us, or the `peer`.
@@ -45,7 +51,7 @@ impl Subject {
             let port = free_port()?;
             let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
             command.args(["run", "--metrics-bind-address=0", "--log-level=info"]);
-            command.args(if args.scenario == Scenario::Jobs { OUR_JOBS } else { OUR_CRONJOBS });
+            command.args(our_flags(args));
             command.arg(format!("--leader-elect={}", args.replicas > 1));
             command.arg(format!("--health-probe-bind-address=127.0.0.1:{port}"));
             command.arg("--kubeconfig").arg(kubeconfig).stdout(Stdio::null());
@@ -55,13 +61,20 @@ impl Subject {
         Ok(Self { processes, probes })
     }
 
-    /// Starts the peer without a limit of its client.
+    /// Starts the peer without a rate limit, or with its default limits for --marked.
     fn peer(args: &Args, program: &Path, server: &Server) -> anyhow::Result<Self> {
         let kubeconfig = server.kubeconfig().display();
         let mut command = Command::new(program);
-        let [only, workers] = if args.scenario == Scenario::Jobs { THEIR_JOBS } else { THEIR_CRONJOBS };
-        command.args([only.to_owned(), format!("{workers}={}", args.peer_workers)]);
-        command.args(["--kube-api-qps=1000000", "--kube-api-burst=1000000", "--secure-port=0", "--leader-elect=false"]);
+        command.arg(match args.scenario {
+            Scenario::Pods => "--controllers=cronjob-controller,job-controller",
+            Scenario::Jobs => "--controllers=job-controller",
+            _ => "--controllers=cronjob-controller",
+        });
+        if !args.marked {
+            command.args(["cron-job", "job"].map(|kind| format!("--concurrent-{kind}-syncs={}", args.peer_workers)));
+            command.args(["--kube-api-qps=1000000", "--kube-api-burst=1000000"]);
+        }
+        command.args(["--secure-port=0", "--leader-elect=false"]);
         command.args(["--use-service-account-credentials=false".to_owned(), format!("--kubeconfig={kubeconfig}")]);
         command.arg(format!("--authentication-kubeconfig={kubeconfig}"));
         command.arg(format!("--authorization-kubeconfig={kubeconfig}"));

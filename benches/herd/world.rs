@@ -17,7 +17,9 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
 
+use super::args::{Args, Scenario};
 use super::progress::bar;
+use super::template::{pod, realistic_pod};
 
 /// Requests in flight while a server is filled.
 const IN_FLIGHT: usize = 64;
@@ -32,6 +34,23 @@ pub(crate) struct World {
     /// Finished Jobs of each.
     pub(crate) history: usize,
     pub(crate) schedule: Schedule,
+    pub(crate) extras: Extras,
+}
+
+/// What some scenarios add to a plain CronJob.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Extras {
+    realistic_template: bool,
+    marked: bool,
+    jitter_s: Option<u32>,
+    run_history: bool,
+}
+
+impl Extras {
+    pub(crate) fn of(args: &Args) -> Self {
+        let realistic_template = args.scenario == Scenario::Pods;
+        Self { realistic_template, marked: args.marked, jitter_s: args.jitter, run_history: args.run_history }
+    }
 }
 
 /// When the CronJobs of a world are due.
@@ -39,6 +58,8 @@ pub(crate) struct World {
 pub(crate) enum Schedule {
     /// All at this minute of this day, and then not for a year.
     At(WallTime),
+    /// All at this second: `@every 1h`, last scheduled an hour earlier. This needs no wait for a full minute.
+    Hourly(WallTime),
     /// Each so many seconds after its creation, and so on.
     EverySeconds(u32),
     /// CronJob number n at minute n modulo 60 of each hour, last recorded three hours ago.
@@ -113,11 +134,13 @@ impl World {
             Schedule::At(at) => at.format("%-M %-H %-d %-m *").to_string(),
             Schedule::Far(now) => (now + TimeDelta::days(182)).format("%-M %-H %-d %-m *").to_string(),
             Schedule::EverySeconds(seconds) => format!("@every {seconds}s"),
+            Schedule::Hourly(_) => "@every 1h".to_owned(),
             Schedule::Overdue => format!("{} * * * *", number % 60),
         };
         let name = self.cronjob_name(number);
         let labels = json!({"app.kubernetes.io/name": "report", "app.kubernetes.io/instance": name});
-        json!({
+        let pod = if self.extras.realistic_template { realistic_pod() } else { pod() };
+        let mut cronjob = json!({
             "apiVersion": "batch/v1", "kind": "CronJob",
             "metadata": {"name": name, "namespace": self.namespace(number), "labels": labels},
             "spec": {
@@ -127,11 +150,19 @@ impl World {
                     "metadata": {"labels": labels},
                     "spec": {"backoffLimit": 2, "template": {
                         "metadata": {"labels": labels},
-                        "spec": pod(),
+                        "spec": pod,
                     }},
                 },
             },
-        })
+        });
+        if self.extras.marked {
+            cronjob["metadata"]["labels"]["cronjob-controller.dev/managed"] = "true".into();
+            cronjob["spec"]["startingDeadlineSeconds"] = 0.into();
+        }
+        if let Some(jitter_s) = self.extras.jitter_s {
+            cronjob["metadata"]["annotations"]["cronjob-controller.dev/jitter"] = format!("{jitter_s}s").into();
+        }
+        cronjob
     }
 
     pub(crate) fn cronjob_name(&self, number: usize) -> String {
@@ -141,18 +172,26 @@ impl World {
     pub(crate) async fn create_one(&self, client: &Client, number: usize) -> anyhow::Result<()> {
         let path = self.cronjobs_path(number);
         let created = send(client, Method::POST, &path, JSON, self.cronjob(number).to_string()).await?;
-        let overdue = matches!(self.schedule, Schedule::Overdue);
-        if self.history == 0 && !overdue {
+        let has_run = matches!(self.schedule, Schedule::Overdue | Schedule::Hourly(_));
+        if self.history == 0 && !has_run {
             return Ok(());
         }
         let created = api::decode_cronjob(std::str::from_utf8(&created)?)?;
-        let last = created.creation_time.context("a CronJob without its creation")? - TimeDelta::hours(3);
+        let last = match self.schedule {
+            Schedule::Hourly(due) => due - TimeDelta::hours(1),
+            _ => created.creation_time.context("a CronJob without its creation")? - TimeDelta::hours(3),
+        };
         for back in 0..self.history {
             create_finished(client, &created, last - TimeDelta::hours(back as i64)).await?;
         }
         let status = json!({"status": {"lastScheduleTime": rfc3339(last, 0), "lastSuccessfulTime": rfc3339(last, 0)}});
-        let path = format!("{path}/{}/status", self.cronjob_name(number));
-        send(client, Method::PATCH, &path, MERGE, status.to_string()).await?;
+        let path = format!("{path}/{}", self.cronjob_name(number));
+        send(client, Method::PATCH, &format!("{path}/status"), MERGE, status.to_string()).await?;
+        if self.extras.run_history {
+            let annotations = json!({"cronjob-controller.dev/history": full_history(&created, last)});
+            let patch = json!({"metadata": {"annotations": annotations}});
+            send(client, Method::PATCH, &path, MERGE, patch.to_string()).await?;
+        }
         Ok(())
     }
 }
@@ -183,14 +222,12 @@ async fn create_finished(client: &Client, cronjob: &CronJob, at: WallTime) -> an
     send(client, Method::PATCH, &path, MERGE, status.to_string()).await.map(drop)
 }
 
-/// The `spec` of every Pod.
-pub(crate) fn pod() -> Value {
-    let container = json!({
-        "name": "work", "image": "registry.example/team/nightly-report:1.4.2", "command": ["/bin/report", "--all"],
-        "env": [{"name": "REGION", "value": "eu-central-1"}, {"name": "LOG_LEVEL", "value": "info"}],
-        "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"memory": "256Mi"}},
-    });
-    json!({"restartPolicy": "Never", "containers": [container]})
+/// The history annotation after ten hourly runs up to `last`.
+fn full_history(cronjob: &CronJob, last: WallTime) -> String {
+    let at = |back| rfc3339(last - TimeDelta::hours(back), 0);
+    let run = |back| json!({"at": at(back), "result": "succeeded", "delay": 0, "duration": 0});
+    let runs: Vec<_> = (0..10).rev().map(run).collect();
+    json!({"v": 1, "uid": cronjob.uid.as_str(), "trimmed": at(10), "runs": runs}).to_string()
 }
 
 pub(crate) const JSON: &str = "application/json";
