@@ -29,7 +29,7 @@ fn a_herd_is_counted_by_the_server_and_beside_the_floor() {
 
 #[test]
 fn the_controller_and_the_bare_client_create_the_same_jobs_and_pods() {
-    let report = measure(&["pods", "--cronjobs=12", "--namespaces=3", "--pairs=1", "--warm-up=0"]);
+    let report = measure(&["pods", "--cronjobs=12", "--namespaces=3", "--pairs=1"]);
     for name in ["bare client", "cronjob-controller"] {
         assert_eq!(report["tables"]["requests until the last Pod"][name]["POST jobs"], 12.0, "{report:#}");
         assert!(report["tables"]["time to Pod"][name]["p50 s"].as_f64().unwrap() > 0.0, "{report:#}");

@@ -113,11 +113,6 @@ pub(crate) struct Args {
     #[arg(long, requires = "peer", conflicts_with = "peer_workers")]
     pub(crate) marked: bool,
 
-    /// In `pods`: the least time from our start to the burst. For its first minute, the Job controller reads each Job
-    /// and its Pods from the API server before it creates a Pod.
-    #[arg(long, value_name = "SECONDS", default_value_t = 63)]
-    pub(crate) warm_up: u8,
-
     /// In `memory`: give each CronJob a full run history annotation.
     #[arg(long)]
     pub(crate) run_history: bool,
@@ -171,7 +166,7 @@ pub(crate) struct Args {
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 24] = {
+const HEEDED: [(&str, &[Scenario]); 23] = {
     use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Steady};
     const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods];
     [
@@ -181,7 +176,6 @@ const HEEDED: [(&str, &[Scenario]); 24] = {
         ("against", &[Herd]),
         ("jitter", &[Herd]),
         ("marked", &[Pods]),
-        ("warm_up", &[Pods]),
         ("run_history", &[Memory]),
         ("others", &[Herd]),
         ("server", WITH_SERVER),

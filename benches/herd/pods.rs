@@ -80,17 +80,13 @@ async fn controllers(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Opt
     let server = Server::start(args).await?;
     let admin = server.admin_clients().await?.requests;
     let (clock, is_ours) = (Clock::system(), name == OURS);
-    let mut subjects = Vec::new();
-    if is_ours {
-        // Started first, so that filling the server counts towards the warm-up.
-        let mut ours = Subject::ours(args, server.kubeconfig())?;
-        ours.ready().await?;
-        subjects.push(ours);
-    }
-    let lead_s = if is_ours { lead_s.max(args.warm_up.into()) } else { lead_s };
     let due = clock.wall().trunc_subsecs(0) + TimeDelta::seconds(lead_s);
     let setup = Args { marked: args.marked && is_ours, ..args.clone() };
     let world = fill(&setup, &server, &admin, Schedule::Hourly(due), name).await?;
+    let mut subjects = Vec::new();
+    if is_ours {
+        subjects.push(Subject::ours(args, server.kubeconfig())?);
+    }
     if args.marked || !is_ours {
         subjects.push(Subject::start(args, "peer", &server)?);
     }
