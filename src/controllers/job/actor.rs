@@ -43,12 +43,17 @@ pub(super) struct BatchJobs {
 
 impl BatchJobs {
     /// Drives one step of `job` to its end, saying what there is to say as it comes.
-    async fn drive(&self, job: &Arc<BatchJob>, memory: &mut Memory, now: WallTime) -> Outcome {
-        let mut step = Step::begin(&self.mandate, job.clone(), &self.pods, memory, now);
+    async fn drive(&self, job: &Arc<BatchJob>, memory: &mut Memory, context: &StepContext) -> Outcome {
+        let mut step = Step::begin(&self.mandate, job.clone(), &self.pods, memory, context.now);
         loop {
             match step.advance() {
                 jobs::Next::Calls(calls) => {
                     self.reporter.report_events(job, step.take_events());
+                    // A status write queues behind every create. If it kept its worker, other Jobs could not even
+                    // queue their Pods.
+                    if matches!(calls[..], [Call::PatchStatus { .. }]) {
+                        context.give_way();
+                    }
                     self.perform_all(&job.key, &calls, &mut step).await;
                 }
                 jobs::Next::Done(mut outcome) => {
@@ -120,7 +125,7 @@ impl Reconciler for BatchJobs {
             memory.on_taken_over(*at);
         }
         let begun = self.clock.mono();
-        let outcome = self.drive(&job, memory, context.now).await;
+        let outcome = self.drive(&job, memory, context).await;
         self.reporter.report(&job, &outcome, self.clock.mono().saturating_duration_since(begun));
         next_of(&outcome, context.now)
     }
