@@ -20,6 +20,7 @@ use super::counts::Counts;
 use super::figures::{ratio, sorted};
 use super::herd::{BEFORE, Row, Run, alternate, fill, with_enough_lead};
 use super::observer::Observer;
+use super::process::CpuTimer;
 use super::progress::bar;
 use super::report::{Report, Table, strings, title};
 use super::server::Server;
@@ -38,25 +39,27 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
     let names: Vec<_> = [BARE, OURS].into_iter().chain(args.peer.as_ref().map(|_| BUILT_IN)).collect();
-    let measure = async |name: &str| match name {
-        BARE => bare_client(args).await,
-        _ => with_enough_lead(args, async |lead_s| controllers(args, name, lead_s).await).await,
+    let attempt = async |name: &str, lead_s| match name {
+        BARE => bare_client(args, lead_s).await,
+        _ => controllers(args, name, lead_s).await,
     };
+    let measure = async |name: &str| with_enough_lead(args, async |lead_s| attempt(name, lead_s).await).await;
     Ok(report(args, &alternate(args, &names, measure).await?))
 }
 
-async fn bare_client(args: &Args) -> anyhow::Result<Run> {
+/// Waits for the scheduled time like a controller, so that the server has been idle equally long.
+async fn bare_client(args: &Args, lead_s: i64) -> anyhow::Result<Option<Run>> {
     let server = Server::start(args).await?;
     let admin = server.admin_clients().await?.requests;
-    let now = Clock::system().wall();
-    let world = fill(args, &server, &admin, Schedule::Hourly(now), BARE).await?;
-    let jobs: Arc<[_]> = world.stored(&admin).await?.iter().map(|cronjob| start(cronjob, now)).collect();
+    let clock = Clock::system();
+    let due = clock.wall().trunc_subsecs(0) + TimeDelta::seconds(lead_s);
+    let world = fill(args, &server, &admin, Schedule::Hourly(due), BARE).await?;
+    let jobs: Arc<[_]> = world.stored(&admin).await?.iter().map(|cronjob| start(cronjob, due)).collect();
     let client = server.clients().await?.requests;
-    server.quiet(&admin, TIMEOUT).await?;
-    let mut burst = Burst::watch(&server, &world).await?;
-    let begun = burst.pods.clock().wall();
+    let Some(mut burst) = Burst::begin(&server, &world, Vec::new(), due).await? else { return Ok(None) };
+    tokio::time::sleep(clock.until(due)).await;
     each(jobs.len(), IN_FLIGHT, |number| create_job_and_pod(client.clone(), jobs[number].clone())).await?;
-    burst.measure(BARE, begun).await
+    burst.measure(BARE, due).await.map(Some)
 }
 
 async fn create_job_and_pod(client: Client, (path, body): (String, Bytes)) -> anyhow::Result<()> {
@@ -93,10 +96,7 @@ async fn controllers(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Opt
     for subject in &mut subjects {
         subject.settled().await?;
     }
-    let mut burst = Burst::watch(&server, &world).await?;
-    if clock.wall() + BEFORE > due {
-        return Ok(None);
-    }
+    let Some(mut burst) = Burst::begin(&server, &world, subjects[0].pids(), due).await? else { return Ok(None) };
     let mut run = subjects[0].while_alive(burst.measure(name, due)).await?;
     if is_ours {
         server.quiet(&admin, TIMEOUT).await?;
@@ -123,13 +123,22 @@ struct Burst {
     pods: Observer,
     client: Client,
     before: Counts,
+    controller_cpu: CpuTimer,
+    server_cpu: CpuTimer,
 }
 
 impl Burst {
-    async fn watch(server: &Server, world: &World) -> anyhow::Result<Self> {
+    /// Returns shortly before `due`, or `None` if it is too late for that.
+    async fn begin(server: &Server, world: &World, pids: Vec<u32>, due: WallTime) -> anyhow::Result<Option<Self>> {
         let admin = server.admin_clients().await?;
         let pods = Observer::of_new(&admin.watches, "/api/v1/pods", std::slice::from_ref(&world.name)).await?;
-        Ok(Self { size: world.cronjobs, pods, before: Counts::of(&admin.requests).await?, client: admin.requests })
+        if pods.clock().wall() + BEFORE > due {
+            return Ok(None);
+        }
+        tokio::time::sleep(pods.clock().until(due - BEFORE)).await;
+        let before = Counts::of(&admin.requests).await?;
+        let (controller_cpu, server_cpu) = (CpuTimer::start(pids)?, CpuTimer::start(server.pids())?);
+        Ok(Some(Self { size: world.cronjobs, pods, client: admin.requests, before, controller_cpu, server_cpu }))
     }
 
     /// Waits for the last Pod.
@@ -137,9 +146,17 @@ impl Burst {
         let progress = bar(&format!("{name}: Pods"), self.size);
         self.pods.wait_for(self.size, TIMEOUT + self.pods.clock().until(due), &progress).await?;
         progress.finish_and_clear();
+        let (cpu_s, server_cpu_s) = (self.controller_cpu.elapsed_s()?, self.server_cpu.elapsed_s()?);
         let requests_by_then = Counts::of(&self.client).await?.since(&self.before);
         let lags_s = sorted(self.pods.seen().into_iter().map(|seen| (seen - due).as_seconds_f64()));
-        Ok(Run { span_s: lags_s.last().copied().unwrap_or_default(), lags_s, requests_by_then, ..Run::default() })
+        Ok(Run {
+            span_s: lags_s.last().copied().unwrap_or_default(),
+            lags_s,
+            requests_by_then,
+            cpu_s,
+            server_cpu_s,
+            ..Run::default()
+        })
     }
 }
 
@@ -151,11 +168,19 @@ fn report(args: &Args, rows: &[Row]) -> Report {
         columns: strings(&kinds),
         rows: rows.iter().map(|row| (row.name.clone(), counts(row))).collect(),
     };
+    let seconds = |row: &Row| {
+        vec![(row.name != BARE).then(|| row.median(|run| run.cpu_s)), Some(row.median(|run| run.server_cpu_s))]
+    };
+    let cpu = Table {
+        title: "CPU until the last Pod",
+        columns: strings(&["controller s", "server s"]),
+        rows: rows.iter().map(|row| (row.name.clone(), seconds(row))).collect(),
+    };
     let mode = if args.marked { ", marked mode" } else { "" };
     let what = format!("Pods created since the scheduled time: {} CronJobs due at once{mode}", args.cronjobs());
     Report {
         title: title(args, &format!("{what}; namespaces: {}; median of {}", args.namespaces, args.pairs)),
-        tables: vec![Row::lag_table("time to Pod", rows), requests],
+        tables: vec![Row::lag_table("time to Pod", rows), requests, cpu],
         targets: with_spread(rows, |rows| targets(args, rows)),
         curves: rows.iter().map(Row::curve).collect(),
     }

@@ -94,6 +94,22 @@ impl Drop for Process {
     }
 }
 
+/// Measures the CPU time of some processes.
+pub(crate) struct CpuTimer {
+    pids: Vec<u32>,
+    start_s: f64,
+}
+
+impl CpuTimer {
+    pub(crate) fn start(pids: Vec<u32>) -> anyhow::Result<Self> {
+        Ok(Self { start_s: usage(&pids)?.cpu_s, pids })
+    }
+
+    pub(crate) fn elapsed_s(&self) -> anyhow::Result<f64> {
+        Ok(usage(&self.pids)?.cpu_s - self.start_s)
+    }
+}
+
 /// The sum over `pids`.
 pub(crate) fn usage(pids: &[u32]) -> anyhow::Result<Usage> {
     let mut sum = Usage::default();
