@@ -220,9 +220,9 @@ async fn lists_made_anew_hold_little_more_than_what_is_kept_and_an_object_costs_
         println!(
             "{per_cronjob} B per CronJob, {per_job} B per Job; {settled} B at rest, {peak} B at most (streamed lists: {streams_lists})"
         );
-        // docs/performance.md, Sizing, without what the allocator itself needs.
-        assert!((1_000..2_200).contains(&per_cronjob), "{per_cronjob} B per CronJob");
-        assert!((200..600).contains(&per_job), "{per_job} B per Job");
+        // docs/performance.md, Sizing, without what the allocator itself needs. A Job includes its history entry.
+        assert!((1_000..2_300).contains(&per_cronjob), "{per_cronjob} B per CronJob");
+        assert!((200..800).contains(&per_job), "{per_job} B per Job");
         assert!(peak <= settled + settled * PEAK_PERCENT / 100, "{peak} B at most, {settled} B at rest");
     }
 }

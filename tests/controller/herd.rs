@@ -67,6 +67,8 @@ async fn all_runs_of_a_herd_start_before_their_records_are_written_and_each_is_t
     const DUE: usize = 3_000;
     /// Requests in flight at most, some of which are records while the last runs start.
     const IN_FLIGHT: usize = 128;
+    /// While the write window opens, creates leave permits free for the status of these runs.
+    const WHILE_OPENING: usize = 6 + 12 + 24 + 48;
     let mut world = World::new("2026-03-01T11:58:00Z");
     for number in 0..DUE {
         world.create(&cronjob(&format!("herd-{number}"), "0 12 * * *", json!({}))).await;
@@ -84,7 +86,7 @@ async fn all_runs_of_a_herd_start_before_their_records_are_written_and_each_is_t
     assert_eq!(started.len(), DUE);
     let last = started.into_iter().max().unwrap();
     let early = recorded.iter().filter(|version| **version < last).count();
-    assert!(early <= IN_FLIGHT, "{early} records were written before the last run started");
+    assert!(early <= IN_FLIGHT + WHILE_OPENING, "{early} records were written before the last run started");
     for number in 0..DUE {
         assert_eq!(world.times_said(&format!("herd-{number}"), "SuccessfulCreate"), 1, "{number}");
     }

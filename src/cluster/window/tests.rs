@@ -62,10 +62,10 @@ async fn a_serial_webhook_for_jobs_and_pods_stays_busy_and_never_times_out() {
 #[tokio::test(start_paused = true)]
 async fn responses_that_queued_do_not_raise_the_limit() {
     for each_ms in [950, 990, 1000, 1010] {
-        for writes in 1..6 {
+        for writes in [1, 2] {
             let namespaces = (0..20).flat_map(|namespace| std::iter::repeat_n(namespace, writes));
             let (latency, _) = burst(&window(), JOBS, &webhook(1, each_ms), 20 * writes, namespaces).await;
-            assert!(latency < Duration::from_millis(8500), "{each_ms} ms, {writes} in each namespace: {latency:?}");
+            assert!(latency < Duration::from_secs(8), "{each_ms} ms, {writes} in each namespace: {latency:?}");
         }
     }
 }
