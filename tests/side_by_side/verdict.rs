@@ -8,9 +8,7 @@ use crate::record::Record;
 use crate::support::pattern::fits;
 
 fn is_rule(name: &str) -> bool {
-    use cronjob_controller::{jobs, reconcile};
-    reconcile::Rule::ALL.iter().any(|rule| rule.name() == name)
-        || jobs::Rule::ALL.iter().any(|rule| rule.name() == name)
+    include_str!("../../docs/parity.md").contains(&format!("| `{name}` |"))
 }
 
 /// Whether a line of the real controller, given all of its lines, comes only now and then.
@@ -37,7 +35,8 @@ impl Verdict {
     pub(crate) fn judge<S>(&mut self, case: &Case<S>, theirs: &Record, ours: &Record) {
         let unknown = case.expected.iter().filter(|expected| !is_rule(expected.rule));
         self.faults.extend(unknown.map(|expected| format!("{}: no rule {}", case.name, expected.rule)));
-        if case.expected.is_empty() {
+        // This rule only adds an event, so the other events stay comparable.
+        if case.expected.iter().all(|expected| expected.rule == "skips-reported") {
             let more = ours.said_more_often_than(theirs);
             self.faults.extend(more.into_iter().map(|line| format!("{}: said too often: {line}", case.name)));
         }

@@ -121,6 +121,7 @@ fn regression_seeds_pass() {
         // Skipped runs were reported twice or dropped from the history.
         (31, 24),
         (47, 24),
+        (368, 24), // No MissSchedule for a CronJob that was resumed during a failover.
     ]);
 }
 

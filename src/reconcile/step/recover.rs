@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{Reconcile, cronjob_of};
-use crate::model::{Policy, WallTime, unix_minutes};
+use crate::model::{Policy, Reason, WallTime, unix_minutes};
 use crate::policy::{CronJobObject, stable_hash};
 use crate::reconcile::agenda::Agenda;
 use crate::reconcile::call::StepError;
@@ -38,6 +38,9 @@ impl Reconcile<'_> {
         self.memory.recovered = true;
         let deadline = self.base.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
         let expired = failover.previous_renewal.zip(deadline).and_then(|(until, back)| until.checked_sub_signed(back));
+        // The previous leader reports no missed run of a CronJob that it last saw suspended.
+        let blocked = self.base.history.get().blocked.as_ref();
+        let expired = expired.filter(|_| blocked.is_none_or(|blocked| blocked.cause.reason != Reason::Suspended));
         if let Some(at) = expired.filter(|_| self.now.signed_duration_since(failover.at) <= RECOVERED_WITHIN) {
             self.memory.runs.on_failover(at);
         }

@@ -83,7 +83,8 @@ pub(super) fn ended(job: &JobView, active: i64, failure: Option<Failure>, now: W
     interim[counts.0] = counts.1.into();
     let mut terminal = json!({ "conditions": second });
     if failure.is_none() {
-        terminal["completionTime"] = now.into();
+        // The server rejects an end before the start, which a clock that went back would give.
+        terminal["completionTime"] = Some(now).max(job.status.start_time.clone()).into();
     }
     [json!({ "status": interim }), json!({ "status": terminal })]
 }

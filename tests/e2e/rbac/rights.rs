@@ -35,6 +35,10 @@ impl Right {
             return "cannot set blockOwnerDeletion".to_owned();
         }
         let Self { group, resource, verb } = self;
+        if verb == "patch" && matches!(&**resource, "jobs" | "cronjobs") {
+            // The controller checks these optional permissions before it uses them.
+            return format!("no permission to patch {resource}.{group}:");
+        }
         format!(r#"cannot {verb} resource \"{resource}\" in API group \"{group}\""#)
     }
 }

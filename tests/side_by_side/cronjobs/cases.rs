@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 use super::edits::Edit::{Beside, Create, Delete, DeleteJob, Finish, Patch, PatchStatus, Refused};
 use super::edits::{Edit, job, owned_by_it, pod};
 
+const RUN_SKIPPED: &[&str] = &["event Warning RunSkipped * x1"];
+
 /// One CronJob with its edits, each with when it happens in seconds from the start of the first minute.
 pub(crate) type Case = crate::case::Case<(u64, Edit)>;
 
@@ -52,7 +54,7 @@ pub(crate) fn all() -> Vec<Case> {
 fn alike() -> Vec<Case> {
     vec![
         case("allow", json!({})),
-        case("forbid", json!({ "concurrencyPolicy": "Forbid" })),
+        case("forbid", json!({ "concurrencyPolicy": "Forbid" })).expect("skips-reported", &[], RUN_SKIPPED),
         case("replace", json!({ "concurrencyPolicy": "Replace" })),
         case("completes", json!({ "successfulJobsHistoryLimit": 1 }))
             .edit(MID[1], Finish(1, true))
@@ -65,7 +67,11 @@ fn alike() -> Vec<Case> {
         case("keeps-none", json!({ "successfulJobsHistoryLimit": 0, "failedJobsHistoryLimit": 0 }))
             .edit(MID[1], Finish(1, true))
             .edit(MID[2], Finish(2, false)),
-        case("forbid-catches-up", json!({ "concurrencyPolicy": "Forbid" })).edit(MID[2], Finish(1, true)),
+        case("forbid-catches-up", json!({ "concurrencyPolicy": "Forbid" })).edit(MID[2], Finish(1, true)).expect(
+            "skips-reported",
+            &[],
+            RUN_SKIPPED,
+        ),
         case("replace-finished", json!({ "concurrencyPolicy": "Replace" })).edit(MID[1], Finish(1, true)),
         case("resumed", json!({ "suspend": true })).edit(MID[2], Patch(json!({ "spec": { "suspend": false } }))),
         case("suspended", json!({})).edit(MID[1], Patch(json!({ "spec": { "suspend": true } }))),
@@ -87,7 +93,11 @@ fn alike() -> Vec<Case> {
         case("every", json!({ "schedule": "@every 1m" })),
         case("hourly", json!({ "schedule": "@hourly" })),
         case("never", json!({ "schedule": "0 0 31 2 *" })),
-        case("loses-its-job", json!({ "concurrencyPolicy": "Forbid" })).edit(MID[1], DeleteJob(1)),
+        case("loses-its-job", json!({ "concurrencyPolicy": "Forbid" })).edit(MID[1], DeleteJob(1)).expect(
+            "skips-reported",
+            &[],
+            RUN_SKIPPED,
+        ),
         case("goes-alone", json!({})).edit(MID[1], Delete("Orphan")),
         case("goes-with-all", json!({})).edit(MID[1], Delete("Background")),
         case("goes-last", json!({})).edit(MID[1], Delete("Foreground")),
@@ -159,6 +169,7 @@ fn by_rule() -> Vec<Case> {
             .expect("foreign-requeues", &[], &["event Warning ForeignJob *"]),
         case("forgotten-run", json!({ "concurrencyPolicy": "Forbid" }))
             .edit(MID[1], PatchStatus(json!({ "status": { "active": [] } })))
+            .expect("skips-reported", &[], RUN_SKIPPED)
             .expect(
                 "own-run-readopted",
                 &["event Warning UnexpectedJob *", "created *", "left *", "event Normal SuccessfulCreate *", "status active *", "status lastScheduleTime *"],

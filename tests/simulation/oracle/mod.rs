@@ -245,7 +245,10 @@ impl Oracle {
         }
         let key = (api_of(request.resource), request.namespace.clone(), name.to_owned());
         self.on_answer(at, &key, request);
-        let is_final = request.verb == Verb::Delete && request.code == 200;
+        // A Job is deleted once and loses its finalizer once.
+        let is_final = request.resource.plural == "jobs"
+            && matches!(request.verb, Verb::Delete | Verb::Patch)
+            && request.code == 200;
         let count = self.requests.add(at, replica, key.clone(), is_final);
         self.tally.busiest = self.tally.busiest.max(count);
         if count == REQUESTS_A_MINUTE {
