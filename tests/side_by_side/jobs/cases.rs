@@ -198,6 +198,8 @@ fn failures() -> Vec<Case> {
             "priorityClassName": "none-such", "restartPolicy": "Never", "containers": [{ "name": "c", "image": "i" }],
         } } }),
         )
+        // The first status follows the first attempt to create a Pod.
+        .then(Has(json!({ "ready": 0 })))
         .then(Rest(5))
         .then(Patch(json!({ "spec": { "suspend": true } }))),
     ]
