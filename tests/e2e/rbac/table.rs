@@ -54,7 +54,7 @@ pub(super) static NEEDED_BY: &[Need] = &[
     need(BATCH, "jobs", "watch", "k8s-active-job-deleted"),
     need(BATCH, "jobs", "create", "k8s-starts"),
     need(BATCH, "jobs", "delete", "k8s-replace-at-once"),
-    need(BATCH, "jobs", "patch", "k8s-short-ttl"),
+    need(BATCH, "jobs", "patch", "k8s-job-is-held"),
     need(VOLCANO, "jobs", "patch", "volcano-short-ttl"),
     need(VOLCANO, "cronjobs", "patch", "volcano-short-ttl"),
     need(VOLCANO, "cronjobs", "get", "volcano-job-by-hand"),

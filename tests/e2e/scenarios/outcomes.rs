@@ -29,14 +29,26 @@ pub(crate) async fn expect_job(stage: &Stage, name: &str) -> anyhow::Result<Valu
     stage.get(&stage.job_path(name)).await
 }
 
-pub(crate) async fn short_ttl(stage: &Stage) -> anyhow::Result<()> {
+/// Starts a run whose Job has the finalizer, and returns its scheduled time.
+async fn held_run(stage: &Stage) -> anyhow::Result<DateTime<Utc>> {
     let at = stage.this_minute();
     let mut object = cronjob(stage.api, "c", &daily(at), &json!({}));
     object["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = json!(1800);
     stage.create_overdue(object, at - minutes(1440)).await?;
+    let job = expect_job(stage, &job_name("c", at)).await?;
+    ensure!(job["metadata"]["finalizers"] == json!(["cronjob-controller.dev/record-run"]), "the Job has no finalizer");
+    Ok(at)
+}
+
+/// Needs no Job controller.
+pub(crate) async fn job_is_held(stage: &Stage) -> anyhow::Result<()> {
+    held_run(stage).await.map(drop)
+}
+
+pub(crate) async fn short_ttl(stage: &Stage) -> anyhow::Result<()> {
+    let at = held_run(stage).await?;
     let name = job_name("c", at);
     let finalizers = async || anyhow::Ok(expect_job(stage, &name).await?["metadata"]["finalizers"].take());
-    ensure!(finalizers().await? == json!(["cronjob-controller.dev/record-run"]), "the Job has no finalizer");
     stage.end_job(&name, Ending::Complete).await?;
     expect_outcome(stage, at, "succeeded").await?;
     stage.until_true("the finalizer is removed", async || Ok(finalizers().await?.get(0).is_none())).await
