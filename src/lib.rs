@@ -8,6 +8,7 @@
 pub mod api;
 mod bucket;
 pub mod cli;
+mod client;
 pub mod clock;
 pub mod cluster;
 pub mod controllers;

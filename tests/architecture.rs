@@ -66,9 +66,10 @@ const ROOMS: &[Room] = &[
         ],
         never: &["axum", "clap"],
     },
+    Room { name: "client", may_use: &["model", "api", "cluster"], never: &["axum", "clap"] },
     Room {
         name: "migration",
-        may_use: &["model", "clock", "policy", "api", "reconcile", "cluster", "controllers::managed_by"],
+        may_use: &["client", "model", "clock", "policy", "api", "reconcile", "cluster", "controllers::managed_by"],
         never: &["axum", "clap"],
     },
     Room {
@@ -90,6 +91,7 @@ const ROOMS: &[Room] = &[
             "cluster",
             "sandbox",
             "controllers",
+            "client",
             "migration",
         ],
         never: &[],

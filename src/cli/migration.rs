@@ -1,22 +1,18 @@
 //! `adopt`, `release` and `doctor`. They are not variants of [`Command`](super::Command), which programs can match
 //! exhaustively.
 
-use std::cell::Cell;
-use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
-use http::Uri;
 
-use super::terminal;
+use super::connection::{Connection, Targets, WriteArgs};
+use super::terminal::{self, Terminal};
 use super::values::parse_positive_duration;
+use crate::client::{Client, Report, Scope};
 use crate::clock::Clock;
-use crate::cluster::{ConfigSource, Protocol, Timing, connect};
 use crate::jobs::names::MANAGED_BY_US;
-use crate::migration::{self, Client, DryRun, Installation, Report, Scope, Selection};
-use crate::model::{Flavor, ObjectKey};
+use crate::migration::{self, Installation};
+use crate::model::ObjectKey;
 
 /// The Lease of the shipped manifests.
 const INSTALLED_AS: &str = "cronjob-controller-system/cronjob-controller";
@@ -60,59 +56,18 @@ pub(super) enum MigrationCommand {
 }
 
 #[derive(Debug, Args)]
-#[group(required = true, multiple = false)]
-struct Targets {
-    /// Names of CronJobs.
-    #[arg(value_name = "NAME", conflicts_with = "all_namespaces")]
-    names: Vec<String>,
-    /// Select CronJobs by label, for example team=shop.
-    #[arg(short = 'l', long, value_parser = NonEmptyStringValueParser::new())]
-    selector: Option<String>,
-    /// Select all CronJobs in the namespace.
-    #[arg(long)]
-    all: bool,
-}
-
-#[derive(Debug, Args)]
 pub(super) struct Change {
     #[command(flatten)]
     targets: Targets,
-    /// Change nothing. With "server", the API server validates each change.
-    #[arg(long, value_name = "MODE", default_value = "none", default_missing_value = "client")]
-    #[arg(num_args = 0..=1, require_equals = true)]
-    dry_run: DryRunMode,
-    /// The manager that owns the changed fields.
-    #[arg(long, value_name = "NAME", default_value = "cronjob-controller-cli")]
-    field_manager: String,
+    #[command(flatten)]
+    write: WriteArgs,
 }
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Cluster")]
 pub(super) struct Cluster {
-    /// Namespaces, separated by commas. Default: that of the context.
-    #[arg(short, long, value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
-    namespace: Vec<String>,
-    /// Use all namespaces.
-    #[arg(short = 'A', long, conflicts_with = "namespace")]
-    all_namespaces: bool,
-    /// Use only this API. Default: both, if Volcano is installed.
-    #[arg(long)]
-    api: Option<Api>,
-    /// Kubeconfig file. Default: KUBECONFIG, else ~/.kube/config, else the Pod's service account.
-    #[arg(long, value_name = "FILE")]
-    kubeconfig: Option<PathBuf>,
-    /// Kubeconfig context. Default: current-context.
-    #[arg(long, value_name = "NAME")]
-    context: Option<String>,
-    /// Address of the API server. Overrides the kubeconfig.
-    #[arg(short, long, value_name = "URL")]
-    server: Option<Uri>,
-    /// User to impersonate.
-    #[arg(long = "as", value_name = "USER")]
-    impersonate: Option<String>,
-    /// Timeout of each request.
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_positive_duration)]
-    request_timeout: Duration,
+    #[command(flatten)]
+    connection: Connection,
     /// The controller's Lease.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = INSTALLED_AS, value_parser = parse_key)]
     lease: ObjectKey,
@@ -130,19 +85,6 @@ pub(super) enum Output {
     Patch,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum DryRunMode {
-    None,
-    Client,
-    Server,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Api {
-    Kubernetes,
-    Volcano,
-}
-
 fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {
     match text.split('/').collect::<Vec<_>>()[..] {
         [namespace, name] if !namespace.is_empty() && !name.is_empty() => Ok(ObjectKey::new(namespace, name)),
@@ -150,66 +92,14 @@ fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {
     }
 }
 
-impl Targets {
-    fn selection(self) -> Selection {
-        match self.selector {
-            Some(selector) => Selection::Labels(selector),
-            None if self.all => Selection::All,
-            None => Selection::Names(self.names),
-        }
-    }
-}
-
 impl Cluster {
     /// Without `change`, the client sends no patches.
     async fn connect(self, change: Option<&Change>) -> anyhow::Result<(Client, Scope, Installation)> {
-        let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
-        let mut config = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?;
-        config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
-        let namespaces = if self.namespace.is_empty() {
-            vec![(!self.all_namespaces).then(|| config.default_namespace.clone())]
-        } else {
-            BTreeSet::from_iter(self.namespace).into_iter().map(Some).collect()
-        };
-        let client = Client {
-            kube: connect(config, Protocol::default(), Timing::default()).await?.requests,
-            timeout: self.request_timeout,
-            dry_run: match change.map(|change| change.dry_run) {
-                Some(DryRunMode::None) => DryRun::None,
-                Some(DryRunMode::Server) => DryRun::Server,
-                Some(DryRunMode::Client) | None => DryRun::Client,
-            },
-            field_manager: change.map(|change| change.field_manager.clone()).unwrap_or_default(),
-        };
-        let api = self.api.map(|api| match api {
-            Api::Kubernetes => Flavor::Kubernetes,
-            Api::Volcano => Flavor::Volcano,
-        });
+        let (client, scope) = self.connection.connect(change.map(|change| &change.write)).await?;
         let (lease, job_controller) = (self.lease, self.job_controller_name);
         let service_account = self.service_account.unwrap_or_else(|| lease.clone());
         let installation = Installation { lease, service_account, job_controller, clock: Clock::system() };
-        Ok((client, Scope { api, namespaces }, installation))
-    }
-}
-
-#[derive(Default)]
-struct Terminal {
-    errors: Cell<usize>,
-}
-
-impl Report for Terminal {
-    fn info(&self, text: String) {
-        // A closed pipe must not stop a change halfway.
-        let _unwritten = terminal::line(text);
-    }
-
-    fn warning(&self, text: String) {
-        terminal::warning(text);
-    }
-
-    fn error(&self, text: String) {
-        self.errors.set(self.errors.get() + 1);
-        terminal::error(text);
+        Ok((client, scope, installation))
     }
 }
 
@@ -238,14 +128,10 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             } else {
                 migration::check_installation(&client, &scope, &installation, report).await?;
             }
-            if report.errors.get() == 0 {
+            if report.finish().is_ok() {
                 report.info(format!("no problems found in {scope}"));
             }
         }
     }
-    match report.errors.get() {
-        0 => Ok(()),
-        1 => anyhow::bail!("1 problem remains"),
-        count => anyhow::bail!("{count} problems remain"),
-    }
+    report.finish()
 }

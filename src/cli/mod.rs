@@ -16,6 +16,7 @@ use crate::schedule::TZDB_VERSION;
 
 pub mod completions;
 pub mod config;
+mod connection;
 pub mod controller;
 pub mod election;
 pub mod logging;

@@ -1,9 +1,11 @@
 //! The commands' output. Control characters are escaped here, whatever their source.
 
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use crate::client::Report;
 use crate::escape;
 
 /// Writes a document of several lines to standard output. A closed pipe (`| head`) is not an error.
@@ -43,4 +45,36 @@ pub(super) fn usage_error(error: &clap::Error, arguments: &[OsString]) {
 fn to_stderr(text: &str) {
     // A failure to write to standard error cannot be reported anywhere.
     let _unwritten = io::stderr().write_all(escape::lines(text).as_bytes());
+}
+
+/// Prints the results of a command and counts its errors.
+#[derive(Default)]
+pub(super) struct Terminal {
+    errors: Cell<usize>,
+}
+
+impl Report for Terminal {
+    fn info(&self, text: String) {
+        // A closed pipe must not stop a change halfway.
+        let _unwritten = line(text);
+    }
+
+    fn warning(&self, text: String) {
+        warning(text);
+    }
+
+    fn error(&self, text: String) {
+        self.errors.set(self.errors.get() + 1);
+        error(text);
+    }
+}
+
+impl Terminal {
+    pub(super) fn finish(&self) -> anyhow::Result<()> {
+        match self.errors.get() {
+            0 => Ok(()),
+            1 => anyhow::bail!("1 problem remains"),
+            count => anyhow::bail!("{count} problems remain"),
+        }
+    }
 }

@@ -3,8 +3,8 @@
 use chrono::{DateTime, TimeDelta};
 use serde_json::json;
 
-use super::client::{Client, encoded};
 use crate::api::wire;
+use crate::client::{Client, encoded};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Flavor, ObjectKey};
 

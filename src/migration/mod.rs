@@ -5,7 +5,6 @@
 //! does not stop the others.
 
 mod adopt;
-mod client;
 mod doctor;
 mod installation;
 mod marks;
@@ -15,19 +14,11 @@ mod record;
 mod release;
 
 pub(crate) use adopt::{adopt, adoption_patches};
-pub(crate) use client::{Client, DryRun};
 pub(crate) use doctor::{check_installation, check_uninstall};
 pub(crate) use installation::Installation;
-pub(crate) use objects::{Scope, Selection};
 pub(crate) use release::release;
+
+use crate::client::{Client, DryRun, Report, Scope, Selection};
 
 /// Number of CronJobs that are changed concurrently.
 const CONCURRENCY: usize = 8;
-
-/// Receives the results of a command as they occur.
-pub(crate) trait Report {
-    fn info(&self, text: String);
-    fn warning(&self, text: String);
-    /// The command continues, and fails in the end.
-    fn error(&self, text: String);
-}

@@ -2,31 +2,17 @@
 
 use std::fmt;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use serde_json::Value;
 
 use super::Report;
-use super::client::{Client, MERGE_PATCH};
 use super::marks::Marks;
 use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
+use crate::client::{Client, MERGE_PATCH, Scope, Selection};
 use crate::model::{Flavor, JobObject, WallTime};
 use crate::policy::{CronJobObject, PREFIX};
 
 const CONFLICT_RETRIES: usize = 8;
-
-/// Where a command looks.
-pub(crate) struct Scope {
-    /// `None` selects every API that the server has.
-    pub(crate) api: Option<Flavor>,
-    /// An entry of `None` stands for all namespaces.
-    pub(crate) namespaces: Vec<Option<String>>,
-}
-
-pub(crate) enum Selection {
-    All,
-    Names(Vec<String>),
-    Labels(String),
-}
 
 pub(super) struct CronJobEntry {
     pub(super) flavor: Flavor,
@@ -45,19 +31,6 @@ pub(super) struct JobEntry {
 }
 
 impl Scope {
-    async fn flavors(&self, client: &Client) -> anyhow::Result<Vec<Flavor>> {
-        if let Some(flavor) = self.api {
-            return Ok(vec![flavor]);
-        }
-        // Discovery is open to every user. A list could get 403 even though Volcano is not installed.
-        let discovery = match client.get(&format!("/apis/{}", wire(Flavor::Volcano).api_version)).await {
-            Err(failure) if failure.code == 404 => Value::Null,
-            response => response.context("cannot discover the server's APIs")?,
-        };
-        let served = discovery["resources"].as_array().into_iter().flatten().any(|it| it["name"] == "cronjobs");
-        Ok([Flavor::Kubernetes].into_iter().chain(served.then_some(Flavor::Volcano)).collect())
-    }
-
     pub(super) async fn cronjobs(
         &self,
         client: &Client,
@@ -178,14 +151,5 @@ impl fmt::Display for CronJobEntry {
 impl fmt::Display for JobEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "job.{} {}", wire(self.flavor).group, self.job.key)
-    }
-}
-
-impl fmt::Display for Scope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.namespaces.iter().map(Option::as_deref).collect::<Option<Vec<_>>>() {
-            Some(names) => write!(f, "namespace {}", names.join(", ")),
-            None => f.write_str("any namespace"),
-        }
     }
 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use futures::{StreamExt, stream};
 
-use super::client::JSON_PATCH;
 use super::objects::{CronJobEntry, JobEntry};
 use super::record::recorded_status;
 use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
 use crate::api::{finalizer_patch, status_patch, wire};
+use crate::client::JSON_PATCH;
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::reconcile::finalizer::owner_of;
 

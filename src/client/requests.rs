@@ -3,16 +3,19 @@
 use std::time::Duration;
 
 use anyhow::Context;
+use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{Method, Request};
 use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::cluster::exchange;
 use crate::model::ApiFailure;
 
-pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
-pub(super) const JSON_PATCH: &str = "application/json-patch+json";
+pub(crate) const MERGE_PATCH: &str = "application/merge-patch+json";
+pub(crate) const JSON_PATCH: &str = "application/json-patch+json";
 const JSON: &str = "application/json";
 const RETRIES: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(250);
@@ -27,20 +30,23 @@ pub(crate) enum DryRun {
     Server,
 }
 
+#[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) kube: kube::Client,
+    /// For watches and logs: it has no time limit on bodies.
+    pub(crate) streams: kube::Client,
     pub(crate) timeout: Duration,
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,
 }
 
-pub(super) fn encoded(text: &str) -> PercentEncode<'_> {
+pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, NON_ALPHANUMERIC)
 }
 
 impl Client {
     /// kubectl's suffix for a line that reports a change.
-    pub(super) fn suffix(&self) -> &'static str {
+    pub(crate) fn suffix(&self) -> &'static str {
         match self.dry_run {
             DryRun::None => "",
             DryRun::Client => " (dry run)",
@@ -48,12 +54,12 @@ impl Client {
         }
     }
 
-    pub(super) async fn get(&self, path: &str) -> Result<Value, ApiFailure> {
+    pub(crate) async fn get(&self, path: &str) -> Result<Value, ApiFailure> {
         self.send(Method::GET, path, JSON, Vec::new()).await
     }
 
     /// `None` if the object does not exist.
-    pub(super) async fn find(&self, path: &str) -> Result<Option<Value>, ApiFailure> {
+    pub(crate) async fn find(&self, path: &str) -> Result<Option<Value>, ApiFailure> {
         match self.get(path).await {
             Err(failure) if failure.is_not_found() => Ok(None),
             response => response.map(Some),
@@ -61,34 +67,66 @@ impl Client {
     }
 
     /// Posts an access review, which stores nothing.
-    pub(super) async fn review(&self, path: &str, review: &Value) -> Result<Value, ApiFailure> {
+    pub(crate) async fn review(&self, path: &str, review: &Value) -> Result<Value, ApiFailure> {
         self.send(Method::POST, path, JSON, review.to_string().into_bytes()).await
     }
 
     /// Returns the patched object, or `None` in a client dry run. The patch may be resent, so it needs a precondition.
-    pub(super) async fn patch(&self, path: &str, kind: &str, patch: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
+    pub(crate) async fn patch(&self, path: &str, kind: &str, patch: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
+        self.write(Method::PATCH, path, kind, patch).await
+    }
+
+    /// Creates an object with a fixed name. `None` in a client dry run.
+    pub(crate) async fn create(&self, path: &str, object: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
+        self.write(Method::POST, path, JSON, object).await
+    }
+
+    async fn write(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
         let dry_run = match self.dry_run {
             DryRun::None => "",
             DryRun::Client => return Ok(None),
             DryRun::Server => "&dryRun=All",
         };
         let path = format!("{path}?fieldManager={}{dry_run}", encoded(&self.field_manager));
-        self.send(Method::PATCH, &path, kind, patch).await.map(Some)
+        self.send(method, &path, kind, body).await.map(Some)
     }
 
-    pub(super) async fn list(&self, path: &str, selector: &str, mut visit: impl FnMut(&Value)) -> anyhow::Result<()> {
-        let first = format!("{path}?limit={PAGE_SIZE}&labelSelector={}", encoded(selector));
+    pub(crate) async fn list(&self, path: &str, selector: &str, mut visit: impl FnMut(&Value)) -> anyhow::Result<()> {
+        let visit = |text: &str| serde_json::from_str(text).iter().for_each(&mut visit);
+        let query = format!("labelSelector={}", encoded(selector));
+        self.list_text(path, &query, visit).await.with_context(|| format!("cannot list {path}"))
+    }
+
+    /// Visits the JSON text of each item. `query` holds encoded selectors.
+    pub(crate) async fn list_text(
+        &self,
+        path: &str,
+        query: &str,
+        mut visit: impl FnMut(&str),
+    ) -> Result<(), ApiFailure> {
+        #[derive(Deserialize)]
+        struct Page<'a> {
+            metadata: Value,
+            #[serde(borrow)]
+            items: Vec<&'a RawValue>,
+        }
+        let first = format!("{path}?limit={PAGE_SIZE}&{query}");
         let mut next = Some(first.clone());
         while let Some(query) = next {
-            let page = self.get(&query).await.with_context(|| format!("cannot list {path}"))?;
-            page["items"].as_array().with_context(|| format!("{path} is not a list"))?.iter().for_each(&mut visit);
-            let token = page["metadata"]["continue"].as_str().filter(|token| !token.is_empty());
+            let body = self.exchange(Method::GET, &query, JSON, Vec::new()).await?;
+            let page: Page<'_> = parse(&body)?;
+            page.items.iter().for_each(|item| visit(item.get()));
+            let token = page.metadata["continue"].as_str().filter(|token| !token.is_empty());
             next = token.map(|token| format!("{first}&continue={}", encoded(token)));
         }
         Ok(())
     }
 
     async fn send(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Value, ApiFailure> {
+        parse(&self.exchange(method, path, kind, body).await?)
+    }
+
+    async fn exchange(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Bytes, ApiFailure> {
         let failed = |message: String| ApiFailure { message: message.into(), ..ApiFailure::default() };
         let mut retries = 0;
         loop {
@@ -96,9 +134,7 @@ impl Client {
             let request = request.body(body.clone().into()).map_err(|error| failed(error.to_string()))?;
             let response = tokio::time::timeout(self.timeout, exchange(&self.kube, request)).await;
             match response.map_err(|_elapsed| failed(format!("no response within {:?}", self.timeout)))? {
-                Ok((_, body)) => {
-                    return serde_json::from_slice(&body).map_err(|error| ApiFailure::unreadable(error.to_string()));
-                }
+                Ok((_, body)) => return Ok(body),
                 Err(failure) if matches!(failure.code, 0 | 429 | 500..) && retries < RETRIES => {
                     retries += 1;
                     tokio::time::sleep(failure.retry_after.unwrap_or(RETRY_DELAY * retries)).await;
@@ -107,4 +143,8 @@ impl Client {
             }
         }
     }
+}
+
+fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiFailure> {
+    serde_json::from_slice(body).map_err(|error| ApiFailure::unreadable(error.to_string()))
 }

@@ -1,0 +1,122 @@
+//! kubectl's flags for connecting to a cluster, selecting CronJobs and changing them.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
+use http::Uri;
+
+use super::values::parse_positive_duration;
+use crate::client::{Client, DryRun, Scope, Selection};
+use crate::cluster::{ConfigSource, Protocol, Timing, connect};
+use crate::model::Flavor;
+
+#[derive(Debug, Args)]
+#[group(required = true, multiple = false)]
+pub(super) struct Targets {
+    /// Names of CronJobs.
+    #[arg(value_name = "NAME", conflicts_with = "all_namespaces")]
+    names: Vec<String>,
+    /// Select CronJobs by label, for example team=shop.
+    #[arg(short = 'l', long, value_parser = NonEmptyStringValueParser::new())]
+    selector: Option<String>,
+    /// Select all CronJobs in the namespace.
+    #[arg(long)]
+    all: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct WriteArgs {
+    /// Change nothing. With "server", the API server validates each change.
+    #[arg(long, value_name = "MODE", default_value = "none", default_missing_value = "client")]
+    #[arg(num_args = 0..=1, require_equals = true)]
+    dry_run: DryRunMode,
+    /// The manager that owns the changed fields.
+    #[arg(long, value_name = "NAME", default_value = "cronjob-controller-cli")]
+    field_manager: String,
+}
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Cluster")]
+pub(super) struct Connection {
+    /// Namespaces, separated by commas. Default: that of the context.
+    #[arg(short, long, value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
+    namespace: Vec<String>,
+    /// Use all namespaces.
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    all_namespaces: bool,
+    /// Use only this API. Default: both, if Volcano is installed.
+    #[arg(long)]
+    api: Option<Api>,
+    /// Kubeconfig file. Default: KUBECONFIG, else ~/.kube/config, else the Pod's service account.
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// Kubeconfig context. Default: current-context.
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
+    /// Address of the API server. Overrides the kubeconfig.
+    #[arg(short, long, value_name = "URL")]
+    server: Option<Uri>,
+    /// User to impersonate.
+    #[arg(long = "as", value_name = "USER")]
+    impersonate: Option<String>,
+    /// Timeout of each request.
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_positive_duration)]
+    request_timeout: Duration,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum DryRunMode {
+    None,
+    Client,
+    Server,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Api {
+    Kubernetes,
+    Volcano,
+}
+
+impl Targets {
+    pub(super) fn selection(self) -> Selection {
+        match self.selector {
+            Some(selector) => Selection::Labels(selector),
+            None if self.all => Selection::All,
+            None => Selection::Names(self.names),
+        }
+    }
+}
+
+impl Connection {
+    /// Without `write`, the client changes nothing.
+    pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, Scope)> {
+        let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
+        let mut config = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?;
+        config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
+        let namespaces = if self.namespace.is_empty() {
+            vec![(!self.all_namespaces).then(|| config.default_namespace.clone())]
+        } else {
+            BTreeSet::from_iter(self.namespace).into_iter().map(Some).collect()
+        };
+        let clients = connect(config, Protocol::default(), Timing::default()).await?;
+        let client = Client {
+            kube: clients.requests,
+            streams: clients.watches,
+            timeout: self.request_timeout,
+            dry_run: match write.map(|write| write.dry_run) {
+                Some(DryRunMode::None) => DryRun::None,
+                Some(DryRunMode::Server) => DryRun::Server,
+                Some(DryRunMode::Client) | None => DryRun::Client,
+            },
+            field_manager: write.map(|write| write.field_manager.clone()).unwrap_or_default(),
+        };
+        let api = self.api.map(|api| match api {
+            Api::Kubernetes => Flavor::Kubernetes,
+            Api::Volcano => Flavor::Volcano,
+        });
+        Ok((client, Scope { api, namespaces }))
+    }
+}

@@ -1,0 +1,15 @@
+//! API access for commands, with the user's own credentials and permissions.
+
+mod requests;
+mod scope;
+
+pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, encoded};
+pub(crate) use scope::{Scope, Selection};
+
+/// Receives the results of a command as they occur.
+pub(crate) trait Report {
+    fn info(&self, text: String);
+    fn warning(&self, text: String);
+    /// The command continues, and fails in the end.
+    fn error(&self, text: String);
+}
