@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use super::environment::with_environment;
 use super::history::encode_history;
-use super::scheduled_time::with_scheduled_time;
 use super::time::rfc3339;
 use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
@@ -24,14 +24,24 @@ pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, 
     let (name, cronjob) = (job_name(&cronjob.key.name, at).into(), Arc::new(cronjob.clone()));
     new_job_body(
         flavor,
-        &NewJob { cronjob, name, at, offset_s, finalizer: false, signed: false, request: None, exposes_time: false },
+        &NewJob {
+            cronjob,
+            name,
+            at,
+            offset_s,
+            finalizer: false,
+            signed: false,
+            request: None,
+            exposes_time: false,
+            env: BTreeMap::new(),
+        },
         managed_by,
     )
 }
 
 /// Like [`job_body`], with the name and metadata that the reconcile chose.
 pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str>) -> Vec<u8> {
-    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed, ref request, exposes_time } = *job;
+    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed, ref request, exposes_time, ref env } = *job;
     let wire = wire(flavor);
     let template = &cronjob.spec.template;
     let scheduled = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();
@@ -48,7 +58,7 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
     let spec = template.spec_json.as_deref();
     let defaulted = spec.filter(|_| flavor == Flavor::Volcano).and_then(without_zero_values);
     let spec = defaulted.as_deref().or(spec);
-    let exposed = spec.filter(|_| exposes_time).and_then(|spec| with_scheduled_time(spec, &rfc3339(at, offset_s)));
+    let exposed = spec.filter(|_| exposes_time).and_then(|spec| with_environment(spec, &rfc3339(at, offset_s), env));
     let spec = exposed.as_deref().or(spec);
     let managed = managed_by.and_then(|name| with_manager(spec?, name));
     let body = JobBody {

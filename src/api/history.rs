@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
 use crate::model::{
-    Blocked, Cause, Cutoff, FinishedRun, History, JobResult, Progress, Reason, RunRecord, SkippedRuns, StoredHistory,
-    Uid, shortened,
+    Blocked, Cause, CreateError, Cutoff, FinishedRun, History, JobResult, Progress, Reason, RunRecord, SkippedRuns,
+    StoredHistory, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
@@ -47,6 +47,10 @@ struct Record<'a> {
     paused: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     resume: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ping: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    create_error: Option<WireError>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     requests: Vec<WireProgress>,
     #[serde(borrow)]
@@ -65,6 +69,12 @@ struct WireProgress {
     done: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     active: Vec<Time>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WireError {
+    at: Time,
+    message: String,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -137,6 +147,11 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         closed: history.closed_through.map(Time),
         paused: history.paused.map(Time),
         resume: history.resume,
+        ping: history.ping,
+        create_error: history
+            .create_error
+            .clone()
+            .map(|error| WireError { at: Time(error.at), message: error.message }),
         requests: history.requests.iter().map(WireProgress::of).collect(),
         runs: history.runs.iter().map(Entry::of).collect(),
     };
@@ -152,6 +167,10 @@ impl Record<'_> {
             closed_through: self.closed.map(|time| time.0),
             paused: self.paused.map(|time| time.0),
             resume: self.resume,
+            ping: self.ping,
+            create_error: self
+                .create_error
+                .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
             requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
             trimmed_through: self.trimmed.map(|time| time.0),
             last_failure: self.last_failure.and_then(|entry| entry.finished()),
@@ -247,7 +266,8 @@ mod tests {
         r#""blocked":{"at":"2026-03-01T11:00:00Z","reason":"Forbid","job":"c-1"},"failures":2,"#,
         r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
         r#""trimmed":"2026-03-01T07:00:00Z","closed":"2026-03-01T06:00:00Z","paused":"2026-03-01T09:00:03Z","#,
-        r#""resume":5,"requests":[{"id":"r","hash":3,"backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
+        r#""resume":5,"ping":6,"createError":{"at":"2026-03-01T07:00:00Z","message":"quota"},"#,
+        r#""requests":[{"id":"r","hash":3,"backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
         r#""active":["2026-03-01T09:00:00Z"]}],"#,
         r#""runs":[{"at":"2026-03-01T08:00:00Z","request":"r","result":"unknown"},"#,
         r#"{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,

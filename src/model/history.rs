@@ -57,6 +57,14 @@ pub(crate) struct Blocked {
     pub(crate) cause: Cause,
 }
 
+/// The API server's response to the last scheduled Job that it rejected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CreateError {
+    /// The scheduled time.
+    pub(crate) at: WallTime,
+    pub(crate) message: String,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History {
     /// In the order in which the outcomes became final.
@@ -66,6 +74,7 @@ pub(crate) struct History {
     pub(crate) last_failure: Option<FinishedRun>,
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
+    pub(crate) create_error: Option<Box<CreateError>>,
     pub(crate) next: Option<WallTime>,
     /// The cutoff, and the fingerprint of the schedule that it belongs to.
     pub(crate) cutoff: Option<(Cutoff, u32)>,
@@ -75,6 +84,8 @@ pub(crate) struct History {
     pub(crate) paused: Option<WallTime>,
     /// The hash of the last `resume` annotation that took effect.
     pub(crate) resume: Option<u32>,
+    /// The hash of the last `ping` annotation.
+    pub(crate) ping: Option<u32>,
     pub(crate) requests: Vec<Progress>,
 }
 
@@ -89,11 +100,13 @@ impl History {
             last_failure: None,
             consecutive_failures: 0,
             blocked: None,
+            create_error: None,
             next: None,
             cutoff: None,
             closed_through: None,
             paused: None,
             resume: None,
+            ping: None,
             requests: Vec::new(),
         };
         &EMPTY
@@ -207,6 +220,8 @@ impl History {
             }
         }
         self.closed_through = self.closed_through.max(local.closed_through);
+        let errors = self.create_error.take().into_iter().chain(local.create_error.clone());
+        self.create_error = errors.rev().max_by_key(|error| error.at);
         for newer in &local.requests {
             let progress = self.progress_mut(&newer.id);
             if (progress.through, progress.done) < (newer.through, newer.done) {

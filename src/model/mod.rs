@@ -30,14 +30,15 @@ pub use batch_job::{
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;
-pub(crate) use history::{Blocked, Cutoff, History, Progress, StoredHistory};
+pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory};
 pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use object::{
-    CronJobHealth, HISTORY_ANNOTATION, JobObject, METRICS_LABEL, NewJob, REQUEST_ANNOTATIONS, RUN_FINALIZER,
+    CronJobHealth, Environment, HISTORY_ANNOTATION, JobObject, METRICS_LABEL, NewJob, REQUEST_ANNOTATIONS,
+    RUN_FINALIZER,
 };
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,

@@ -1,5 +1,6 @@
 //! The metadata that this controller adds to Jobs and CronJobs.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -35,6 +36,9 @@ impl Deref for JobObject {
     }
 }
 
+/// Environment variables by name.
+pub(crate) type Environment = BTreeMap<String, String>;
+
 /// The Job to create for a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NewJob {
@@ -47,8 +51,9 @@ pub(crate) struct NewJob {
     pub(crate) signed: bool,
     /// The id of the request, unless it is a scheduled run.
     pub(crate) request: Option<Arc<str>>,
-    /// Whether its containers get the scheduled time.
+    /// Whether its containers get the scheduled time and `env`.
     pub(crate) exposes_time: bool,
+    pub(crate) env: Environment,
 }
 
 /// The values of the per-CronJob metrics.

@@ -15,7 +15,7 @@ use chrono::{NaiveDateTime, TimeDelta};
 pub(crate) use self::calendar::{CALENDAR_LABEL, Calendar};
 pub(crate) use self::exclusions::Exclusions;
 pub(crate) use self::object::CronJobObject;
-pub(crate) use self::parse::{PREFIX, is_policy_key};
+pub(crate) use self::parse::{MOST_REQUESTS, PREFIX, is_policy_key};
 pub(crate) use self::request::{RunRequest, requested_job_name};
 pub(crate) use self::times::{Expressions, Times};
 use crate::model::WallTime;
@@ -38,6 +38,8 @@ pub(crate) struct RunPolicy {
     pub(crate) pause_after_failures: Option<u32>,
     /// The hash of the `resume` annotation. A new value ends a pause after failures.
     pub(crate) resume: Option<u32>,
+    /// The hash of the `ping` annotation, which the controller copies into the history.
+    pub(crate) ping: Option<u32>,
     pub(crate) starting_deadline_s: Option<i64>,
     pub(crate) requests: Vec<RunRequest>,
     /// Whether there is any policy besides the starting deadline and requests.

@@ -9,7 +9,7 @@ use crate::model::{CronJob, HISTORY_ANNOTATION, Policy};
 use crate::schedule::{Zone, parse_duration_ns};
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 17] = [
     "jitter",
     "missed-runs",
     "missed-runs-limit",
@@ -25,10 +25,11 @@ const KEYS: [&str; 16] = [
     "pause-after-failures",
     "resume",
     "run.ID",
+    "lint-ignore",
     "starting-deadline-seconds",
 ];
-const LONGEST_VALUE_BYTES: usize = 4096;
-const MOST_REQUESTS: usize = 10;
+pub(super) const LONGEST_VALUE_BYTES: usize = 4096;
+pub(crate) const MOST_REQUESTS: usize = 10;
 const MOST_WARNINGS: usize = 5;
 const DEFAULT_MISSED_RUNS: u32 = 100;
 const YEARS: RangeInclusive<i32> = 1970..=9998;
@@ -95,6 +96,11 @@ impl RunPolicy {
             }
             "pause-after-failures" => self.pause_after_failures = Some(number(value)?),
             "resume" => self.resume = Some(stable_hash([value])),
+            "ping" => {
+                self.ping = Some(stable_hash([value]));
+                return Ok(());
+            }
+            "lint-ignore" => return Ok(()),
             "starting-deadline-seconds" => {
                 let seconds = value.parse().ok().filter(|seconds| *seconds >= 0);
                 self.starting_deadline_s = Some(seconds.ok_or_else(|| expected("a number of seconds"))?);
@@ -146,7 +152,7 @@ impl RunPolicy {
 
 /// Whether the annotation sets a policy that the built-in controller lacks. Requests are not policies.
 pub(crate) fn is_policy_key(key: &str) -> bool {
-    let others = ["resume", "run.ID", "starting-deadline-seconds"];
+    let others = ["resume", "run.ID", "lint-ignore", "starting-deadline-seconds"];
     key.strip_prefix(PREFIX).is_some_and(|key| KEYS.contains(&key) && !others.contains(&key))
 }
 

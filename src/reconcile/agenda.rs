@@ -1,5 +1,5 @@
 //! The runs of one CronJob as of one time: which are pending, which one starts, and when the next is due. The
-//! controller, shadow mode and `next` all use it.
+//! controller, shadow mode and the commands all use it.
 //!
 //! Jitter shifts the clock and not the runs: a run keeps its scheduled time, and becomes pending at its start time.
 
@@ -76,12 +76,12 @@ impl Agenda {
         Self { times, local, last_run, created, deadline_s, floor, kept, policy, calendar, now, horizon: now }
     }
 
-    pub(super) fn after_run(self, last_run: Option<WallTime>) -> Self {
+    pub(crate) fn after_run(self, last_run: Option<WallTime>) -> Self {
         Self { last_run, ..self }
     }
 
     /// A cutoff in the future comes from a wrong clock and is ignored.
-    pub(super) fn with_cutoff(self, cutoff: Option<Cutoff>) -> Self {
+    pub(crate) fn with_cutoff(self, cutoff: Option<Cutoff>) -> Self {
         let cutoff = cutoff.filter(|cutoff| cutoff.at <= self.now);
         // The cutoff may come from an annotation, which must not be able to start an unscheduled run.
         let kept = cutoff.and_then(|cutoff| cutoff.pending).filter(|at| self.until(*at).newest() == Some(*at));
@@ -136,7 +136,7 @@ impl Agenda {
     }
 
     /// Why the policy excludes the scheduled time `at`, and a time before which all later ones are excluded too.
-    pub(super) fn exclusion(&self, at: WallTime) -> Option<(Reason, WallTime)> {
+    pub(crate) fn exclusion(&self, at: WallTime) -> Option<(Reason, WallTime)> {
         let (policy, zone) = (self.policy.as_ref()?, self.zone());
         if policy.not_after.is_some_and(|end| at > end.resolve(zone)) {
             return Some((Reason::NotAfter, WallTime::MAX_UTC));
@@ -150,7 +150,7 @@ impl Agenda {
     }
 
     /// The run to start now. Nothing starts while the newest pending run is excluded.
-    pub(super) fn candidate(&self) -> Option<WallTime> {
+    pub(crate) fn candidate(&self) -> Option<WallTime> {
         let newest = self.due().ok()?.newest.filter(|newest| self.exclusion(*newest).is_none())?;
         self.oldest_owed().or(Some(newest))
     }
@@ -198,14 +198,26 @@ impl Agenda {
         None
     }
 
-    /// The run of a backfill that follows `through` and whether it is the last, or why the backfill is rejected. Of the
-    /// policy, only `exclude` and `calendar` apply.
+    /// The run of a backfill that follows `through` and whether it is the last, or why the backfill is rejected.
     pub(crate) fn next_backfill(
         &self,
-        (from, to): (Moment, Moment),
+        range: (Moment, Moment),
         through: Option<WallTime>,
         now: WallTime,
     ) -> Result<(WallTime, bool), String> {
+        let times = self.backfill_times(range, through)?;
+        if times.last() > Some(&now) && through.is_none() {
+            return Err("its range includes the future".to_owned());
+        }
+        Ok((times[0], times.len() == 1))
+    }
+
+    /// The scheduled times of a backfill after `through`; at least one. Of the policy, only `exclude` and `calendar` apply.
+    pub(crate) fn backfill_times(
+        &self,
+        (from, to): (Moment, Moment),
+        through: Option<WallTime>,
+    ) -> Result<Vec<WallTime>, String> {
         const LONGEST: usize = 1000;
         let (from, to) = (from.resolve(self.zone()), to.resolve(self.zone()));
         let exclude = self.policy.as_ref().map(|policy| policy.exclude.clone()).unwrap_or_default();
@@ -216,8 +228,7 @@ impl Agenda {
         match times[..] {
             [] => Err("its range has no scheduled time left".to_owned()),
             _ if times.len() > LONGEST => Err(format!("its range has more than {LONGEST} scheduled times")),
-            [.., last] if last > now && through.is_none() => Err("its range includes the future".to_owned()),
-            [first, ..] => Ok((first, times.len() == 1)),
+            _ => Ok(times),
         }
     }
 
@@ -240,7 +251,7 @@ impl Agenda {
     }
 
     /// The newest pending run, whatever the deadline.
-    pub(super) fn newest(&self) -> Option<WallTime> {
+    pub(crate) fn newest(&self) -> Option<WallTime> {
         self.pending(None).ok()?.newest
     }
 
@@ -250,12 +261,12 @@ impl Agenda {
         times.take_while(|at| *at <= self.horizon).filter(|at| !self.is_taken(*at))
     }
 
-    pub(super) fn times_after(&self, start: WallTime) -> impl Iterator<Item = WallTime> {
+    pub(crate) fn times_after(&self, start: WallTime) -> impl Iterator<Item = WallTime> {
         self.times.after(start, self.local)
     }
 
     /// Runs scheduled up to this time are past their deadline. `None`: there is no deadline.
-    pub(super) fn window(&self) -> Option<WallTime> {
+    pub(crate) fn window(&self) -> Option<WallTime> {
         let back_s = match self.deadline_s? {
             // Rule `deadline-zero`.
             0 => 1,
@@ -291,7 +302,7 @@ impl Agenda {
     }
 
     /// The scheduled time of the next run that the policy allows.
-    pub(super) fn next_run(&self) -> Option<WallTime> {
+    pub(crate) fn next_run(&self) -> Option<WallTime> {
         let next = self.next_scheduled()?;
         if self.exclusion(next).is_some() { self.next_allowed(next) } else { Some(next) }
     }
@@ -328,7 +339,7 @@ impl Agenda {
     }
 
     /// Pending runs are after this time: the last run or the creation, `window` or the floor, whichever is latest.
-    pub(super) fn since(&self, window: Option<WallTime>) -> WallTime {
+    pub(crate) fn since(&self, window: Option<WallTime>) -> WallTime {
         window.max(self.floor).filter(|bound| *bound > self.anchor()).map_or(self.anchor(), |bound| self.align(bound))
     }
 
@@ -337,7 +348,7 @@ impl Agenda {
     }
 
     /// Rounds down to the grid of an `@every` (rule `every-keeps-anchor`).
-    fn align(&self, at: WallTime) -> WallTime {
+    pub(crate) fn align(&self, at: WallTime) -> WallTime {
         let Some(interval_s) = self.times.interval_s() else { return at };
         let beyond_s = (at.timestamp() - self.anchor().timestamp()).rem_euclid(interval_s.max(1));
         WallTime::from_timestamp(at.timestamp() - beyond_s, 0).unwrap_or(at)

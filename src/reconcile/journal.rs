@@ -4,10 +4,13 @@ use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use crate::model::{Blocked, Cutoff, FinishedRun, History, RunRecord, StoredHistory, WallTime};
+use crate::model::{
+    Blocked, CreateError, Cutoff, FinishedRun, History, Reason, RunRecord, StoredHistory, WallTime, shortened,
+};
 
 /// While status writes fail, more entries are kept, so that Jobs that stay in `status.active` are reported only once.
 const UNWRITTEN_LIMIT: usize = 100;
+const LONGEST_ERROR_BYTES: usize = 300;
 const RETRY_AFTER: TimeDelta = TimeDelta::seconds(5);
 const RETRY_REJECTED_AFTER: TimeDelta = TimeDelta::minutes(10);
 
@@ -85,12 +88,27 @@ impl Journal {
         is_new
     }
 
-    /// Only a hold needs a write: a new leader can find the other causes again.
+    /// A cause needs a write if the CronJob and its own Jobs may not show it later.
     pub(super) fn set_blocked(&mut self, blocked: Option<Blocked>) {
         let old = &self.history().blocked;
         if *old != blocked {
-            self.dirty |= old.iter().chain(&blocked).any(|blocked| blocked.cause.reason.is_hold());
+            let mut reasons = old.iter().chain(&blocked).map(|blocked| blocked.cause.reason);
+            self.dirty |= reasons.any(|reason| reason.is_hold() || reason == Reason::NameTaken);
             self.edit().blocked = blocked;
+        }
+    }
+
+    /// Keeps the first message for each run, so that retries cause no writes.
+    pub(super) fn set_create_error(&mut self, at: WallTime, message: &str) {
+        if self.history().create_error.as_ref().is_none_or(|error| error.at != at) {
+            let message = shortened(message.to_owned(), LONGEST_ERROR_BYTES);
+            self.change().create_error = Some(Box::new(CreateError { at, message }));
+        }
+    }
+
+    pub(super) fn confirm_ping(&mut self, ping: Option<u32>) {
+        if ping.is_some() && ping != self.history().ping {
+            self.change().ping = ping;
         }
     }
 

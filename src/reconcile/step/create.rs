@@ -69,6 +69,7 @@ impl Reconcile<'_> {
             signed: self.beside_built_in,
             request: None,
             exposes_time: self.base.policy().is_set,
+            env: Default::default(),
         }
     }
 
@@ -110,7 +111,12 @@ impl Reconcile<'_> {
         self.note(RunResult::Failed);
         let message = (words.failed_create)(&failure.message);
         // Each run has its reason told once, whatever its repetitions use up of what may be told of the CronJob.
-        if self.observe(at, Observation::Blocked(Reason::CreateFailed.into())) {
+        let is_first = self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
+        // An unreachable webhook gives 500. Other failures pass, or would make the write of the history fail too.
+        if !failure.is_retriable() || failure.code == 500 && !is_first {
+            self.memory.runs.journal.set_create_error(at, &failure.message);
+        }
+        if is_first {
             self.emit_for_run(EventType::Warning, "FailedCreate", message, at);
         } else {
             self.emit(EventType::Warning, "FailedCreate", message);

@@ -25,6 +25,7 @@ impl Reconcile<'_> {
         self.heed_vanished();
         self.observe_unlisted();
         self.skip_replaced_schedule();
+        self.memory.runs.journal.confirm_ping(self.base.policy().ping);
         self.update_pause();
         self.report_problems();
         let zone_first = self.profile.zone_before_suspend;

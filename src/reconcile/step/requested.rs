@@ -151,6 +151,7 @@ impl Reconcile<'_> {
             name,
             request,
             exposes_time: true,
+            env: run.request.env.clone(),
             ..self.new_job(run.at.unwrap_or(self.now))
         }))
     }
