@@ -5,6 +5,7 @@
 //! *The peers* are the controllers that this program replaces: kube-controller-manager's for CronJobs, Jobs and expired Jobs, and
 //! Volcano's for CronJobs. Never other replicas.
 
+mod actions;
 pub mod api;
 mod bucket;
 pub mod cli;
@@ -22,6 +23,7 @@ mod manifest;
 mod migration;
 pub mod model;
 mod policy;
+mod query;
 pub mod reconcile;
 #[cfg(feature = "sandbox")]
 pub mod sandbox;

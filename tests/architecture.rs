@@ -66,7 +66,17 @@ const ROOMS: &[Room] = &[
         ],
         never: &["axum", "clap"],
     },
-    Room { name: "client", may_use: &["model", "api", "cluster"], never: &["axum", "clap"] },
+    Room { name: "client", may_use: &["model", "policy", "api", "cluster"], never: &["axum", "clap"] },
+    Room {
+        name: "query",
+        may_use: &["model", "schedule", "policy", "api", "reconcile", "cluster::Cached", "client"],
+        never: &["axum", "clap"],
+    },
+    Room {
+        name: "actions",
+        may_use: &["model", "schedule", "policy", "api", "client", "query"],
+        never: &["axum", "clap"],
+    },
     Room {
         name: "migration",
         may_use: &["client", "model", "clock", "policy", "api", "reconcile", "cluster", "controllers::managed_by"],
@@ -92,10 +102,13 @@ const ROOMS: &[Room] = &[
             "sandbox",
             "controllers",
             "client",
+            "query",
+            "actions",
             "migration",
         ],
         never: &[],
     },
+    Room { name: "bin", may_use: &["cli"], never: &RUNTIMES },
 ];
 
 /// Every src file stays below this many lines; long before it, ask whether two rooms share the file.

@@ -15,8 +15,12 @@ pub struct CompletionsArgs {
 
 /// Writes the script to standard output.
 pub fn execute(args: &CompletionsArgs) -> ExitCode {
-    let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut super::command(), "cronjob-controller", &mut script);
+    write(args.shell, super::command())
+}
+
+pub(super) fn write(shell: Shell, mut command: clap::Command) -> ExitCode {
+    let (name, mut script) = (command.get_name().to_owned(), Vec::new());
+    clap_complete::generate(shell, &mut command, name, &mut script);
     match super::print(&script) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => super::failed(&error.into()),

@@ -1,11 +1,12 @@
 //! kubectl's flags for connecting to a cluster, selecting CronJobs and changing them.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, Command, ValueEnum};
 use http::Uri;
 
 use super::values::parse_positive_duration;
@@ -62,6 +63,9 @@ pub(super) struct Connection {
     /// User to impersonate.
     #[arg(long = "as", value_name = "USER")]
     impersonate: Option<String>,
+    /// Group to impersonate; may be repeated.
+    #[arg(long, value_name = "GROUP", requires = "impersonate")]
+    as_group: Vec<String>,
     /// Timeout of each request.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_positive_duration)]
     request_timeout: Duration,
@@ -91,11 +95,23 @@ impl Targets {
 }
 
 impl Connection {
+    /// The given flags that select another cluster than the current context's.
+    pub(super) fn cluster_flags(&self) -> Vec<&'static str> {
+        let flags = [
+            ("--kubeconfig", self.kubeconfig.is_some()),
+            ("--context", self.context.is_some()),
+            ("--server", self.server.is_some()),
+        ];
+        flags.into_iter().filter_map(|(flag, is_given)| is_given.then_some(flag)).collect()
+    }
+
     /// Without `write`, the client changes nothing.
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, Scope)> {
         let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
         let mut config = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?;
         config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
+        config.auth_info.impersonate_groups =
+            Some(self.as_group).filter(|it| !it.is_empty()).or(config.auth_info.impersonate_groups);
         let namespaces = if self.namespace.is_empty() {
             vec![(!self.all_namespaces).then(|| config.default_namespace.clone())]
         } else {
@@ -119,4 +135,29 @@ impl Connection {
         });
         Ok((client, Scope { api, namespaces }))
     }
+}
+
+/// The flag that `word` names, if the next word is its value.
+pub(super) fn flag_with_value<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
+    let is_named = |flag: &Arg| {
+        flag.get_long().is_some_and(|long| word == format!("--{long}"))
+            || flag.get_short().is_some_and(|short| word == format!("-{short}"))
+    };
+    command
+        .get_arguments()
+        .find(|flag| is_named(flag) && flag.get_action().takes_values() && !flag.is_require_equals_set())
+}
+
+/// kubectl also takes flags before the command, as in `-n shop list`. This moves a command that has a [`Connection`]
+/// to the front.
+pub(super) fn command_first<T: AsRef<OsStr>>(root: &Command, mut words: Vec<T>) -> Vec<T> {
+    let (flags, mut index) = (Connection::augment_args(Command::new("")), 0);
+    while let Some(word) = words.get(index).and_then(|word| word.as_ref().to_str()).filter(|it| it.starts_with('-')) {
+        index += 1 + usize::from(flag_with_value(&flags, word).is_some());
+    }
+    let command = words.get(index).and_then(|word| root.find_subcommand(word));
+    if command.is_some_and(|command| command.get_arguments().any(|flag| flag.get_id() == "all_namespaces")) {
+        words[..=index].rotate_right(1);
+    }
+    words
 }

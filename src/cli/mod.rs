@@ -3,13 +3,15 @@
 //! One file for each command; `values` and `selection` hold the types of flags that more than one command reads. Exit codes:
 //! 0 done, 1 failed, 2 the input (command line, file, expression) is not valid.
 
-use std::process::ExitCode;
+use std::ffi::OsString;
+use std::process::{ExitCode, Termination};
 use std::sync::LazyLock;
 
 use clap::builder::Styles;
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::config::{Environment, Loaded};
+use self::cron::CronCommand;
 use self::migration::MigrationCommand;
 use self::terminal::print;
 use crate::schedule::TZDB_VERSION;
@@ -18,11 +20,14 @@ pub mod completions;
 pub mod config;
 mod connection;
 pub mod controller;
+mod cron;
 pub mod election;
 pub mod logging;
 pub mod manifests;
 mod migration;
 pub mod next;
+mod plugin;
+mod plugin_completion;
 mod process;
 pub mod run;
 mod run_flags;
@@ -88,22 +93,19 @@ pub enum Command {
 
 /// The whole command line: [`Args`] and the commands that are not variants of [`Command`].
 fn command() -> clap::Command {
-    MigrationCommand::augment_subcommands(Args::command())
+    CronCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command()))
 }
 
 /// Reads the command line of this process and does what it says.
 pub fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
-    // Without styles, any control character in a usage error comes from the input.
-    let matches = match command().styles(Styles::plain()).try_get_matches_from(&line) {
+    let matches = match parse(command, &line) {
         Ok(matches) => matches,
-        Err(error) if error.use_stderr() => {
-            terminal::usage_error(&error, &line);
-            return ExitCode::from(INVALID_INPUT);
-        }
-        // Prints the help or the version, with styles, and exits.
-        Err(_) => command().get_matches_from(&line),
+        Err(code) => return code,
     };
+    if matches.subcommand_name().is_some_and(CronCommand::has_subcommand) {
+        return on_runtime(async { cron::execute(CronCommand::from_arg_matches(&matches)?).await });
+    }
     if matches.subcommand_name().is_some_and(MigrationCommand::has_subcommand) {
         return on_runtime(async { migration::execute(MigrationCommand::from_arg_matches(&matches)?).await });
     }
@@ -121,8 +123,30 @@ pub fn main() -> ExitCode {
     }
 }
 
+/// Like [`main`], for the binary `kubectl-cron`. Only that binary may call it.
+#[doc(hidden)]
+pub fn plugin_main() -> ExitCode {
+    plugin::main()
+}
+
+/// Reports a usage error and returns its exit code.
+fn parse(command: fn() -> clap::Command, line: &[OsString]) -> Result<ArgMatches, ExitCode> {
+    let arguments = connection::command_first(&command(), line.iter().skip(1).collect());
+    let ordered: Vec<_> = line.first().into_iter().chain(arguments).collect();
+    // Without styles, any control character in a usage error comes from the input.
+    match command().styles(Styles::plain()).try_get_matches_from(&ordered) {
+        Ok(matches) => Ok(matches),
+        Err(error) if error.use_stderr() => {
+            terminal::usage_error(&error, line);
+            Err(ExitCode::from(INVALID_INPUT))
+        }
+        // Prints the help or the version, with styles, and exits.
+        Err(_) => Ok(command().get_matches_from(&ordered)),
+    }
+}
+
 /// Drives a command that needs the runtime to its end.
-fn on_runtime(command: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
+fn on_runtime<T: Termination>(command: impl Future<Output = anyhow::Result<T>>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the runtime")),
@@ -131,7 +155,7 @@ fn on_runtime(command: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
     // What has to end has ended. A call that blocks, as to a credential plugin that hangs, is waited for by nobody.
     runtime.shutdown_background();
     match done {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(result) => result.report(),
         Err(error) => failed(&error),
     }
 }

@@ -5,15 +5,47 @@ use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use anstyle::{AnsiColor, Style};
+use tabwriter::TabWriter;
+
 use crate::client::Report;
 use crate::escape;
 
+/// Text and its color.
+pub(super) type TableCell = (String, Option<AnsiColor>);
+
 /// Writes a document of several lines to standard output. A closed pipe (`| head`) is not an error.
-pub(super) fn print(text: &[u8]) -> io::Result<()> {
-    match io::stdout().write_all(escape::lines(&String::from_utf8_lossy(text)).as_bytes()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
-        _ => Ok(()),
+pub(super) fn print(document: &[u8]) -> io::Result<()> {
+    ignore_closed_pipe(text(&String::from_utf8_lossy(document)))
+}
+
+/// Like [`print()`], but a closed pipe is an error.
+pub(super) fn text(text: &str) -> io::Result<()> {
+    io::stdout().write_all(escape::lines(text).as_bytes())
+}
+
+/// Writes aligned columns. Colors appear only on a terminal, subject to `NO_COLOR` and `CLICOLOR_FORCE`.
+pub(super) fn table(rows: impl IntoIterator<Item = Vec<TableCell>>) -> io::Result<()> {
+    let mut table = TabWriter::new(Vec::new()).padding(3).ansi(true);
+    for row in rows {
+        let cells = row.iter().map(|(text, color)| {
+            let style = Style::new().fg_color(color.map(Into::into));
+            format!("{style}{}{style:#}", escape::line(text))
+        });
+        writeln!(table, "{}", cells.collect::<Vec<_>>().join("\t"))?;
     }
+    let table = table.into_inner().map_err(|error| io::Error::other(error.to_string()))?;
+    let lines: String = String::from_utf8_lossy(&table).lines().flat_map(|line| [line.trim_end(), "\n"]).collect();
+    ignore_closed_pipe(anstream::stdout().write_all(lines.as_bytes()))
+}
+
+fn ignore_closed_pipe(result: io::Result<()>) -> io::Result<()> {
+    result.or_else(|error| if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error) })
+}
+
+/// Writes one line to standard error, so that it stays out of piped output.
+pub(super) fn note(text: impl Display) {
+    to_stderr(&format!("{}\n", escape::line(&text.to_string())));
 }
 
 /// Writes exactly one line to standard output.

@@ -1,8 +1,10 @@
 //! API access for commands, with the user's own credentials and permissions.
 
+mod calendar;
 mod requests;
 mod scope;
 
+pub(crate) use calendar::read_calendar;
 pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, encoded};
 pub(crate) use scope::{Scope, Selection};
 

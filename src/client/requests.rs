@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use bytes::Bytes;
-use http::header::CONTENT_TYPE;
+use chrono::DateTime;
+use http::header::{CONTENT_TYPE, DATE};
 use http::{Method, Request};
 use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
@@ -12,7 +13,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::cluster::exchange;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, WallTime};
 
 pub(crate) const MERGE_PATCH: &str = "application/merge-patch+json";
 pub(crate) const JSON_PATCH: &str = "application/json-patch+json";
@@ -64,6 +65,18 @@ impl Client {
             Err(failure) if failure.is_not_found() => Ok(None),
             response => response.map(Some),
         }
+    }
+
+    /// The API server's time, if it differs from `own` by more than the `Date` header's precision and the latency.
+    pub(crate) async fn server_time(&self, own: WallTime) -> anyhow::Result<WallTime> {
+        let request = self.kube.send(Request::get("/version").body(Vec::new().into())?);
+        let response = tokio::time::timeout(self.timeout, request).await;
+        let response =
+            response.map_err(|_elapsed| anyhow!("the API server did not respond within {:?}", self.timeout))?;
+        // Any other failure is left to the next request, which retries and describes it.
+        let date =
+            response.ok().and_then(|it| DateTime::parse_from_rfc2822(it.headers().get(DATE)?.to_str().ok()?).ok());
+        Ok(date.map(|date| date.to_utc()).filter(|date| (*date - own).num_seconds().abs() > 2).unwrap_or(own))
     }
 
     /// Posts an access review, which stores nothing.

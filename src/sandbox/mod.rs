@@ -128,7 +128,14 @@ impl Sandbox {
     /// Serves over HTTP until `shutdown`, then ends the watches and lets other requests finish. [`server::kubeconfig`] says
     /// how kubectl finds it.
     pub async fn serve(&self, listener: TcpListener, shutdown: CancellationToken) {
-        let serving = server::serve(listener, self.service(), shutdown.clone());
+        // The commands take the time from the server, whose clock may be accelerated.
+        let clock = self.shared.clock.clone();
+        let service = tower::util::MapResponse::new(self.service(), move |mut response: http::Response<_>| {
+            let date = http::HeaderValue::try_from(clock.wall().format("%a, %d %b %Y %T GMT").to_string());
+            response.headers_mut().extend(date.map(|date| (http::header::DATE, date)));
+            response
+        });
+        let serving = server::serve(listener, service, shutdown.clone());
         tokio::pin!(serving);
         tokio::select! {
             biased;

@@ -6,6 +6,9 @@ mod support;
 
 mod cluster;
 mod commands;
+mod incident;
 mod lifecycle;
+mod plugin;
 mod policy;
 mod runs;
+mod without_controller;

@@ -1,0 +1,93 @@
+//! The CronJob that an action reads and patches.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{bail, ensure};
+use serde_json::{Value, json};
+
+use crate::client::{Client, DryRun, MERGE_PATCH, Report};
+use crate::policy::PREFIX;
+use crate::query::{AsOf, CronJobRecord, Subject};
+
+const CONFLICT_RETRIES: usize = 8;
+const FIRST_POLL: Duration = Duration::from_millis(50);
+pub(super) const POLL: Duration = Duration::from_secs(1);
+
+pub(crate) struct Target<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) report: &'a dyn Report,
+    pub(crate) subject: Subject,
+    /// When the command began.
+    pub(crate) as_of: AsOf,
+    /// Unique to the command. It names its request and is the value of its ping.
+    pub(crate) token: &'a str,
+}
+
+/// A merge patch that sets or removes one of our annotations.
+pub(super) fn annotation(key: &str, value: Option<&str>) -> Value {
+    json!({"metadata": {"annotations": {format!("{PREFIX}{key}"): value}}})
+}
+
+impl Target<'_> {
+    pub(super) fn cronjob(&self) -> Arc<CronJobRecord> {
+        self.subject.cronjob.clone()
+    }
+
+    pub(super) fn is_dry_run(&self) -> bool {
+        self.client.dry_run != DryRun::None
+    }
+
+    pub(super) fn announce(&self, text: &str) {
+        self.report.info(format!("{} {text}{}", self.subject.cronjob, self.client.suffix()));
+    }
+
+    pub(super) fn warn(&self, text: &str) {
+        self.report.warning(format!("{}: {text}", self.subject.cronjob));
+    }
+
+    /// Returns the live object.
+    pub(super) async fn refresh(&mut self) -> anyhow::Result<Value> {
+        let object = self.client.get(&self.subject.cronjob.path()).await?;
+        self.replace(&object).map(|()| object)
+    }
+
+    /// The `resourceVersion` keeps the patch off a recreated CronJob.
+    pub(super) async fn patch(&mut self, mut patch: Value) -> anyhow::Result<()> {
+        for _ in 0..CONFLICT_RETRIES {
+            patch["metadata"]["resourceVersion"] = (*self.subject.cronjob.resource_version).into();
+            match self.client.patch(&self.subject.cronjob.path(), MERGE_PATCH, patch.to_string().into_bytes()).await {
+                Ok(object) => return object.map_or(Ok(()), |object| self.replace(&object)),
+                Err(failure) if failure.is_conflict() => drop(self.refresh().await?),
+                Err(failure) => return Err(failure.into()),
+            }
+        }
+        bail!("another client keeps changing it; repeat the command")
+    }
+
+    /// Rereads the CronJob until `is_done`, or returns false after `patience`. This needs no `watch` permission.
+    pub(super) async fn poll(
+        &mut self,
+        patience: Duration,
+        is_done: impl Fn(&CronJobRecord) -> bool,
+    ) -> anyhow::Result<bool> {
+        let mut waited = Duration::ZERO;
+        while !is_done(&self.subject.cronjob) {
+            if waited >= patience {
+                return Ok(false);
+            }
+            let delay = waited.clamp(FIRST_POLL, POLL);
+            tokio::time::sleep(delay).await;
+            waited += delay;
+            self.refresh().await?;
+        }
+        Ok(true)
+    }
+
+    fn replace(&mut self, object: &Value) -> anyhow::Result<()> {
+        let live = CronJobRecord::decode(self.subject.cronjob.flavor, &object.to_string())?;
+        ensure!(live.uid == self.subject.cronjob.uid, "it was recreated meanwhile; repeat the command");
+        self.subject.cronjob = Arc::new(live);
+        Ok(())
+    }
+}

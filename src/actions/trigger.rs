@@ -1,0 +1,109 @@
+//! Starts one run now: through our controller, or else by creating its Job.
+
+use anyhow::bail;
+use serde_json::Value;
+
+use super::ping::PATIENCE;
+use super::request::Requested;
+use super::target::{POLL, Target};
+use crate::api::{new_job_body, wire};
+use crate::model::{NewJob, Policy};
+use crate::policy::requested_job_name;
+use crate::query::{Controller, CronJobRecord, Evidence, Subject};
+
+/// Returns the name of the Job once it exists.
+pub(crate) async fn trigger(target: &mut Target<'_>, requested: &Requested, direct: bool) -> anyhow::Result<String> {
+    let (cronjob, value) = (target.cronjob(), requested.value("now")?);
+    let is_direct = match cronjob.controller {
+        _ if direct => true,
+        Controller::Other => true,
+        // A user who may create Jobs may lack the permission to patch the CronJob.
+        Controller::Unknown => !target.ping().await.unwrap_or(false),
+        Controller::Ours => target.require_controller("--direct creates the Job without it").await.map(|()| false)?,
+    };
+    if let Some(job) = blocker(&target.subject, is_direct).filter(|_| !requested.force) {
+        bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
+    }
+    let name = requested_job_name(&cronjob.key.name, &target.request_id(), None);
+    if is_direct {
+        create(target, &name, requested).await?;
+        target.warn("the Job is created directly, without cronjob-controller, so a scheduled run can overlap it");
+    } else {
+        for job in cronjob.status.active.iter().filter(|_| cronjob.spec.policy == Policy::Replace && !requested.force) {
+            target.warn(&format!("concurrencyPolicy Replace deletes the active Job {}", job.name));
+        }
+        request(target, &value).await?;
+    }
+    target.report.info(format!("job.{}/{name} created{}", wire(cronjob.flavor).group, target.client.suffix()));
+    Ok(name)
+}
+
+/// An active Job that a new run must not overlap. `keeps_jobs`: the run does not replace any.
+pub(super) fn blocker(subject: &Subject, keeps_jobs: bool) -> Option<&str> {
+    let limit = match subject.cronjob.spec.policy {
+        Policy::Allow => subject.cronjob.policy().max_active?,
+        Policy::Replace if !keeps_jobs => return None,
+        Policy::Forbid | Policy::Replace => 1,
+    };
+    let active: Vec<_> = match &subject.jobs {
+        Some(jobs) => jobs.iter().filter(|job| job.finish.is_none()).map(|job| &*job.key.name).collect(),
+        None => subject.cronjob.status.active.iter().map(|job| &*job.name).collect(),
+    };
+    active.first().copied().filter(|_| active.len() >= limit as usize)
+}
+
+/// The request is removed in any case, so that a command that has failed starts no run later.
+async fn request(target: &mut Target<'_>, value: &str) -> anyhow::Result<()> {
+    target.submit(value).await?;
+    if target.is_dry_run() {
+        return Ok(());
+    }
+    let (id, uid, mut refusal) = (target.request_id(), target.cronjob().uid.clone(), None);
+    let has_started = |live: &CronJobRecord| live.history.get().progress(&id).is_some_and(|it| it.through.is_some());
+    for _ in 0..PATIENCE.as_secs() {
+        if refusal.is_some() || target.poll(POLL, has_started).await.unwrap_or(false) {
+            break;
+        }
+        let evidence = Evidence::read(target.client, &Subject { jobs: None, ..target.subject.clone() }).await;
+        let reasons = ["FailedCreate", "RequestRejected", "RequestWaiting"].into_iter();
+        let mut events = reasons.flat_map(|reason| evidence.events(&uid, reason));
+        refusal = events.find(|event| event.message.contains(&id)).map(|event| event.message.clone());
+    }
+    let removal = target.remove_request().await;
+    if let Err(error) = &removal {
+        target.warn(&format!("cannot remove the request run.{id}: {error}"));
+    }
+    match refusal {
+        _ if has_started(&target.subject.cronjob) => Ok(()),
+        Some(message) => bail!("{message}"),
+        None => bail!(
+            "the controller has recorded no Job, and the request is {}. Check `history` before you repeat it; \
+             --direct --dry-run=server shows whether the Job is admitted",
+            if removal.is_ok() { "withdrawn" } else { "still open" }
+        ),
+    }
+}
+
+async fn create(target: &Target<'_>, name: &str, requested: &Requested) -> anyhow::Result<()> {
+    let (cronjob, at) = (target.cronjob(), target.as_of.now);
+    let job = NewJob {
+        cronjob: cronjob.cronjob.clone(),
+        name: name.into(),
+        at,
+        offset_s: target.subject.zone(target.as_of).offset_s(at),
+        finalizer: false,
+        signed: false,
+        request: Some(target.request_id().into()),
+        exposes_time: true,
+        env: requested.env.clone(),
+    };
+    let mut body: Value = serde_json::from_slice(&new_job_body(cronjob.flavor, &job, None))?;
+    // Some clusters require a permission on cronjobs/finalizers for it, which users lack.
+    body["metadata"]["ownerReferences"][0]["blockOwnerDeletion"] = false.into();
+    let path = wire(cronjob.flavor).jobs_path(Some(&cronjob.key.namespace));
+    match target.client.create(&path, body.to_string().into_bytes()).await {
+        // The name is unique to this command, so a Job that exists comes from a retry.
+        Err(failure) if !failure.is_already_exists() => Err(failure.into()),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,67 @@
+//! Waits for the runs of a request and reports their outcomes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use anyhow::{bail, ensure};
+
+use super::target::{POLL, Target};
+use crate::api::wire;
+use crate::query::{Evidence, JobRecord, Outcome, Run, text};
+
+/// Fails unless all runs succeed. `job` names the Job of a manual run.
+pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::Result<()> {
+    if target.is_dry_run() {
+        return Ok(());
+    }
+    let (id, mut reported, mut unsuccessful) = (target.request_id(), BTreeSet::new(), 0);
+    loop {
+        target.refresh().await?;
+        let cronjob = target.cronjob();
+        let progress = cronjob.history.get().progress(&id);
+        target.subject.jobs = match read_job(target, job).await {
+            // The run history has the outcome too.
+            Err(_) if progress.is_some() => None,
+            job => job?.map(|job| vec![job]),
+        };
+        let has_failed = target.subject.jobs.iter().flatten().any(|job| job.finish.is_some() && !job.succeeded);
+        let evidence =
+            if has_failed { Evidence::read(target.client, &target.subject).await } else { Evidence::default() };
+        let mut runs = target.subject.runs(target.as_of, &evidence);
+        runs.retain(|run| run.request.as_deref() == Some(&id));
+        for run in runs.iter().rev().filter(|run| run.outcome != Outcome::Running && reported.insert(run.job.clone())) {
+            unsuccessful += usize::from(run.outcome != Outcome::Succeeded);
+            report(target, run);
+        }
+        if !cronjob.open_requests().any(|it| *it.id == id) && runs.iter().all(|run| run.outcome != Outcome::Running) {
+            if job.is_none() {
+                target.remove_request().await?;
+                ensure!(
+                    progress.is_some_and(|it| it.done && it.through.is_some()),
+                    "the backfill was stopped or rejected"
+                );
+            }
+            return match unsuccessful {
+                0 if reported.is_empty() => bail!("the Job was deleted before its result was seen"),
+                0 => Ok(()),
+                1 => bail!("1 run did not succeed"),
+                count => bail!("{count} runs did not succeed"),
+            };
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+async fn read_job(target: &Target<'_>, name: Option<&str>) -> anyhow::Result<Option<Arc<JobRecord>>> {
+    let (Some(name), cronjob) = (name, &target.subject.cronjob) else { return Ok(None) };
+    let object = target.client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
+    Ok(object.map(|object| JobRecord::decode(cronjob.flavor, &object.to_string())).transpose()?.map(Arc::new))
+}
+
+fn report(target: &Target<'_>, run: &Run) {
+    let (group, name) = (wire(target.subject.cronjob.flavor).group, run.job.as_deref().unwrap_or_default());
+    let at = text::time(run.scheduled_time, target.subject.zone(target.as_of));
+    let after = run.duration_seconds.map(|it| format!(" after {}", text::duration(it.into()))).unwrap_or_default();
+    let why = run.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+    target.report.info(format!("job.{group}/{name} ({at}) {}{after}{why}", run.outcome));
+}

@@ -1,0 +1,175 @@
+//! `trigger`, `backfill`, `pause` and `resume`.
+
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, ensure};
+use clap::Args;
+use futures::{StreamExt, stream};
+
+use super::session::{CommonArgs, Session};
+use super::when::{Direction, When};
+use crate::actions::{self, Requested, Target};
+use crate::cli::connection::{Targets, WriteArgs};
+use crate::cli::process::any_seed;
+use crate::cli::values::parse_positive_duration;
+use crate::cli::with_causes;
+use crate::client::{Report, Selection};
+
+/// The CronJobs that are changed at once.
+const CONCURRENCY: usize = 32;
+
+#[derive(Debug, Args)]
+struct RequestArgs {
+    /// Name of the CronJob.
+    #[arg(conflicts_with = "all_namespaces")]
+    name: String,
+    /// Set a variable in all containers; may be repeated. Anyone who can read the CronJob or the Job sees the value.
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_variable)]
+    env: Vec<(String, String)>,
+    /// Ignore the concurrency policy and max-active.
+    #[arg(long)]
+    force: bool,
+    /// Wait for the end, and exit with 1 unless it succeeds.
+    #[arg(short, long)]
+    wait: bool,
+    /// Stop waiting after this long. The runs continue. Default: no limit.
+    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = parse_positive_duration)]
+    timeout: Option<Duration>,
+}
+
+#[derive(Debug, Args)]
+struct ChangeArgs {
+    #[command(flatten)]
+    write: WriteArgs,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubectl cron trigger backup --env MODE=full --wait")]
+pub(in crate::cli) struct TriggerArgs {
+    #[command(flatten)]
+    request: RequestArgs,
+    /// Create the Job yourself, as is the default without cronjob-controller. A scheduled run can overlap it.
+    #[arg(long)]
+    direct: bool,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubectl cron backfill report --from 2026-03-01 --to 2026-03-07 --dry-run")]
+pub(in crate::cli) struct BackfillArgs {
+    /// Start of the range: 2026-03-01, 'yesterday 02:00', 3d. Times that have already run are included.
+    #[arg(long, value_name = "TIME")]
+    from: When,
+    /// End of the range. A day is included whole.
+    #[arg(long, value_name = "TIME", default_value = "now")]
+    to: When,
+    #[command(flatten)]
+    request: RequestArgs,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  kubectl cron pause backup --until monday\n  kubectl cron pause -A -l team=shop")]
+pub(in crate::cli) struct PauseArgs {
+    #[command(flatten)]
+    targets: Targets,
+    /// Skip the runs before this time: monday, 'tomorrow 9am', 2h, 2026-12-24T18:00. Needs cronjob-controller.
+    #[arg(long, visible_alias = "for", value_name = "TIME")]
+    until: Option<When>,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct ResumeArgs {
+    #[command(flatten)]
+    targets: Targets,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
+    text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).ok_or("write NAME=VALUE")
+}
+
+impl RequestArgs {
+    fn selection(&self) -> Selection {
+        Selection::Names(vec![self.name.clone()])
+    }
+
+    fn requested(&self) -> Requested {
+        Requested { force: self.force, env: self.env.iter().cloned().collect() }
+    }
+
+    async fn wait(&self, target: &mut Target<'_>, job: Option<&str>) -> anyhow::Result<()> {
+        if !self.wait {
+            return Ok(());
+        }
+        let ended = tokio::time::timeout(self.timeout.unwrap_or(Duration::MAX), actions::wait(target, job)).await;
+        ended.map_err(|_elapsed| anyhow!("not finished within --timeout; nothing was stopped"))?
+    }
+}
+
+impl ChangeArgs {
+    /// A failure on one CronJob does not stop the others.
+    async fn apply(
+        self,
+        selection: Selection,
+        action: impl AsyncFn(&Session, &mut Target<'_>) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let session = &self.common.connect(Some(&self.write)).await?;
+        let Session { client, report, as_of, .. } = session;
+        let (subjects, token) = (session.subjects(&selection).await?, &format!("{:010x}", any_seed() & 0xff_ffff_ffff));
+        ensure!(!subjects.is_empty(), "no CronJob in {} matches", session.scope);
+        let is_single = subjects.len() == 1;
+        let results = stream::iter(subjects).map(async |subject| {
+            let mut target = Target { client, report, subject, as_of: *as_of, token };
+            action(session, &mut target).await.with_context(|| target.subject.cronjob.to_string())
+        });
+        let mut results = results.buffer_unordered(CONCURRENCY);
+        while let Some(result) = results.next().await {
+            match result {
+                Err(error) if !is_single => report.error(with_causes(&error)),
+                result => result?,
+            }
+        }
+        report.finish()
+    }
+}
+
+pub(super) async fn trigger(TriggerArgs { request, direct, change }: TriggerArgs) -> anyhow::Result<()> {
+    let action = async |_: &Session, target: &mut Target<'_>| {
+        let job = actions::trigger(target, &request.requested(), direct).await?;
+        request.wait(target, Some(&job)).await
+    };
+    change.apply(request.selection(), action).await
+}
+
+pub(super) async fn backfill(BackfillArgs { from, to, request, change }: BackfillArgs) -> anyhow::Result<()> {
+    let action = async |session: &Session, target: &mut Target<'_>| {
+        let zone = session.zone(&target.subject);
+        let [(from, _), (_, to)] = [from, to].map(|when| when.period(session.as_of.now, zone, Direction::Past));
+        ensure!(from <= to.min(session.as_of.now), "--from must be in the past, and not after --to");
+        actions::backfill(target, (from, to), &request.requested()).await?;
+        request.wait(target, None).await
+    };
+    change.apply(request.selection(), action).await
+}
+
+pub(super) async fn pause(PauseArgs { targets, until, change }: PauseArgs) -> anyhow::Result<()> {
+    let action = async |session: &Session, target: &mut Target<'_>| match until
+        .map(|until| until.period(session.as_of.now, session.zone(&target.subject), Direction::Future))
+    {
+        Some((until, _)) => actions::pause_until(target, until).await,
+        None => actions::suspend(target).await,
+    };
+    change.apply(targets.selection(), action).await
+}
+
+pub(super) async fn resume(ResumeArgs { targets, change }: ResumeArgs) -> anyhow::Result<()> {
+    change.apply(targets.selection(), async |_, target| actions::resume(target).await).await
+}

@@ -1,0 +1,103 @@
+//! `explain`.
+
+use clap::Args;
+
+use super::output::{self, Format, plain};
+use super::session::CommonArgs;
+use super::when::{Direction, When};
+use crate::cli::terminal::{self, TableCell};
+use crate::query::{Evidence, Explanation, Outcome, Run, Source, text};
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  kubectl cron explain backup\n  kubectl cron explain backup --at 'yesterday 02:00'"
+)]
+pub(in crate::cli) struct ExplainArgs {
+    /// Name of the CronJob.
+    name: String,
+    /// Explain the run nearest to this time: 02:00, yesterday, 'mon 9am', 3h, 2026-12-24T18:00. Default: the newest
+    /// scheduled run.
+    #[arg(long, value_name = "TIME")]
+    at: Option<When>,
+    /// Output format.
+    #[arg(short, long, value_name = "FORMAT")]
+    output: Option<Format>,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
+    let cluster_flags = args.common.connection.cluster_flags();
+    let session = args.common.connect(None).await?;
+    let subject = session.subject(args.name).await?;
+    let (evidence, zone, now) =
+        (Evidence::read(&session.client, &subject).await, session.zone(&subject), session.as_of.now);
+    let period = args.at.map(|at| at.period(now, zone, Direction::Past));
+    let explanation = subject.explain_within(session.as_of, period, &evidence);
+    if output::print_data(args.output, &explanation)? {
+        return Ok(());
+    }
+    let Explanation { cron_job: summary, run, last_problem, advice, mut notes } = explanation;
+    if !cluster_flags.is_empty() && !advice.is_empty() {
+        notes.insert(0, format!("Repeat your {} in the commands above.", cluster_flags.join(" and ")));
+    }
+    let time = |at| format!("{} ({})", text::time(at, zone), text::relative(at, now));
+    let times = |run: &Run| match run.through {
+        Some(last) => {
+            format!("{} runs from {} to {}", output::count(run), text::time(run.scheduled_time, zone), time(last))
+        }
+        None => time(run.scheduled_time),
+    };
+    let mut fields = Fields::default();
+    fields.add("CronJob", [format!("{} ({})", subject.cronjob.key, summary.api_version)]);
+    fields.add("Schedule", [format!("{} ({})", summary.schedule, summary.time_zone)]);
+    fields.add_cell("Health", output::health(summary.health));
+    fields
+        .add("", summary.message.as_ref().filter(|it| run.as_ref().is_none_or(|run| run.message.as_ref() != Some(it))));
+    fields.add("Last success", summary.last_successful_time.map(time));
+    fields.add("Next run", [summary.next_run.map_or_else(|| "none".to_owned(), time)]);
+    fields.add("", [""]);
+    fields.add("Run", [run.as_ref().map_or_else(|| "none so far".to_owned(), times)]);
+    run.iter().for_each(|run| fields.add_run(run));
+    fields.add("What to do", advice);
+    let problem = |run: Run| [Some(format!("{}: {}", run.outcome, times(&run))), run.message];
+    fields.add("Last problem", last_problem.into_iter().flat_map(problem).flatten());
+    fields.add("Notes", notes);
+    Ok(terminal::table(fields.0)?)
+}
+
+#[derive(Default)]
+struct Fields(Vec<Vec<TableCell>>);
+
+impl Fields {
+    fn add_cell(&mut self, label: &str, cell: TableCell) {
+        self.0.push(vec![plain(if label.is_empty() { String::new() } else { format!("{label}:") }), cell]);
+    }
+
+    /// Only the first line gets the label.
+    fn add(&mut self, mut label: &str, lines: impl IntoIterator<Item = impl ToString>) {
+        lines.into_iter().for_each(|line| self.add_cell(std::mem::take(&mut label), plain(line)));
+    }
+
+    fn add_run(&mut self, run: &Run) {
+        let (outcome, color) = output::outcome(run);
+        let detail = match (run.outcome, run.duration_seconds.map(|seconds| text::duration(seconds.into()))) {
+            (Outcome::Running, Some(duration)) => format!(" for {duration}"),
+            (_, Some(duration)) => format!(" after {duration}"),
+            (Outcome::Waiting, _) => "; it has not started, but still can".to_owned(),
+            (Outcome::Upcoming, _) if run.reason.is_some() => "; as things stand, it will not start".to_owned(),
+            _ => String::new(),
+        };
+        self.add_cell("Outcome", (outcome + &detail, color));
+        self.add("Cause", &run.message);
+        self.add("Job", &run.job);
+        self.add("Request", &run.request);
+        let source = match run.source {
+            Source::History => "the controller's run history",
+            Source::Job => "the Job",
+            Source::Event => "an event",
+            Source::Inferred => "inferred from the current spec, the status and other runs",
+        };
+        self.add("Source", [source]);
+    }
+}

@@ -1,0 +1,63 @@
+//! `history`.
+
+use clap::Args;
+use serde::Serialize;
+
+use super::output::{self, Column, Format, optional, plain};
+use super::session::CommonArgs;
+use crate::cli::terminal;
+use crate::query::{Evidence, Run, text};
+
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  kubectl cron history backup -n shop -o wide")]
+pub(in crate::cli) struct HistoryArgs {
+    /// Name of the CronJob.
+    name: String,
+    /// Output format.
+    #[arg(short, long, value_name = "FORMAT")]
+    output: Option<Format>,
+    /// Print no table header.
+    #[arg(long)]
+    no_headers: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+#[derive(Serialize)]
+struct History<'a> {
+    items: &'a [Run],
+    notes: &'a [String],
+}
+
+pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
+    let session = args.common.connect(None).await?;
+    let subject = session.subject(args.name).await?;
+    let evidence = Evidence::read(&session.client, &subject).await;
+    let (runs, notes) = (subject.runs(session.as_of, &evidence), subject.notes(session.as_of, &evidence));
+    if output::print_data(args.output, &History { items: &runs, notes: &notes })? {
+        return Ok(());
+    }
+    let (wide, zone) = (args.output == Some(Format::Wide), session.zone(&subject));
+    let has_ranges = runs.iter().any(|run| run.through.is_some());
+    let columns: [Column<'_, Run>; _] = [
+        ("SCHEDULED", true, &|run| plain(text::time(run.scheduled_time, zone))),
+        ("THROUGH", has_ranges, &|run| optional(run.through.map(|at| text::time(at, zone)))),
+        ("RUNS", has_ranges, &|run| plain(output::count(run))),
+        ("OUTCOME", true, &output::marked_outcome),
+        ("REASON", true, &|run| optional(run.reason.as_ref())),
+        ("DELAY", true, &|run| output::seconds(run.delay_seconds)),
+        ("DURATION", true, &|run| output::seconds(run.duration_seconds)),
+        ("JOB", true, &|run| optional(run.job.as_ref())),
+        ("REQUEST", runs.iter().any(|run| run.request.is_some()), &|run| optional(run.request.as_ref())),
+        ("SOURCE", wide, &|run| plain(run.source)),
+        ("MESSAGE", wide, &|run| optional(run.message.as_ref())),
+    ];
+    if runs.is_empty() {
+        terminal::note(format!("No runs found for {}.", subject.cronjob));
+    } else {
+        output::print_table(&columns, &runs, !args.no_headers)?;
+        output::print_legend(runs.iter());
+    }
+    notes.iter().for_each(terminal::note);
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! `list`.
+
+use std::time::Duration;
+
+use chrono::TimeDelta;
+use clap::Args;
+use serde::Serialize;
+
+use super::output::{self, Column, Format, optional, plain};
+use super::session::{CommonArgs, Session};
+use crate::cli::terminal;
+use crate::cli::values::parse_positive_duration;
+use crate::client::Selection;
+use crate::model::{Flavor, shortened};
+use crate::query::{Summary, text};
+use crate::schedule::Zone;
+
+/// Where the count of `--within` stops: more than a day has minutes.
+const MOST_RUNS: usize = 1500;
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  kubectl cron list -A --unhealthy\n  kubectl cron list -A --within 1h")]
+pub(in crate::cli) struct ListArgs {
+    /// Names of CronJobs. Default: all.
+    #[arg(value_name = "NAME", conflicts_with = "selector")]
+    names: Vec<String>,
+    /// Select CronJobs by label, for example team=shop.
+    #[arg(short = 'l', long)]
+    selector: Option<String>,
+    /// Only CronJobs that start a run within this time, soonest first.
+    #[arg(long, value_name = "DURATION", value_parser = parse_positive_duration)]
+    within: Option<Duration>,
+    /// Only CronJobs that are Invalid, Overdue, Blocked, Failing or Missed, in this order.
+    #[arg(long)]
+    unhealthy: bool,
+    /// Output format.
+    #[arg(short, long, value_name = "FORMAT")]
+    output: Option<Format>,
+    /// Print no table header.
+    #[arg(long)]
+    no_headers: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+#[derive(Serialize)]
+struct List<'a> {
+    items: &'a [Row],
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    #[serde(flatten)]
+    summary: Summary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    runs_within: Option<usize>,
+    #[serde(skip)]
+    zone: Zone,
+    #[serde(skip)]
+    is_volcano: bool,
+}
+
+pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
+    let session = args.common.connect(None).await?;
+    let selection = match args.selector {
+        Some(labels) => Selection::Labels(labels),
+        None if args.names.is_empty() => Selection::All,
+        None => Selection::Names(args.names),
+    };
+    let (subjects, as_of) = (session.subjects(&selection).await?, session.as_of);
+    let within = args.within.map(|within| TimeDelta::from_std(within).unwrap_or(TimeDelta::MAX));
+    let rows = subjects.iter().map(|subject| Row {
+        summary: subject.summary(as_of),
+        runs_within: within
+            .map(|within| subject.starts(as_of).take(MOST_RUNS).take_while(|at| *at - as_of.now <= within).count()),
+        zone: session.zone(subject),
+        is_volcano: subject.cronjob.flavor == Flavor::Volcano,
+    });
+    let mut rows: Vec<_> = rows
+        .filter(|row| row.runs_within != Some(0) && (!args.unhealthy || row.summary.health.is_unhealthy()))
+        .collect();
+    rows.sort_by_key(|Row { summary, .. }| (within.and(summary.next_run), args.unhealthy.then_some(summary.health)));
+    if !output::print_data(args.output, &List { items: &rows })? {
+        match (subjects.len(), rows.len()) {
+            (0, _) => terminal::note(format!("No CronJobs found in {}.", session.scope)),
+            (count, 0) => terminal::note(format!("No CronJob in {} matches ({count} checked).", session.scope)),
+            _ => print(&session, &rows, args.output == Some(Format::Wide), args.unhealthy, !args.no_headers)?,
+        }
+    }
+    session.report.finish()
+}
+
+fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: bool) -> std::io::Result<()> {
+    let relative = |at: Option<_>| optional(at.map(|at| text::relative(at, session.as_of.now)));
+    let within = rows.iter().any(|row| row.runs_within.is_some());
+    let runs = |count| format!("{count}{}", if count == MOST_RUNS { "+" } else { "" });
+    let columns: [Column<'_, Row>; _] = [
+        ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
+        ("NAME", true, &|row| plain(&row.summary.name)),
+        ("API", rows.iter().any(|row| row.is_volcano), &|row| {
+            plain(if row.is_volcano { "volcano" } else { "kubernetes" })
+        }),
+        ("SCHEDULE", true, &|row| plain(shortened(row.summary.schedule.clone(), if wide { 200 } else { 40 }))),
+        ("HEALTH", true, &|row| output::health(row.summary.health)),
+        ("LAST RESULT", true, &|row| row.summary.last_run.as_ref().map_or_else(|| plain("-"), output::marked_outcome)),
+        ("LAST RUN", true, &|row| relative(row.summary.last_run.as_ref().map(|run| run.last_time()))),
+        ("NEXT RUN", true, &|row| relative(row.summary.next_run)),
+        ("NEXT RUN AT", wide || within, &|row| optional(row.summary.next_run.map(|at| text::time(at, row.zone)))),
+        ("RUNS", within, &|row| optional(row.runs_within.map(runs))),
+        ("TIMEZONE", wide, &|row| plain(&row.summary.time_zone)),
+        ("ACTIVE", wide, &|row| plain(row.summary.active)),
+        ("LAST SUCCESS", wide, &|row| relative(row.summary.last_successful_time)),
+        ("CONTROLLER", wide, &|row| plain(row.summary.controller)),
+        ("MESSAGE", wide || unhealthy, &|row| optional(row.summary.message.as_ref())),
+    ];
+    output::print_table(&columns, rows, headers)?;
+    output::print_legend(rows.iter().filter_map(|row| row.summary.last_run.as_ref()));
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! `logs`.
+
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use clap::Args;
+use futures::{StreamExt, stream};
+
+use super::session::{CommonArgs, Session};
+use super::when::{Direction, When};
+use crate::cli::terminal;
+use crate::cli::values::parse_positive_duration;
+use crate::client::Report;
+use crate::query::logs::{self, Containers, Log, Options};
+use crate::query::{Evidence, JobRecord, Subject, text};
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  kubectl cron logs backup -f\n  kubectl cron logs backup --at yesterday --tail 50")]
+pub(in crate::cli) struct LogsArgs {
+    /// Name of the CronJob.
+    name: String,
+    /// The run nearest to this time, as for explain. Default: the newest Job.
+    #[arg(long, value_name = "TIME")]
+    at: Option<When>,
+    /// The run with this Job.
+    #[arg(long, value_name = "NAME", conflicts_with = "at")]
+    job: Option<String>,
+    /// Container. Default: one that has failed, or else the Pod's default.
+    #[arg(short, long, value_name = "NAME")]
+    container: Option<String>,
+    /// All containers, including init containers.
+    #[arg(long, conflicts_with = "container")]
+    all_containers: bool,
+    /// Stream the logs until the containers end.
+    #[arg(short, long)]
+    follow: bool,
+    /// With --follow, how long to wait for a Pod to start.
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_positive_duration)]
+    pod_running_timeout: Duration,
+    /// The logs from before the container's last restart.
+    #[arg(short, long)]
+    previous: bool,
+    /// Only the last lines of each log; -1 means all.
+    #[arg(long, value_name = "N", default_value_t = -1, allow_negative_numbers = true)]
+    tail: i64,
+    /// Only lines that are newer than this.
+    #[arg(long, value_name = "DURATION", value_parser = parse_positive_duration)]
+    since: Option<Duration>,
+    /// Begin each line with its time.
+    #[arg(long)]
+    timestamps: bool,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
+    let session = &args.common.connect(None).await?;
+    let subject = session.subject(args.name).await?;
+    let job = select(session, &subject, args.job, args.at).with_context(|| subject.cronjob.to_string())?;
+    let containers = match args.container {
+        Some(name) => Containers::Named(name),
+        None if args.all_containers => Containers::All,
+        None => Containers::Default,
+    };
+    let patience = if args.follow { args.pod_running_timeout } else { Duration::ZERO };
+    let logs = &logs::find(&session.client, &subject.cronjob, job, &containers, patience).await?;
+    let options = &Options {
+        follow: args.follow,
+        previous: args.previous,
+        timestamps: args.timestamps,
+        tail_lines: args.tail.try_into().ok(),
+        since_seconds: args.since.map(|since| since.as_secs().max(1)),
+    };
+    let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(&subject))));
+    terminal::note(format!("Job {}{}", job.key.name, created.unwrap_or_default()));
+    let print = async |log: &Log| {
+        let source = format!("pod/{}/{}", log.pod, log.container);
+        let prefix = if logs.len() > 1 { format!("[{source}] ") } else { String::new() };
+        let write = |line: &str| terminal::text(&format!("{prefix}{line}\n")).is_ok();
+        if let Err(error) = log.read(&session.client, options, write).await {
+            session.report.error(format!("{source}: {error:#}"));
+        }
+    };
+    stream::iter(logs).for_each_concurrent((!args.follow).then_some(1), |log| print(log)).await;
+    session.report.finish()
+}
+
+fn select<'a>(
+    session: &Session,
+    subject: &'a Subject,
+    name: Option<String>,
+    at: Option<When>,
+) -> anyhow::Result<&'a JobRecord> {
+    let mut jobs = subject.jobs.as_ref().context("its Jobs cannot be listed")?.iter().map(|job| &**job);
+    let zone = session.zone(subject);
+    let name = match (name, at.map(|at| at.period(session.as_of.now, zone, Direction::Past))) {
+        (Some(name), _) => name.into(),
+        (None, None) => return jobs.max_by_key(|job| job.creation_time).context("it has no Jobs; `explain` says why"),
+        (None, period) => {
+            let run =
+                subject.explain_within(session.as_of, period, &Evidence::default()).run.context("it has no runs")?;
+            let Some(name) = run.job else {
+                let why = run.message.as_deref().unwrap_or("It is not due yet");
+                bail!("the run scheduled for {} has no Job. {why}", text::time(run.scheduled_time, zone));
+            };
+            name
+        }
+    };
+    jobs.find(|job| job.key.name == name)
+        .with_context(|| format!("it has no Job {name}; logs are deleted with their Job"))
+}

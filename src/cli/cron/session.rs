@@ -1,0 +1,57 @@
+//! The flags of all these commands, and the connection that they lead to.
+
+use anyhow::Context;
+use clap::Args;
+
+use crate::cli::connection::{Connection, WriteArgs};
+use crate::cli::terminal::Terminal;
+use crate::cli::values::parse_zone;
+use crate::client::{Client, Scope, Selection};
+use crate::clock::Clock;
+use crate::query::{self, AsOf, Subject};
+use crate::schedule::Zone;
+
+#[derive(Debug, Args)]
+pub(super) struct CommonArgs {
+    /// Read and show times in this IANA zone. Default: each CronJob's own.
+    #[arg(short = 'z', long, value_name = "ZONE", value_parser = parse_zone)]
+    time_zone: Option<Zone>,
+    /// The zone in which the controller runs CronJobs without spec.timeZone.
+    #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = parse_zone)]
+    controller_time_zone: Zone,
+    #[command(flatten)]
+    pub(super) connection: Connection,
+}
+
+pub(super) struct Session {
+    pub(super) client: Client,
+    pub(super) scope: Scope,
+    pub(super) report: Terminal,
+    /// Taken before any object is read, so that a slow list makes no run look overdue.
+    pub(super) as_of: AsOf,
+    time_zone: Option<Zone>,
+}
+
+impl CommonArgs {
+    pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<Session> {
+        let (client, scope) = self.connection.connect(write).await?;
+        let now = client.server_time(Clock::system().wall()).await?;
+        let as_of = AsOf { now, local: self.controller_time_zone };
+        Ok(Session { client, scope, report: Terminal::default(), as_of, time_zone: self.time_zone })
+    }
+}
+
+impl Session {
+    pub(super) async fn subjects(&self, selection: &Selection) -> anyhow::Result<Vec<Subject>> {
+        query::read_subjects(&self.client, &self.scope, selection, &self.report).await
+    }
+
+    pub(super) async fn subject(&self, name: String) -> anyhow::Result<Subject> {
+        self.subjects(&Selection::Names(vec![name])).await?.pop().context("CronJob not found")
+    }
+
+    /// The zone of the times that the user types and reads.
+    pub(super) fn zone(&self, subject: &Subject) -> Zone {
+        self.time_zone.unwrap_or_else(|| subject.zone(self.as_of))
+    }
+}

@@ -1,0 +1,168 @@
+//! Selects the run that a user asks about, and says what the answer assumes.
+
+use chrono::TimeDelta;
+
+use super::analysis::Analysis;
+use super::health::GRACE;
+use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Subject, text};
+use crate::model::{Reason, StoredHistory, WallTime};
+
+impl Subject {
+    /// Explains the run nearest to `at`, or else the newest scheduled one.
+    pub(crate) fn explain(&self, as_of: AsOf, at: Option<WallTime>, evidence: &Evidence) -> Explanation {
+        self.explain_within(as_of, at.map(|at| (at, at)), evidence)
+    }
+
+    /// Of several runs in `period`, explains the newest that failed or was missed, or else the newest.
+    pub(crate) fn explain_within(
+        &self,
+        as_of: AsOf,
+        period: Option<(WallTime, WallTime)>,
+        evidence: &Evidence,
+    ) -> Explanation {
+        let analysis = Analysis::new(self, as_of, evidence);
+        let (runs, mut notes) = (analysis.runs(), Vec::new());
+        let chosen = match period {
+            Some(period) => analysis.within(&runs, period).or_else(|| {
+                notes.push(analysis.not_scheduled(period));
+                analysis.nearest(&runs, period.0)
+            }),
+            None => runs.iter().find(|run| run.request.is_none()).or(runs.first()).cloned(),
+        };
+        let last_problem = runs.iter().find(|run| period.is_none() && run.is_problem());
+        let last_problem = last_problem.filter(|run| Some(*run) != chosen.as_ref()).cloned();
+        let run = chosen.map(|run| analysis.with_delay_cause(run));
+        let cron_job = analysis.summary(self.starts(as_of).next());
+        notes.extend(self.notes(as_of, evidence));
+        Explanation { advice: analysis.advice(cron_job.health, run.as_ref()), cron_job, run, last_problem, notes }
+    }
+
+    /// What statements about this CronJob assume, and what could not be read.
+    pub(crate) fn notes(&self, as_of: AsOf, evidence: &Evidence) -> Vec<String> {
+        let (cronjob, policy) = (&self.cronjob, self.cronjob.policy());
+        let history = match (&cronjob.history, cronjob.controller) {
+            (_, Controller::Other) => {
+                Some("Another controller started the last run, so there is no run history for it")
+            }
+            (StoredHistory::Valid(_), _) => None,
+            (StoredHistory::Missing | StoredHistory::Copied, _) => Some("This CronJob has no run history"),
+            (StoredHistory::Corrupt(_), _) => Some("The run history is unreadable"),
+            (StoredHistory::Newer, _) => Some("The run history needs a newer version of this command"),
+        };
+        let mut notes = Vec::from_iter(
+            history.map(|it| format!("{it}. Runs are inferred from the current spec, the status, Jobs and events.")),
+        );
+        if policy.is_set && cronjob.controller != Controller::Ours {
+            let assumed = if cronjob.controller == Controller::Other { "ignored" } else { "assumed to apply" };
+            notes.push(format!("Its policy annotations need cronjob-controller, and are {assumed} here."));
+        }
+        if cronjob.spec.time_zone.is_none() && !cronjob.spec.schedule.contains("TZ") {
+            let zone = as_of.local.name();
+            notes.push(format!("spec.timeZone is not set; {zone} is assumed (--controller-time-zone)."));
+        }
+        let unread =
+            [("Jobs", self.jobs.is_none()), ("calendar", policy.calendar.is_some() && self.calendar.is_none())];
+        notes.extend(
+            unread.iter().filter(|(_, is_unread)| *is_unread).map(|(what, _)| format!("Its {what} could not be read.")),
+        );
+        notes.extend(
+            cronjob.open_requests().map(|request| format!("The request run.{} has runs left to start.", request.id)),
+        );
+        notes.extend(policy.warnings.iter().chain(&evidence.failures).cloned());
+        notes
+    }
+}
+
+impl Analysis<'_> {
+    fn within(&self, runs: &[Run], (from, to): (WallTime, WallTime)) -> Option<Run> {
+        let listed = runs.iter().filter_map(|run| match run.through {
+            None => (run.covers(from) || (from..=to).contains(&run.scheduled_time)).then(|| run.clone()),
+            Some(last) => {
+                let at = self.scheduled_in(from.max(run.scheduled_time), to.min(last));
+                // A range may come from an earlier schedule.
+                let is_older = self.history().cutoff.is_some_and(|(cutoff, _)| from < cutoff.at);
+                let overlaps = from <= last && run.scheduled_time <= to;
+                at.map(|at| self.one_of(run, at)).or_else(|| (is_older && overlaps).then(|| run.clone()))
+            }
+        });
+        let rank = |run: &Run| (run.scheduled_time != from || from != to, run.request.is_some(), !run.is_problem());
+        listed.min_by_key(rank).or_else(|| Some(self.infer(self.agenda.as_ref().ok()?, self.scheduled_in(from, to)?)))
+    }
+
+    /// The run at `at` within a range.
+    fn one_of(&self, range: &Run, at: WallTime) -> Run {
+        match &self.agenda {
+            Ok(agenda) if !self.recorded.contains(range) => self.infer(agenda, at),
+            _ => Run { scheduled_time: at, through: None, count: 1, count_is_lower_bound: false, ..range.clone() },
+        }
+    }
+
+    /// The last scheduled time in a period, as far as the current schedule applied to it.
+    fn scheduled_in(&self, from: WallTime, to: WallTime) -> Option<WallTime> {
+        let agenda = self.agenda.as_ref().ok()?;
+        let after = self.scheduled_since().into_iter().fold(from - TimeDelta::seconds(1), WallTime::max);
+        agenda.times().missed(agenda.align(after), to, self.zone).ok()?.newest
+    }
+
+    fn scheduled_since(&self) -> Option<WallTime> {
+        let first = self
+            .scheduled()
+            .next_back()
+            .map(|run| run.scheduled_time)
+            .into_iter()
+            .chain(self.cronjob.creation_time)
+            .min();
+        first.max(self.history().cutoff.map(|(cutoff, _)| cutoff.at))
+    }
+
+    /// A question about the past gets a past run, if there is one.
+    fn nearest(&self, runs: &[Run], at: WallTime) -> Option<Run> {
+        let after = self.scheduled_since().into_iter().fold(at, WallTime::max);
+        let next = self.agenda.as_ref().ok().and_then(|agenda| agenda.times_after(agenda.align(after)).next());
+        let listed =
+            runs.iter().filter(|run| run.request.is_none()).flat_map(|run| [run.scheduled_time, run.last_time()]);
+        let times = listed.chain(self.scheduled_in(WallTime::UNIX_EPOCH, at)).chain(next);
+        let nearest = times.min_by_key(|time| ((*time > self.now) != (at > self.now), (*time - at).abs()))?;
+        self.within(runs, (nearest, nearest))
+    }
+
+    fn not_scheduled(&self, (from, to): (WallTime, WallTime)) -> String {
+        let time = |at| text::time(at, self.zone);
+        let why = match (self.cronjob.creation_time, self.history().cutoff) {
+            (Some(created), _) if to < created => format!("The CronJob was not created until {}", time(created)),
+            (_, Some((edit, _))) if from < edit.at => {
+                format!("The schedule before its edit on {} is unknown", time(edit.at))
+            }
+            _ if from == to => format!("The schedule does not include {}", time(from)),
+            _ => format!("The schedule has no time from {} to {}", time(from), time(to)),
+        };
+        let day = TimeDelta::days(1);
+        let change = self.zone.next_change(from - day).filter(|change| *change <= to + TimeDelta::hours(3));
+        let gap = change.filter(|change| self.zone.offset_s(*change) > self.zone.offset_s(*change - day));
+        let gap = gap.map(|at| {
+            format!(
+                " The clocks go forward to {}; a time that they skip runs only with the annotation dst: once.",
+                time(at)
+            )
+        });
+        format!("{why}. The nearest run is shown.{}", gap.unwrap_or_default())
+    }
+
+    /// Adds why a scheduled run started late.
+    fn with_delay_cause(&self, mut run: Run) -> Run {
+        let due = self.agenda.as_ref().map_or(run.scheduled_time, |agenda| agenda.start_time(run.scheduled_time));
+        if run.request.is_some() || run.created() <= due + GRACE {
+            return run;
+        }
+        let error = self.history().create_error.as_ref().filter(|error| error.at == run.scheduled_time);
+        let cause = match (error, self.at_capacity(due, run.created() - GRACE)) {
+            (Some(error), _) => format!("{}: {}", text::cause(&Reason::CreateFailed.into(), false), error.message),
+            (None, Some(cause)) => text::cause(&cause, false),
+            (None, None) => "No record says why; a suspension or a controller outage would do that".to_owned(),
+        };
+        let late = format!("It started {} late. {cause}", text::duration((run.created() - due).num_seconds()));
+        let own = run.message.take().filter(|_| run.outcome != Outcome::Succeeded);
+        run.message = Some(own.into_iter().fold(late, |late, own| format!("{own}. {late}")));
+        run
+    }
+}

@@ -1,0 +1,127 @@
+//! The logs of a run's Pods.
+
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use futures::{AsyncBufReadExt, AsyncReadExt};
+use http::Request;
+use k8s_openapi::api::core::v1::Pod;
+use serde::Serialize;
+
+use super::{CronJobRecord, JobRecord, pods};
+use crate::api::{pod_path, wire};
+use crate::client::{Client, encoded};
+
+const POLL: Duration = Duration::from_secs(1);
+/// Longer lines are split.
+const LONGEST_LINE_BYTES: u64 = 1 << 20;
+
+/// The parameters of the `log` subresource.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Options {
+    pub(crate) follow: bool,
+    pub(crate) previous: bool,
+    pub(crate) timestamps: bool,
+    pub(crate) tail_lines: Option<u64>,
+    pub(crate) since_seconds: Option<u64>,
+}
+
+pub(crate) enum Containers {
+    /// The one that has failed, or else kubectl's default.
+    Default,
+    Named(String),
+    All,
+}
+
+pub(crate) struct Log {
+    namespace: String,
+    pub(crate) pod: String,
+    pub(crate) container: String,
+}
+
+/// The logs of the started Pods of `job`, oldest first. Waits up to `patience` for the first one.
+pub(crate) async fn find(
+    client: &Client,
+    cronjob: &CronJobRecord,
+    job: &JobRecord,
+    containers: &Containers,
+    patience: Duration,
+) -> anyhow::Result<Vec<Log>> {
+    let mut waited = Duration::ZERO;
+    loop {
+        let pods = pods::read(client, cronjob, &[job]).await.context("cannot list Pods")?;
+        let logs: Vec<_> =
+            pods.iter().filter(|pod| has_started(pod)).flat_map(|pod| logs_of(pod, containers)).collect();
+        if !logs.is_empty() {
+            return Ok(logs);
+        }
+        let name = format!("job.{} {}", wire(cronjob.flavor).group, job.key);
+        if pods.is_empty() && job.finish.is_some() {
+            bail!("{name} has no Pods left, and logs are deleted with their Pod");
+        }
+        if waited >= patience || job.finish.is_some() {
+            let problem = pods.iter().rev().find_map(pods::problem).map(|(_, message)| format!(". {message}"));
+            bail!("no Pod of {name} has started{}", problem.unwrap_or_default());
+        }
+        tokio::time::sleep(POLL).await;
+        waited += POLL;
+    }
+}
+
+fn has_started(pod: &Pod) -> bool {
+    let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+    phase.is_some_and(|phase| phase != "Pending") || pods::containers(pod).any(|it| it.restart_count > 0)
+}
+
+fn logs_of(pod: &Pod, containers: &Containers) -> Vec<Log> {
+    let Some(spec) = &pod.spec else { return Vec::new() };
+    let names: Vec<_> = match containers {
+        Containers::Named(name) => vec![name],
+        Containers::All => spec.init_containers.iter().flatten().chain(&spec.containers).map(|it| &it.name).collect(),
+        Containers::Default => {
+            // A sidecar is killed when the Pod ends, which is no failure.
+            let is_sidecar =
+                |name| spec.init_containers.iter().flatten().any(|it| &it.name == name && it.restart_policy.is_some());
+            let failed =
+                pods::containers(pod).find(|it| !is_sidecar(&it.name) && pods::container_problem(it).is_some());
+            let annotated =
+                pod.metadata.annotations.as_ref().and_then(|it| it.get("kubectl.kubernetes.io/default-container"));
+            Vec::from_iter(failed.map(|it| &it.name).or(annotated).or(spec.containers.first().map(|it| &it.name)))
+        }
+    };
+    let log = |container: &String| {
+        Some(Log {
+            namespace: pod.metadata.namespace.clone()?,
+            pod: pod.metadata.name.clone()?,
+            container: container.clone(),
+        })
+    };
+    names.into_iter().filter_map(log).collect()
+}
+
+impl Log {
+    /// Passes each line to `visit`, without its line break, until that returns false.
+    pub(crate) async fn read(
+        &self,
+        client: &Client,
+        options: &Options,
+        visit: impl Fn(&str) -> bool,
+    ) -> anyhow::Result<()> {
+        let (path, query) = (pod_path(&self.namespace, &self.pod), serde_urlencoded::to_string(options)?);
+        let request =
+            Request::get(format!("{path}/log?container={}&{query}", encoded(&self.container))).body(Vec::new())?;
+        let response = tokio::time::timeout(client.timeout, client.streams.request_stream(request)).await;
+        let mut body = std::pin::pin!(response.context("no response")?.map_err(|error| match error {
+            kube::Error::Api(status) => anyhow!("{}", status.message),
+            other => other.into(),
+        })?);
+        let mut line = Vec::new();
+        while body.as_mut().take(LONGEST_LINE_BYTES).read_until(b'\n', &mut line).await? > 0
+            && visit(String::from_utf8_lossy(&line).trim_end_matches(['\n', '\r']))
+        {
+            line.clear();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,29 @@
+//! What happened to a CronJob's runs, why, and what comes next. The commands and the dashboard both use it.
+//!
+//! Only `read`, `evidence` and `logs` send requests. The rest is a function of a [`Subject`] and a time, and uses the
+//! controller's own `Agenda`. Every [`Run`] names its [`Source`], because most of this also works without a run history.
+
+mod advice;
+mod analysis;
+mod evidence;
+mod explain;
+mod forecast;
+mod health;
+mod inferred;
+pub(crate) mod logs;
+mod pods;
+mod read;
+mod record;
+mod recorded;
+pub(crate) mod text;
+mod view;
+
+pub(crate) use analysis::{AsOf, Subject};
+pub(crate) use evidence::Evidence;
+pub(crate) use forecast::starts_per_minute;
+pub(crate) use read::read_subjects;
+pub(crate) use record::{CronJobRecord, JobRecord};
+pub(crate) use view::{Controller, Explanation, Health, Outcome, Run, Source, Summary};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,149 @@
+//! CronJobs and Jobs as the controller reads them, plus the fields that only explanations need.
+
+use std::fmt;
+use std::ops::Deref;
+
+use serde::Deserialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::Controller;
+use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
+use crate::cluster::Cached;
+use crate::model::{Adoption, Finish, Flavor, JobObject, ObjectKey, StoredHistory, Uid, shortened};
+use crate::policy::CronJobObject;
+
+pub(super) const LONGEST_MESSAGE_BYTES: usize = 500;
+
+#[derive(Debug)]
+pub(crate) struct CronJobRecord {
+    pub(crate) flavor: Flavor,
+    object: CronJobObject,
+    pub(crate) controller: Controller,
+    /// The field manager that owns `spec.suspend`, if it is true.
+    pub(super) suspended_by: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct JobRecord {
+    object: JobObject,
+    /// The reason and the message, if it has failed or is held.
+    pub(super) condition: Option<Box<(String, String)>>,
+}
+
+#[derive(Deserialize)]
+struct Managed<'a> {
+    #[serde(borrow)]
+    metadata: ManagedMetadata<'a>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ManagedMetadata<'a> {
+    #[serde(borrow)]
+    managed_fields: Vec<Manager<'a>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Manager<'a> {
+    #[serde(default)]
+    manager: String,
+    #[serde(borrow)]
+    fields_v1: &'a RawValue,
+}
+
+impl CronJobRecord {
+    pub(crate) fn decode(flavor: Flavor, text: &str) -> Result<Self, DecodeError> {
+        let object = decode_cronjob_object(text)?;
+        let managers = serde_json::from_str(text).map(|it: Managed<'_>| it.metadata.managed_fields).unwrap_or_default();
+        let scheduler = managers.iter().find(|it| it.fields_v1.get().contains("\"f:lastScheduleTime\""));
+        let controller = controller(&object, scheduler.map(|it| &*it.manager));
+        let owns_suspend = |manager: &Manager<'_>| {
+            serde_json::from_str(manager.fields_v1.get()).is_ok_and(|it: Value| it["f:spec"]["f:suspend"].is_object())
+        };
+        let suspended_by = managers.into_iter().find(|it| object.spec.suspend && owns_suspend(it)).map(|it| it.manager);
+        Ok(Self { flavor, object, controller, suspended_by })
+    }
+
+    pub(crate) fn path(&self) -> String {
+        wire(self.flavor).cronjob_path(&self.key.namespace, &self.key.name)
+    }
+}
+
+/// `scheduler` is the field manager that owns `status.lastScheduleTime`.
+fn controller(cronjob: &CronJobObject, scheduler: Option<&str>) -> Controller {
+    let wrote_since_last_run = cronjob.history.get().next > cronjob.status.last_schedule_time;
+    match scheduler {
+        _ if cronjob.adoption == Adoption::Marked || wrote_since_last_run => Controller::Ours,
+        Some(env!("CARGO_PKG_NAME")) => Controller::Ours,
+        Some(_) => Controller::Other,
+        None if matches!(cronjob.history, StoredHistory::Valid(_) | StoredHistory::Newer) => Controller::Ours,
+        None => Controller::Unknown,
+    }
+}
+
+impl JobRecord {
+    pub(crate) fn decode(flavor: Flavor, text: &str) -> Result<Self, DecodeError> {
+        let object = decode_job_object(flavor, text)?;
+        let condition = (object.finish != Some(Finish::Complete)).then(|| condition(flavor, text)).flatten();
+        Ok(Self { object, condition: condition.map(Box::new) })
+    }
+}
+
+fn condition(flavor: Flavor, job: &str) -> Option<(String, String)> {
+    #[derive(Deserialize)]
+    struct Job {
+        status: Value,
+    }
+    let Job { status } = serde_json::from_str(job).ok()?;
+    let (condition, kind) = match flavor {
+        Flavor::Kubernetes => {
+            let conditions = status["conditions"].as_array()?;
+            let holding = |kind| conditions.iter().find(|it| it["type"] == kind && it["status"] == "True");
+            (["Failed", "FailureTarget", "Suspended"].into_iter().find_map(holding)?, "type")
+        }
+        Flavor::Volcano => (status.get("state").filter(|state| state["phase"] != "Running")?, "phase"),
+    };
+    let text = |field: &str| {
+        condition[field].as_str().filter(|it| !it.is_empty()).map(|it| shortened(it.to_owned(), LONGEST_MESSAGE_BYTES))
+    };
+    let kind = text(kind)?;
+    let message = text("message").unwrap_or_else(|| format!("The Job is {kind}"));
+    Some((text("reason").unwrap_or(kind), message))
+}
+
+impl fmt::Display for CronJobRecord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "cronjob.{} {}", wire(self.flavor).group, self.key)
+    }
+}
+
+macro_rules! wraps {
+    ($($record:ty: $object:ty),*) => {$(
+        impl Deref for $record {
+            type Target = $object;
+
+            fn deref(&self) -> &$object {
+                &self.object
+            }
+        }
+
+        impl Cached for $record {
+            fn key(&self) -> &ObjectKey {
+                &self.key
+            }
+            fn uid(&self) -> &Uid {
+                &self.uid
+            }
+            fn resource_version(&self) -> &str {
+                &self.resource_version
+            }
+            fn owner(&self) -> Option<&Uid> {
+                self.object.owner()
+            }
+        }
+    )*};
+}
+
+wraps!(CronJobRecord: CronJobObject, JobRecord: JobObject);

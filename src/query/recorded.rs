@@ -1,0 +1,160 @@
+//! The runs that have left a trace: in the run history, as a Job, in an event or in the status.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{CronJobRecord, Evidence, JobRecord, Outcome, Run, Source, Subject, text};
+use crate::model::{FinishedRun, History, JobResult, Reason, SkippedRuns, WallTime, job_name};
+use crate::policy::requested_job_name;
+
+/// Stands for the request id of a Job that was created by hand.
+const MANUAL: &str = "manual";
+
+/// Newest first.
+pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec<Run> {
+    let (cronjob, history) = (&*subject.cronjob, subject.cronjob.history.get());
+    let (finished, unfinished): (Vec<_>, Vec<_>) = subject.jobs.iter().flatten().partition(|job| job.finish.is_some());
+    let of_job = |job: &Arc<JobRecord>| of_job(cronjob, job, now, evidence);
+    // From the most reliable trace to the least. A Job that is being deleted looks unfinished, and the history knows why.
+    let traces = (finished.into_iter().map(of_job))
+        .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(cronjob, run)))
+        .chain(unfinished.into_iter().map(of_job))
+        .chain(of_events(cronjob, evidence))
+        .chain(of_status(subject));
+    let mut by_job = BTreeMap::new();
+    for run in traces {
+        by_job.entry(run.job.clone()).or_insert(run);
+    }
+    let mut runs: Vec<_> = by_job.into_values().chain(history.skipped().map(|it| of_skips(history, it))).collect();
+    runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
+    runs
+}
+
+/// The scheduled time in the name of a Job. A small number is a suffix that a user chose.
+fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
+    let minutes: u32 = job.strip_prefix(&*cronjob.key.name)?.strip_prefix('-')?.parse().ok()?;
+    let at = WallTime::from_timestamp(i64::from(minutes) * 60, 0);
+    at.filter(|_| at >= cronjob.creation_time && at <= cronjob.status.last_schedule_time)
+}
+
+fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {
+    let scheduled = job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name));
+    let (request, at) = match (job.request.as_deref(), scheduled) {
+        (_, Some(at)) => (None, at),
+        (Some((id, at)), None) => (Some(id.clone()), *at),
+        (None, None) => (Some(MANUAL.into()), job.creation_time.unwrap_or(now)),
+    };
+    let (outcome, times) = match FinishedRun::of(at, job) {
+        Some(run) => (outcome(run.result), run),
+        None => (Outcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
+    };
+    let problems = job.condition.as_deref().cloned().into_iter().chain(evidence.problem_of(job));
+    let (reason, message) =
+        problems.reduce(|(reason, first), (_, second)| (reason, format!("{first}. {second}"))).unzip();
+    Run {
+        job: Some(job.key.name.clone()),
+        request,
+        reason,
+        message,
+        delay_seconds: times.delay_s,
+        duration_seconds: times.duration_s,
+        ..Run::new(at, outcome, Source::Job)
+    }
+}
+
+fn outcome(result: JobResult) -> Outcome {
+    match result {
+        JobResult::Succeeded => Outcome::Succeeded,
+        JobResult::Failed => Outcome::Failed,
+        JobResult::Replaced => Outcome::Replaced,
+        JobResult::TimedOut => Outcome::TimedOut,
+        JobResult::Unknown => Outcome::Unknown,
+    }
+}
+
+fn of_entry(cronjob: &CronJobRecord, run: &FinishedRun) -> Run {
+    let name = match &run.request {
+        None => job_name(&cronjob.key.name, run.at),
+        Some(id) => {
+            // A manual run is scheduled for the creation of its Job.
+            let is_backfill = cronjob.history.get().progress(id).map_or(run.delay_s > Some(0), |it| it.is_backfill);
+            requested_job_name(&cronjob.key.name, id, is_backfill.then_some(run.at))
+        }
+    };
+    let message = match run.result {
+        JobResult::Succeeded => None,
+        JobResult::Failed => Some("The Job failed; the run history does not store why"),
+        JobResult::Replaced => Some("concurrencyPolicy Replace deleted the unfinished Job for a newer run"),
+        JobResult::TimedOut => Some("The Job exceeded max-duration and was deleted"),
+        JobResult::Unknown => Some("The Job was deleted before its result was recorded"),
+    };
+    Run {
+        job: Some(name.into()),
+        request: run.request.clone(),
+        message: message.map(str::to_owned),
+        delay_seconds: run.delay_s,
+        duration_seconds: run.duration_s,
+        ..Run::new(run.at, outcome(run.result), Source::History)
+    }
+}
+
+fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
+    let mut message = text::cause(&runs.cause, false);
+    match history
+        .create_error
+        .as_ref()
+        .filter(|error| runs.cause.reason == Reason::CreateFailed && error.at >= runs.first)
+    {
+        Some(error) if error.at == runs.first => message = format!("{message}: {}", error.message),
+        Some(error) => message = format!("{message}. The CronJob's latest rejection: {}", error.message),
+        None => {}
+    }
+    Run {
+        through: (runs.last != runs.first).then_some(runs.last),
+        count: runs.count,
+        count_is_lower_bound: runs.at_least,
+        reason: Some(runs.cause.reason.as_str().to_owned()),
+        message: Some(message),
+        blocked_by: runs.cause.job.clone(),
+        ..Run::new(runs.first, Outcome::Skipped, Source::History)
+    }
+}
+
+fn of_events<'a>(cronjob: &'a CronJobRecord, evidence: &'a Evidence) -> impl Iterator<Item = Run> {
+    evidence.events(&cronjob.uid, "SawCompletedJob").filter_map(|event| {
+        let (name, result) = event.message.strip_prefix("Saw completed job: ")?.split_once(", ")?;
+        let outcome = match result.rsplit(' ').next()? {
+            "Complete" => Outcome::Succeeded,
+            "Failed" => Outcome::Failed,
+            _ => return None,
+        };
+        Some(Run { job: Some(name.into()), ..Run::new(time_in_name(cronjob, name)?, outcome, Source::Event) })
+    })
+}
+
+fn of_status(subject: &Subject) -> impl Iterator<Item = Run> {
+    let (cronjob, status) = (&*subject.cronjob, &subject.cronjob.status);
+    let run = |at, name: &str, outcome, message: &str| Run {
+        job: Some(name.into()),
+        message: Some(message.to_owned()),
+        ..Run::new(at, outcome, Source::Inferred)
+    };
+    let requested = cronjob.history.get().requests.iter().flat_map(move |progress| {
+        progress.active.iter().map(move |at| {
+            let name = requested_job_name(&cronjob.key.name, &progress.id, progress.is_backfill.then_some(*at));
+            Run { request: Some(progress.id.clone()), ..run(*at, &name, Outcome::Running, "Its end is not recorded") }
+        })
+    });
+    let active = status.active.iter().filter_map(move |job| {
+        Some(run(time_in_name(cronjob, &job.name)?, &job.name, Outcome::Running, "status.active lists the Job"))
+    });
+    let last = status.last_schedule_time.map(|at| {
+        let (outcome, message) = match status.last_successful_time >= Some(at) {
+            true => (Outcome::Succeeded, "The status shows a success after this time"),
+            false => (Outcome::Unknown, "It started, but the status shows no success since; it may have failed"),
+        };
+        run(at, &job_name(&cronjob.key.name, at), outcome, message)
+    });
+    requested.chain(active).chain(last)
+}

@@ -1,0 +1,258 @@
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::model::{Flavor, WallTime, job_name, unix_minutes};
+use crate::schedule::Zone;
+
+fn at(time: &str) -> WallTime {
+    format!("2026-03-02T{time}:00Z").parse().unwrap()
+}
+
+fn as_of(time: &str) -> AsOf {
+    AsOf { now: at(time), local: Zone::UTC }
+}
+
+/// An hourly CronJob that last started at 08:00.
+#[derive(Clone)]
+struct Case {
+    cronjob: Value,
+    jobs: Vec<Value>,
+}
+
+impl Case {
+    fn run_by(manager: &str) -> Self {
+        let managers = json!([{"manager": manager, "fieldsV1": {"f:status": {"f:lastScheduleTime": {}}}}]);
+        let cronjob = json!({
+            "metadata": {"namespace": "n", "name": "c", "uid": "u", "creationTimestamp": at("00:30"), "managedFields": managers},
+            "spec": {"schedule": "0 * * * *"},
+            "status": {"lastScheduleTime": at("08:00")},
+        });
+        Self { cronjob, jobs: Vec::new() }
+    }
+
+    fn built_in() -> Self {
+        Self::run_by("kube-controller-manager")
+    }
+
+    fn ours() -> Self {
+        Self::run_by("cronjob-controller").job("08:00", Some(("Complete", "08:05")))
+    }
+
+    fn spec(mut self, field: &str, value: impl Into<Value>) -> Self {
+        self.cronjob["spec"][field] = value.into();
+        self
+    }
+
+    fn annotated(mut self, key: &str, value: &str) -> Self {
+        self.cronjob["metadata"]["annotations"][format!("cronjob-controller.dev/{key}")] = value.into();
+        self
+    }
+
+    fn history(self, runs: Value) -> Self {
+        self.annotated("history", &json!({"v": 1, "uid": "u", "runs": runs}).to_string())
+    }
+
+    /// `end` is the condition and its time.
+    fn job(mut self, time: &str, end: Option<(&str, &str)>) -> Self {
+        let name = job_name("c", at(time));
+        let status = end.map(|(kind, end)| {
+            json!({"completionTime": at(end), "conditions": [{"type": kind, "status": "True", "message": "Gave up"}]})
+        });
+        if end.is_none() {
+            self.cronjob["status"]["active"] = json!([{"name": name}]);
+        }
+        self.jobs
+            .push(json!({"metadata": {"name": name, "uid": time, "creationTimestamp": at(time)}, "status": status}));
+        self
+    }
+
+    fn subject(&self) -> Subject {
+        let job = |job: &Value| Arc::new(JobRecord::decode(Flavor::Kubernetes, &job.to_string()).unwrap());
+        let cronjob = Arc::new(CronJobRecord::decode(Flavor::Kubernetes, &self.cronjob.to_string()).unwrap());
+        Subject { cronjob, jobs: Some(self.jobs.iter().map(job).collect()), calendar: None }
+    }
+
+    fn runs(&self, now: &str, evidence: &Evidence) -> Vec<String> {
+        self.subject().runs(as_of(now), evidence).iter().map(line).collect()
+    }
+
+    fn explain(&self, now: &str, time: &str) -> Explanation {
+        self.subject().explain(as_of(now), Some(at(time)), &Evidence::default())
+    }
+}
+
+fn line(run: &Run) -> String {
+    let reason = run.reason.as_deref().unwrap_or("-");
+    format!("{} x{} {} {reason} {}", run.scheduled_time.format("%R"), run.count, run.outcome, run.source)
+}
+
+fn skipped(first: &str, last: &str, reason: &str) -> Value {
+    json!({"at": at(first), "to": at(last), "count": (at(last) - at(first)).num_hours() + 1, "result": "skipped", "reason": reason})
+}
+
+#[test]
+fn health_follows_from_the_newest_runs_and_the_configuration() {
+    let succeeded = || Case::built_in().job("08:00", Some(("Complete", "08:05")));
+    let forbid = || Case::built_in().spec("concurrencyPolicy", "Forbid").job("08:00", None);
+    let cases = [
+        (succeeded(), "09:01", Health::Healthy),
+        (succeeded(), "09:02", Health::Overdue),
+        (succeeded().spec("schedule", "* * * * *"), "09:00", Health::Overdue),
+        (succeeded().spec("startingDeadlineSeconds", 60), "09:30", Health::Missed),
+        (succeeded().spec("startingDeadlineSeconds", 0), "08:30", Health::Invalid),
+        (succeeded().spec("schedule", "0 0 30 2 *"), "08:30", Health::Invalid),
+        (succeeded().spec("timeZone", "Mars/Base"), "08:30", Health::Invalid),
+        (succeeded().spec("suspend", true), "12:30", Health::Suspended),
+        (succeeded().annotated("pause-until", "2027-01-01"), "08:30", Health::Healthy),
+        (succeeded().job("07:00", Some(("Failed", "07:05"))), "08:30", Health::Healthy),
+        (forbid().job("07:00", Some(("Failed", "07:05"))), "08:30", Health::Failing),
+        (forbid(), "08:30", Health::Healthy),
+        (forbid(), "09:30", Health::Blocked),
+        (forbid().spec("startingDeadlineSeconds", 60), "09:30", Health::Blocked),
+        (Case::built_in(), "08:30", Health::Unknown),
+        (Case::ours().annotated("pause-until", "2027-01-01"), "12:30", Health::Paused),
+        (Case::ours().annotated("exclude", "Mon"), "12:30", Health::Healthy),
+        (Case::ours().annotated("jitter", "soon"), "08:30", Health::Invalid),
+        (Case::ours().spec("startingDeadlineSeconds", 60), "09:30", Health::Overdue),
+        (Case::ours().history(json!([skipped("09:00", "10:00", "Deadline")])), "10:30", Health::Missed),
+        (Case::ours().history(json!([skipped("09:00", "10:00", "Paused")])), "10:30", Health::Healthy),
+    ];
+    for (index, (case, now, health)) in cases.into_iter().enumerate() {
+        let summary = case.subject().summary(as_of(now));
+        assert_eq!(
+            (summary.health, summary.message.is_none()),
+            (health, health == Health::Healthy),
+            "{index}: {summary:?}"
+        );
+    }
+}
+
+#[test]
+fn without_a_history_skips_are_inferred_only_where_a_job_proves_them() {
+    let case = Case::built_in()
+        .spec("concurrencyPolicy", "Forbid")
+        .job("02:00", Some(("Complete", "05:30")))
+        .job("08:00", None);
+    let expected = [
+        "11:00 x1 Waiting Forbid inferred",
+        "09:00 x2 Skipped Forbid inferred",
+        "08:00 x1 Running - job",
+        "05:00 x3 Unknown - inferred",
+        "03:00 x2 Skipped Forbid inferred",
+        "02:00 x1 Succeeded - job",
+    ];
+    assert_eq!(case.runs("11:30", &Evidence::default()), expected);
+    assert_eq!(line(&case.spec("suspend", true).explain("11:30", "01:00").run.unwrap()), "01:00 x1 Unknown - inferred");
+}
+
+#[test]
+fn events_speak_only_for_the_times_that_they_cover() {
+    let event = |reason: &str, message: &str, time: &str| {
+        let event =
+            json!({"involvedObject": {"uid": "u"}, "reason": reason, "message": message, "firstTimestamp": at(time)});
+        evidence::Event::decode(&event).unwrap()
+    };
+    let events = vec![
+        event("FailedCreate", "exceeded quota", "10:00"),
+        event("MissSchedule", "Missed scheduled time to start a job: Mon, 02 Mar 2026 09:00:00 +0000", "09:20"),
+        event(
+            "SawCompletedJob",
+            &format!("Saw completed job: {}, condition: Failed", job_name("c", at("08:00"))),
+            "08:05",
+        ),
+    ];
+    assert_eq!(
+        Case::built_in().runs("11:30", &Evidence { events, ..Evidence::default() }),
+        [
+            "11:00 x1 Waiting - inferred",
+            "10:00 x1 Skipped CreateFailed event",
+            "09:00 x1 Skipped Deadline event",
+            "08:00 x1 Failed - event"
+        ]
+    );
+}
+
+#[test]
+fn a_time_selects_its_run_or_the_nearest_with_a_note() {
+    let case = Case::ours().history(json!([skipped("03:00", "07:00", "Superseded")]));
+    for (time, expected, note) in [
+        ("05:00", "05:00 x1 Skipped Superseded history", "spec.timeZone"),
+        ("05:40", "06:00 x1 Skipped Superseded history", "The schedule does not include"),
+        ("08:45", "08:00 x1 Succeeded - job", "The schedule does not include"),
+        ("00:00", "01:00 x1 Unknown - inferred", "The CronJob was not created"),
+        ("12:00", "12:00 x1 Upcoming - inferred", "spec.timeZone"),
+    ] {
+        let explanation = case.explain("08:50", time);
+        assert_eq!(line(&explanation.run.unwrap()), expected);
+        assert!(explanation.notes[0].starts_with(note), "{time}: {:?}", explanation.notes);
+    }
+    let explain = |period| case.subject().explain_within(as_of("08:50"), period, &Evidence::default());
+    assert_eq!(explain(Some((at("00:00"), at("23:59")))).run.unwrap().scheduled_time, at("07:00"));
+    assert_eq!(line(&explain(None).last_problem.unwrap()), "03:00 x5 Skipped Superseded history");
+}
+
+#[test]
+fn a_time_in_a_daylight_saving_gap_is_explained() {
+    let subject = Case::ours().spec("schedule", "30 2 * * *").spec("timeZone", "Europe/Berlin").subject();
+    let notes = subject.explain(as_of("09:00"), "2026-03-29T01:30:00Z".parse().ok(), &Evidence::default()).notes;
+    assert!(notes[0].contains("The clocks go forward to Sun 2026-03-29 03:00 +02:00"), "{notes:?}");
+}
+
+#[test]
+fn a_pod_says_why_its_job_failed() {
+    let state = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
+    let pod = json!({
+        "metadata": {"name": "p", "ownerReferences": [{"uid": "08:00"}]},
+        "status": {"containerStatuses": [{"name": "main", "state": state}]},
+    });
+    let evidence = Evidence { pods: vec![serde_json::from_value(pod).unwrap()], ..Evidence::default() };
+    let runs = Case::built_in().job("08:00", Some(("Failed", "08:05"))).subject().runs(as_of("08:30"), &evidence);
+    assert_eq!(runs[0].message.as_deref(), Some("Gave up. Pod p: container main exited with code 137 (OOMKilled)"));
+}
+
+#[test]
+fn text_from_the_history_never_reaches_a_suggested_command() {
+    for reason in ["Forbid", "NameTaken"] {
+        let mut entry = skipped("09:00", "09:00", reason);
+        entry["job"] = "x; reboot".into();
+        let advice = Case::ours().history(json!([entry])).explain("09:30", "09:00").advice.join("\n");
+        assert!(advice.contains("kubectl cron trigger c -n n") && !advice.contains("reboot"), "{advice}");
+    }
+}
+
+#[test]
+fn years_without_a_run_are_one_range() {
+    let subject = Case::ours().spec("schedule", "* * * * *").spec("suspend", true).subject();
+    let now = at("08:00") + TimeDelta::days(3650);
+    let runs = subject.runs(AsOf { now, local: Zone::UTC }, &Evidence::default());
+    assert_eq!(
+        (runs.len(), runs[1].count_is_lower_bound, runs[1].through),
+        (3, true, Some(now - TimeDelta::minutes(1)))
+    );
+}
+
+#[test]
+fn starts_per_minute_equal_the_sum_of_each_cronjobs_starts() {
+    let mut subjects = Vec::new();
+    for schedule in ["* * * * *", "*/7 * * * *", "0 8,9 * * *", "@every 90s", "@every 20s"] {
+        for (key, value) in
+            [("jitter", "50m"), ("jitter", "30s"), ("exclude", "10:00..12:00"), ("dst", "once"), ("dst", "?")]
+        {
+            for name in ["a", "b", "c", "d"] {
+                let mut case = Case::ours().spec("schedule", schedule).annotated(key, value);
+                case.cronjob["metadata"]["name"] = name.into();
+                subjects.push(case.subject());
+            }
+        }
+    }
+    let (as_of, mut expected) = (AsOf { now: at("09:10") + TimeDelta::seconds(15), local: Zone::UTC }, vec![0; 1440]);
+    for subject in &subjects {
+        let minutes = subject.starts(as_of).map(|at| (unix_minutes(at) - unix_minutes(as_of.now)) as usize);
+        minutes.take_while(|minute| *minute < 1440).for_each(|minute| expected[minute] += 1);
+    }
+    assert!(!expected.contains(&0));
+    assert_eq!(starts_per_minute(&subjects, as_of, 1440), expected);
+}

@@ -1,0 +1,56 @@
+//! Times, durations and causes as text.
+
+use chrono::TimeDelta;
+
+use crate::model::{Cause, Reason, WallTime};
+use crate::schedule::Zone;
+
+/// The two largest units, as in `3h5m`.
+pub(crate) fn duration(seconds: i64) -> String {
+    let s = seconds.unsigned_abs();
+    let parts = [(s / 86_400, 'd'), (s / 3600 % 24, 'h'), (s / 60 % 60, 'm'), (s % 60, 's')];
+    let shown = parts.iter().skip_while(|(count, _)| *count == 0).take(2).filter(|(count, _)| *count > 0);
+    shown.map(|(count, unit)| format!("{count}{unit}")).reduce(|all, part| all + &part).unwrap_or_else(|| "0s".into())
+}
+
+pub(crate) fn relative(at: WallTime, now: WallTime) -> String {
+    let span = duration(at.timestamp() - now.timestamp());
+    if at > now { format!("in {span}") } else { format!("{span} ago") }
+}
+
+/// As in `Mon 2026-03-02 02:00 +01:00`. Seconds appear unless they are zero.
+pub(crate) fn time(at: WallTime, zone: Zone) -> String {
+    let offset_s = zone.offset_s(at);
+    let local = at.checked_add_signed(TimeDelta::seconds(offset_s.into())).unwrap_or(at);
+    let local = local.format(if at.timestamp() % 60 == 0 { "%a %F %R" } else { "%a %F %T" });
+    let (sign, minutes) = (if offset_s < 0 { '-' } else { '+' }, offset_s.abs() / 60);
+    if offset_s == 0 {
+        format!("{local} UTC")
+    } else {
+        format!("{local} {sign}{:02}:{:02}", minutes / 60, minutes % 60)
+    }
+}
+
+/// `is_current` selects the present tense.
+pub(super) fn cause(cause: &Cause, is_current: bool) -> String {
+    let is = if is_current { "is" } else { "was" };
+    let job = cause.job.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
+    match cause.reason {
+        Reason::Forbid => format!("{job} {is} still active, and concurrencyPolicy {is} Forbid"),
+        Reason::MaxActive => format!("{job} {is} still active, and max-active {is} reached"),
+        Reason::Suspended => format!("The CronJob {is} suspended"),
+        Reason::CreateFailed => "The Job could not be created".to_owned(),
+        Reason::NameTaken => format!("{job} of another owner {is} using the run's name"),
+        Reason::InvalidAnnotation => format!("A policy annotation {is} invalid"),
+        Reason::Deadline => "The controller did not reach the run within its starting deadline".to_owned(),
+        Reason::Superseded => "The controller did not reach the run before the next one was due".to_owned(),
+        Reason::ScheduleChanged => "The schedule was edited before the run started".to_owned(),
+        Reason::Paused => format!("The CronJob {is} paused by the annotation pause-until"),
+        Reason::NotBefore => format!("The time {is} earlier than the annotation not-before"),
+        Reason::NotAfter => format!("The time {is} later than the annotation not-after"),
+        Reason::Excluded => format!("The time {is} listed in the annotation exclude"),
+        Reason::Calendar => format!("The time {is} listed in the CronJob's calendar"),
+        Reason::NoCatchUp => format!("The run {is} late, and the annotation missed-runs {is} skip"),
+        Reason::Failures => format!("The CronJob {is} paused after repeated failures"),
+    }
+}

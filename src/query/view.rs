@@ -1,0 +1,192 @@
+//! The results of queries. Their serialized form is the output of `-o json` and `-o yaml`.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+use serde::Serialize;
+
+use crate::model::{Reason, WallTime, unix_minutes};
+
+/// In the order of urgency.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(crate) enum Health {
+    /// Its schedule, deadline or annotations let no run start.
+    Invalid,
+    /// A run is due, and nothing visible keeps it from starting.
+    Overdue,
+    Blocked,
+    Failing,
+    /// Its newest run was skipped, and no policy asked for that.
+    Missed,
+    Suspended,
+    Paused,
+    /// The result of its newest run cannot be seen.
+    Unknown,
+    Healthy,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) enum Outcome {
+    /// Its start time has not come.
+    Upcoming,
+    /// It is due and can still start.
+    Waiting,
+    Running,
+    Succeeded,
+    Failed,
+    TimedOut,
+    Replaced,
+    Skipped,
+    Unknown,
+}
+
+/// What a statement about a run rests on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Source {
+    History,
+    Job,
+    Event,
+    /// Concluded from the current spec and status.
+    Inferred,
+}
+
+/// Which controller starts the runs, as far as the CronJob shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Controller {
+    #[serde(rename = "cronjob-controller")]
+    Ours,
+    Other,
+    Unknown,
+}
+
+/// One run, or consecutive scheduled times with the same outcome.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Run {
+    pub(crate) scheduled_time: WallTime,
+    /// The last scheduled time of a range.
+    pub(crate) through: Option<WallTime>,
+    pub(crate) count: u32,
+    pub(crate) count_is_lower_bound: bool,
+    pub(crate) outcome: Outcome,
+    /// One word, such as `Forbid` or `BackoffLimitExceeded`.
+    pub(crate) reason: Option<String>,
+    /// The reason as a sentence.
+    pub(crate) message: Option<String>,
+    pub(crate) job: Option<Arc<str>>,
+    pub(crate) blocked_by: Option<Arc<str>>,
+    /// The id of a manual run or a backfill.
+    pub(crate) request: Option<Arc<str>>,
+    pub(crate) delay_seconds: Option<u32>,
+    /// Until now, if it is running.
+    pub(crate) duration_seconds: Option<u32>,
+    pub(crate) source: Source,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Summary {
+    pub(crate) api_version: &'static str,
+    pub(crate) namespace: Arc<str>,
+    pub(crate) name: Arc<str>,
+    pub(crate) schedule: String,
+    pub(crate) time_zone: String,
+    pub(crate) controller: Controller,
+    pub(crate) health: Health,
+    /// Why it is not healthy.
+    pub(crate) message: Option<String>,
+    pub(crate) active: usize,
+    /// The newest run that is due, active or over.
+    pub(crate) last_run: Option<Run>,
+    pub(crate) last_successful_time: Option<WallTime>,
+    /// The next start time, with jitter.
+    pub(crate) next_run: Option<WallTime>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Explanation {
+    pub(crate) cron_job: Summary,
+    pub(crate) run: Option<Run>,
+    /// The newest other run that failed or was missed, unless a time was asked for.
+    pub(crate) last_problem: Option<Run>,
+    /// What to do.
+    pub(crate) advice: Vec<String>,
+    /// What is assumed or unknown.
+    pub(crate) notes: Vec<String>,
+}
+
+impl Run {
+    pub(super) fn new(scheduled_time: WallTime, outcome: Outcome, source: Source) -> Self {
+        let (through, reason, message, job, blocked_by, request, delay_seconds, duration_seconds) = Default::default();
+        Self {
+            scheduled_time,
+            through,
+            count: 1,
+            count_is_lower_bound: false,
+            outcome,
+            reason,
+            message,
+            job,
+            blocked_by,
+            request,
+            delay_seconds,
+            duration_seconds,
+            source,
+        }
+    }
+
+    pub(crate) fn last_time(&self) -> WallTime {
+        self.through.unwrap_or(self.scheduled_time)
+    }
+
+    /// Scheduled times in the same minute are the same run.
+    pub(super) fn covers(&self, at: WallTime) -> bool {
+        (unix_minutes(self.scheduled_time)..=unix_minutes(self.last_time())).contains(&unix_minutes(at))
+    }
+
+    /// When its Job was created; the scheduled time if that is unknown.
+    pub(crate) fn created(&self) -> WallTime {
+        self.scheduled_time + TimeDelta::seconds(self.delay_seconds.unwrap_or(0).into())
+    }
+
+    /// Why it has no Job, if it has none.
+    pub(super) fn cause(&self) -> Option<Reason> {
+        self.reason.as_deref().filter(|_| self.job.is_none()).and_then(Reason::parse)
+    }
+
+    /// Whether a user asked for it not to start.
+    pub(super) fn is_deliberate(&self) -> bool {
+        self.cause().is_some_and(|it| it.is_deliberate() || matches!(it, Reason::Suspended | Reason::ScheduleChanged))
+    }
+
+    pub(super) fn is_problem(&self) -> bool {
+        self.outcome.is_failure() || self.outcome == Outcome::Skipped && !self.is_deliberate()
+    }
+}
+
+impl Outcome {
+    pub(crate) fn is_failure(self) -> bool {
+        matches!(self, Self::Failed | Self::TimedOut | Self::Replaced)
+    }
+}
+
+impl Health {
+    pub(crate) fn is_unhealthy(self) -> bool {
+        self <= Self::Missed
+    }
+}
+
+macro_rules! display_as_serialized {
+    ($($name:ty),*) => {$(
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                self.serialize(f)
+            }
+        }
+    )*};
+}
+
+display_as_serialized!(Health, Outcome, Source, Controller);
