@@ -7,6 +7,7 @@ use anyhow::{bail, ensure};
 
 use super::target::{POLL, Target};
 use crate::api::wire;
+use crate::model::ApiFailure;
 use crate::query::{Evidence, JobRecord, Outcome, Run, text};
 
 /// Fails unless all runs succeed. `job` names the Job of a manual run.
@@ -16,7 +17,15 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::
     }
     let (id, mut reported, mut unsuccessful) = (target.request_id(), BTreeSet::new(), 0);
     loop {
-        target.refresh().await?;
+        match target.refresh().await {
+            // A long run outlasts a restart of the API server.
+            Err(error) if error.downcast_ref().is_some_and(|it: &ApiFailure| matches!(it.code, 0 | 429 | 500..)) => {
+                target.warn(&format!("still waiting: {error}"));
+                tokio::time::sleep(5 * POLL).await;
+                continue;
+            }
+            result => drop(result?),
+        }
         let cronjob = target.cronjob();
         let progress = cronjob.history.get().progress(&id);
         target.subject.jobs = match read_job(target, job).await {

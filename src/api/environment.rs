@@ -32,3 +32,17 @@ fn add_to_template(parent: &mut Value, time: &str, overrides: &Environment) {
 fn elements(array: Option<&mut Value>) -> impl Iterator<Item = &mut Value> {
     array.and_then(Value::as_array_mut).into_iter().flatten()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_override_replaces_a_reference_and_precedes_its_uses() {
+        let spec = |env: Value| json!({"template": {"spec": {"containers": [{"env": env}]}}}).to_string();
+        let user = json!({"name": "B", "value": "$(A)"});
+        let own = spec(json!([user, {"name": "A", "valueFrom": {}}]));
+        let expected = spec(json!([{"name": SCHEDULED_TIME, "value": "t"}, {"name": "A", "value": "1"}, user]));
+        assert_eq!(with_environment(&own, "t", &[("A".to_owned(), "1".to_owned())].into()), Some(expected));
+    }
+}

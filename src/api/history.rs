@@ -39,6 +39,8 @@ struct Record<'a> {
     failures: Option<u32>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     last_failure: Option<Entry<'a>>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    last_miss: Option<Entry<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     trimmed: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -143,6 +145,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         blocked: history.blocked.as_ref().map(|blocked| Entry::with_cause(Time(blocked.since), &blocked.cause)),
         failures: Some(history.consecutive_failures).filter(|count| *count > 0),
         last_failure: history.last_failure.as_ref().map(Entry::of_finished),
+        last_miss: history.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs))),
         trimmed: history.trimmed_through.map(Time),
         closed: history.closed_through.map(Time),
         paused: history.paused.map(Time),
@@ -174,6 +177,7 @@ impl Record<'_> {
             requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
             trimmed_through: self.trimmed.map(|time| time.0),
             last_failure: self.last_failure.and_then(|entry| entry.finished()),
+            last_miss: self.last_miss.and_then(|entry| entry.skipped()).map(Box::new),
             consecutive_failures: self.failures.unwrap_or(0),
             blocked: self.blocked.and_then(|entry| Some(Blocked { since: entry.at?.0, cause: entry.cause()? })),
             next: self.next.map(|time| time.0),
@@ -230,13 +234,17 @@ impl Entry<'_> {
         if self.result != Some(SKIPPED) {
             return self.finished().map(RunRecord::Finished);
         }
-        Some(RunRecord::Skipped(SkippedRuns {
+        self.skipped().map(RunRecord::Skipped)
+    }
+
+    fn skipped(&self) -> Option<SkippedRuns> {
+        Some(SkippedRuns {
             first: self.at?.0,
             last: self.to.or(self.at)?.0,
             count: self.count.unwrap_or(1),
             at_least: self.at_least.unwrap_or(false),
             cause: self.cause()?,
-        }))
+        })
     }
 
     fn finished(&self) -> Option<FinishedRun> {
@@ -265,6 +273,7 @@ mod tests {
         r#""cutoff":{"at":"2026-03-01T09:10:11Z","pending":"2026-03-01T09:00:00Z","schedule":7},"#,
         r#""blocked":{"at":"2026-03-01T11:00:00Z","reason":"Forbid","job":"c-1"},"failures":2,"#,
         r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
+        r#""lastMiss":{"at":"2026-03-01T07:00:00Z","result":"skipped","reason":"CreateFailed"},"#,
         r#""trimmed":"2026-03-01T07:00:00Z","closed":"2026-03-01T06:00:00Z","paused":"2026-03-01T09:00:03Z","#,
         r#""resume":5,"ping":6,"createError":{"at":"2026-03-01T07:00:00Z","message":"quota"},"#,
         r#""requests":[{"id":"r","hash":3,"backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
@@ -279,6 +288,15 @@ mod tests {
     fn version_1_is_read_and_written_without_loss() {
         let StoredHistory::Valid(history) = decode_history(VERSION_1, &"u".into()) else { panic!("not valid") };
         assert_eq!(encode_history(&history, &"u".into()), VERSION_1);
+    }
+
+    #[test]
+    fn the_last_miss_outlasts_its_entry() {
+        let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
+        let missed = history.skipped().next().unwrap().clone();
+        history.add_skipped(SkippedRuns::one(history.next.unwrap(), Reason::Paused.into()), None);
+        history.trim(0);
+        assert_eq!(history.last_miss.as_deref(), Some(&missed));
     }
 
     #[test]

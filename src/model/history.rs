@@ -72,6 +72,8 @@ pub(crate) struct History {
     /// The latest scheduled time among the entries that were dropped from `runs`.
     pub(crate) trimmed_through: Option<WallTime>,
     pub(crate) last_failure: Option<FinishedRun>,
+    /// The newest dropped entry of skips that no policy asked for.
+    pub(crate) last_miss: Option<Box<SkippedRuns>>,
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
     pub(crate) create_error: Option<Box<CreateError>>,
@@ -98,6 +100,7 @@ impl History {
             runs: Vec::new(),
             trimmed_through: None,
             last_failure: None,
+            last_miss: None,
             consecutive_failures: 0,
             blocked: None,
             create_error: None,
@@ -196,8 +199,14 @@ impl History {
 
     /// Drops the oldest entries beyond `kept`.
     pub(crate) fn trim(&mut self, kept: usize) {
-        let dropped = self.runs.drain(..self.runs.len().saturating_sub(kept));
-        self.trimmed_through = self.trimmed_through.max(dropped.filter_map(|record| record.last()).max());
+        for record in self.runs.drain(..self.runs.len().saturating_sub(kept)) {
+            self.trimmed_through = self.trimmed_through.max(record.last());
+            if let RunRecord::Skipped(runs) = record
+                && !runs.cause.reason.is_deliberate()
+            {
+                self.last_miss = Some(Box::new(runs));
+            }
+        }
         self.runs.shrink_to_fit();
     }
 

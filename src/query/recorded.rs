@@ -11,6 +11,9 @@ use crate::policy::requested_job_name;
 /// Stands for the request id of a Job that was created by hand.
 const MANUAL: &str = "manual";
 
+/// A minute of 2017. A smaller suffix, such as the date 20261224, was chosen by a user.
+const FIRST_MINUTE: u32 = 25_000_000;
+
 /// Newest first.
 pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec<Run> {
     let (cronjob, history) = (&*subject.cronjob, subject.cronjob.history.get());
@@ -26,16 +29,19 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
     for run in traces {
         by_job.entry(run.job.clone()).or_insert(run);
     }
-    let mut runs: Vec<_> = by_job.into_values().chain(history.skipped().map(|it| of_skips(history, it))).collect();
+    // A dropped entry is not corrected if its run starts after all.
+    let has_started = |runs: &SkippedRuns| by_job.contains_key(&Some(job_name(&cronjob.key.name, runs.last).into()));
+    let skips = history.skipped().chain(history.last_miss.as_deref().filter(|runs| !has_started(runs)));
+    let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|it| of_skips(history, it))).collect();
     runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
     runs
 }
 
-/// The scheduled time in the name of a Job. A small number is a suffix that a user chose.
+/// The scheduled time in the name of a Job.
 fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
     let minutes: u32 = job.strip_prefix(&*cronjob.key.name)?.strip_prefix('-')?.parse().ok()?;
     let at = WallTime::from_timestamp(i64::from(minutes) * 60, 0);
-    at.filter(|_| at >= cronjob.creation_time && at <= cronjob.status.last_schedule_time)
+    at.filter(|_| minutes >= FIRST_MINUTE && at <= cronjob.status.last_schedule_time)
 }
 
 fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {

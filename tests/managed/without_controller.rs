@@ -55,6 +55,7 @@ fn reading_needs_only_the_cronjobs(plane: &ControlPlane) {
     while !plane.kubectl(&["auth", "can-i", "list", "cronjobs.batch", "--as=jo"]).status.success() {}
     assert_has(&plane.cron(0, "list --as=jo -o wide"), "continuing without Jobs");
     assert_eq!(verdict(&plane.cron_json("explain complete --as=jo")["run"]), json!(["Succeeded", null, "inferred"]));
+    assert_eq!(plane.cron_column("list --as=jo", "health"), json!(["Healthy", "Unknown", "Healthy"]));
     assert_has(&plane.cron(0, "history complete --as=jo"), "Events could not be read");
     assert_has(&plane.cron(1, "pause complete --as=jo"), "cannot patch resource");
 }

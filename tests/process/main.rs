@@ -9,6 +9,7 @@ mod config;
 mod controlplane;
 mod documents;
 mod layers;
+mod logs;
 mod namespaces;
 mod ports;
 mod restore;
