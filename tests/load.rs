@@ -53,6 +53,13 @@ fn a_start_is_compared_with_a_bare_read() {
 }
 
 #[test]
+fn a_list_is_compared_with_kubectl_and_pages_are_fetched() {
+    let Some(_kubectl) = bench::support::binaries::find("query benchmark", "kubectl") else { return };
+    let report = measure(&["query", "--cronjobs=20", "--history=1", "--pairs=1"]);
+    assert_eq!(report["tables"]["query"].as_object().unwrap().len(), 5, "{report:#}");
+}
+
+#[test]
 fn memory_is_asked_of_the_kernel_also_while_listing_anew() {
     let report = measure(&["memory", "--cronjobs=20", "--history=1", "--run-history", "--length=1"]);
     for row in ["steady, MiB", "peak while listing anew, MiB"] {

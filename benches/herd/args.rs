@@ -24,6 +24,8 @@ pub(crate) enum Scenario {
     Steady,
     /// From the start of the process to its first decision.
     ColdStart,
+    /// `list -A` beside kubectl, and the pages of the dashboard.
+    Query,
     /// Resident memory: base, steady, at the start and while everything is listed anew.
     Memory,
     /// CPU while nothing is due.
@@ -167,24 +169,24 @@ pub(crate) struct Args {
 
 /// Options that only some scenarios heed, and which do.
 const HEEDED: [(&str, &[Scenario]); 23] = {
-    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Steady};
-    const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods];
+    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Query, Steady};
+    const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query];
     [
-        ("cronjobs", &[Herd, Pods, Alone, ColdStart, Memory, Idle, Steady]),
-        ("namespaces", &[Herd, Pods, ColdStart, Memory, Idle]),
-        ("history", &[Herd, Alone, ColdStart, Memory, Idle]),
+        ("cronjobs", &[Herd, Pods, Alone, ColdStart, Memory, Idle, Steady, Query]),
+        ("namespaces", &[Herd, Pods, ColdStart, Memory, Idle, Query]),
+        ("history", &[Herd, Alone, ColdStart, Memory, Idle, Query]),
         ("against", &[Herd]),
-        ("jitter", &[Herd]),
+        ("jitter", &[Herd, Query]),
         ("marked", &[Pods]),
-        ("run_history", &[Memory]),
+        ("run_history", &[Memory, Query]),
         ("others", &[Herd]),
         ("server", WITH_SERVER),
         ("kubeconfig", WITH_SERVER),
         ("peer", &[Herd, Pods, Jobs]),
         ("binary", WITH_SERVER),
-        ("replicas", WITH_SERVER),
+        ("replicas", &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods]),
         ("service_account", &[Herd, Alone, ColdStart, Memory, Idle]),
-        ("pairs", &[Herd, Pods, ColdStart, Jobs]),
+        ("pairs", &[Herd, Pods, ColdStart, Jobs, Query]),
         ("length", &[Alone, Memory, Idle, Steady]),
         ("beside", &[Alone]),
         ("jobs", &[Jobs]),
@@ -235,7 +237,7 @@ impl Args {
             Scenario::Herd => 5_000,
             Scenario::Pods => 2_000,
             Scenario::Alone => 60,
-            Scenario::ColdStart => 20_000,
+            Scenario::ColdStart | Scenario::Query => 20_000,
             Scenario::Memory | Scenario::Idle => 100_000,
             Scenario::Steady => 1_000,
             Scenario::Jobs => 0,

@@ -30,6 +30,7 @@ pub(crate) mod plot;
 mod pods;
 mod process;
 mod progress;
+mod query;
 pub(crate) mod report;
 mod server;
 mod steady;
@@ -43,7 +44,7 @@ mod world;
 
 #[path = "../../tests/support/mod.rs"]
 #[allow(clippy::unwrap_used, clippy::expect_used, reason = "shared with tests, where what cannot go on has failed")]
-mod support;
+pub(crate) mod support;
 
 use anyhow::Context;
 use args::{Args, Scenario};
@@ -98,6 +99,7 @@ pub(crate) fn measure(args: &Args) -> anyhow::Result<Report> {
             Scenario::Pods => pods::run(args).await,
             Scenario::Alone => alone::run(args).await,
             Scenario::ColdStart => cold::run(args).await,
+            Scenario::Query => query::run(args).await,
             Scenario::Jobs => jobs::run(args).await,
             Scenario::Memory | Scenario::Idle | Scenario::Steady => idle::run(args).await,
         };

@@ -64,6 +64,8 @@ pub(crate) enum Schedule {
     EverySeconds(u32),
     /// CronJob number n at minute n modulo 60 of each hour, last recorded three hours ago.
     Overdue,
+    /// A quarter each: every 1 to 15 minutes, hourly, daily and on weekdays, at different minutes.
+    Varied,
     /// In half a year.
     Far(WallTime),
 }
@@ -135,6 +137,12 @@ impl World {
             Schedule::Far(now) => (now + TimeDelta::days(182)).format("%-M %-H %-d %-m *").to_string(),
             Schedule::EverySeconds(seconds) => format!("@every {seconds}s"),
             Schedule::Hourly(_) => "@every 1h".to_owned(),
+            Schedule::Varied => match (number % 4, number / 4 % 60, number / 240 % 24) {
+                (0, minute, _) => format!("*/{} * * * *", minute % 15 + 1),
+                (1, minute, _) => format!("{minute} * * * *"),
+                (2, minute, hour) => format!("{minute} {hour} * * *"),
+                (_, minute, hour) => format!("{minute} {hour} * * 1-5"),
+            },
             Schedule::Overdue => format!("{} * * * *", number % 60),
         };
         let name = self.cronjob_name(number);
