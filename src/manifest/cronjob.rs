@@ -8,7 +8,7 @@ use super::Object;
 use crate::api::{decode_calendar, decode_cronjob_object, wire};
 use crate::model::Flavor;
 use crate::policy::{CALENDAR_LABEL, Calendar, CronJobObject};
-use crate::schema::{typed, volcano};
+use crate::schema::{Inspection, typed, volcano};
 
 /// A CronJob of a manifest.
 #[derive(Debug)]
@@ -69,16 +69,16 @@ impl Object {
             return Ok(None);
         }
         let Some(flavor) = self.flavor()? else { return Ok(None) };
-        let value = self.applied();
         let cronjob = decode_cronjob_object(&self.with_namespace()).map_err(|error| {
             // The position refers to the JSON made above, not to the file.
             let position = format!(" at line {} column {}", error.source.line(), error.source.column());
             format!("field {}: {}", error.field, error.source.to_string().trim_end_matches(&position))
         })?;
-        let mut unknown = Vec::new();
-        let mistyped = check_fields(flavor, value, &mut unknown).err();
-        let mut rejections: Vec<String> = unknown.iter().map(|field| format!("unknown field {field:?}")).collect();
-        rejections.extend(mistyped.map(|error| error.to_string()));
+        let mut found = Inspection::default();
+        inspect_cronjob(flavor, &mut self.applied(), &mut found);
+        let mut rejections: Vec<String> =
+            found.unknown.iter().map(|field| format!("unknown field {field:?}")).collect();
+        rejections.extend(found.invalid.iter().map(|(field, error)| format!("field {field}: {error}")));
         if self.name().is_none() {
             rejections.push("metadata.name is missing".to_owned());
         }
@@ -89,14 +89,15 @@ impl Object {
     }
 }
 
-fn check_fields(flavor: Flavor, mut cronjob: Value, unknown: &mut Vec<String>) -> Result<(), serde_json::Error> {
+/// Compares `cronjob` with the schema of its API, and replaces each invalid value with `null`.
+pub(crate) fn inspect_cronjob(flavor: Flavor, cronjob: &mut Value, found: &mut Inspection) {
     match flavor {
-        Flavor::Kubernetes => typed::decode::<batch::CronJob>(&cronjob, "", unknown).map(drop),
+        Flavor::Kubernetes => typed::inspect::<batch::CronJob>(cronjob, "", found),
         Flavor::Volcano => {
-            typed::decode::<ObjectMeta>(&cronjob["metadata"], "metadata", unknown)?;
-            volcano::root("cronjobs").prune(&mut cronjob, "", unknown, |template, path, unknown| {
-                typed::decode::<PodTemplateSpec>(template, path, unknown).map(drop)
-            })
+            if let Some(metadata) = cronjob.get_mut("metadata") {
+                typed::inspect::<ObjectMeta>(metadata, "metadata", found);
+            }
+            volcano::root("cronjobs").inspect(cronjob, "", found, typed::inspect::<PodTemplateSpec>);
         }
     }
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
 use walkdir::WalkDir;
 
-use super::{Cause, Manifests, Source, text, yaml};
+use super::{Cause, Manifests, Problem, Source, text, yaml};
 
 /// The extensions that kubectl reads in a directory.
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
@@ -20,9 +21,7 @@ pub(super) fn discover(root: &Path, recursive: bool, report: &mut Manifests) -> 
         let entry = match entry {
             Ok(entry) => entry,
             Err(error) => {
-                let source = Source::file(error.path().unwrap_or(root));
-                let cause = error.into_io_error().unwrap_or_else(|| io::Error::other("directory loop"));
-                report.errors.push(source.problem(Cause::Unreadable(cause)));
+                report.errors.push(walk_problem(root, error));
                 continue;
             }
         };
@@ -30,7 +29,7 @@ pub(super) fn discover(root: &Path, recursive: bool, report: &mut Manifests) -> 
         if recursive && entry.file_type().is_dir() {
             if entry.is_hidden() {
                 walk.skip_current_dir();
-            } else if path.ends_with("templates") && path.with_file_name("Chart.yaml").is_file() {
+            } else if is_chart_templates(path) {
                 report.warnings.push(Source::file(path).problem(Cause::HelmTemplates));
                 walk.skip_current_dir();
             }
@@ -50,16 +49,29 @@ pub(super) fn discover(root: &Path, recursive: bool, report: &mut Manifests) -> 
     files
 }
 
+pub(super) fn walk_problem(root: &Path, error: walkdir::Error) -> Problem {
+    let source = Source::file(error.path().unwrap_or(root));
+    source.problem(Cause::Unreadable(error.into_io_error().unwrap_or_else(|| io::Error::other("directory loop"))))
+}
+
+pub(super) fn is_chart_templates(directory: &Path) -> bool {
+    directory.ends_with("templates") && directory.with_file_name("Chart.yaml").is_file()
+}
+
 /// Excludes pipes and devices, which could block. A dangling link is included, so that reading it reports the error.
-fn is_manifest_file(path: &Path) -> bool {
+pub(super) fn is_manifest_file(path: &Path) -> bool {
     path.extension().is_some_and(|found| EXTENSIONS.iter().any(|extension| found == *extension))
         && (path.is_file() || !path.exists())
 }
 
 /// The canonical paths of a kustomization's patch files. They look like objects but are incomplete.
-fn patches_of(kustomization: &Path) -> Option<Vec<PathBuf>> {
+pub(super) fn patches_of(kustomization: &Path) -> Option<Vec<PathBuf>> {
     let document = yaml::documents(&text::read(kustomization).ok()?.text).pop()?.ok()?.value;
-    let lists = ["patches", "patchesStrategicMerge", "patchesJson6902"].map(|key| document[key].as_array());
-    let paths = lists.into_iter().flatten().flatten().filter_map(|patch| patch.as_str().or(patch["path"].as_str()));
+    let paths = patch_entries(&document).filter_map(|patch| patch.as_str().or(patch["path"].as_str()));
     Some(paths.filter_map(|path| kustomization.with_file_name(path).canonicalize().ok()).collect())
+}
+
+pub(super) fn patch_entries(kustomization: &Value) -> impl Iterator<Item = &Value> {
+    let lists = ["patches", "patchesStrategicMerge", "patchesJson6902"].map(|key| kustomization[key].as_array());
+    lists.into_iter().flatten().flatten()
 }

@@ -7,9 +7,12 @@
 
 mod cronjob;
 mod files;
+mod lines;
 mod object;
 mod problem;
 mod scalar;
+mod search;
+mod template;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -19,8 +22,11 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+pub(crate) use cronjob::inspect_cronjob;
 pub(crate) use object::Object;
 pub(crate) use problem::{Cause, Problem, Source};
+pub(crate) use search::Search;
+pub(crate) use template::has_placeholder;
 
 /// The result of reading manifests.
 #[derive(Debug, Default)]
@@ -84,35 +90,15 @@ impl Manifests {
                     for (line, key) in document.duplicates {
                         self.warnings.push(Source::line(path, line).problem(Cause::DuplicateKey(key)));
                     }
-                    self.add_value(document.value, Source::line(path, document.line), &document.item_lines, index + 1);
+                    for object in Object::new(path, document.value, document.lines).into_items() {
+                        if object.api_version().is_empty() || object.kind().is_empty() || object.is_list() {
+                            self.errors.push(object.source.problem(Cause::NoObject { document: index + 1 }));
+                        } else {
+                            self.objects.push(object);
+                        }
+                    }
                 }
             }
-        }
-    }
-
-    /// Adds an object, or the items of a list.
-    fn add_value(&mut self, value: Value, source: Source, item_lines: &[usize], document: usize) {
-        let mut object = Object { source, value };
-        let (api_version, kind) = (object.api_version().to_owned(), object.kind().to_owned());
-        if api_version.is_empty() || kind.is_empty() {
-            return self.errors.push(object.source.problem(Cause::NoObject { document }));
-        }
-        let (Some(item_kind), Some(items)) = (kind.strip_suffix("List"), object.value.get_mut("items")) else {
-            return self.objects.push(object);
-        };
-        let items = match items.take() {
-            Value::Array(items) => items,
-            Value::Null => Vec::new(),
-            _ => return self.errors.push(object.source.problem(Cause::NoObject { document })),
-        };
-        for (index, mut item) in items.into_iter().enumerate() {
-            // The items of a typed list, such as CronJobList, may omit their type.
-            if let Some(fields) = item.as_object_mut().filter(|_| !item_kind.is_empty()) {
-                fields.entry("kind").or_insert_with(|| item_kind.into());
-                fields.entry("apiVersion").or_insert_with(|| api_version.as_str().into());
-            }
-            let line = item_lines.get(index).copied().or(object.source.line);
-            self.add_value(item, Source { line, ..object.source.clone() }, &[], document);
         }
     }
 }

@@ -1,10 +1,13 @@
 //! One object of a manifest.
 
 use std::fmt;
+use std::path::Path;
 
 use serde_json::Value;
 
+use super::lines::Lines;
 use super::{Cause, Problem, Source};
+use crate::schema::path;
 
 /// An object with `apiVersion` and `kind`. Displays as `Kind namespace/name`.
 #[derive(Clone, Debug)]
@@ -13,9 +16,57 @@ pub(crate) struct Object {
     pub(crate) source: Source,
     /// The object as kubectl parses it.
     pub(crate) value: Value,
+    lines: Lines,
 }
 
 impl Object {
+    pub(super) fn new(path: &Path, value: Value, lines: Lines) -> Self {
+        Self { source: Source::line(path, lines.line), value, lines }
+    }
+
+    /// An object from an API server. It has no position.
+    pub(crate) fn stored(value: Value) -> Self {
+        Self { source: Source::file(Path::new("")), value, lines: Lines::default() }
+    }
+
+    /// The position of `field`, or of its nearest parent that exists. `None` for an object from an API server.
+    pub(crate) fn source_of(&self, field: &str) -> Option<Source> {
+        self.source.line?;
+        Some(Source::line(&self.source.path, self.lines.of(&path::keys(&self.value, field).0)))
+    }
+
+    /// The paths of the fields that the manifest sets more than once.
+    pub(crate) fn duplicate_fields(&self) -> Vec<String> {
+        self.lines.duplicates(&self.value).iter().map(|field| field.trim_start_matches('.').to_owned()).collect()
+    }
+
+    pub(super) fn is_list(&self) -> bool {
+        self.kind().ends_with("List") && !self.api_version().is_empty() && self.value.get("items").is_some()
+    }
+
+    /// The items of a well-formed list; any other object itself.
+    pub(super) fn into_items(mut self) -> Vec<Self> {
+        if !self.is_list() {
+            return vec![self];
+        }
+        let items = match &mut self.value["items"] {
+            Value::Array(items) => std::mem::take(items),
+            Value::Null => Vec::new(),
+            _ => return vec![self],
+        };
+        let lines = self.lines.children.drain(..).find(|entry| &*entry.key == "items").unwrap_or_default();
+        let item_kind = self.kind().strip_suffix("List").unwrap_or_default();
+        let objects = items.into_iter().zip(lines.children).flat_map(|(mut item, lines)| {
+            // The items of a typed list, such as CronJobList, may omit their type.
+            if let Some(fields) = item.as_object_mut().filter(|_| !item_kind.is_empty()) {
+                fields.entry("kind").or_insert_with(|| item_kind.into());
+                fields.entry("apiVersion").or_insert_with(|| self.api_version().into());
+            }
+            Self::new(&self.source.path, item, lines).into_items()
+        });
+        objects.collect()
+    }
+
     pub(crate) fn api_version(&self) -> &str {
         self.text("/apiVersion").unwrap_or_default()
     }
@@ -42,7 +93,7 @@ impl Object {
     }
 
     /// `metadata.name`, or else `metadata.generateName`.
-    pub(super) fn name(&self) -> Option<&str> {
+    pub(crate) fn name(&self) -> Option<&str> {
         self.text("/metadata/name").or_else(|| self.text("/metadata/generateName"))
     }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 /// Where an object or a problem is. Displays as `path:line`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Source {
     /// The file or directory; `-` for standard input.
     pub(crate) path: PathBuf,
@@ -68,6 +68,10 @@ pub(crate) enum Cause {
     HelmTemplates,
     #[error("skipped a Kustomize patch; pipe `kubectl kustomize` into `-f -` to apply it")]
     KustomizePatch,
+    #[error("skipped a template that is not rendered")]
+    Template,
+    #[error("skipped a CronJob inside another document")]
+    Embedded,
     #[error("{object}: {message}")]
     Invalid { object: String, message: String },
 }

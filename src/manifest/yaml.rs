@@ -10,7 +10,8 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, StrInput};
 
-use super::scalar;
+use super::lines::Lines;
+use super::{scalar, template};
 
 /// Limit on nesting, also through aliases. Values are cloned and dropped recursively.
 const MAX_DEPTH: usize = 128;
@@ -23,9 +24,7 @@ const NODE_BYTES: usize = 32;
 #[derive(Debug, Default)]
 pub(super) struct Document {
     pub(super) value: Value,
-    pub(super) line: usize,
-    /// The line of each entry of the top-level `items`.
-    pub(super) item_lines: Vec<usize>,
+    pub(super) lines: Lines,
     /// Line and name of each repeated key.
     pub(super) duplicates: Vec<(usize, String)>,
 }
@@ -34,6 +33,8 @@ pub(super) struct Document {
 pub(super) struct SyntaxError {
     pub(super) line: usize,
     pub(super) message: String,
+    /// Whether template syntax explains the error.
+    pub(super) is_template: bool,
 }
 
 /// The documents of `text`. Each is parsed separately, so an error affects only its own.
@@ -61,7 +62,8 @@ pub(super) fn documents(text: &str) -> Vec<Result<Document, SyntaxError>> {
                     let index = builder.line.saturating_sub(lines_before + 1);
                     let nearby = (index.saturating_sub(2)..=index).rev().filter_map(|index| part.lines().nth(index));
                     let hint = nearby.map(hint).find(|hint| !hint.is_empty()).unwrap_or_default();
-                    documents.push(Err(SyntaxError { line: builder.line, message: message + hint }));
+                    let is_template = template::breaks_syntax(&part, index);
+                    documents.push(Err(SyntaxError { line: builder.line, message: message + hint, is_template }));
                     break;
                 }
             }
@@ -131,7 +133,7 @@ struct Builder<'a> {
     lines_before: usize,
     /// The line of the latest event in the file.
     line: usize,
-    anchors: BTreeMap<usize, Value>,
+    anchors: BTreeMap<usize, (Value, Lines)>,
     copy_budget: &'a mut usize,
     document: Document,
 }
@@ -153,8 +155,7 @@ impl<'a> Builder<'a> {
                 Event::StreamEnd => return Ok(None),
                 Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
                 event => {
-                    self.document.line = self.line;
-                    self.document.value = self.node(event, 0, &mut Vec::new())?;
+                    (self.document.value, self.document.lines) = self.node(event, 0)?;
                     // Stray text after the value invalidates the document.
                     self.event()?;
                     return Ok(Some(std::mem::take(&mut self.document)));
@@ -163,84 +164,89 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// The node that starts with `event`. For a sequence, `item_lines` receives the line of each item.
-    fn node(&mut self, event: Event<'a>, depth: usize, item_lines: &mut Vec<usize>) -> Result<Value, String> {
+    /// The node that starts with `event`.
+    fn node(&mut self, event: Event<'a>, depth: usize) -> Result<(Value, Lines), String> {
         check_depth(depth)?;
-        let anchor = event.anchor_id();
+        let (anchor, mut lines) = (event.anchor_id(), Lines::at(self.line));
         let value = match event {
             Event::Scalar(text, style, _, tag) => scalar::resolve(&text, style, tag.as_deref())?,
-            Event::SequenceStart(..) => self.sequence(depth, item_lines)?,
-            Event::MappingStart(..) => self.mapping(depth)?,
+            Event::SequenceStart(..) => self.sequence(depth, &mut lines)?,
+            Event::MappingStart(..) => self.mapping(depth, &mut lines)?,
             Event::Alias(id) => {
-                let value = self.anchors.get(&id).ok_or("an anchor contains an alias of itself")?;
+                let (value, anchored) = self.anchors.get(&id).ok_or("an anchor contains an alias of itself")?;
                 charge_copy(value, depth, self.copy_budget)?;
+                lines.children.clone_from(&anchored.children);
                 value.clone()
             }
             _ => return Err("expected a value".to_owned()),
         };
         if let Some(id) = anchor {
             charge_copy(&value, depth, self.copy_budget)?;
-            self.anchors.insert(id, value.clone());
+            self.anchors.insert(id, (value.clone(), lines.clone()));
         }
-        Ok(value)
+        Ok((value, lines))
     }
 
-    fn sequence(&mut self, depth: usize, item_lines: &mut Vec<usize>) -> Result<Value, String> {
+    fn sequence(&mut self, depth: usize, lines: &mut Lines) -> Result<Value, String> {
         let mut items = Vec::new();
         loop {
             let event = self.event()?;
             if matches!(event, Event::SequenceEnd) {
                 return Ok(items.into());
             }
-            item_lines.push(self.line);
-            items.push(self.node(event, depth + 1, &mut Vec::new())?);
+            let (item, item_lines) = self.node(event, depth + 1)?;
+            lines.children.push(Lines { key: items.len().to_string().into(), ..item_lines });
+            items.push(item);
         }
     }
 
-    fn mapping(&mut self, depth: usize) -> Result<Value, String> {
+    fn mapping(&mut self, depth: usize, lines: &mut Lines) -> Result<Value, String> {
         // Overriding a merged key is not a duplicate.
         let (mut fields, mut merged) = (Map::new(), BTreeSet::new());
         loop {
             let event = self.event()?;
             if matches!(event, Event::MappingEnd) {
+                lines.keep_last_of_each_key();
                 return Ok(fields.into());
             }
             let (line, is_merge) = (self.line, event.scalar() == Some(("<<", ScalarStyle::Plain)));
-            let key = match self.node(event, depth + 1, &mut Vec::new())? {
+            let key = match self.node(event, depth + 1)?.0 {
                 Value::String(key) => key,
                 key @ (Value::Bool(_) | Value::Number(_)) => key.to_string(),
                 _ => return Err("a key must be a string, a number or a boolean".to_owned()),
             };
-            let (event, mut item_lines) = (self.event()?, Vec::new());
-            let value = self.node(event, depth + 1, &mut item_lines)?;
-            if is_merge {
-                // Unlike the YAML specification, kubectl lets a merge override the keys above it.
-                for (key, value) in merge(value)? {
-                    if merged.insert(key.clone()) && fields.contains_key(&key) {
-                        self.document.duplicates.push((line, key.clone()));
-                    }
-                    fields.insert(key, value);
+            let event = self.event()?;
+            let (value, value_lines) = self.node(event, depth + 1)?;
+            // Unlike the YAML specification, kubectl lets a merge override the keys above it.
+            let entries = if is_merge {
+                merge(value, value_lines)?
+            } else {
+                vec![(value, Lines { key: key.into(), line, ..value_lines })]
+            };
+            for (value, mut entry) in entries {
+                let key = entry.key.to_string();
+                let was_merged = if is_merge { !merged.insert(key.clone()) } else { merged.remove(&key) };
+                if fields.contains_key(&key) && !was_merged {
+                    self.document.duplicates.push((line, key.clone()));
+                    entry.is_duplicate = true;
                 }
-                continue;
+                lines.children.push(entry);
+                fields.insert(key, value);
             }
-            if fields.contains_key(&key) && !merged.remove(&key) {
-                self.document.duplicates.push((line, key.clone()));
-            }
-            if depth == 0 && key == "items" {
-                self.document.item_lines = item_lines;
-            }
-            fields.insert(key, value);
         }
     }
 }
 
-/// The fields that `<<: value` adds. In a list of mappings, the first takes precedence.
-fn merge(value: Value) -> Result<Map<String, Value>, String> {
-    let sources = if let Value::Array(sources) = value { sources } else { vec![value] };
-    let mut fields = Map::new();
-    for source in sources.into_iter().rev() {
-        let Value::Object(source) = source else { return Err("<< needs a mapping or a list of mappings".to_owned()) };
-        fields.extend(source);
+/// The fields that `<<: value` adds. In a list of mappings, the first takes precedence, so it comes last.
+fn merge(value: Value, lines: Lines) -> Result<Vec<(Value, Lines)>, String> {
+    let (sources, lines) =
+        if let Value::Array(sources) = value { (sources, lines.children) } else { (vec![value], vec![lines]) };
+    let mut fields = Vec::new();
+    for (source, lines) in sources.into_iter().zip(lines).rev() {
+        let Value::Object(mut source) = source else {
+            return Err("<< needs a mapping or a list of mappings".to_owned());
+        };
+        fields.extend(lines.children.into_iter().filter_map(|entry| Some((source.remove(&*entry.key)?, entry))));
     }
     Ok(fields)
 }

@@ -6,7 +6,7 @@
 use super::error::FieldError;
 
 /// The flag of a field written with `*` or `?`.
-pub(super) const STAR: u64 = 1 << 63;
+pub(crate) const STAR: u64 = 1 << 63;
 
 /// What values and names a field has.
 pub(super) struct Bounds {

@@ -8,6 +8,7 @@
 //! - No text and no instant makes anything here panic or run without end.
 
 mod civil;
+pub(crate) mod clock_change;
 mod describe;
 mod duration;
 mod error;
@@ -30,6 +31,7 @@ use chrono::{DateTime, Utc};
 pub use describe::describe;
 pub(crate) use duration::parse_duration_ns;
 pub use error::{DurationError, FieldError, ParseError, ZoneError};
+pub(crate) use field::STAR;
 pub use fields::Fields;
 pub use missed::{COUNTED, GO_DURATION_MAX_S, Missed, MissedCount, MissedKind, NeverTwice, missed_since, next_start};
 pub use quote::quote;

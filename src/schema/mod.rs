@@ -1,9 +1,21 @@
 //! The fields of the kinds that this program handles, shared by the manifest reader and the sandbox.
 
+pub(crate) mod path;
 #[cfg_attr(not(feature = "sandbox"), allow(dead_code, reason = "only the sandbox applies defaults and limits"))]
 pub(crate) mod structural;
 pub(crate) mod typed;
 pub(crate) mod volcano;
+
+/// The result of comparing an object with its schema.
+#[derive(Default)]
+pub(crate) struct Inspection {
+    /// The paths of fields that the schema lacks.
+    pub(crate) unknown: Vec<String>,
+    /// The path of each invalid value, and the error.
+    pub(crate) invalid: Vec<(String, String)>,
+    /// If set by the caller, receives the path of each visited mapping with each field name that it may have.
+    pub(crate) allowed: Option<Vec<(String, &'static str)>>,
+}
 
 /// Bytes of a path that are spelt out: a name may be as long as a body, with a million items below it.
 const LONGEST_PATH: usize = 1_000;

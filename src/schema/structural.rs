@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::join;
+use super::{Inspection, join, typed};
 
 /// What may stand at one place.
 #[derive(Clone, Copy, Debug)]
@@ -109,6 +109,55 @@ impl Field {
 type PrunePodTemplate = fn(&mut Value, &str, &mut Vec<String>) -> Result<(), serde_json::Error>;
 
 impl Schema {
+    /// Finds unknown fields, wrong types and values out of range. Replaces each invalid value with `null`.
+    pub(crate) fn inspect(
+        &self,
+        value: &mut Value,
+        path: &str,
+        found: &mut Inspection,
+        pod_template: fn(&mut Value, &str, &mut Inspection),
+    ) {
+        let mut reject = |value: &mut Value, expected: String| {
+            found.invalid.push((path.to_owned(), format!("invalid value: {}, expected {expected}", value.take())));
+        };
+        match (self, &mut *value) {
+            (Self::Any, _) | (_, Value::Null) => {}
+            (Self::Object(fields), Value::Object(values)) => {
+                if let Some(allowed) = &mut found.allowed {
+                    allowed.extend(fields.iter().map(|field| (path.to_owned(), field.name)));
+                }
+                for (name, value) in values {
+                    match fields.iter().find(|field| field.name == name) {
+                        Some(field) => field.schema.inspect(value, &join(path, name), found, pod_template),
+                        None => found.unknown.push(join(path, name)),
+                    }
+                }
+            }
+            (Self::Map(schema), Value::Object(values)) => {
+                values
+                    .iter_mut()
+                    .for_each(|(name, value)| schema.inspect(value, &join(path, name), found, pod_template));
+            }
+            (Self::List { items, .. }, Value::Array(values)) => {
+                for (index, value) in values.iter_mut().enumerate() {
+                    items.inspect(value, &format!("{path}[{index}]"), found, pod_template);
+                }
+            }
+            (Self::Enum(allowed), Value::String(text)) if !allowed.contains(&text.as_str()) => {
+                reject(value, format!("one of {}", allowed.join(", ")));
+            }
+            (Self::Integer { min }, Value::Number(number)) if number.as_i64().is_some_and(|number| number < *min) => {
+                reject(value, format!("at least {min}"));
+            }
+            (Self::PodTemplate, _) => pod_template(value, path, found),
+            (Self::Boolean, _) => typed::inspect::<bool>(value, path, found),
+            (Self::Integer { .. }, _) => typed::inspect::<i64>(value, path, found),
+            (Self::Text { .. } | Self::Instant | Self::Enum(_), _) => typed::inspect::<String>(value, path, found),
+            (Self::List { .. }, _) => typed::inspect::<Vec<Value>>(value, path, found),
+            (Self::Object(_) | Self::Map(_), _) => typed::inspect::<serde_json::Map<_, _>>(value, path, found),
+        }
+    }
+
     /// Removes fields that the schema does not name, and notes their paths.
     pub(crate) fn prune(
         &self,

@@ -8,9 +8,13 @@ use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{self, DeserializeOwned, Deserializer, IntoDeserializer, Visitor};
 use serde_json::{Error, Value};
 
-use super::join;
+use super::{Inspection, join};
+
+/// Each invalid value takes one more pass over the object.
+const MOST_INVALID: usize = 50;
 
 /// Decodes `value`, which is at `path` in its object, and appends the paths of unknown fields to `unknown`.
+#[cfg(feature = "sandbox")]
 pub(crate) fn decode<T: DeserializeOwned>(value: &Value, path: &str, unknown: &mut Vec<String>) -> Result<T, Error> {
     let findings = RefCell::default();
     let decoded = T::deserialize(Node { value, path: Path::Root(path), findings: &findings });
@@ -22,8 +26,32 @@ pub(crate) fn decode<T: DeserializeOwned>(value: &Value, path: &str, unknown: &m
     })
 }
 
+/// Compares `value`, which is at `path` in its object, with `T`. Replaces each invalid value with `null`.
+pub(crate) fn inspect<T: DeserializeOwned>(value: &mut Value, path: &str, found: &mut Inspection) {
+    for _ in 0..MOST_INVALID {
+        let findings =
+            RefCell::new(Findings { allowed: found.allowed.as_ref().map(|_| Vec::new()), ..Findings::default() });
+        let decoded = T::deserialize(Node { value, path: Path::Root(path), findings: &findings });
+        let Findings { unknown, invalid, allowed } = findings.into_inner();
+        if let Err(error) = decoded {
+            let field = invalid.unwrap_or_else(|| path.to_owned());
+            let removed = field.strip_prefix(path).and_then(|field| super::path::take(value, field));
+            found.invalid.push((field, error.to_string()));
+            if removed.is_some_and(|removed| !removed.is_null()) {
+                continue;
+            }
+        }
+        found.unknown.extend(unknown);
+        if let Some(all) = &mut found.allowed {
+            all.extend(allowed.unwrap_or_default());
+        }
+        return;
+    }
+}
+
 #[derive(Default)]
 struct Findings {
+    allowed: Option<Vec<(String, &'static str)>>,
     unknown: Vec<String>,
     /// The innermost field that failed to decode.
     invalid: Option<String>,
@@ -119,7 +147,16 @@ impl<'de> Deserializer<'de> for Node<'_, 'de> {
         self.deserialize_i64(visitor)
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        if let Some(allowed) = &mut self.findings.borrow_mut().allowed {
+            let path = self.path.to_string();
+            allowed.extend(fields.iter().map(|name| (path.clone(), *name)));
+        }
         if self.value.is_null() { visitor.visit_map(self.entries()) } else { self.deserialize_any(visitor) }
     }
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde::Serialize;
 
-use super::clock_change::{self, ClockChange, Place};
 use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, WallTime};
 use crate::policy::{CronJobObject, Exclusions, PREFIX, Times};
 use crate::reconcile::Agenda;
+use crate::schedule::clock_change::{self, ClockChange, Place};
 use crate::schedule::{ParseError, Zone, ZoneError, describe};
 
 /// A change may lie this far from a start and still be told with it.

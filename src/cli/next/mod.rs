@@ -1,6 +1,5 @@
 //! `next`: when a schedule, or the CronJobs in a file, start next. It asks the same code as the controllers do.
 
-mod clock_change;
 mod forecast;
 mod table;
 
@@ -83,24 +82,28 @@ enum Form {
 
 /// Value of `--from`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Moment {
+pub(super) enum Moment {
     /// An instant.
     Instant(WallTime),
     /// A date's midnight.
     Midnight(NaiveDate),
 }
 
+impl Moment {
+    pub(super) fn resolve(self, zone: Zone) -> WallTime {
+        match self {
+            Self::Instant(instant) => instant,
+            Self::Midnight(date) => beginning(date, zone),
+        }
+    }
+}
+
 impl NextArgs {
     /// What `--from` says.
     fn after(&self) -> Option<WallTime> {
-        Some(match self.from? {
-            Moment::Instant(instant) => instant,
-            Moment::Midnight(date) => {
-                // What is wrong with the zone is told with the schedule.
-                let zone = self.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok());
-                beginning(date, zone.unwrap_or(Zone::UTC))
-            }
-        })
+        // What is wrong with the zone is told with the schedule.
+        let zone = self.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok());
+        Some(self.from?.resolve(zone.unwrap_or(Zone::UTC)))
     }
 }
 
@@ -198,7 +201,7 @@ fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast
     Ok(Report { forecasts, errors, warnings: warnings.iter().map(ToString::to_string).collect() })
 }
 
-fn parse_moment(text: &str) -> Result<Moment, String> {
+pub(super) fn parse_moment(text: &str) -> Result<Moment, String> {
     // Far from the edges of what a time can be, so that no sum overflows.
     let instant = DateTime::parse_from_rfc3339(text).map(|instant| instant.with_timezone(&Utc)).ok();
     let instant = instant.filter(|instant| YEARS.contains(&instant.year())).map(Moment::Instant);

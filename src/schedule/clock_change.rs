@@ -9,16 +9,16 @@ use crate::schedule::Zone;
 
 /// One change of offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ClockChange {
+pub(crate) struct ClockChange {
     /// First instant with the new offset.
-    at: WallTime,
+    pub(crate) at: WallTime,
     before_s: i32,
     after_s: i32,
 }
 
 /// How an instant lies to a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(crate) enum Place {
     /// Its local time comes again.
     First,
     /// Its local time was there before.
@@ -28,7 +28,7 @@ pub(super) enum Place {
 }
 
 /// The changes of `zone` after `from` and up to `until`.
-pub(super) fn between(zone: Zone, from: WallTime, until: WallTime) -> Vec<ClockChange> {
+pub(crate) fn between(zone: Zone, from: WallTime, until: WallTime) -> Vec<ClockChange> {
     let before = |at: WallTime| zone.offset_s(at - TimeDelta::seconds(1));
     std::iter::successors(zone.next_change(from), |at| zone.next_change(*at))
         .take_while(|at| *at <= until)
@@ -37,7 +37,7 @@ pub(super) fn between(zone: Zone, from: WallTime, until: WallTime) -> Vec<ClockC
 }
 
 /// The offset of `zone` at an instant, as chrono has it.
-pub(super) fn offset(zone: Zone, at: WallTime) -> FixedOffset {
+pub(crate) fn offset(zone: Zone, at: WallTime) -> FixedOffset {
     fixed(zone.offset_s(at))
 }
 
@@ -47,11 +47,11 @@ fn fixed(offset_s: i32) -> FixedOffset {
 
 impl ClockChange {
     /// How long the gap or the repetition is.
-    fn length(&self) -> TimeDelta {
+    pub(crate) fn length(&self) -> TimeDelta {
         TimeDelta::seconds(i64::from((self.after_s - self.before_s).abs()))
     }
 
-    fn goes_forward(&self) -> bool {
+    pub(crate) fn goes_forward(&self) -> bool {
         self.after_s > self.before_s
     }
 
@@ -64,7 +64,7 @@ impl ClockChange {
     }
 
     /// How `at` lies to this change; `None`: not near.
-    pub(super) fn place_of(&self, at: WallTime) -> Option<Place> {
+    pub(crate) fn place_of(&self, at: WallTime) -> Option<Place> {
         if !self.goes_forward() && at >= self.at - self.length() && at < self.at {
             return Some(Place::First);
         }

@@ -1,0 +1,46 @@
+//! The line of each field of a document.
+
+use serde_json::Value;
+
+/// A tree of the same shape as the document's value. Fields that come from an alias have the lines of the anchor.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lines {
+    /// The key in the parent mapping, or the index in the parent list.
+    pub(super) key: Box<str>,
+    pub(super) line: usize,
+    /// Whether this field replaced an earlier one with the same key.
+    pub(super) is_duplicate: bool,
+    pub(super) children: Vec<Lines>,
+}
+
+impl Lines {
+    pub(super) fn at(line: usize) -> Self {
+        Self { line, ..Self::default() }
+    }
+
+    pub(super) fn keep_last_of_each_key(&mut self) {
+        self.children.reverse();
+        self.children.sort_by(|one, other| one.key.cmp(&other.key));
+        self.children.dedup_by(|one, other| one.key == other.key);
+        self.children.shrink_to_fit();
+    }
+
+    /// The line of the last of `keys` that exists.
+    pub(super) fn of(&self, keys: &[&str]) -> usize {
+        let Some((key, rest)) = keys.split_first() else { return self.line };
+        self.children.iter().find(|child| *child.key == **key).map_or(self.line, |child| child.of(rest))
+    }
+
+    /// The paths of the duplicate fields in `value`, each starting with `.` or `[`.
+    pub(super) fn duplicates(&self, value: &Value) -> Vec<String> {
+        let mut paths = Vec::new();
+        for (index, child) in self.children.iter().enumerate() {
+            let mut below = child.duplicates(if value.is_array() { &value[index] } else { &value[&*child.key] });
+            below.extend(child.is_duplicate.then(String::new));
+            let path =
+                |rest| if value.is_array() { format!("[{index}]{rest}") } else { format!(".{}{rest}", child.key) };
+            paths.extend(below.into_iter().map(path));
+        }
+        paths
+    }
+}

@@ -1,0 +1,163 @@
+//! Finds the CronJobs of a repository, among templates, patches and unrelated files.
+//!
+//! A file is treated the same whether it is named or found in a directory, because shell patterns and Git hooks name
+//! every file. Whatever may be a CronJob becomes an object, a patch or a problem.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use walkdir::WalkDir;
+
+use super::{Cause, Object, Problem, Source, files, resembles_object, template, text, yaml};
+use crate::policy::CALENDAR_LABEL;
+
+/// Directories that tools fill. Other hidden directories, such as `.k8s`, often hold manifests.
+const SKIPPED_DIRECTORIES: [&str; 5] = [".git", ".cache", ".terraform", ".venv", "node_modules"];
+const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+#[derive(Debug, Default)]
+pub(crate) struct Search {
+    /// Includes those whose `kind` or `apiVersion` is wrong or missing.
+    pub(crate) cronjobs: Vec<Object>,
+    /// Kustomize's strategic merge patches for CronJobs.
+    pub(crate) patches: Vec<Object>,
+    pub(crate) config_maps: Vec<Object>,
+    pub(crate) errors: Vec<Problem>,
+    /// Input that may hold a CronJob, but is not meant for kubectl as it is.
+    pub(crate) skipped: Vec<Problem>,
+    /// The number of files read, without standard input.
+    pub(crate) files: usize,
+}
+
+impl Search {
+    /// Searches files, directory trees and standard input (`-`). Each file is read once.
+    pub(crate) fn run(paths: &[PathBuf]) -> Self {
+        let (mut search, mut seen, mut found) = (Self::default(), BTreeSet::new(), Vec::new());
+        for path in paths.iter().flat_map(|root| search.files_in(root)) {
+            let canonical = path.canonicalize().unwrap_or_else(|_| path.clone());
+            if seen.insert(canonical.clone()) {
+                found.push((path, canonical));
+            }
+        }
+        let patches = patch_files(&seen);
+        for (path, canonical) in found {
+            match text::read(&path) {
+                Ok(decoded) => search.add_file(&path, &canonical, &decoded.text, patches.contains(&canonical)),
+                Err(error) => {
+                    // A tree may have dangling links and binary or huge data files.
+                    let is_other =
+                        matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidData | ErrorKind::FileTooLarge);
+                    let list =
+                        if is_other && !paths.contains(&path) { &mut search.skipped } else { &mut search.errors };
+                    list.push(Source::file(&path).problem(Cause::Unreadable(error)));
+                }
+            }
+        }
+        search
+    }
+
+    fn files_in(&mut self, root: &Path) -> Vec<PathBuf> {
+        if root == Path::new("-") || !root.is_dir() {
+            return vec![root.to_owned()];
+        }
+        let walk = WalkDir::new(root).min_depth(1).sort_by_file_name().into_iter();
+        walk.filter_entry(|entry| !SKIPPED_DIRECTORIES.iter().any(|name| entry.file_name() == *name))
+            .filter_map(|entry| entry.map_err(|error| self.errors.push(files::walk_problem(root, error))).ok())
+            .filter(|entry| files::is_manifest_file(entry.path()))
+            .map(|entry| entry.path().strip_prefix(".").unwrap_or(entry.path()).to_owned())
+            .collect()
+    }
+
+    fn add_file(&mut self, path: &Path, canonical: &Path, text: &str, is_patch: bool) {
+        self.files += usize::from(path != Path::new("-"));
+        let is_relevant = mentions_cronjob(text) || text.contains(CALENDAR_LABEL);
+        let is_helm = text.contains("{{") && canonical.ancestors().any(files::is_chart_templates);
+        if is_helm || template::is_ytt(text) {
+            let cause = if is_helm { Cause::HelmTemplates } else { Cause::Template };
+            return self.skipped.extend(is_relevant.then(|| Source::file(path).problem(cause)));
+        }
+        // Large data files and JSON with comments are common.
+        let is_json = path.extension().is_some_and(|extension| extension == "json");
+        if is_json && !is_relevant && !text.contains("apiVersion") {
+            return;
+        }
+        for document in yaml::documents(text) {
+            match document {
+                Ok(document) => {
+                    for object in Object::new(path, document.value, document.lines).into_items() {
+                        self.add_object(object, is_patch, is_relevant);
+                    }
+                }
+                Err(error) if error.is_template => {
+                    self.skipped.extend(is_relevant.then(|| Source::line(path, error.line).problem(Cause::Template)));
+                }
+                Err(error) => {
+                    let list = if is_relevant { &mut self.errors } else { &mut self.skipped };
+                    list.push(Source::line(path, error.line).problem(Cause::Syntax(error.message)));
+                }
+            }
+        }
+    }
+
+    fn add_object(&mut self, object: Object, is_patch: bool, is_relevant: bool) {
+        // Without `---` between two objects, the second replaces the first.
+        if is_relevant && object.duplicate_fields().iter().any(|field| field == "kind") {
+            self.errors
+                .extend(object.source_of("kind").map(|source| source.problem(Cause::DuplicateKey("kind".into()))));
+        }
+        if is_cronjob(&object) {
+            if is_patch { &mut self.patches } else { &mut self.cronjobs }.push(object);
+        } else if object.kind() == "ConfigMap" && !is_patch {
+            self.config_maps.push(object);
+        } else if embeds_cronjob(&object.value) {
+            self.skipped.push(object.source.problem(Cause::Embedded));
+        } else if has_other_cronjob_patches(&object.value) {
+            self.skipped.push(object.source.problem(Cause::KustomizePatch));
+        }
+    }
+}
+
+/// The patch files of the kustomizations in the directories of `files` and above them.
+fn patch_files(files: &BTreeSet<PathBuf>) -> BTreeSet<PathBuf> {
+    let directories: BTreeSet<&Path> = files.iter().flat_map(|file| file.ancestors().skip(1)).collect();
+    let candidates = directories.into_iter().flat_map(|directory| KUSTOMIZATIONS.map(|name| directory.join(name)));
+    candidates.filter(|file| file.is_file()).filter_map(|file| files::patches_of(&file)).flatten().collect()
+}
+
+/// Works on text that does not parse.
+fn mentions_cronjob(text: &str) -> bool {
+    text.lines().filter(|line| !line.trim_start().starts_with('#')).any(|line| {
+        let mut kinds = line.split("kind").skip(1).map(|rest| rest.trim_start_matches(|c: char| !c.is_alphabetic()));
+        line.contains("jobTemplate")
+            || kinds.any(|kind| kind.get(..7).is_some_and(|kind| kind.eq_ignore_ascii_case("CronJob")))
+    })
+}
+
+fn is_cronjob(object: &Object) -> bool {
+    let group = object.api_version().split('/').next().unwrap_or_default();
+    let is_custom = group.contains('.') && group != "batch.volcano.sh";
+    let has_fields = ["jobTemplate", "schedule"].iter().any(|field| object.value["spec"].get(field).is_some());
+    let has_kind = object.kind().eq_ignore_ascii_case("CronJob");
+    resembles_object(&object.value) && (has_kind || has_fields && !is_custom)
+}
+
+/// As in an OpenShift Template, an Ansible task or a chart's extra objects.
+fn embeds_cronjob(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(embeds_cronjob),
+        Value::Object(fields) => {
+            value["kind"] == "CronJob" && value["spec"].is_object() || fields.values().any(embeds_cronjob)
+        }
+        _ => false,
+    }
+}
+
+/// Whether a kustomization has inline or targeted patches for CronJobs.
+fn has_other_cronjob_patches(kustomization: &Value) -> bool {
+    let mut patches = files::patch_entries(kustomization);
+    patches.any(|patch| {
+        patch["target"]["kind"] == "CronJob" || patch.as_str().or(patch["patch"].as_str()).is_some_and(mentions_cronjob)
+    })
+}
