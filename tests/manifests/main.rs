@@ -6,6 +6,7 @@
 mod support;
 
 mod cluster;
+mod lint;
 mod next;
 #[cfg(feature = "sandbox")]
 mod sandbox;

@@ -1,0 +1,108 @@
+//! `lint`: checks the CronJobs of files or of a cluster.
+
+mod cluster;
+mod output;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{ArgGroup, Args, ValueEnum};
+
+use self::output::{Format, Outcome, Source};
+use super::connection::Connection;
+use super::next::{Moment, parse_moment};
+use super::{INVALID_INPUT, terminal};
+use crate::clock::Clock;
+use crate::lint::{Input, Options, Report, Rule, Severity};
+use crate::manifest::Search;
+use crate::schedule::Zone;
+
+const EXAMPLES: &str = "\
+Examples:
+  kubectl cron lint deploy/
+  helm template ./chart | kubectl cron lint -
+  kubectl cron lint -A
+
+Exit codes: 0 passed, 1 a finding reaches --fail-on, 2 invalid arguments or unreadable input.";
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("files").args(["paths", "filename"]).multiple(true).conflicts_with_all(["Connection", "selector"])))]
+#[command(group(ArgGroup::new("input").args(["paths", "filename", "namespace", "all_namespaces", "selector"]).multiple(true).required(true)))]
+#[command(after_help = EXAMPLES, after_long_help = long_help())]
+pub(super) struct LintArgs {
+    /// Files, directory trees, or - for standard input. To check a cluster instead, pass -n, -A or -l.
+    #[arg(value_name = "PATH")]
+    paths: Vec<PathBuf>,
+    /// The same as PATH; may be repeated.
+    #[arg(short, long, value_name = "PATH")]
+    filename: Vec<PathBuf>,
+    /// Accepted as in kubectl. Subdirectories are always read.
+    #[arg(short = 'R', long = "recursive", hide = true)]
+    _recursive: bool,
+    /// Check the cluster's CronJobs that have these labels, for example team=shop.
+    #[arg(short = 'l', long, value_parser = NonEmptyStringValueParser::new())]
+    selector: Option<String>,
+    /// Rules to silence, separated by commas. For one CronJob, use the annotation cronjob-controller.dev/lint-ignore.
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Rule::to_ignore)]
+    ignore: Vec<Rule>,
+    /// The lowest severity that gives exit code 1.
+    #[arg(long, value_name = "SEVERITY", default_value = "warning")]
+    fail_on: FailOn,
+    /// Output format. github prints annotations for GitHub Actions.
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
+    output: Format,
+    /// Look ahead from this time: RFC 3339, or a date for midnight in --default-time-zone. Default: now.
+    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    from: Option<Moment>,
+    /// The controller's time zone, for CronJobs without spec.timeZone.
+    #[arg(short = 'z', long, alias = "time-zone", value_name = "ZONE", default_value = "UTC")]
+    #[arg(value_parser = |name: &str| Zone::load(name, Zone::UTC))]
+    default_time_zone: Zone,
+    /// The fewest starts that make a minute crowded.
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(2..))]
+    crowd_size: u32,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum FailOn {
+    Error,
+    Warning,
+    Note,
+    Never,
+}
+
+impl FailOn {
+    fn includes(self, severity: Severity) -> bool {
+        match self {
+            Self::Error => severity == Severity::Error,
+            Self::Warning => severity >= Severity::Warning,
+            Self::Note => true,
+            Self::Never => false,
+        }
+    }
+}
+
+fn long_help() -> String {
+    let row = |rule: &Rule| format!("  {:23}{:9}{}\n", rule.id(), rule.severity().as_str(), rule.summary());
+    format!("Rules:\n{}\n{EXAMPLES}", Rule::ALL.iter().map(row).collect::<String>())
+}
+
+pub(super) async fn execute(args: LintArgs) -> anyhow::Result<ExitCode> {
+    let zone = args.default_time_zone;
+    let now = args.from.map_or_else(|| Clock::system().wall(), |from| from.resolve(zone));
+    let paths = [args.paths, args.filename].concat();
+    let (source, input) = if paths.is_empty() {
+        cluster::read(args.connection, args.selector).await
+    } else {
+        let found = Search::run(&paths);
+        let stdin = paths.iter().any(|path| path == Path::new("-"));
+        (Source::Files { files: found.files, stdin }, Input { found, ..Input::default() })
+    };
+    let report = Report::of(&input, &Options { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize });
+    terminal::print(Outcome { source, report: &report }.render(args.output)?.as_bytes())?;
+    let fails = report.findings.iter().any(|finding| args.fail_on.includes(finding.severity));
+    Ok(ExitCode::from(if report.is_complete() { u8::from(fails) } else { INVALID_INPUT }))
+}

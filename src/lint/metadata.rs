@@ -1,0 +1,129 @@
+//! Rules for this controller's annotations and labels.
+
+use std::collections::BTreeMap;
+
+use super::finding::{Check, IGNORE_ANNOTATION, annotation_field};
+use super::structure::pod_templates;
+use super::{Finding, Rule, Severity};
+use crate::manifest::has_placeholder;
+use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, MANAGED_LABEL, METRICS_LABEL};
+use crate::policy::{CronJobObject, PREFIX, RunPolicy, is_policy_key};
+
+const LABELS: [&str; 2] = [MANAGED_LABEL, METRICS_LABEL];
+
+fn entries<'a>(check: &Check<'a>, field: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+    check.get(field).as_object().into_iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)))
+}
+
+/// Reports what the controller's policy parser reports. Each of its messages starts with the annotation's key.
+pub(super) fn check_annotations(check: &mut Check<'_>, cronjob: &CronJobObject, is_patch: bool) {
+    for error in &cronjob.policy().errors {
+        let (key, text) = error.split_once(": ").unwrap_or(("", error));
+        let mut finding = Finding::from_advice(Rule::InvalidAnnotation, text, "correct or remove the annotation");
+        finding.message += "; this holds all runs";
+        check.add(&annotation_field(key), finding);
+    }
+    let mut rest: BTreeMap<_, _> = entries(check, "metadata.annotations").collect();
+    rest.retain(|key, _| !LABELS.contains(key));
+    // The parser limits its warnings, so each pass leaves out those already reported.
+    while let Some(policy) = RunPolicy::parse(cronjob, rest.iter().map(|(key, value)| (*key, *value))) {
+        let before = rest.len();
+        for (key, why) in policy.warnings.iter().filter_map(|warning| warning.split_once(" is ignored: ")) {
+            rest.remove(key);
+            let finding = match why.strip_prefix("it needs ") {
+                Some(_) if is_patch => continue,
+                Some(needed) => Finding::new(
+                    Rule::IgnoredAnnotation,
+                    format!("it has no effect without {needed}"),
+                    "set that, or remove the annotation",
+                ),
+                None => wrong_prefix(Rule::IgnoredAnnotation, key).unwrap_or_else(|| {
+                    Finding::from_advice(Rule::IgnoredAnnotation, why, "correct or remove the annotation")
+                }),
+            };
+            check.add(&annotation_field(key), finding);
+        }
+        if rest.len() == before {
+            break;
+        }
+    }
+    for key in rest.keys() {
+        if let Some(finding) = wrong_prefix(Rule::IgnoredAnnotation, key) {
+            check.add(&annotation_field(key), finding);
+        }
+    }
+}
+
+fn wrong_prefix(rule: Rule, key: &str) -> Option<Finding> {
+    let (prefix, name) = key.split_at(key.find('/')? + 1);
+    let is_near = prefix != PREFIX && strsim::osa_distance(prefix, PREFIX) <= 4;
+    is_near.then(|| Finding::new(rule, "the prefix is misspelled", format!("rename it to {PREFIX}{name}")))
+}
+
+pub(super) fn check_labels(check: &mut Check<'_>) {
+    for (key, value) in entries(check, "metadata.labels") {
+        let finding = if LABELS.contains(&key) {
+            let invalid =
+                || Finding::new(Rule::IgnoredLabel, format!("{value:?} has no effect"), "write \"true\" or \"false\"");
+            value.parse::<bool>().is_err().then(invalid)
+        } else if key.starts_with(PREFIX) {
+            let unknown = || {
+                Finding::new(
+                    Rule::IgnoredLabel,
+                    "unknown label",
+                    format!("use {}, or make it an annotation", LABELS.join(" or ")),
+                )
+            };
+            (!is_annotation(key)).then(unknown)
+        } else {
+            wrong_prefix(Rule::IgnoredLabel, key)
+        };
+        if let Some(finding) = finding {
+            check.add(&format!("metadata.labels.{key}"), finding);
+        }
+    }
+}
+
+fn is_annotation(key: &str) -> bool {
+    is_policy_key(key) || [IGNORE_ANNOTATION, DEADLINE_ANNOTATION].contains(&key)
+}
+
+pub(super) fn check_placement(check: &mut Check<'_>, flavor: Flavor) {
+    let templates = pod_templates(check, flavor).into_iter().map(|template| template + ".metadata");
+    for metadata in ["metadata", "spec.jobTemplate.metadata"].map(str::to_owned).into_iter().chain(templates) {
+        for parent in ["annotations", "labels"].map(|name| format!("{metadata}.{name}")) {
+            for (key, value) in entries(check, &parent).filter(|(key, _)| key.starts_with(PREFIX)) {
+                let is_label = LABELS.contains(&key) || parent.ends_with("labels") && !is_annotation(key);
+                let home = if is_label { "metadata.labels" } else { "metadata.annotations" };
+                // Kustomize and many charts copy common metadata into the templates.
+                if check.get(home)[key] != value {
+                    let fix = format!("move it to the CronJob's {home}");
+                    check.report(
+                        Rule::MisplacedMetadata,
+                        &format!("{parent}.{key}"),
+                        "the controller does not read it here",
+                        fix,
+                    );
+                }
+            }
+        }
+    }
+}
+
+pub(super) fn check_adoption(check: &mut Check<'_>, cronjob: &CronJobObject) {
+    let (label, deadline) = (&*format!("metadata.labels.{MANAGED_LABEL}"), "spec.startingDeadlineSeconds");
+    match cronjob.adoption {
+        _ if [label, deadline].iter().any(|field| check.get(field).as_str().is_some_and(has_placeholder)) => {}
+        Adoption::Unmarked | Adoption::Marked => {}
+        Adoption::LabelOnly => {
+            let message = "without a deadline of 0, the built-in controller still starts the runs";
+            let fix = format!("set {deadline} to 0, and put the real deadline in the annotation {DEADLINE_ANNOTATION}");
+            check.add(label, Finding { severity: Severity::Warning, ..Finding::new(Rule::HalfAdopted, message, fix) });
+        }
+        Adoption::DeadlineOnly => {
+            let message = "the built-in controller starts no run with a deadline of 0, and the CronJob is not adopted";
+            let fix = format!("raise or remove the deadline, or add the label {MANAGED_LABEL}: \"true\"");
+            check.report(Rule::HalfAdopted, deadline, message, fix);
+        }
+    }
+}

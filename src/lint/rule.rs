@@ -1,0 +1,103 @@
+//! The rules. Their ids are stable, because users keep them in manifests and pipelines.
+
+use serde::{Serialize, Serializer};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Severity {
+    /// Something could not be checked.
+    Note,
+    /// The CronJob probably does not do what its author expects.
+    Warning,
+    /// A cluster rejects the CronJob, or it never runs.
+    Error,
+}
+
+impl Severity {
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Note => "note",
+            Self::Warning => "warning",
+            Self::Error => "error",
+        }
+    }
+}
+
+macro_rules! rules {
+    ($($name:ident $id:literal $severity:ident $summary:literal,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum Rule { $($name,)* }
+
+        impl Rule {
+            pub(crate) const ALL: &[Self] = &[$(Self::$name,)*];
+
+            pub(crate) fn id(self) -> &'static str {
+                match self { $(Self::$name => $id,)* }
+            }
+
+            /// The usual severity of its findings.
+            pub(crate) fn severity(self) -> Severity {
+                match self { $(Self::$name => Severity::$severity,)* }
+            }
+
+            pub(crate) fn summary(self) -> &'static str {
+                match self { $(Self::$name => $summary,)* }
+            }
+        }
+    };
+}
+
+rules! {
+    Unreadable "unreadable" Error "a path or the cluster cannot be read",
+    InvalidYaml "invalid-yaml" Error "a file with a CronJob does not parse",
+    ApiVersion "api-version" Error "apiVersion or kind is removed, misspelled or missing",
+    UnknownField "unknown-field" Error "a field is misspelled or at the wrong level",
+    MissingField "missing-field" Error "a required field is missing",
+    InvalidValue "invalid-value" Error "a value has the wrong type or is not allowed",
+    InvalidName "invalid-name" Error "the name has over 52 characters or is not a DNS name",
+    InvalidSchedule "invalid-schedule" Error "the schedule does not parse",
+    InvalidTimeZone "invalid-time-zone" Error "the time zone is not an IANA name",
+    TimeZoneInSchedule "time-zone-in-schedule" Error "the schedule has TZ= or CRON_TZ=",
+    ImpossibleDate "impossible-date" Error "the schedule matches no date",
+    InvalidAnnotation "invalid-annotation" Error "a policy annotation is invalid",
+    InvalidCalendar "invalid-calendar" Error "a calendar is invalid, unlabelled or missing",
+    HalfAdopted "half-adopted" Error "only one of the adoption label and the deadline of 0 is set",
+    DuplicateKey "duplicate-key" Warning "a field is set twice",
+    DstGap "dst-gap" Warning "a clock change skips a run",
+    DstRepeat "dst-repeat" Warning "a clock change repeats a run",
+    BothDayFields "both-day-fields" Warning "day of month and day of week are both set",
+    UnevenStep "uneven-step" Warning "a step does not divide its field",
+    ShortMonth "short-month" Warning "some months lack the day",
+    EveryMinute "every-minute" Warning "the hour is set but the minute is not",
+    NoFutureRuns "no-future-runs" Warning "the policies leave no future run",
+    ForbidWithoutLimit "forbid-without-limit" Warning "one stuck Job would block all later runs",
+    ShortDeadline "short-deadline" Warning "the starting deadline is under 10 seconds",
+    CrowdedMinute "crowded-minute" Warning "many CronJobs start in the same minute",
+    IgnoredAnnotation "ignored-annotation" Warning "a policy annotation is unknown or has no effect",
+    IgnoredLabel "ignored-label" Warning "a label of this controller is unknown or has an invalid value",
+    MisplacedMetadata "misplaced-metadata" Warning "an annotation or label is in the wrong place",
+    UnknownId "unknown-rule" Warning "lint-ignore has an unknown id",
+    NoCronJobs "no-cronjobs" Warning "no CronJob was checked",
+    NotChecked "not-checked" Note "a template, a placeholder or a calendar could not be checked",
+}
+
+impl Rule {
+    /// The rule that a user wants to ignore.
+    pub(crate) fn to_ignore(id: &str) -> Result<Self, String> {
+        let id = id.trim();
+        match Self::ALL.iter().find(|rule| rule.id() == id) {
+            Some(Self::Unreadable) => Err(format!("rule {id:?} cannot be ignored; remove it")),
+            Some(rule) => Ok(*rule),
+            None => Err(match super::suggest::nearest(id, Self::ALL.iter().map(|rule| rule.id())) {
+                Some(nearest) => format!("unknown rule {id:?}; did you mean {nearest}?"),
+                None => format!("unknown rule {id:?}; use an id from `lint --help`"),
+            }),
+        }
+    }
+}
+
+impl Serialize for Rule {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.id())
+    }
+}
