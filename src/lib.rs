@@ -18,6 +18,7 @@ mod escape;
 pub mod file;
 pub mod jobs;
 pub mod latest;
+mod lint;
 mod lru;
 mod manifest;
 mod migration;

@@ -40,6 +40,11 @@ const ROOMS: &[Room] = &[
     Room { name: "api", may_use: &["model", "policy"], never: &["tokio", "dashmap"] },
     Room { name: "manifest", may_use: &["model", "schema", "policy", "api"], never: &["kube", "tokio", "clap"] },
     Room { name: "reconcile", may_use: &["model", "schedule", "policy"], never: &RUNTIMES },
+    Room {
+        name: "lint",
+        may_use: &["model", "schema", "schedule", "policy", "api", "manifest", "reconcile::Agenda"],
+        never: &["kube", "tokio", "clap"],
+    },
     Room { name: "jobs", may_use: &["model"], never: &RUNTIMES },
     Room { name: "engine", may_use: &["workqueue", "clock", "latest", "model::WallTime"], never: &KUBERNETES },
     Room {
@@ -90,6 +95,7 @@ const ROOMS: &[Room] = &[
             "file",
             "escape",
             "manifest",
+            "lint",
             "schedule",
             "policy",
             "workqueue",

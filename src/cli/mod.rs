@@ -22,6 +22,7 @@ mod connection;
 pub mod controller;
 mod cron;
 pub mod election;
+mod lint;
 pub mod logging;
 pub mod manifests;
 mod migration;

@@ -34,6 +34,8 @@ pub(super) enum CronCommand {
     Pause(change::PauseArgs),
     /// End a pause of any kind.
     Resume(change::ResumeArgs),
+    /// Find mistakes in the CronJobs of files or of a cluster.
+    Lint(super::lint::LintArgs),
 }
 
 pub(super) async fn execute(command: CronCommand) -> anyhow::Result<ExitCode> {
@@ -46,6 +48,7 @@ pub(super) async fn execute(command: CronCommand) -> anyhow::Result<ExitCode> {
         CronCommand::Backfill(args) => change::backfill(args).await?,
         CronCommand::Pause(args) => change::pause(args).await?,
         CronCommand::Resume(args) => change::resume(args).await?,
+        CronCommand::Lint(args) => return super::lint::execute(args).await,
     }
     Ok(ExitCode::SUCCESS)
 }
