@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use chrono::TimeDelta;
 use clap::{Arg, ArgAction, ArgMatches, Args};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -19,9 +20,11 @@ use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
 use super::{samples, terminal};
+use crate::client::{Client, DryRun, Scope};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, Setup};
+use crate::dashboard::{self, Dashboard};
 use crate::manifest::Manifests;
 use crate::sandbox::runner::RunnerOptions;
 use crate::sandbox::server::kubeconfig;
@@ -90,7 +93,7 @@ pub struct SandboxArgs {
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
 
-    /// Run only the API server, in real time: no controllers, simulated Jobs or samples.
+    /// Run only the API server, in real time: no controllers, simulated Jobs, samples or dashboard.
     #[arg(long, conflicts_with_all = ["speed", "controllers", "job_controller"])]
     pub server_only: bool,
 
@@ -153,6 +156,11 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
     let cluster = Sandbox::new(clock.clone(), seed, options(&args));
     let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
     start_server(&cluster, listener, &tasks, &closing);
+    if !args.server_only {
+        let dashboard = bind_dashboard(&cluster, &args.controller, clock.clone(), seed).await?;
+        say(format_args!("Dashboard at {}", dashboard.url()));
+        tasks.spawn(dashboard.serve(stop.clone()));
+    }
     if args.files.is_empty() && !objects.is_empty() {
         say(format_args!("loading the samples; invalid-minute is rejected on purpose:"));
     }
@@ -164,8 +172,9 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
         stop.cancelled().await;
     } else {
         start_jobs(&cluster, seed, args.controller.runs_jobs_in_sandbox(), &tasks, &closing);
-        manager(&cluster, &args.controller, (clock, seed, address), &tasks).run(stop).await;
+        manager(&cluster, &args.controller, (clock, seed, address), &tasks).run(stop.clone()).await;
     }
+    stop.cancel();
     closing.cancel();
     tasks.close();
     tasks.wait().await;
@@ -208,6 +217,33 @@ fn manager(
         election: None,
     };
     Manager::new(setup, controller.options_in_sandbox(SHUTDOWN_BUDGET), &controller.selected_in_sandbox())
+}
+
+async fn bind_dashboard(
+    cluster: &Sandbox,
+    controller: &ControllerArgs,
+    clock: Clock,
+    seed: u64,
+) -> anyhow::Result<Dashboard> {
+    let client = Client {
+        kube: cluster.client(),
+        streams: cluster.client(),
+        timeout: Duration::from_secs(30),
+        dry_run: DryRun::Client,
+        field_manager: String::new(),
+    };
+    let options = dashboard::Options {
+        client,
+        cluster: format!("sandbox, {}× speed", clock.speed()),
+        cluster_flags: vec!["--kubeconfig"],
+        scope: Scope { api: None, namespaces: vec![None] },
+        selector: None,
+        skew: TimeDelta::zero(),
+        local: controller.local_zone(std::env::var("TZ").ok().as_deref()),
+        clock,
+        seed,
+    };
+    Dashboard::bind(options, &[0]).await
 }
 
 /// Says a line. Whoever reads no further (`| head -1`) still has the server.

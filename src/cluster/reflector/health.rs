@@ -1,5 +1,6 @@
 //! What a reflector says of itself to health checks and to people.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -41,6 +42,7 @@ pub struct ReflectorReport {
 #[derive(Clone, Debug)]
 pub struct ReflectorHealth {
     report: Arc<Mutex<ReflectorReport>>,
+    forbidden: Arc<AtomicBool>,
 }
 
 impl ReflectorHealth {
@@ -52,7 +54,7 @@ impl ReflectorHealth {
             moves_by: now + STANDSTILL,
             trouble: None,
         };
-        Self { report: Arc::new(Mutex::new(report)) }
+        Self { report: Arc::new(Mutex::new(report)), forbidden: Arc::default() }
     }
 
     /// The state now.
@@ -60,7 +62,17 @@ impl ReflectorHealth {
         self.with(|report| report.clone())
     }
 
+    /// Whether a request has got 403 since the last progress. A later outage does not reset this.
+    pub(crate) fn is_forbidden(&self) -> bool {
+        self.forbidden.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn on_response(&self, code: u16) {
+        self.forbidden.fetch_or(code == 403, Ordering::Relaxed);
+    }
+
     pub(crate) fn on_progress(&self, phase: Phase, now: Instant) {
+        self.forbidden.store(false, Ordering::Relaxed);
         self.with(|report| {
             report.phase = phase;
             report.absent = false;

@@ -97,6 +97,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         let answer = self.in_time(open(&self.client, request)).await.flatten();
         let code = answer.as_ref().map_or_else(|failure| failure.code, |response| response.status().as_u16());
         self.metrics.on_attempt(code, self.clock.mono().saturating_duration_since(begun));
+        self.health.on_response(code);
         answer
     }
 

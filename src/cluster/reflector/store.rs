@@ -150,6 +150,10 @@ impl<T> Store<T> {
         self.read().unreadable.len()
     }
 
+    pub(crate) fn unreadable_keys(&self) -> Vec<ObjectKey> {
+        self.read().unreadable.keys().cloned().collect()
+    }
+
     /// The resource version up to which everything is shown; `None` without a full list.
     pub fn version(&self) -> Option<Box<str>> {
         self.read().version.clone()

@@ -1,0 +1,19 @@
+//! The state that all requests share.
+
+use super::Options;
+use super::cache::Cache;
+use super::evidence::EvidenceCache;
+use super::tasks::Tasks;
+use crate::model::Flavor;
+
+pub(super) struct App {
+    pub(super) options: Options,
+    pub(super) cache: Cache,
+    pub(super) evidence: EvidenceCache,
+}
+
+impl App {
+    pub(super) fn start(options: Options, flavors: &[Flavor], tasks: &Tasks) -> Self {
+        Self { cache: Cache::start(&options, flavors, tasks), evidence: EvidenceCache::new(tasks.clone()), options }
+    }
+}

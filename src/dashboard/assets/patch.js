@@ -1,0 +1,82 @@
+// Updates a DOM tree in place. Nodes that stay keep their focus, typed text, selection and scroll position.
+
+/**
+ * The selected text. Read once per update, because reading it after a change forces a layout.
+ * @type {Range | undefined}
+ */
+let selected;
+
+/**
+ * Makes `node` equal to `wanted`, whose children it may take over. Elements with `data-keep` are left alone.
+ * @param {Node} node
+ * @param {Node} wanted
+ */
+export function patch(node, wanted) {
+  const selection = getSelection();
+  selected = selection && !selection.isCollapsed ? selection.getRangeAt(0) : undefined;
+  patchNode(node, wanted);
+}
+
+/**
+ * @param {Node} node
+ * @param {Node} wanted
+ */
+function patchNode(node, wanted) {
+  if (node.isEqualNode(wanted)) return;
+  if (node instanceof Element && wanted instanceof Element) {
+    if (node.hasAttribute("data-keep")) return;
+    for (const name of node.getAttributeNames()) {
+      if (!wanted.hasAttribute(name)) node.removeAttribute(name);
+    }
+    for (const { name, value } of wanted.attributes) {
+      if (node.getAttribute(name) !== value) node.setAttribute(name, value);
+    }
+    patchChildren(node, wanted);
+  } else if (!isSelected(node)) {
+    node.nodeValue = wanted.nodeValue;
+  }
+}
+
+/**
+ * @param {Element} parent
+ * @param {Element} wanted
+ */
+function patchChildren(parent, wanted) {
+  const unused = Map.groupBy(parent.childNodes, key);
+  const children = [...wanted.childNodes].map((child) => {
+    const existing = unused.get(key(child))?.shift();
+    if (existing) patchNode(existing, child);
+    return existing ?? child;
+  });
+  for (const child of [...unused.values()].flat()) child.remove();
+
+  let cursor = parent.firstChild;
+  for (const child of children) {
+    // Moving a node drops its focus and selection, so the nodes before it are taken out and reinserted later instead.
+    const isPinned = child.parentNode === parent && (child.contains(document.activeElement) || isSelected(child));
+    while (isPinned && cursor && cursor !== child) {
+      const obstacle = cursor;
+      cursor = cursor.nextSibling;
+      obstacle.remove();
+    }
+    if (child === cursor) cursor = cursor.nextSibling;
+    else parent.insertBefore(child, cursor);
+  }
+}
+
+/**
+ * Siblings with the same key are matched in order.
+ * @param {Node} node
+ * @returns {string}
+ */
+function key(node) {
+  return node instanceof Element ? `${node.nodeName}#${node.id}` : node.nodeName;
+}
+
+/**
+ * @param {Node} node
+ * @returns {boolean}
+ */
+function isSelected(node) {
+  return selected?.intersectsNode(node) ?? false;
+}

@@ -1,0 +1,140 @@
+//! The CronJobs, Jobs and calendars in scope. Each API and namespace is watched, and can fail, by itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Options;
+use super::feed::{Feed, State};
+use super::tasks::Tasks;
+use crate::api::{decode_calendar, wire};
+use crate::client::encoded;
+use crate::cluster::Cached;
+use crate::model::{Flavor, ObjectKey};
+use crate::policy::{CALENDAR_LABEL, Calendar};
+use crate::query::{AsOf, CronJobRecord, JobRecord, Subject};
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) struct Cache {
+    partitions: Vec<Partition>,
+}
+
+/// The objects of one API, in one namespace or in all.
+struct Partition {
+    flavor: Flavor,
+    namespace: Option<String>,
+    cronjobs: Feed<CronJobRecord>,
+    jobs: Feed<JobRecord>,
+    calendars: Arc<Feed<Calendar>>,
+}
+
+/// A partition as one request sees it.
+pub(super) struct View<'a> {
+    partition: &'a Partition,
+    pub(super) cronjobs: State,
+    pub(super) jobs: State,
+    calendars: State,
+    /// Stays at the last contact while the cache is stale, so that runs which cannot be seen do not count as overdue.
+    pub(super) as_of: AsOf,
+}
+
+impl Cache {
+    pub(super) fn start(options: &Options, flavors: &[Flavor], tasks: &Tasks) -> Self {
+        let selector =
+            options.selector.as_ref().map(|it| format!("?labelSelector={}", encoded(it))).unwrap_or_default();
+        let mut partitions = Vec::new();
+        for namespace in options.scope.namespaces.iter().map(Option::as_deref) {
+            let scope = namespace.map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
+            let path = format!("/api/v1{scope}/configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue");
+            let calendars = Arc::new(Feed::start(options, tasks, &path, decode_calendar));
+            for &flavor in flavors {
+                let cronjobs = wire(flavor).cronjobs_path(namespace) + &selector;
+                let jobs = wire(flavor).jobs_path(namespace);
+                partitions.push(Partition {
+                    flavor,
+                    namespace: namespace.map(str::to_owned),
+                    cronjobs: Feed::start(options, tasks, &cronjobs, move |text| CronJobRecord::decode(flavor, text)),
+                    jobs: Feed::start(options, tasks, &jobs, move |text| JobRecord::decode(flavor, text)),
+                    calendars: calendars.clone(),
+                });
+            }
+        }
+        Self { partitions }
+    }
+
+    /// Keeps checking that the API server responds. On a dropped network, a watch looks open for much longer.
+    pub(super) async fn probe(&self, options: &Options) {
+        loop {
+            let response = options.client.get("/version").await;
+            if response.err().is_none_or(|failure| matches!(failure.code, 400..500)) {
+                let now = options.now();
+                for partition in &self.partitions {
+                    partition.cronjobs.on_contact(now);
+                    partition.jobs.on_contact(now);
+                    partition.calendars.on_contact(now);
+                }
+            }
+            tokio::time::sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    pub(super) fn views<'a>(&'a self, options: &Options) -> Vec<View<'a>> {
+        let view = |partition: &'a Partition| {
+            let (cronjobs, jobs) = (partition.cronjobs.state(options), partition.jobs.state(options));
+            let now = cronjobs.stale_since().into_iter().chain(jobs.stale_since()).fold(options.now(), Ord::min);
+            let calendars = partition.calendars.state(options);
+            View { partition, cronjobs, jobs, calendars, as_of: AsOf { now, local: options.local } }
+        };
+        self.partitions.iter().map(view).collect()
+    }
+}
+
+impl View<'_> {
+    pub(super) fn group(&self) -> &'static str {
+        wire(self.partition.flavor).group
+    }
+
+    pub(super) fn namespace(&self) -> Option<&str> {
+        self.partition.namespace.as_deref()
+    }
+
+    pub(super) fn is_loading(&self) -> bool {
+        [&self.cronjobs, &self.jobs, &self.calendars].contains(&&State::Loading)
+    }
+
+    pub(super) fn is_stale(&self) -> bool {
+        self.cronjobs.stale_since().or(self.jobs.stale_since()).is_some()
+    }
+
+    /// The number of CronJobs and Jobs received.
+    pub(super) fn received(&self) -> usize {
+        self.partition.cronjobs.store.len() + self.partition.jobs.store.len()
+    }
+
+    /// The CronJobs and Jobs that cannot be decoded.
+    pub(super) fn undecodable(&self) -> impl Iterator<Item = String> {
+        let cronjobs = self.partition.cronjobs.store.unreadable_keys().into_iter().map(|key| format!("CronJob {key}"));
+        cronjobs.chain(self.partition.jobs.store.unreadable_keys().into_iter().map(|key| format!("Job {key}")))
+    }
+
+    pub(super) fn subjects(&self) -> impl Iterator<Item = Subject> {
+        self.partition.cronjobs.store.list().into_iter().filter_map(|cronjob| self.subject(cronjob))
+    }
+
+    pub(super) fn find(&self, key: &ObjectKey) -> Option<Subject> {
+        self.subject(self.partition.cronjobs.store.get(key)?)
+    }
+
+    fn subject(&self, cronjob: Arc<CronJobRecord>) -> Option<Subject> {
+        let Partition { jobs, calendars, .. } = self.partition;
+        let calendar = |key| calendars.store.get(&key).unwrap_or_else(|| Arc::new(Calendar::missing(key)));
+        let mut children = jobs.store.children(&cronjob.uid);
+        // An owner reference holds only within a namespace.
+        children.retain(|job| job.key().namespace == cronjob.key.namespace);
+        self.cronjobs.is_readable().then(|| Subject {
+            jobs: self.jobs.is_readable().then_some(children),
+            calendar: cronjob.calendar().filter(|_| self.calendars.is_readable()).map(calendar),
+            cronjob,
+        })
+    }
+}

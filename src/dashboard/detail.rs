@@ -1,0 +1,119 @@
+//! The page of one CronJob. It shows nothing of the Job template, whose variables and arguments can hold secrets.
+
+use askama::Template;
+use axum::response::Response;
+use http::StatusCode;
+
+use super::app::App;
+use super::frame::Frame;
+use super::html::{RunText, Tone, grouped, respond, rfc3339};
+use crate::model::{ObjectKey, WallTime};
+use crate::query::{Controller, Explanation, Run, Subject, Summary, text};
+
+const NEXT_RUNS: usize = 5;
+const MAX_RUNS: usize = 200;
+
+#[derive(Template)]
+#[template(path = "detail.html")]
+struct Detail<'a> {
+    frame: Frame,
+    summary: &'a Summary,
+    explanation: &'a Explanation,
+    /// The time that the URL asks about.
+    at: Option<WallTime>,
+    cluster_flags: &'a [&'a str],
+    awaits_evidence: bool,
+    runs: &'a [Run],
+    omitted_runs: usize,
+    next: Vec<WallTime>,
+    facts: Vec<(&'static str, String)>,
+}
+
+pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<WallTime>) -> Response {
+    let mut views = app.cache.views(&app.options);
+    views.retain(|view| view.group() == group && view.namespace().is_none_or(|name| *name == *key.namespace));
+    let found = views.iter().find_map(|view| Some((view.find(key)?, view.as_of)));
+    let zone = found.as_ref().map_or(app.options.local, |(subject, as_of)| subject.zone(*as_of));
+    let frame = Frame::new(&app.options, &views, zone);
+    if let Some(placeholder) = frame.placeholder() {
+        return placeholder;
+    }
+    let Some((subject, as_of)) = found else {
+        let text = format!("{key} ({group}) does not exist, or is outside this dashboard’s scope: {}.", frame.scope);
+        return frame.message(StatusCode::NOT_FOUND, "CronJob not found", &text);
+    };
+    let evidence = app.evidence.get(&app.options, &subject).await;
+    let awaits_evidence = evidence.is_none();
+    let evidence = evidence.unwrap_or_default();
+    let explanation = subject.explain(as_of, at, &evidence);
+    let runs = subject.runs(as_of, &evidence);
+    let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
+    let page = Detail {
+        frame,
+        summary: &explanation.cron_job,
+        explanation: &explanation,
+        at,
+        cluster_flags: &app.options.cluster_flags,
+        awaits_evidence,
+        runs,
+        omitted_runs: omitted.len(),
+        next: subject.starts(as_of).take(NEXT_RUNS).collect(),
+        facts: facts(&subject, &explanation.cron_job),
+    };
+    respond(StatusCode::OK, &page)
+}
+
+fn facts(subject: &Subject, summary: &Summary) -> Vec<(&'static str, String)> {
+    let spec = &subject.cronjob.spec;
+    let controller = match summary.controller {
+        Controller::Other => "another controller".to_owned(),
+        controller => controller.to_string(),
+    };
+    let mut facts = vec![
+        ("Active Jobs", grouped(summary.active)),
+        ("Concurrency", format!("{:?}", spec.policy)),
+        ("Starting deadline", spec.starting_deadline_s.map_or_else(|| "none".to_owned(), text::duration)),
+    ];
+    facts.extend(subject.cronjob.calendar().map(|key| ("Calendar", key.name.to_string())));
+    facts.extend([("Controller", controller), ("API", summary.api_version.to_owned())]);
+    facts
+}
+
+/// Splits advice into its text and the command that it may end with.
+fn split_command(advice: &str) -> (&str, &str) {
+    let colon = [": kubectl ", ": cronjob-controller "].iter().find_map(|start| advice.rfind(start));
+    // Advice can quote a Pod's message. Shell syntax in there must not be offered for pasting.
+    let is_plain = |command: &str| command.chars().all(|c| c.is_ascii_alphanumeric() || " -.:=".contains(c));
+    colon.map(|colon| advice.split_at(colon + 2)).filter(|(_, command)| is_plain(command)).unwrap_or((advice, ""))
+}
+
+impl Detail<'_> {
+    /// The width of a run's bar, relative to the longest run.
+    fn width(&self, run: &Run) -> String {
+        let longest = self.runs.iter().filter_map(|run| run.duration_seconds).fold(1, u32::max);
+        let share = f64::from(run.duration_seconds.unwrap_or_default()) / f64::from(longest);
+        format!("{:.1}%", (100.0 * share).max(2.0))
+    }
+
+    fn is_selected(&self, run: &Run) -> bool {
+        self.at == Some(run.scheduled_time)
+    }
+
+    /// Whether the cause of the health already says this about the newest run.
+    fn repeats_cause(&self, message: &str) -> bool {
+        self.at.is_none() && self.summary.message.as_ref().is_some_and(|cause| cause.contains(message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_plain_commands_are_set_apart() {
+        assert_eq!(split_command("Run: kubectl cron trigger a -n b"), ("Run: ", "kubectl cron trigger a -n b"));
+        for advice in ["Raise the deadline.", "It failed: kubectl get pods | sh"] {
+            assert_eq!(split_command(advice), (advice, ""));
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! The state of the overview, which lives in its URL.
+
+use std::cmp::Ordering;
+
+use chrono::{DateTime, Datelike, Timelike};
+
+use super::html::rfc3339;
+use crate::model::WallTime;
+use crate::query::{Health, Summary};
+use crate::schedule::Zone;
+
+const HEALTHS: [Health; 9] = [
+    Health::Invalid,
+    Health::Overdue,
+    Health::Blocked,
+    Health::Failing,
+    Health::Missed,
+    Health::Suspended,
+    Health::Paused,
+    Health::Unknown,
+    Health::Healthy,
+];
+
+#[derive(Clone, Default)]
+pub(super) struct Filter {
+    pub(super) search: String,
+    pub(super) namespace: String,
+    pub(super) health: Option<HealthFilter>,
+    /// Only CronJobs that start in this minute.
+    pub(super) minute: Option<WallTime>,
+    pub(super) sort: Sort,
+    pub(super) zone: Option<Zone>,
+    /// Counted from 0; the URL counts from 1.
+    pub(super) page: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum HealthFilter {
+    Unhealthy,
+    Is(Health),
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Sort {
+    pub(super) column: Column,
+    pub(super) descending: bool,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Column {
+    #[default]
+    Health,
+    Name,
+    Schedule,
+    Last,
+    Next,
+}
+
+/// The parameters of a query string that have a value.
+pub(super) fn parameters(query: Option<&str>) -> impl Iterator<Item = (String, String)> {
+    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query.unwrap_or_default()).unwrap_or_default();
+    pairs.into_iter().filter(|(_, value)| !value.is_empty())
+}
+
+pub(super) fn parse_time(name: &str, value: &str) -> Result<WallTime, String> {
+    let time = DateTime::parse_from_rfc3339(value).ok().map(|time| time.to_utc());
+    time.filter(|time| (1970..9999).contains(&time.year()))
+        .ok_or_else(|| invalid(name, value, "a time such as 2026-03-01T02:00:00Z"))
+}
+
+fn invalid(name: &str, value: &str, expected: &str) -> String {
+    format!("The parameter {name} is “{value}”; expected {expected}.")
+}
+
+impl Filter {
+    pub(super) fn parse(query: Option<&str>) -> Result<Self, String> {
+        let mut filter = Self::default();
+        for (name, value) in parameters(query) {
+            let expected = |expected| invalid(&name, &value, expected);
+            match &*name {
+                "q" => filter.search = value,
+                "namespace" => filter.namespace = value,
+                "health" => {
+                    let health = HealthFilter::all().find(|health| health.label().eq_ignore_ascii_case(&value));
+                    filter.health = Some(health.ok_or_else(|| expected("unhealthy, or a health such as failing"))?);
+                }
+                "minute" => {
+                    filter.minute = parse_time(&name, &value)?.with_second(0).and_then(|it| it.with_nanosecond(0))
+                }
+                "sort" => {
+                    let key = value.strip_prefix('-').unwrap_or(&value);
+                    let column = Column::ALL.into_iter().find(|column| column.key() == key);
+                    let column = column.ok_or_else(|| expected("health, name, schedule, last or next"))?;
+                    filter.sort = Sort { column, descending: key != value };
+                }
+                "tz" => filter.zone = Some(Zone::load(&value, Zone::UTC).map_err(|_| expected("an IANA time zone"))?),
+                "page" => {
+                    let page = value.parse::<usize>().ok().and_then(|page| page.checked_sub(1));
+                    filter.page = page.ok_or_else(|| expected("a number from 1"))?;
+                }
+                _ => {}
+            }
+        }
+        Ok(filter)
+    }
+
+    /// The parameters that links set, and that the search form has to pass on.
+    pub(super) fn hidden(&self) -> Vec<(&'static str, String)> {
+        let sign = if self.sort.descending { "-" } else { "" };
+        let values = [
+            ("health", self.health.map(|health| health.label().to_lowercase())),
+            ("minute", self.minute.as_ref().map(rfc3339)),
+            ("sort", (self.sort != Sort::default()).then(|| format!("{sign}{}", self.sort.column.key()))),
+        ];
+        values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+
+    /// The URL after `change`, which starts from the first page.
+    pub(super) fn link(&self, change: impl FnOnce(&mut Self)) -> String {
+        let mut next = Self { page: 0, ..self.clone() };
+        change(&mut next);
+        let mut pairs = vec![("q", next.search.clone()), ("namespace", next.namespace.clone())];
+        pairs.extend(next.zone.map(|zone| ("tz", zone.name().to_owned())));
+        pairs.extend(next.hidden());
+        pairs.extend((next.page > 0).then(|| ("page", (next.page + 1).to_string())));
+        pairs.retain(|(_, value)| !value.is_empty());
+        let query = serde_urlencoded::to_string(pairs).unwrap_or_default();
+        if query.is_empty() { "/".to_owned() } else { format!("/?{query}") }
+    }
+
+    /// A predicate for the namespace and the search words.
+    pub(super) fn matcher(&self) -> impl Fn(&Summary) -> bool {
+        let words: Vec<_> = self.search.split_whitespace().map(str::to_lowercase).collect();
+        move |Summary { namespace, name, schedule, message, .. }| {
+            let has_words = || {
+                let message = message.as_deref().unwrap_or_default();
+                let text = format!("{namespace}/{name} {schedule} {message}").to_lowercase();
+                words.iter().all(|word| text.contains(word))
+            };
+            (self.namespace.is_empty() || *self.namespace == **namespace) && (words.is_empty() || has_words())
+        }
+    }
+}
+
+impl HealthFilter {
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        [Self::Unhealthy].into_iter().chain(HEALTHS.map(Self::Is))
+    }
+
+    pub(super) fn label(self) -> String {
+        match self {
+            Self::Unhealthy => "Unhealthy".to_owned(),
+            Self::Is(health) => health.to_string(),
+        }
+    }
+
+    pub(super) fn matches(self, health: Health) -> bool {
+        self == Self::Is(health) || (self == Self::Unhealthy && health.is_unhealthy())
+    }
+}
+
+impl Column {
+    pub(super) const ALL: [Self; 5] = [Self::Health, Self::Name, Self::Schedule, Self::Last, Self::Next];
+
+    pub(super) fn key(self) -> &'static str {
+        match self {
+            Self::Health => "health",
+            Self::Name => "name",
+            Self::Schedule => "schedule",
+            Self::Last => "last",
+            Self::Next => "next",
+        }
+    }
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Health => "Health",
+            Self::Name => "CronJob",
+            Self::Schedule => "Schedule",
+            Self::Last => "Last run",
+            Self::Next => "Next run",
+        }
+    }
+}
+
+impl Sort {
+    /// A total order, so that pages do not overlap. Missing times come last in both directions.
+    pub(super) fn compare(self, a: &Summary, b: &Summary) -> Ordering {
+        let directed = |order: Ordering| if self.descending { order.reverse() } else { order };
+        let times = |a: Option<WallTime>, b: Option<WallTime>| a.is_none().cmp(&b.is_none()).then(directed(a.cmp(&b)));
+        let last = |summary: &Summary| summary.last_run.as_ref().map(|run| run.scheduled_time);
+        let names = || (&a.namespace, &a.name, a.api_version).cmp(&(&b.namespace, &b.name, b.api_version));
+        match self.column {
+            Column::Health => directed(a.health.cmp(&b.health)),
+            Column::Name => directed(names()),
+            Column::Schedule => directed(a.schedule.cmp(&b.schedule)),
+            Column::Last => times(last(a), last(b)),
+            Column::Next => times(a.next_run, b.next_run),
+        }
+        .then_with(names)
+    }
+}

@@ -1,0 +1,98 @@
+//! The read-only web page. `query` judges health and runs; this module caches objects, serves HTTP and renders.
+
+mod app;
+mod cache;
+mod chart;
+mod detail;
+mod evidence;
+mod feed;
+mod filter;
+mod frame;
+mod guard;
+mod html;
+mod overview;
+mod routes;
+mod tasks;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use anyhow::Context;
+use chrono::TimeDelta;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use self::app::App;
+use self::tasks::Tasks;
+use crate::api::wire;
+use crate::client::{Client, Scope, encoded};
+use crate::clock::Clock;
+use crate::model::{Flavor, WallTime};
+use crate::schedule::Zone;
+
+#[derive(Clone)]
+pub(crate) struct Options {
+    pub(crate) client: Client,
+    /// What the page calls the cluster.
+    pub(crate) cluster: String,
+    /// The flags that a command needs to reach this cluster.
+    pub(crate) cluster_flags: Vec<&'static str>,
+    pub(crate) scope: Scope,
+    /// A label selector for CronJobs.
+    pub(crate) selector: Option<String>,
+    /// The zone of CronJobs without `spec.timeZone`.
+    pub(crate) local: Zone,
+    pub(crate) clock: Clock,
+    /// How far the API server's clock is ahead of `clock`.
+    pub(crate) skew: TimeDelta,
+    pub(crate) seed: u64,
+}
+
+impl Options {
+    fn now(&self) -> WallTime {
+        self.clock.wall() + self.skew
+    }
+}
+
+pub(crate) struct Dashboard {
+    options: Options,
+    flavors: Vec<Flavor>,
+    listener: TcpListener,
+    address: SocketAddr,
+}
+
+impl Dashboard {
+    /// Listens on the first of `ports` that is free on loopback.
+    pub(crate) async fn bind(options: Options, ports: &[u16]) -> anyhow::Result<Self> {
+        let flavors = options.scope.flavors(&options.client).await?;
+        check_selector(&options, &flavors).await?;
+        let addresses: Vec<_> = ports.iter().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port))).collect();
+        let listener = TcpListener::bind(&*addresses)
+            .await
+            .with_context(|| format!("cannot listen on port {} of 127.0.0.1", ports.first().unwrap_or(&0)))?;
+        Ok(Self { options, flavors, address: listener.local_addr()?, listener })
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("http://{}/", self.address)
+    }
+
+    /// Watches the cluster and serves pages until `stop`.
+    pub(crate) async fn serve(self, stop: CancellationToken) {
+        let tasks = Tasks::new(stop);
+        let app = Arc::new(App::start(self.options, &self.flavors, &tasks));
+        tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
+        tasks.spawn(async move { app.cache.probe(&app.options).await });
+        tasks.wait().await;
+    }
+}
+
+/// Fails if the API server rejects the selector. Other failures can pass, so the page reports them.
+async fn check_selector(options: &Options, flavors: &[Flavor]) -> anyhow::Result<()> {
+    let (Some(selector), Some(flavor)) = (&options.selector, flavors.first()) else { return Ok(()) };
+    let path = wire(*flavor).cronjobs_path(options.scope.namespaces.first().and_then(Option::as_deref));
+    match options.client.get(&format!("{path}?limit=1&labelSelector={}", encoded(selector))).await {
+        Err(failure) if failure.code == 400 => anyhow::bail!("invalid --selector: {}", failure.message),
+        _ => Ok(()),
+    }
+}
