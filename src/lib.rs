@@ -13,6 +13,7 @@ mod client;
 pub mod clock;
 pub mod cluster;
 pub mod controllers;
+mod dashboard;
 pub mod engine;
 mod escape;
 pub mod file;

@@ -83,6 +83,11 @@ const ROOMS: &[Room] = &[
         never: &["axum", "clap"],
     },
     Room {
+        name: "dashboard",
+        may_use: &["model", "latest", "clock", "escape", "schedule", "policy", "api", "cluster", "client", "query"],
+        never: &["clap"],
+    },
+    Room {
         name: "migration",
         may_use: &["client", "model", "clock", "policy", "api", "reconcile", "cluster", "controllers::managed_by"],
         never: &["axum", "clap"],
@@ -110,6 +115,7 @@ const ROOMS: &[Room] = &[
             "client",
             "query",
             "actions",
+            "dashboard",
             "migration",
         ],
         never: &[],

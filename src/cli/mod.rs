@@ -21,6 +21,7 @@ pub mod config;
 mod connection;
 pub mod controller;
 mod cron;
+mod dashboard;
 pub mod election;
 mod lint;
 pub mod logging;

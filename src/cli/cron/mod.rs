@@ -36,6 +36,8 @@ pub(super) enum CronCommand {
     Resume(change::ResumeArgs),
     /// Find mistakes in the CronJobs of files or of a cluster.
     Lint(super::lint::LintArgs),
+    /// Serve a read-only web page of the CronJobs on this machine.
+    Dashboard(super::dashboard::DashboardArgs),
 }
 
 pub(super) async fn execute(command: CronCommand) -> anyhow::Result<ExitCode> {
@@ -49,6 +51,7 @@ pub(super) async fn execute(command: CronCommand) -> anyhow::Result<ExitCode> {
         CronCommand::Pause(args) => change::pause(args).await?,
         CronCommand::Resume(args) => change::resume(args).await?,
         CronCommand::Lint(args) => return super::lint::execute(args).await,
+        CronCommand::Dashboard(args) => super::dashboard::execute(args).await?,
     }
     Ok(ExitCode::SUCCESS)
 }
