@@ -9,7 +9,7 @@ use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::encoded;
 use crate::cluster::Cached;
-use crate::model::{Flavor, ObjectKey};
+use crate::model::{Flavor, ObjectKey, WallTime};
 use crate::policy::{CALENDAR_LABEL, Calendar};
 use crate::query::{AsOf, CronJobRecord, JobRecord, Subject};
 
@@ -34,8 +34,7 @@ pub(super) struct View<'a> {
     pub(super) cronjobs: State,
     pub(super) jobs: State,
     calendars: State,
-    /// Stays at the last contact while the cache is stale, so that runs which cannot be seen do not count as overdue.
-    pub(super) as_of: AsOf,
+    present: AsOf,
 }
 
 impl Cache {
@@ -81,9 +80,8 @@ impl Cache {
     pub(super) fn views<'a>(&'a self, options: &Options) -> Vec<View<'a>> {
         let view = |partition: &'a Partition| {
             let (cronjobs, jobs) = (partition.cronjobs.state(options), partition.jobs.state(options));
-            let now = cronjobs.stale_since().into_iter().chain(jobs.stale_since()).fold(options.now(), Ord::min);
             let calendars = partition.calendars.state(options);
-            View { partition, cronjobs, jobs, calendars, as_of: AsOf { now, local: options.local } }
+            View { partition, cronjobs, jobs, calendars, present: AsOf { now: options.now(), local: options.local } }
         };
         self.partitions.iter().map(view).collect()
     }
@@ -103,7 +101,16 @@ impl View<'_> {
     }
 
     pub(super) fn is_stale(&self) -> bool {
-        self.cronjobs.stale_since().or(self.jobs.stale_since()).is_some()
+        self.stale_since().is_some()
+    }
+
+    fn stale_since(&self) -> Option<WallTime> {
+        self.cronjobs.stale_since().into_iter().chain(self.jobs.stale_since()).min()
+    }
+
+    pub(super) fn as_of(&self, subject: &Subject) -> AsOf {
+        let now = known_until(self.present.now, self.stale_since(), subject.cronjob.status.last_schedule_time);
+        AsOf { now, ..self.present }
     }
 
     /// The number of CronJobs and Jobs received.
@@ -136,5 +143,24 @@ impl View<'_> {
             calendar: cronjob.calendar().filter(|_| self.calendars.is_readable()).map(calendar),
             cronjob,
         })
+    }
+}
+
+/// The time at which to judge a CronJob. It stays at the last contact, so that unseen runs do not count as overdue. After
+/// an outage, a CronJob can be newer than that while other objects are still being listed.
+fn known_until(now: WallTime, stale_since: Option<WallTime>, last_scheduled: Option<WallTime>) -> WallTime {
+    stale_since.map_or(now, |since| since.max(last_scheduled.unwrap_or(since)).min(now))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_seen_after_the_last_contact_is_not_in_the_future() {
+        let at = |seconds| WallTime::from_timestamp(seconds, 0);
+        let until = |since, scheduled| known_until(at(900).unwrap(), since, scheduled).timestamp();
+        assert_eq!([None, at(60), at(600), at(1200)].map(|run| until(at(300), run)), [300, 300, 600, 900]);
+        assert_eq!(until(None, at(60)), 900);
     }
 }

@@ -32,13 +32,13 @@ struct Detail<'a> {
 pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<WallTime>) -> Response {
     let mut views = app.cache.views(&app.options);
     views.retain(|view| view.group() == group && view.namespace().is_none_or(|name| *name == *key.namespace));
-    let found = views.iter().find_map(|view| Some((view.find(key)?, view.as_of)));
-    let zone = found.as_ref().map_or(app.options.local, |(subject, as_of)| subject.zone(*as_of));
+    let found = views.iter().find_map(|view| view.find(key).map(|subject| (view.as_of(&subject), subject)));
+    let zone = found.as_ref().map_or(app.options.local, |(as_of, subject)| subject.zone(*as_of));
     let frame = Frame::new(&app.options, &views, zone);
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
-    let Some((subject, as_of)) = found else {
+    let Some((as_of, subject)) = found else {
         let text = format!("{key} ({group}) does not exist, or is outside this dashboard’s scope: {}.", frame.scope);
         return frame.message(StatusCode::NOT_FOUND, "CronJob not found", &text);
     };
@@ -82,9 +82,12 @@ fn facts(subject: &Subject, summary: &Summary) -> Vec<(&'static str, String)> {
 /// Splits advice into its text and the command that it may end with.
 fn split_command(advice: &str) -> (&str, &str) {
     let colon = [": kubectl ", ": cronjob-controller "].iter().find_map(|start| advice.rfind(start));
-    // Advice can quote a Pod's message. Shell syntax in there must not be offered for pasting.
+    // A second sentence can quote a Pod's message, which must not be offered for pasting.
     let is_plain = |command: &str| command.chars().all(|c| c.is_ascii_alphanumeric() || " -.:=".contains(c));
-    colon.map(|colon| advice.split_at(colon + 2)).filter(|(_, command)| is_plain(command)).unwrap_or((advice, ""))
+    colon
+        .map(|colon| advice.split_at(colon + 2))
+        .filter(|(_, command)| !advice.contains(". ") && is_plain(command))
+        .unwrap_or((advice, ""))
 }
 
 impl Detail<'_> {
@@ -112,7 +115,8 @@ mod tests {
     #[test]
     fn only_plain_commands_are_set_apart() {
         assert_eq!(split_command("Run: kubectl cron trigger a -n b"), ("Run: ", "kubectl cron trigger a -n b"));
-        for advice in ["Raise the deadline.", "It failed: kubectl get pods | sh"] {
+        for advice in ["Raise the deadline.", "Fix the Job. Run: kubectl get pods", "It failed: kubectl get pods | sh"]
+        {
             assert_eq!(split_command(advice), (advice, ""));
         }
     }

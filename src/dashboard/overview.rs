@@ -60,7 +60,11 @@ pub(super) fn page(app: &App, mut filter: Filter) -> Response {
     }
     let mut all = Vec::new();
     for view in &views {
-        all.extend(view.subjects().map(|it| Row { group: view.group(), summary: it.summary(view.as_of), subject: it }));
+        all.extend(view.subjects().map(|it| Row {
+            group: view.group(),
+            summary: it.summary(view.as_of(&it)),
+            subject: it,
+        }));
     }
     if all.is_empty() {
         let text = format!(
