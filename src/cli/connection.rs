@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, Args, Command, ValueEnum};
 use http::Uri;
+use kube::config::Kubeconfig;
 
 use super::values::parse_positive_duration;
 use crate::client::{Client, DryRun, Scope, Selection};
@@ -95,6 +96,16 @@ impl Targets {
 }
 
 impl Connection {
+    /// The context and the server's address, without any user or password in its URL.
+    pub(super) fn cluster_name(&self) -> anyhow::Result<String> {
+        let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
+        let url = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?.cluster_url;
+        let address = url.authority().and_then(|it| it.as_str().rsplit('@').next()).unwrap_or_default();
+        let current = || kubeconfig.map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
+        let context = self.context.clone().or_else(current).filter(|name| !name.is_empty() && server.is_none());
+        Ok(context.map_or_else(|| address.to_owned(), |context| format!("{context} ({address})")))
+    }
+
     /// The given flags that select another cluster than the current context's.
     pub(super) fn cluster_flags(&self) -> Vec<&'static str> {
         let flags = [

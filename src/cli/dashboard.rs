@@ -1,18 +1,13 @@
 //! `dashboard`: serves the read-only web page with the user's credentials.
 
-use std::path::PathBuf;
-
+use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use clap::{ArgMatches, Args, Command, FromArgMatches};
-use http::Uri;
-use kube::config::Kubeconfig;
 
 use super::connection::Connection;
 use super::process::{any_seed, stop_on_signals};
 use super::terminal;
 use super::values::parse_zone;
 use crate::clock::Clock;
-use crate::cluster::ConfigSource;
 use crate::dashboard::{Dashboard, Options};
 use crate::schedule::Zone;
 
@@ -29,27 +24,24 @@ pub(super) struct DashboardArgs {
     port: Option<u16>,
     /// The controller's time zone, which applies to CronJobs without spec.timeZone.
     #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = parse_zone)]
-    controller_time_zone: Zone,
-    // Before `connection`, which takes the values out of the matches.
-    #[command(flatten)]
-    cluster: ClusterFlags,
+    default_time_zone: Zone,
     #[command(flatten)]
     connection: Connection,
 }
 
 pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
-    let cluster_flags = args.connection.cluster_flags();
+    let (cluster, cluster_flags) = (args.connection.cluster_name()?, args.connection.cluster_flags());
     let (client, scope) = args.connection.connect(None).await?;
     let clock = Clock::system();
     let now = clock.wall();
     let options = Options {
-        cluster: args.cluster.name()?,
+        cluster,
         cluster_flags,
         skew: client.server_time(now).await? - now,
         client,
         scope,
         selector: args.selector,
-        local: args.controller_time_zone,
+        local: args.default_time_zone,
         clock,
         seed: any_seed(),
     };
@@ -61,48 +53,4 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
         .and_then(|()| terminal::line("Open this address in a browser. Ctrl-C stops the dashboard."));
     dashboard.serve(stop).await;
     Ok(())
-}
-
-/// The flags of [`Connection`] that select the cluster. It defines none of its own.
-#[derive(Debug)]
-struct ClusterFlags {
-    kubeconfig: Option<PathBuf>,
-    context: Option<String>,
-    server: Option<Uri>,
-}
-
-impl ClusterFlags {
-    /// The context and the server's address, without any user or password in its URL.
-    fn name(&self) -> anyhow::Result<String> {
-        let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
-        let url = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?.cluster_url;
-        let address = url.authority().and_then(|it| it.as_str().rsplit('@').next()).unwrap_or_default();
-        let current = || kubeconfig.map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
-        let context = self.context.clone().or_else(current).filter(|name| !name.is_empty() && server.is_none());
-        Ok(context.map_or_else(|| address.to_owned(), |context| format!("{context} ({address})")))
-    }
-}
-
-impl FromArgMatches for ClusterFlags {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Self {
-            kubeconfig: matches.get_one("kubeconfig").cloned(),
-            context: matches.get_one("context").cloned(),
-            server: matches.get_one("server").cloned(),
-        })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        Self::from_arg_matches(matches).map(|flags| *self = flags)
-    }
-}
-
-impl Args for ClusterFlags {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
-    }
 }

@@ -48,7 +48,7 @@ async fn values(command: &Command, argument: &Arg, words: &[String]) -> BTreeSet
         "context" => {
             kube::config::Kubeconfig::read().into_iter().flat_map(|it| it.contexts).map(|it| it.name).collect()
         }
-        "time_zone" | "controller_time_zone" => Zone::names().map(str::to_owned).collect(),
+        "time_zone" | "default_time_zone" => Zone::names().map(str::to_owned).collect(),
         _ => argument.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect(),
     }
 }

@@ -79,17 +79,6 @@ fn facts(subject: &Subject, summary: &Summary) -> Vec<(&'static str, String)> {
     facts
 }
 
-/// Splits advice into its text and the command that it may end with.
-fn split_command(advice: &str) -> (&str, &str) {
-    let colon = [": kubectl ", ": cronjob-controller "].iter().find_map(|start| advice.rfind(start));
-    // A second sentence can quote a Pod's message, which must not be offered for pasting.
-    let is_plain = |command: &str| command.chars().all(|c| c.is_ascii_alphanumeric() || " -.:=".contains(c));
-    colon
-        .map(|colon| advice.split_at(colon + 2))
-        .filter(|(_, command)| !advice.contains(". ") && is_plain(command))
-        .unwrap_or((advice, ""))
-}
-
 impl Detail<'_> {
     /// The width of a run's bar, relative to the longest run.
     fn width(&self, run: &Run) -> String {
@@ -105,19 +94,5 @@ impl Detail<'_> {
     /// Whether the cause of the health already says this about the newest run.
     fn repeats_cause(&self, message: &str) -> bool {
         self.at.is_none() && self.summary.message.as_ref().is_some_and(|cause| cause.contains(message))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_plain_commands_are_set_apart() {
-        assert_eq!(split_command("Run: kubectl cron trigger a -n b"), ("Run: ", "kubectl cron trigger a -n b"));
-        for advice in ["Raise the deadline.", "Fix the Job. Run: kubectl get pods", "It failed: kubectl get pods | sh"]
-        {
-            assert_eq!(split_command(advice), (advice, ""));
-        }
     }
 }

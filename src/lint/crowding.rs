@@ -1,10 +1,7 @@
 //! Finds the minutes in which many CronJobs start.
-//!
-//! CronJobs that differ only in jitter share one pass over their scheduled times, so the cost depends on the number of
-//! distinct schedules.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use chrono::TimeDelta;
 
@@ -13,7 +10,7 @@ use super::{Finding, ObjectName, Options, Rule};
 use crate::manifest::Object;
 use crate::model::{WallTime, unix_minutes};
 use crate::policy::{CronJobObject, PREFIX};
-use crate::reconcile::Agenda;
+use crate::reconcile::{self, Agenda};
 
 /// A month, so that monthly schedules count on whichever day the check runs.
 const MINUTES: usize = 31 * 24 * 60;
@@ -23,8 +20,6 @@ const AROUND: usize = 30;
 const PEAK_FACTOR: usize = 3;
 const MOST_FINDINGS: usize = 5;
 const MINUTE: TimeDelta = TimeDelta::minutes(1);
-/// The annotations that change the scheduled times or exclude some.
-const TIMING_KEYS: [&str; 6] = ["schedules", "dst", "exclude", "pause-until", "not-before", "not-after"];
 
 pub(super) struct Scheduled<'a> {
     pub(super) object: &'a Object,
@@ -41,13 +36,6 @@ impl Scheduled<'_> {
         !(cronjob.spec.suspend || cronjob.deleting || is_every_minute)
             && cronjob.policy().errors.is_empty()
             && times.interval_s().is_none()
-    }
-
-    /// Equal for CronJobs with the same scheduled times.
-    fn timing(&self) -> impl Ord {
-        let annotations =
-            TIMING_KEYS.map(|key| self.object.value["metadata"]["annotations"][format!("{PREFIX}{key}")].as_str());
-        (&self.cronjob.spec.schedule, self.agenda.zone().name(), annotations, self.cronjob.calendar())
     }
 
     /// The scheduled times after this one start at `time` or later.
@@ -89,37 +77,8 @@ pub(super) fn check(mut rest: Vec<Scheduled<'_>>, options: &Options) -> Vec<Find
 }
 
 fn starts_per_minute(cronjobs: &[Scheduled<'_>], from: WallTime) -> Vec<usize> {
-    let mut groups = BTreeMap::<_, Vec<_>>::new();
-    for cronjob in cronjobs {
-        groups.entry(cronjob.timing()).or_default().push(cronjob);
-    }
-    let mut counts = vec![0; MINUTES + 2 * AROUND];
-    let until = from + TimeDelta::minutes(counts.len() as i64);
-    for group in groups.values() {
-        let agenda = &group[0].agenda;
-        let earliest = group.iter().map(|it| it.started_before(from)).fold(from, WallTime::min);
-        // An offset depends only on the CronJob and on the interval to its next scheduled time.
-        let mut offsets_by_gap = BTreeMap::new();
-        for at in agenda.runs_after(earliest).take_while(|at| *at < until) {
-            let gap = agenda.times().next(at, agenda.zone()).map(|next| next - at);
-            for (offset, starts) in offsets_by_gap.entry(gap).or_insert_with(|| offsets(group, at)) {
-                let index = usize::try_from(unix_minutes(at) + offset - unix_minutes(from));
-                if let Some(count) = index.ok().and_then(|index| counts.get_mut(index)) {
-                    *count += *starts;
-                }
-            }
-        }
-    }
-    counts
-}
-
-/// How many of `group` start the run scheduled for `at` after each number of minutes.
-fn offsets(group: &[&Scheduled<'_>], at: WallTime) -> BTreeMap<i64, usize> {
-    let mut offsets = BTreeMap::new();
-    for cronjob in group {
-        *offsets.entry((cronjob.agenda.start_time(at) - at).num_minutes()).or_default() += 1;
-    }
-    offsets
+    let agendas = cronjobs.iter().map(|it| (&it.agenda, it.started_before(from)));
+    reconcile::starts_per_minute(agendas, from, MINUTES + 2 * AROUND).into_iter().map(|count| count as usize).collect()
 }
 
 fn finding(crowd: &[Scheduled<'_>], starts: usize, minute: WallTime) -> Option<Finding> {

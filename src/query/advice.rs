@@ -1,15 +1,23 @@
-//! What to do about a run. Commands contain only names that the API server has validated, so they are safe to paste.
+//! What to do about a run.
 
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::{Controller, Health, Outcome, Run, text};
+use super::{Advice, Controller, Health, Outcome, Run, text};
 use crate::api::wire;
 use crate::model::{Flavor, Reason, job_name};
 use crate::policy::PREFIX;
 
+fn say(text: impl Into<String>) -> Advice {
+    Advice { text: text.into(), command: None }
+}
+
+fn suggest(text: impl Into<String>, command: String) -> Advice {
+    Advice { command: Some(command), ..say(text) }
+}
+
 impl Analysis<'_> {
-    pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<String> {
+    pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<Advice> {
         let mut advice = Vec::from_iter(self.for_state(health));
         if let Some(run) = run.filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
@@ -19,109 +27,114 @@ impl Analysis<'_> {
         advice
     }
 
-    fn for_state(&self, health: Health) -> Option<String> {
+    fn for_state(&self, health: Health) -> Option<Advice> {
         let policy = self.cronjob.policy();
         Some(match health {
             _ if self.cronjob.deleting => return None,
-            Health::Invalid => format!("Correct the field: {}", self.kubectl("edit cronjob", &self.cronjob.key.name)),
+            Health::Invalid => suggest("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name)),
             Health::Paused if policy.pause_until.is_none_or(|until| until.resolve(self.zone) <= self.now) => {
-                format!("To let runs start, change the annotation {PREFIX}not-before or not-after.")
+                say(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }
-            Health::Suspended | Health::Paused => format!("To let runs start again: {}", self.command("resume")),
-            _ if self.cronjob.is_paused_after_failures() => {
-                format!("Fix the failure, then: {}", self.command("resume"))
-            }
+            Health::Suspended | Health::Paused => suggest("To let runs start again", self.command("resume")),
+            _ if self.cronjob.is_paused_after_failures() => suggest("Fix the failure, then", self.command("resume")),
             _ => return None,
         })
     }
 
-    fn for_cause(&self, run: &Run, health: Health) -> Vec<String> {
-        let admission = || {
-            format!(
-                "Check whether the Job is admitted now: {} --direct --force --dry-run=server",
-                self.command("trigger")
-            )
-        };
-        let controller = || match self.subject.cronjob.controller {
+    fn for_cause(&self, run: &Run, health: Health) -> Vec<Advice> {
+        let key = &self.cronjob.key;
+        let job = job_name(&key.name, run.scheduled_time);
+        let admission = suggest(
+            "Check whether the Job is admitted now",
+            self.command("trigger") + " --direct --force --dry-run=server",
+        );
+        let controller = match self.subject.cronjob.controller {
             Controller::Ours => {
-                format!("Check the controller: cronjob-controller doctor -n {}", self.cronjob.key.namespace)
+                suggest("Check the controller", format!("cronjob-controller doctor -n {}", key.namespace))
             }
-            _ => "Check that the cluster's CronJob controller is running, and read its log for that time.".to_owned(),
+            _ => say("Check that the cluster's CronJob controller is running, and read its log for that time."),
         };
         match run.cause() {
             Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run),
             Some(Reason::CreateFailed) => {
-                vec!["Fix the quota, admission policy or field that rejected the Job.".to_owned(), admission()]
+                vec![say("Fix the quota, admission policy or field that rejected the Job."), admission]
             }
             Some(Reason::NameTaken) if run.outcome == Outcome::Waiting => {
-                let job = job_name(&self.cronjob.key.name, run.scheduled_time);
-                vec![format!("If that Job is not needed: {}", self.kubectl("delete job", &job))]
+                vec![suggest("If that Job is not needed", self.kubectl("delete job", &job))]
             }
             Some(Reason::Deadline) => {
-                vec![controller(), "Raise the starting deadline if a late run is better than none.".to_owned()]
+                vec![controller, say("Raise the starting deadline if a late run is better than none.")]
             }
-            Some(Reason::Superseded) => {
-                vec![controller(), format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")]
-            }
-            None if run.job.is_none() && (health == Health::Overdue || run.outcome == Outcome::Skipped) => {
-                vec![controller(), admission()]
-            }
-            None if run.outcome == Outcome::Unknown => vec![format!(
+            Some(Reason::Superseded) => vec![
+                controller,
+                say(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
+            ],
+            None if run.outcome == Outcome::Unknown => vec![say(format!(
                 "Search your logs for {}. Higher Job history limits and a longer TTL keep more runs visible.",
-                run.job.as_deref().unwrap_or(&job_name(&self.cronjob.key.name, run.scheduled_time))
-            )],
+                run.job.as_deref().unwrap_or(&job)
+            ))],
+            None if run.job.is_none() && (health == Health::Overdue || run.outcome == Outcome::Skipped) => {
+                vec![controller, admission]
+            }
             _ => Vec::new(),
         }
     }
 
-    fn for_blocker(&self, run: &Run) -> Vec<String> {
+    fn for_blocker(&self, run: &Run) -> Vec<Advice> {
         let mut advice = Vec::new();
         if let Some(job) =
             run.blocked_by.as_deref().and_then(|name| self.subject.job(name)).filter(|job| job.finish.is_none())
         {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
             let problem = job.condition.as_deref().cloned().or_else(|| self.evidence.problem_of(job));
-            advice.extend(problem.map(|(_, message)| format!("Fix what holds up the active Job. {message}")));
-            advice.push(format!(
-                "If that Job is stuck (active for {age}): {}",
-                self.kubectl("delete job", &job.key.name)
+            advice.extend(problem.map(|(_, message)| say(format!("Fix what holds up the active Job. {message}"))));
+            advice.push(suggest(
+                format!("If that Job is stuck (active for {age})"),
+                self.kubectl("delete job", &job.key.name),
             ));
         }
         advice.push(match self.subject.cronjob.flavor {
             Flavor::Kubernetes => {
-                "Limit how long a Job can block with spec.jobTemplate.spec.activeDeadlineSeconds.".to_owned()
+                say("Limit how long a Job can block with spec.jobTemplate.spec.activeDeadlineSeconds.")
             }
-            Flavor::Volcano => format!("Limit how long a Job can block with the annotation {PREFIX}max-duration."),
+            Flavor::Volcano => say(format!("Limit how long a Job can block with the annotation {PREFIX}max-duration.")),
         });
         advice
     }
 
-    fn for_job(&self, run: &Run) -> Option<String> {
+    fn for_job(&self, run: &Run) -> Option<Advice> {
         let job = run.job.as_deref().and_then(|name| self.subject.job(name));
         Some(match (run.outcome, job) {
-            (Outcome::TimedOut, _) => format!("If the Job needs more time, raise {PREFIX}max-duration."),
-            (Outcome::Replaced, _) => {
-                "If Jobs must finish, use concurrencyPolicy Forbid or a longer interval.".to_owned()
-            }
+            (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
+            (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
             (Outcome::Running, Some(job)) if run.reason.is_some() => {
-                format!("Inspect the Job: {}", self.kubectl("describe job", &job.key.name))
+                suggest("Inspect the Job", self.kubectl("describe job", &job.key.name))
             }
             (Outcome::Failed | Outcome::Running, Some(job)) => {
-                format!("Read its logs: {} --job {}", self.command("logs"), job.key.name)
+                suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
             (Outcome::Failed, None) if self.subject.jobs.is_some() => {
-                "The Job is deleted. A higher failedJobsHistoryLimit and a longer TTL keep failed Jobs.".to_owned()
+                say("The Job is deleted. A higher failedJobsHistoryLimit and a longer TTL keep failed Jobs.")
             }
             _ => return None,
         })
     }
 
-    fn repeat(&self, run: &Run) -> String {
-        if self.subject.cronjob.controller != Controller::Ours || run.request.is_some() || run.through.is_none() {
-            return format!("To run it now: {}", self.command("trigger"));
+    fn repeat(&self, run: &Run) -> Advice {
+        // The advice must not lead to a second manual run by someone else.
+        let makes_up = |other: &&Run| {
+            other.request.is_some()
+                && other.scheduled_time >= run.last_time()
+                && matches!(other.outcome, Outcome::Running | Outcome::Succeeded)
+        };
+        if let Some(Run { job: Some(job), outcome, .. }) = self.recorded.iter().find(makes_up) {
+            return say(format!("It has been run on request since: Job {job} ({outcome})."));
+        }
+        if self.subject.cronjob.controller != Controller::Ours || run.through.is_none() {
+            return suggest("To run it now", self.command("trigger"));
         }
         let [from, to] = [run.scheduled_time, run.last_time()].map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
-        format!("To make up for these runs: {} --from {from} --to {to}", self.command("backfill"))
+        suggest("To make up for these runs", format!("{} --from {from} --to {to}", self.command("backfill")))
     }
 
     fn command(&self, verb: &str) -> String {

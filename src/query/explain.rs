@@ -58,7 +58,7 @@ impl Subject {
         }
         if cronjob.spec.time_zone.is_none() && !cronjob.spec.schedule.contains("TZ") {
             let zone = as_of.local.name();
-            notes.push(format!("spec.timeZone is not set; {zone} is assumed (--controller-time-zone)."));
+            notes.push(format!("spec.timeZone is not set; {zone} is assumed (--default-time-zone)."));
         }
         let unread =
             [("Jobs", self.jobs.is_none()), ("calendar", policy.calendar.is_some() && self.calendar.is_none())];

@@ -23,7 +23,7 @@ pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
 pub(crate) use read::read_subjects;
 pub(crate) use record::{CronJobRecord, JobRecord};
-pub(crate) use view::{Controller, Explanation, Health, Outcome, Run, Source, Summary};
+pub(crate) use view::{Advice, Controller, Explanation, Health, Outcome, Run, Source, Summary};
 
 #[cfg(test)]
 mod tests;

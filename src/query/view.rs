@@ -113,9 +113,16 @@ pub(crate) struct Explanation {
     /// The newest other run that failed or was missed, unless a time was asked for.
     pub(crate) last_problem: Option<Run>,
     /// What to do.
-    pub(crate) advice: Vec<String>,
+    pub(crate) advice: Vec<Advice>,
     /// What is assumed or unknown.
     pub(crate) notes: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Advice {
+    pub(crate) text: String,
+    /// It contains only names that the API server has validated, so it is safe to paste.
+    pub(crate) command: Option<String>,
 }
 
 impl Run {

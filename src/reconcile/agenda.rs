@@ -149,6 +149,15 @@ impl Agenda {
         })
     }
 
+    /// Whether both have the same schedule and exclusions.
+    pub(super) fn has_rules_of(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|agenda| {
+            let policy = agenda.policy.as_ref().map(|it| (it.pause_until, it.not_before, it.not_after, &it.exclude));
+            (&agenda.times, agenda.local, policy, &agenda.calendar)
+        });
+        own == others
+    }
+
     /// The run to start now. Nothing starts while the newest pending run is excluded.
     pub(crate) fn candidate(&self) -> Option<WallTime> {
         let newest = self.due().ok()?.newest.filter(|newest| self.exclusion(*newest).is_none())?;

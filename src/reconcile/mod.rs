@@ -22,6 +22,7 @@ mod guard_tests;
 mod health;
 mod journal;
 mod ledger;
+mod load;
 mod memory;
 mod profile;
 #[cfg(test)]
@@ -42,6 +43,7 @@ pub use cache::JobCache;
 pub use call::{Answer, Call, Next, Outcome, Retry, StepError};
 pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
+pub(crate) use load::starts_per_minute;
 pub use memory::Memory;
 pub(crate) use request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
 pub use rules::Rule;

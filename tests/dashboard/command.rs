@@ -35,7 +35,7 @@ async fn flags_select_what_is_shown() {
     let cluster = Cluster::start().await;
     for (flags, names, shown) in [
         (&["-A", "-l", "tier in (gold)"][..], "report backup", "all namespaces · tier in (gold)"),
-        (&["-n", "ml", "--api=volcano", "--controller-time-zone=Asia/Tokyo"], "train", "<small>Asia/Tokyo"),
+        (&["-n", "ml", "--api=volcano", "--default-time-zone=Asia/Tokyo"], "train", "<small>Asia/Tokyo"),
         (&[], "", "None found in namespace default"),
     ] {
         let served = cluster.dashboard(flags).synced().await;

@@ -6,7 +6,7 @@ use super::output::{self, Format, plain};
 use super::session::CommonArgs;
 use super::when::{Direction, When};
 use crate::cli::terminal::{self, TableCell};
-use crate::query::{Evidence, Explanation, Outcome, Run, Source, text};
+use crate::query::{Advice, Evidence, Explanation, Outcome, Run, Source, text};
 
 #[derive(Debug, Args)]
 #[command(
@@ -38,7 +38,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     let Explanation { cron_job: summary, run, last_problem, advice, mut notes } = explanation;
-    if !cluster_flags.is_empty() && !advice.is_empty() {
+    if !cluster_flags.is_empty() && advice.iter().any(|it| it.command.is_some()) {
         notes.insert(0, format!("Repeat your {} in the commands above.", cluster_flags.join(" and ")));
     }
     let time = |at| format!("{} ({})", text::time(at, zone), text::relative(at, now));
@@ -59,7 +59,8 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     fields.add("", [""]);
     fields.add("Run", [run.as_ref().map_or_else(|| "none so far".to_owned(), times)]);
     run.iter().for_each(|run| fields.add_run(run));
-    fields.add("What to do", advice);
+    let line = |Advice { text, command }| command.into_iter().fold(text, |text, command| format!("{text}: {command}"));
+    fields.add("What to do", advice.into_iter().map(line));
     let problem = |run: Run| [Some(format!("{}: {}", run.outcome, times(&run))), run.message];
     fields.add("Last problem", last_problem.into_iter().flat_map(problem).flatten());
     fields.add("Notes", notes);

@@ -81,7 +81,7 @@ pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
             session.report.error(format!("{source}: {error:#}"));
         }
     };
-    stream::iter(logs).for_each_concurrent((!args.follow).then_some(1), |log| print(log)).await;
+    stream::iter(logs).for_each_concurrent((!args.follow).then_some(1), &print).await;
     session.report.finish()
 }
 

@@ -18,7 +18,7 @@ pub(super) struct CommonArgs {
     time_zone: Option<Zone>,
     /// The zone in which the controller runs CronJobs without spec.timeZone.
     #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = parse_zone)]
-    controller_time_zone: Zone,
+    default_time_zone: Zone,
     #[command(flatten)]
     pub(super) connection: Connection,
 }
@@ -36,7 +36,7 @@ impl CommonArgs {
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<Session> {
         let (client, scope) = self.connection.connect(write).await?;
         let now = client.server_time(Clock::system().wall()).await?;
-        let as_of = AsOf { now, local: self.controller_time_zone };
+        let as_of = AsOf { now, local: self.default_time_zone };
         Ok(Session { client, scope, report: Terminal::default(), as_of, time_zone: self.time_zone })
     }
 }
