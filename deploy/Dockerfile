@@ -15,14 +15,14 @@ RUN if [ "$BUILDARCH" != "$TARGETARCH" ]; then \
       esac \
       && apt-get update && apt-get install -y --no-install-recommends $packages && rm -rf /var/lib/apt/lists/*; \
     fi
-COPY Cargo.toml Cargo.lock ./
+COPY *.toml Cargo.lock build.rs ./
 COPY src src
 COPY benches benches
 COPY tests tests
 COPY deploy/static-build deploy/static-build
 # Cargo tells by the times of files what is fresh, COPY keeps them, and the cache may hold a newer build of another commit.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,id=target-$TARGETARCH,sharing=locked \
-    find Cargo.toml src -type f -exec touch {} + && cp "$(deploy/static-build "$TARGETARCH")" /cronjob-controller
+    find ./*.toml build.rs src -type f -exec touch {} + && cp "$(deploy/static-build "$TARGETARCH")" /cronjob-controller
 
 # Without a passwd file: the user is a number.
 FROM scratch

@@ -2,7 +2,6 @@
 
 use std::fs::OpenOptions;
 use std::io::{self, Read};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 /// Most bytes of a file: far more than any configuration or chain of certificates has.
@@ -13,8 +12,11 @@ pub const MOST_BYTES: u64 = 1024 * 1024;
 /// # Errors
 /// It cannot be read, is no regular file (a pipe, a device, a folder), or holds more than [`MOST_BYTES`].
 pub fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
+    let mut options = OpenOptions::new();
     // Else the opening of a pipe waits for somebody who writes; reading regular files is the same with it.
-    let file = OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, libc::O_NONBLOCK);
+    let file = options.read(true).open(path)?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file"));
     }

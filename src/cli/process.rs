@@ -2,16 +2,23 @@
 
 use rand::TryRng;
 use rand::rngs::SysRng;
+#[cfg(unix)]
 use tokio::signal::unix::{SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::{ctrl_break, ctrl_c};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// A token that SIGTERM or SIGINT cancels. A second signal ends the process at once with code 1, for those who cannot wait.
+/// On Windows, the signals are Ctrl-Break and Ctrl-C.
 ///
 /// # Errors
 /// The system does not let us hear signals. Call it on a runtime.
 pub(super) fn stop_on_signals() -> std::io::Result<CancellationToken> {
+    #[cfg(unix)]
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    #[cfg(windows)]
+    let (mut terminate, mut interrupt) = (ctrl_break()?, ctrl_c()?);
     let stop = CancellationToken::new();
     let told = stop.clone();
     TaskTracker::new().spawn(async move {

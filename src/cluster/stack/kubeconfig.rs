@@ -37,7 +37,9 @@ impl ConfigSource<'_> {
     /// # Errors
     /// [`StackError::Kubeconfig`], [`StackError::NoCluster`] or [`StackError::Proxy`].
     pub(crate) fn load(self) -> Result<Config, StackError> {
-        self.load_in(&|name| std::env::var_os(name), std::env::home_dir(), Config::incluster().ok())
+        let variables: Variables<'_> = &|name| std::env::var_os(name);
+        let home = if cfg!(windows) { windows_home(variables) } else { None };
+        self.load_in(variables, home.or_else(std::env::home_dir), Config::incluster().ok())
     }
 
     fn load_in(
@@ -77,7 +79,7 @@ impl ConfigSource<'_> {
         match (self.kubeconfig, variables("KUBECONFIG").filter(|list| !list.is_empty())) {
             (Some(path), _) => vec![path.to_owned()],
             (None, Some(list)) => std::env::split_paths(&list).filter(|path| !path.as_os_str().is_empty()).collect(),
-            (None, None) => home.iter().map(|home| home.join(".kube").join("config")).collect(),
+            (None, None) => home.iter().map(|home| default_file(home)).collect(),
         }
     }
 
@@ -125,6 +127,18 @@ impl ConfigSource<'_> {
         }
         Ok(config)
     }
+}
+
+fn default_file(home: &Path) -> PathBuf {
+    home.join(".kube").join("config")
+}
+
+/// The first home directory that has a kubeconfig, in kubectl's order. Any other could select a different cluster.
+fn windows_home(variables: Variables<'_>) -> Option<PathBuf> {
+    let value = |name| variables(name).filter(|value| !value.is_empty());
+    let on_drive = ["HOMEDRIVE", "HOMEPATH"].into_iter().map(value).collect();
+    let homes = [value("HOME"), on_drive, value("USERPROFILE")];
+    homes.into_iter().flatten().map(PathBuf::from).find(|home| default_file(home).exists())
 }
 
 fn config_of(mut cluster: Cluster, mut user: AuthInfo) -> Result<Config, BoxError> {
@@ -216,6 +230,23 @@ contexts: [{name: a, context: {cluster: a}}, {name: b, context: {cluster: b}}]";
 
     fn context(name: &str) -> ConfigSource<'_> {
         ConfigSource { context: Some(name), prefer_service_account: true, ..ConfigSource::default() }
+    }
+
+    #[test]
+    fn on_windows_the_first_home_with_a_kubeconfig_wins() {
+        let drive = tempfile::tempdir().unwrap();
+        let variables = |name: &str| match name {
+            "HOMEDRIVE" => Some(drive.path().into()),
+            "HOMEPATH" => Some("/HOMEPATH".into()),
+            name => Some(drive.path().join(name).into()),
+        };
+        assert_eq!(windows_home(&variables), None);
+        for name in ["USERPROFILE", "HOMEPATH", "HOME"] {
+            let home = drive.path().join(name);
+            std::fs::create_dir_all(home.join(".kube")).unwrap();
+            std::fs::write(home.join(".kube/config"), "").unwrap();
+            assert_eq!(windows_home(&variables), Some(home));
+        }
     }
 
     #[test]

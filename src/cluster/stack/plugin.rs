@@ -70,6 +70,9 @@ fn command(program: &str, exec: &ExecConfig) -> Result<Command, BoxError> {
         info["spec"]["cluster"] = serde_json::to_value(&exec.cluster)?;
     }
     let inherit_if = |inherit| if inherit { Stdio::inherit() } else { Stdio::null() };
+    // `Command` tries only `.exe`. kubectl tries all of PATHEXT, and plugins are often `.cmd` wrappers.
+    #[cfg(windows)]
+    let program = which::which(program).unwrap_or_else(|_| program.into());
     let mut command = Command::new(program);
     command
         .args(exec.args.iter().flatten())
