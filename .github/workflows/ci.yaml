@@ -3,6 +3,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 jobs:
@@ -34,3 +35,15 @@ jobs:
           cache: false
       - run: go install sigs.k8s.io/kind@v0.33.0
       - run: .ci/kind
+  smoke:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {runner: macos-15, target: aarch64-apple-darwin}
+          - {runner: windows-2025, target: x86_64-pc-windows-msvc}
+    uses: ./.github/workflows/binaries.yaml
+    with:
+      runner: ${{ matrix.runner }}
+      target: ${{ matrix.target }}
+      profile: dev
