@@ -14,6 +14,9 @@ use crate::model::{ApiFailure, Flavor, Uid};
 
 const CONCURRENCY: usize = 8;
 
+/// An owner reference holds only within its namespace.
+type JobsByOwner = FxHashMap<(Arc<str>, Uid), Vec<Arc<JobRecord>>>;
+
 /// Sorted by namespace and name. Each name in `selection` must match exactly one CronJob.
 async fn read_cronjobs(
     client: &Client,
@@ -67,7 +70,9 @@ pub(crate) async fn read_subjects(
     });
     let calendars: BTreeMap<_, _> = calendars.buffered(CONCURRENCY).collect().await;
     let subject = |cronjob: Arc<CronJobRecord>| Subject {
-        jobs: jobs.get_mut(&collection(&cronjob)).map(|by_owner| by_owner.remove(&cronjob.uid).unwrap_or_default()),
+        jobs: jobs
+            .get_mut(&collection(&cronjob))
+            .map(|by_owner| by_owner.remove(&(cronjob.key.namespace.clone(), cronjob.uid.clone())).unwrap_or_default()),
         calendar: cronjob.calendar().and_then(|key| calendars.get(&key)?.clone()),
         cronjob,
     };
@@ -139,16 +144,12 @@ impl Reader<'_> {
         Ok(found)
     }
 
-    async fn jobs(
-        &self,
-        flavor: Flavor,
-        namespace: Option<&str>,
-    ) -> Result<FxHashMap<Uid, Vec<Arc<JobRecord>>>, ApiFailure> {
-        let mut by_owner = FxHashMap::<_, Vec<_>>::default();
+    async fn jobs(&self, flavor: Flavor, namespace: Option<&str>) -> Result<JobsByOwner, ApiFailure> {
+        let mut by_owner = JobsByOwner::default();
         let visit = |text: &str| match JobRecord::decode(flavor, text) {
             Ok(job) => {
                 if let Some(owner) = &job.controller {
-                    by_owner.entry(owner.uid.clone()).or_default().push(Arc::new(job));
+                    by_owner.entry((job.key.namespace.clone(), owner.uid.clone())).or_default().push(Arc::new(job));
                 }
             }
             Err(error) => self.report.warning(error.told()),
