@@ -47,6 +47,10 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
             }
             Some(hint) if hint.starts_with('`') => format!("{hint} here; use the annotation {PREFIX}schedules"),
             Some(hint) => hint.to_owned(),
+            None if schedule.starts_with('@') => {
+                "write @hourly, @daily, @weekly, @monthly, @yearly, or @every with h, m or s, as in `@every 24h`"
+                    .to_owned()
+            }
             None => {
                 "write minute (0-59), hour (0-23), day of month (1-31), month (1-12) and day of week (0-6)".to_owned()
             }

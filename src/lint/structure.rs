@@ -123,14 +123,27 @@ pub(super) fn check_duplicates(check: &mut Check<'_>) {
     }
 }
 
+fn is_label(part: &str) -> bool {
+    !part.is_empty() && part.trim_matches('-') == part && part.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'))
+}
+
+/// The names of a Pod template's containers and volumes.
+fn check_part_names(check: &mut Check<'_>, template: &str) {
+    for list in ["containers", "initContainers", "volumes"] {
+        for field in check.items(&format!("{template}.spec.{list}")).into_iter().map(|item| item + ".name") {
+            if let Some(name) =
+                check.get(&field).as_str().filter(|it| !it.is_empty() && (!is_label(it) || it.len() > 63))
+            {
+                let fix = "use up to 63 lowercase letters and digits, with `-` between them";
+                check.report(Rule::InvalidName, &field, format!("{name:?} is not a DNS label"), fix);
+            }
+        }
+    }
+}
+
 pub(super) fn check_name(check: &mut Check<'_>) {
     const FIELD: &str = "metadata.name";
     let Some(name) = check.get(FIELD).as_str().filter(|name| !name.is_empty()) else { return };
-    let is_label = |part: &str| {
-        !part.is_empty()
-            && part.trim_matches('-') == part
-            && part.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'))
-    };
     if !name.split('.').all(is_label) {
         let fix = "use lowercase letters and digits, with `-` or `.` between them";
         check.report(Rule::InvalidName, FIELD, format!("{name:?} is not a DNS name"), fix);
@@ -159,6 +172,7 @@ pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[O
         Flavor::Volcano => (format!("{JOB_SPEC}.tasks"), "add a task with a Pod template"),
     });
     for template in pod_templates(check, flavor) {
+        check_part_names(check, &template);
         let containers = format!("{template}.spec.containers");
         for container in check.items(&containers) {
             required

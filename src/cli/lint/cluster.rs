@@ -39,7 +39,7 @@ async fn read_cronjobs(
             let add = |item: &Value| input.found.cronjobs.push(cronjob(api.api_version, item));
             let path = api.cronjobs_path(namespace.as_deref());
             let listed = client.list(&path, checked.selector.as_deref().unwrap_or_default(), add).await;
-            input.failures.extend(listed.err().as_ref().map(with_causes));
+            input.failures.extend(listed.err().map(|error| with_causes(&error) + "; -n and --api narrow the check"));
         }
     }
     Ok(client)

@@ -86,6 +86,8 @@ fn invalid() -> Vec<(String, &'static str, &'static str)> {
     vec![
         (with("schedule", "timezone: UTC"), "unknown-field", "rename it to timeZone"),
         (with("schedule", "startingDeadline: 60"), "unknown-field", "rename it to startingDeadlineSeconds"),
+        (CRONJOB.replace("main", "my_main"), "invalid-name", "not a DNS label"),
+        (scheduled("@every 1d"), "invalid-schedule", "@every 24h"),
         (with("image", "comand: [a]"), "unknown-field", "rename it to command"),
         (with("schedule", "backoffLimit: 1"), "unknown-field", "to spec.jobTemplate.spec.backoffLimit"),
         (with("template", "concurrencyPolicy: Allow"), "unknown-field", "to spec.concurrencyPolicy"),
