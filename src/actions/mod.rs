@@ -2,6 +2,7 @@
 //!
 //! An annotation that needs our controller is written only after the controller has confirmed a ping.
 
+mod direct;
 mod pause;
 mod ping;
 mod request;

@@ -7,7 +7,7 @@ use super::target::{Target, annotation};
 use crate::api::rfc3339;
 use crate::model::WallTime;
 use crate::policy::PREFIX;
-use crate::query::{Evidence, Outcome, text};
+use crate::query::text;
 
 pub(crate) async fn suspend(target: &mut Target<'_>) -> anyhow::Result<()> {
     if target.subject.cronjob.spec.suspend {
@@ -16,21 +16,33 @@ pub(crate) async fn suspend(target: &mut Target<'_>) -> anyhow::Result<()> {
     }
     target.patch(json!({"spec": {"suspend": true}})).await?;
     target.announce("suspended until you resume it");
-    warn_of_active_jobs(target);
+    warn_of_remaining_runs(target);
     Ok(())
 }
 
-pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime) -> anyhow::Result<()> {
+/// `is_named`: the user chose this very CronJob, so the pause replaces its suspension or its longer pause.
+pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_named: bool) -> anyhow::Result<()> {
     let zone = target.subject.zone(target.as_of);
     let shown = text::time(until, zone);
     ensure!(until > target.as_of.now, "--until: {shown} has passed");
+    let cronjob = target.cronjob();
+    let longer = cronjob.policy().pause_until.map(|old| old.resolve(zone)).filter(|old| *old > until);
+    let longer = longer.map(|old| format!("paused until {}", text::time(old, zone)));
+    let before = cronjob.spec.suspend.then(|| "suspended".to_owned()).or(longer);
     target.require_controller("Without --until, pause works with any controller").await?;
-    target.patch(annotation("pause-until", Some(&rfc3339(until, zone.offset_s(until))))).await?;
-    target.announce(&format!("paused until {shown}{}", next_run(target)));
-    if target.subject.cronjob.spec.suspend {
-        target.warn("it is also suspended, which does not end at that time; resume it and pause it again");
+    if let Some(before) = before.as_ref().filter(|_| !is_named) {
+        target.announce(&format!("stays {before}; name it to change that"));
+        return Ok(());
     }
-    warn_of_active_jobs(target);
+    let mut patch = annotation("pause-until", Some(&rfc3339(until, zone.offset_s(until))));
+    if cronjob.spec.suspend {
+        // In the same patch, so that no missed run starts in between.
+        patch["spec"]["suspend"] = false.into();
+    }
+    target.patch(patch).await?;
+    let before = before.map(|before| format!(" (was {before})")).unwrap_or_default();
+    target.announce(&format!("paused until {shown}{before}{}", next_run(target)));
+    warn_of_remaining_runs(target);
     Ok(())
 }
 
@@ -54,10 +66,8 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     }
     target.patch(patch).await?;
     target.announce(&format!("resumed{}", next_run(target)));
-    let runs = target.subject.runs(target.as_of, &Evidence::default());
-    if let Some(run) = runs.iter().rfind(|run| run.outcome == Outcome::Waiting) {
-        let at = text::time(run.scheduled_time, target.subject.zone(target.as_of));
-        target.warn(&format!("the run scheduled for {at} is still due and starts as soon as it can"));
+    if let Some(at) = target.startable_run() {
+        target.warn(&format!("the run scheduled for {at} is still due and starts now"));
     }
     Ok(())
 }
@@ -67,7 +77,10 @@ fn next_run(target: &Target<'_>) -> String {
     next.map(|at| format!("; next run {}", text::time(at, target.subject.zone(target.as_of)))).unwrap_or_default()
 }
 
-fn warn_of_active_jobs(target: &Target<'_>) {
+fn warn_of_remaining_runs(target: &Target<'_>) {
+    for request in target.subject.cronjob.open_requests() {
+        target.warn(&format!("a request goes on starting runs. To stop it: {}", target.stop_command(&request.id)));
+    }
     let names: Vec<_> = target.subject.cronjob.status.active.iter().map(|job| &*job.name).collect();
     if !names.is_empty() {
         target.warn(&format!("active Jobs keep running: {}", names.join(", ")));

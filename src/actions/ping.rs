@@ -1,13 +1,15 @@
 //! Asks whether our controller reconciles a CronJob.
 //!
-//! The Lease cannot tell: most users may not read it, and it does not say which CronJobs its holder selects.
+//! The Lease can only rule it out: most users may not read it, and it does not say which CronJobs its holder selects.
 
 use std::time::Duration;
 
 use anyhow::bail;
+use serde_json::Value;
 
 use super::target::{Target, annotation};
-use crate::query::Controller;
+use crate::client::{Client, encoded};
+use crate::query::{Controller, FIELD_MANAGER};
 
 /// For a CronJob that shows signs of our controller. It covers a failover.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
@@ -24,6 +26,9 @@ impl Target<'_> {
             }
             return Ok(before.controller != Controller::Other);
         }
+        if self.is_ruled_out().await? {
+            return Ok(false);
+        }
         self.patch(annotation("ping", Some(self.token))).await?;
         let patience = if before.controller == Controller::Ours { PATIENCE } else { SHORT_PATIENCE };
         // Any new value will do, since another command may have overwritten the annotation.
@@ -33,15 +38,44 @@ impl Target<'_> {
         confirmed
     }
 
+    /// Whether reading alone shows that our controller is not at work.
+    async fn is_ruled_out(&mut self) -> anyhow::Result<bool> {
+        let before = self.cronjob();
+        if before.controller == Controller::Other && *self.has_no_lease.get_or_init(|| has_no_lease(self.client)).await
+        {
+            return Ok(true);
+        }
+        if before.controller == Controller::Ours || self.startable_run().is_none() {
+            return Ok(false);
+        }
+        // Ours starts or records a due run at once. The built-in one can leave it, after an edit of the schedule, until
+        // the next write. That must not be the ping.
+        Ok(!self.poll(SHORT_PATIENCE, |live| live.controller == Controller::Ours).await?)
+    }
+
     /// Fails unless the controller confirms a ping. `alternative` says what works without it.
     pub(super) async fn require_controller(&mut self, alternative: &str) -> anyhow::Result<()> {
         if self.ping().await? {
             return Ok(());
         }
         let why = match self.subject.cronjob.controller {
-            Controller::Ours => "it is down or overloaded, has released the CronJob, or cannot store the run history",
+            Controller::Ours => "it is down or overloaded, has been removed, or cannot store the run history",
             _ => "it is not installed, not running, or has not adopted the CronJob",
         };
         bail!("this needs cronjob-controller, which does not respond ({why}). Nothing was changed. {alternative}")
     }
+}
+
+/// True if the user may list all Leases and our controller has written none.
+async fn has_no_lease(client: &Client) -> bool {
+    let (query, mut found) = (format!("fieldSelector={}", encoded("metadata.namespace!=kube-node-lease")), false);
+    let visit = |text: &str| {
+        let lease: Value = serde_json::from_str(text).unwrap_or_default();
+        found |= lease["metadata"]["managedFields"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|it| it["manager"] == FIELD_MANAGER);
+    };
+    client.list_text("/apis/coordination.k8s.io/v1/leases", &query, visit).await.is_ok() && !found
 }

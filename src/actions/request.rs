@@ -76,7 +76,7 @@ pub(crate) async fn backfill(
         times.into_iter().for_each(|at| target.report.info(format!("  {}", time(at))));
         return Ok(());
     }
-    target.report.info(format!("To stop it, remove the annotation {PREFIX}run.{}", target.request_id()));
+    target.report.info(format!("To stop it: {}", target.stop_command(&target.request_id())));
     if let Some(job) = super::trigger::blocker(&target.subject, true).filter(|_| !requested.force) {
         target.warn(&format!("the backfill waits while Job {job} is active"));
     }

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use serde_json::{Value, json};
+use tokio::sync::OnceCell;
 
+use crate::api::wire;
 use crate::client::{Client, DryRun, MERGE_PATCH, Report};
 use crate::policy::PREFIX;
-use crate::query::{AsOf, CronJobRecord, Subject};
+use crate::query::{AsOf, CronJobRecord, Evidence, Outcome, Subject, text};
 
 const CONFLICT_RETRIES: usize = 8;
 const FIRST_POLL: Duration = Duration::from_millis(50);
@@ -22,6 +24,8 @@ pub(crate) struct Target<'a> {
     pub(crate) as_of: AsOf,
     /// Unique to the command. It names its request and is the value of its ping.
     pub(crate) token: &'a str,
+    /// Looked up once for all CronJobs of the command.
+    pub(crate) has_no_lease: &'a OnceCell<bool>,
 }
 
 /// A merge patch that sets or removes one of our annotations.
@@ -44,6 +48,22 @@ impl Target<'_> {
 
     pub(super) fn warn(&self, text: &str) {
         self.report.warning(format!("{}: {text}", self.subject.cronjob));
+    }
+
+    /// The scheduled time of the oldest run that is due and that nothing blocks, as text.
+    pub(super) fn startable_run(&self) -> Option<String> {
+        let runs = self.subject.runs(self.as_of, &Evidence::default());
+        let run = runs.iter().rfind(|run| run.outcome == Outcome::Waiting && run.reason.is_none())?;
+        Some(text::time(run.scheduled_time, self.subject.zone(self.as_of)))
+    }
+
+    /// The command that stops a request.
+    pub(super) fn stop_command(&self, id: &str) -> String {
+        let (group, key) = (wire(self.subject.cronjob.flavor).group, &self.subject.cronjob.key);
+        format!(
+            "kubectl annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-{}",
+            key.name, key.namespace, self.client.kubectl_flags
+        )
     }
 
     /// Returns the live object.

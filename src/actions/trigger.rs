@@ -1,13 +1,13 @@
 //! Starts one run now: through our controller, or else by creating its Job.
 
 use anyhow::bail;
-use serde_json::Value;
 
+use super::direct;
 use super::ping::PATIENCE;
 use super::request::Requested;
 use super::target::{POLL, Target};
-use crate::api::{new_job_body, wire};
-use crate::model::{NewJob, Policy};
+use crate::api::wire;
+use crate::model::Policy;
 use crate::policy::requested_job_name;
 use crate::query::{Controller, CronJobRecord, Evidence, Subject};
 
@@ -16,24 +16,26 @@ pub(crate) async fn trigger(target: &mut Target<'_>, requested: &Requested, dire
     let (cronjob, value) = (target.cronjob(), requested.value("now")?);
     let is_direct = match cronjob.controller {
         _ if direct => true,
-        Controller::Other => true,
         // A user who may create Jobs may lack the permission to patch the CronJob.
-        Controller::Unknown => !target.ping().await.unwrap_or(false),
+        Controller::Other | Controller::Unknown => !target.ping().await.unwrap_or(false),
         Controller::Ours => target.require_controller("--direct creates the Job without it").await.map(|()| false)?,
     };
+    if target.subject.jobs.is_some() && !direct {
+        // The ping may have taken seconds.
+        target.subject.reread_jobs(target.client).await?;
+    }
     if let Some(job) = blocker(&target.subject, is_direct).filter(|_| !requested.force) {
         bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
     }
-    let name = requested_job_name(&cronjob.key.name, &target.request_id(), None);
-    if is_direct {
-        create(target, &name, requested).await?;
-        target.warn("the Job is created directly, without cronjob-controller, so a scheduled run can overlap it");
+    let name = if is_direct {
+        direct::create(target, requested).await?
     } else {
         for job in cronjob.status.active.iter().filter(|_| cronjob.spec.policy == Policy::Replace && !requested.force) {
             target.warn(&format!("concurrencyPolicy Replace deletes the active Job {}", job.name));
         }
-        request(target, &value).await?;
-    }
+        request(target, requested, &value).await?;
+        requested_job_name(&cronjob.key.name, &target.request_id(), None)
+    };
     target.report.info(format!("job.{}/{name} created{}", wire(cronjob.flavor).group, target.client.suffix()));
     Ok(name)
 }
@@ -53,7 +55,7 @@ pub(super) fn blocker(subject: &Subject, keeps_jobs: bool) -> Option<&str> {
 }
 
 /// The request is removed in any case, so that a command that has failed starts no run later.
-async fn request(target: &mut Target<'_>, value: &str) -> anyhow::Result<()> {
+async fn request(target: &mut Target<'_>, requested: &Requested, value: &str) -> anyhow::Result<()> {
     target.submit(value).await?;
     if target.is_dry_run() {
         return Ok(());
@@ -76,34 +78,15 @@ async fn request(target: &mut Target<'_>, value: &str) -> anyhow::Result<()> {
     match refusal {
         _ if has_started(&target.subject.cronjob) => Ok(()),
         Some(message) => bail!("{message}"),
+        // The events of a CronJob that fails often are rate limited.
         None => bail!(
-            "the controller has recorded no Job, and the request is {}. Check `history` before you repeat it; \
-             --direct --dry-run=server shows whether the Job is admitted",
-            if removal.is_ok() { "withdrawn" } else { "still open" }
+            "the controller has recorded no Job, and the request is {}. Check `history` before you repeat it{}",
+            if removal.is_ok() { "withdrawn" } else { "still open" },
+            direct::dry_run(target, requested)
+                .await
+                .err()
+                .map(|it| format!(". A dry run of the Job, as you, gives: {it}"))
+                .unwrap_or_default()
         ),
-    }
-}
-
-async fn create(target: &Target<'_>, name: &str, requested: &Requested) -> anyhow::Result<()> {
-    let (cronjob, at) = (target.cronjob(), target.as_of.now);
-    let job = NewJob {
-        cronjob: cronjob.cronjob.clone(),
-        name: name.into(),
-        at,
-        offset_s: target.subject.zone(target.as_of).offset_s(at),
-        finalizer: false,
-        signed: false,
-        request: Some(target.request_id().into()),
-        exposes_time: true,
-        env: requested.env.clone(),
-    };
-    let mut body: Value = serde_json::from_slice(&new_job_body(cronjob.flavor, &job, None))?;
-    // Some clusters require a permission on cronjobs/finalizers for it, which users lack.
-    body["metadata"]["ownerReferences"][0]["blockOwnerDeletion"] = false.into();
-    let path = wire(cronjob.flavor).jobs_path(Some(&cronjob.key.namespace));
-    match target.client.create(&path, body.to_string().into_bytes()).await {
-        // The name is unique to this command, so a Job that exists comes from a retry.
-        Err(failure) if !failure.is_already_exists() => Err(failure.into()),
-        _ => Ok(()),
     }
 }

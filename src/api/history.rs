@@ -51,6 +51,8 @@ struct Record<'a> {
     resume: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ping: Option<u32>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    marked: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     create_error: Option<WireError>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -151,6 +153,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         paused: history.paused.map(Time),
         resume: history.resume,
         ping: history.ping,
+        marked: history.marked,
         create_error: history
             .create_error
             .clone()
@@ -171,6 +174,7 @@ impl Record<'_> {
             paused: self.paused.map(|time| time.0),
             resume: self.resume,
             ping: self.ping,
+            marked: self.marked,
             create_error: self
                 .create_error
                 .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
@@ -275,7 +279,7 @@ mod tests {
         r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
         r#""lastMiss":{"at":"2026-03-01T07:00:00Z","result":"skipped","reason":"CreateFailed"},"#,
         r#""trimmed":"2026-03-01T07:00:00Z","closed":"2026-03-01T06:00:00Z","paused":"2026-03-01T09:00:03Z","#,
-        r#""resume":5,"ping":6,"createError":{"at":"2026-03-01T07:00:00Z","message":"quota"},"#,
+        r#""resume":5,"ping":6,"marked":true,"createError":{"at":"2026-03-01T07:00:00Z","message":"quota"},"#,
         r#""requests":[{"id":"r","hash":3,"backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
         r#""active":["2026-03-01T09:00:00Z"]}],"#,
         r#""runs":[{"at":"2026-03-01T08:00:00Z","request":"r","result":"unknown"},"#,

@@ -106,19 +106,25 @@ impl Connection {
         Ok(context.map_or_else(|| address.to_owned(), |context| format!("{context} ({address})")))
     }
 
-    /// The given flags that select another cluster than the current context's.
-    pub(super) fn cluster_flags(&self) -> Vec<&'static str> {
+    /// The given flags that select the cluster and the user. A URL with a password is not repeated.
+    fn kubectl_flags(&self) -> String {
         let flags = [
-            ("--kubeconfig", self.kubeconfig.is_some()),
-            ("--context", self.context.is_some()),
-            ("--server", self.server.is_some()),
+            ("kubeconfig", self.kubeconfig.as_ref().map(|path| path.display().to_string())),
+            ("context", self.context.clone()),
+            (
+                "server",
+                self.server.as_ref().map(Uri::to_string).map(|url| if url.contains('@') { "URL".into() } else { url }),
+            ),
+            ("as", self.impersonate.clone()),
         ];
-        flags.into_iter().filter_map(|(flag, is_given)| is_given.then_some(flag)).collect()
+        let groups = self.as_group.iter().map(|group| ("as-group", Some(group.clone())));
+        flags.into_iter().chain(groups).filter_map(|(name, value)| Some(quoted_flag(name, &value?))).collect()
     }
 
     /// Without `write`, the client changes nothing.
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, Scope)> {
         let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
+        let kubectl_flags = self.kubectl_flags();
         let mut config = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?;
         config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
         config.auth_info.impersonate_groups =
@@ -132,6 +138,8 @@ impl Connection {
         let client = Client {
             kube: clients.requests,
             streams: clients.watches,
+            host: clients.host,
+            kubectl_flags,
             timeout: self.request_timeout,
             dry_run: match write.map(|write| write.dry_run) {
                 Some(DryRunMode::None) => DryRun::None,
@@ -146,6 +154,11 @@ impl Connection {
         });
         Ok((client, Scope { api, namespaces }))
     }
+}
+
+/// A space and the flag, for a POSIX shell.
+pub(super) fn quoted_flag(name: &str, value: &str) -> String {
+    format!(" --{name}={}", shlex::try_quote(value).unwrap_or_default())
 }
 
 /// The flag that `word` names, if the next word is its value.

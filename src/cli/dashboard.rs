@@ -30,13 +30,12 @@ pub(super) struct DashboardArgs {
 }
 
 pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
-    let (cluster, cluster_flags) = (args.connection.cluster_name()?, args.connection.cluster_flags());
+    let cluster = args.connection.cluster_name()?;
     let (client, scope) = args.connection.connect(None).await?;
     let clock = Clock::system();
     let now = clock.wall();
     let options = Options {
         cluster,
-        cluster_flags,
         skew: client.server_time(now).await? - now,
         client,
         scope,

@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::connection::quoted_flag;
 use super::controller::ControllerArgs;
 use super::logging::LogArgs;
 use super::process::{any_seed, stop_on_signals};
@@ -157,7 +158,7 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
     let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
     start_server(&cluster, listener, &tasks, &closing);
     if !args.server_only {
-        let dashboard = bind_dashboard(&cluster, &args.controller, clock.clone(), seed).await?;
+        let dashboard = bind_dashboard(&cluster, &kubeconfig.path, &args.controller, clock.clone(), seed).await?;
         say(format_args!("Dashboard at {}", dashboard.url()));
         tasks.spawn(dashboard.serve(stop.clone()));
     }
@@ -221,6 +222,7 @@ fn manager(
 
 async fn bind_dashboard(
     cluster: &Sandbox,
+    kubeconfig: &Path,
     controller: &ControllerArgs,
     clock: Clock,
     seed: u64,
@@ -228,6 +230,8 @@ async fn bind_dashboard(
     let client = Client {
         kube: cluster.client(),
         streams: cluster.client(),
+        host: "the sandbox".to_owned(),
+        kubectl_flags: quoted_flag("kubeconfig", &kubeconfig.to_string_lossy()),
         timeout: Duration::from_secs(30),
         dry_run: DryRun::Client,
         field_manager: String::new(),
@@ -235,7 +239,6 @@ async fn bind_dashboard(
     let options = dashboard::Options {
         client,
         cluster: format!("sandbox, {}× speed", clock.speed()),
-        cluster_flags: vec!["--kubeconfig"],
         scope: Scope { api: None, namespaces: vec![None] },
         selector: None,
         skew: TimeDelta::zero(),

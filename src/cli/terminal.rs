@@ -16,12 +16,16 @@ pub(super) type TableCell = (String, Option<AnsiColor>);
 
 /// Writes a document of several lines to standard output. A closed pipe (`| head`) is not an error.
 pub(super) fn print(document: &[u8]) -> io::Result<()> {
-    ignore_closed_pipe(text(&String::from_utf8_lossy(document)))
+    ignore_closed_pipe(io::stdout().write_all(escape::lines(&String::from_utf8_lossy(document)).as_bytes()))
 }
 
-/// Like [`print()`], but a closed pipe is an error.
-pub(super) fn text(text: &str) -> io::Result<()> {
-    io::stdout().write_all(escape::lines(text).as_bytes())
+/// Writes a line of a container's log. A closed pipe is an error.
+pub(super) fn log_line(line: &[u8], raw: bool) -> io::Result<()> {
+    if raw {
+        return io::stdout().write_all(line);
+    }
+    let text = anstream::adapter::strip_str(String::from_utf8_lossy(line).trim_end_matches(['\n', '\r'])).to_string();
+    writeln!(io::stdout().lock(), "{}", escape::lines(&text))
 }
 
 /// Writes aligned columns. Colors appear only on a terminal, subject to `NO_COLOR` and `CLICOLOR_FORCE`.

@@ -36,6 +36,10 @@ pub(crate) struct Client {
     pub(crate) kube: kube::Client,
     /// For watches and logs: it has no time limit on bodies.
     pub(crate) streams: kube::Client,
+    /// The address of the API server, for messages.
+    pub(crate) host: String,
+    /// What a suggested command must end with to reach the same cluster.
+    pub(crate) kubectl_flags: String,
     pub(crate) timeout: Duration,
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,
@@ -72,7 +76,7 @@ impl Client {
         let request = self.kube.send(Request::get("/version").body(Vec::new().into())?);
         let response = tokio::time::timeout(self.timeout, request).await;
         let response =
-            response.map_err(|_elapsed| anyhow!("the API server did not respond within {:?}", self.timeout))?;
+            response.map_err(|_elapsed| anyhow!("{} did not respond within {:?}", self.host, self.timeout))?;
         // Any other failure is left to the next request, which retries and describes it.
         let date =
             response.ok().and_then(|it| DateTime::parse_from_rfc2822(it.headers().get(DATE)?.to_str().ok()?).ok());
@@ -151,6 +155,9 @@ impl Client {
                 Err(failure) if matches!(failure.code, 0 | 429 | 500..) && retries < RETRIES => {
                     retries += 1;
                     tokio::time::sleep(failure.retry_after.unwrap_or(RETRY_DELAY * retries)).await;
+                }
+                Err(failure) if failure.code == 0 => {
+                    return Err(failed(format!("cannot reach {}: {failure}", self.host)));
                 }
                 Err(failure) => return Err(failure),
             }

@@ -21,7 +21,6 @@ struct Detail<'a> {
     explanation: &'a Explanation,
     /// The time that the URL asks about.
     at: Option<WallTime>,
-    cluster_flags: &'a [&'a str],
     awaits_evidence: bool,
     runs: &'a [Run],
     omitted_runs: usize,
@@ -45,7 +44,7 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<Wal
     let evidence = app.evidence.get(&app.options, &subject).await;
     let awaits_evidence = evidence.is_none();
     let evidence = evidence.unwrap_or_default();
-    let explanation = subject.explain(as_of, at, &evidence);
+    let explanation = subject.explain(as_of, at, &evidence).with_flags(&app.options.client.kubectl_flags);
     let runs = subject.runs(as_of, &evidence);
     let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
     let page = Detail {
@@ -53,7 +52,6 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<Wal
         summary: &explanation.cron_job,
         explanation: &explanation,
         at,
-        cluster_flags: &app.options.cluster_flags,
         awaits_evidence,
         runs,
         omitted_runs: omitted.len(),

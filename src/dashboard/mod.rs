@@ -35,8 +35,6 @@ pub(crate) struct Options {
     pub(crate) client: Client,
     /// What the page calls the cluster.
     pub(crate) cluster: String,
-    /// The flags that a command needs to reach this cluster.
-    pub(crate) cluster_flags: Vec<&'static str>,
     pub(crate) scope: Scope,
     /// A label selector for CronJobs.
     pub(crate) selector: Option<String>,

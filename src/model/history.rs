@@ -88,6 +88,8 @@ pub(crate) struct History {
     pub(crate) resume: Option<u32>,
     /// The hash of the last `ping` annotation.
     pub(crate) ping: Option<u32>,
+    /// Written in marked mode, so the built-in controller runs the CronJob once it loses its marks.
+    pub(crate) marked: bool,
     pub(crate) requests: Vec<Progress>,
 }
 
@@ -110,6 +112,7 @@ impl History {
             paused: None,
             resume: None,
             ping: None,
+            marked: false,
             requests: Vec::new(),
         };
         &EMPTY

@@ -35,6 +35,9 @@ impl Analysis<'_> {
             Health::Paused if policy.pause_until.is_none_or(|until| until.resolve(self.zone) <= self.now) => {
                 say(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }
+            Health::Overdue | Health::Missed if self.subject.cronjob.controller != Controller::Ours => {
+                say("If the schedule was edited after that time, the run was never due.")
+            }
             Health::Suspended | Health::Paused => suggest("To let runs start again", self.command("resume")),
             _ if self.cronjob.is_paused_after_failures() => suggest("Fix the failure, then", self.command("resume")),
             _ => return None,

@@ -3,13 +3,17 @@
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
+use super::record::NOT_READY;
 use super::{AsOf, Controller, Evidence, Health, Outcome, Run, Source, Subject, Summary, text};
 use crate::api::wire;
-use crate::model::{Reason, WallTime};
+use crate::model::{Policy, Reason, WallTime};
 use crate::policy::Times;
 
 /// How late a run may be before it is overdue. It covers a failover and a small clock skew.
 pub(super) const GRACE: TimeDelta = TimeDelta::minutes(1);
+
+/// How long a Job may be without a ready Pod. It covers a new node and an image pull.
+const STARTUP: TimeDelta = TimeDelta::minutes(5);
 
 /// Objects may be read well after `now` was taken.
 const AHEAD: TimeDelta = TimeDelta::minutes(30);
@@ -47,6 +51,7 @@ impl Analysis<'_> {
             last_run: last_run.cloned(),
             last_successful_time: cronjob.status.last_successful_time,
             next_run,
+            open_requests: cronjob.open_requests().map(|request| request.id.clone()).collect(),
         }
     }
 
@@ -56,7 +61,10 @@ impl Analysis<'_> {
             .or_else(|| self.invalid().map(|message| (Health::Invalid, message)))
             .or_else(|| self.paused())
             .or_else(|| self.not_starting(unrecorded))
+            .or_else(|| self.not_ready(STARTUP).map(|message| (Health::Blocked, message)))
+            .or_else(|| self.always_replaced())
             .or_else(|| self.last_result())
+            .or_else(|| self.not_ready(GRACE).map(|message| (Health::Unknown, message)))
     }
 
     fn stopped(&self) -> Option<(Health, String)> {
@@ -115,6 +123,37 @@ impl Analysis<'_> {
             ));
         }
         Some((Health::Missed, newest.message.clone()?))
+    }
+
+    /// The oldest Job without a ready Pod, if it is older than `age`.
+    fn not_ready(&self, age: TimeDelta) -> Option<String> {
+        let mut runs = self.recorded.iter().filter(|run| run.reason.as_deref() == Some(NOT_READY));
+        let run = runs.rfind(|run| run.created() + age < self.now)?;
+        Some(format!(
+            "Job {} was created {}. {}",
+            run.job.as_ref()?,
+            text::relative(run.created(), self.now),
+            run.message.as_ref()?
+        ))
+    }
+
+    /// Another controller leaves no trace of the Jobs that it replaces.
+    fn always_replaced(&self) -> Option<(Health, String)> {
+        if self.cronjob.spec.policy != Policy::Replace || self.subject.cronjob.controller == Controller::Ours {
+            return None;
+        }
+        let mut runs = self.scheduled();
+        let running = runs.next().filter(|run| run.outcome == Outcome::Running)?;
+        let known = runs
+            .next()
+            .map(Run::last_time)
+            .max(self.cronjob.status.last_successful_time)
+            .max(self.cronjob.creation_time)?;
+        self.agenda.as_ref().ok()?.times_after(known).nth(1).filter(|second| *second < running.scheduled_time)?;
+        Some((
+            Health::Failing,
+            "Its previous runs show no result; concurrencyPolicy Replace may be deleting them unfinished".to_owned(),
+        ))
     }
 
     fn last_result(&self) -> Option<(Health, String)> {

@@ -101,12 +101,12 @@ fn logs_of(pod: &Pod, containers: &Containers) -> Vec<Log> {
 }
 
 impl Log {
-    /// Passes each line to `visit`, without its line break, until that returns false.
+    /// Passes each line to `visit` until that returns false.
     pub(crate) async fn read(
         &self,
         client: &Client,
         options: &Options,
-        visit: impl Fn(&str) -> bool,
+        visit: impl Fn(&[u8]) -> bool,
     ) -> anyhow::Result<()> {
         let (path, query) = (pod_path(&self.namespace, &self.pod), serde_urlencoded::to_string(options)?);
         let request =
@@ -117,9 +117,7 @@ impl Log {
             other => other.into(),
         })?);
         let mut line = Vec::new();
-        while body.as_mut().take(LONGEST_LINE_BYTES).read_until(b'\n', &mut line).await? > 0
-            && visit(String::from_utf8_lossy(&line).trim_end_matches(['\n', '\r']))
-        {
+        while body.as_mut().take(LONGEST_LINE_BYTES).read_until(b'\n', &mut line).await? > 0 && visit(&line) {
             line.clear();
         }
         Ok(())

@@ -79,6 +79,17 @@ pub(crate) async fn read_subjects(
     Ok(cronjobs.into_iter().map(subject).collect())
 }
 
+impl Subject {
+    pub(crate) async fn reread_jobs(&mut self, client: &Client) -> Result<(), ApiFailure> {
+        let (cronjob, mut jobs) = (&self.cronjob, Vec::new());
+        let is_own = |job: &JobRecord| job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid);
+        let visit = |text: &str| jobs.extend(JobRecord::decode(cronjob.flavor, text).ok().filter(is_own).map(Arc::new));
+        client.list_text(&wire(cronjob.flavor).jobs_path(Some(&cronjob.key.namespace)), "", visit).await?;
+        self.jobs = Some(jobs);
+        Ok(())
+    }
+}
+
 struct Reader<'a> {
     client: &'a Client,
     scope: &'a Scope,

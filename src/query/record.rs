@@ -10,9 +10,13 @@ use serde_json::value::RawValue;
 use super::Controller;
 use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
 use crate::cluster::Cached;
-use crate::model::{Adoption, Finish, Flavor, JobObject, ObjectKey, StoredHistory, Uid, shortened};
+use crate::model::{Adoption, Finish, Flavor, JobObject, ObjectKey, StoredHistory, Uid, WallTime, shortened};
 use crate::policy::CronJobObject;
 
+/// The API server derives it from the controller's User-Agent.
+pub(crate) const FIELD_MANAGER: &str = "cronjob-controller";
+/// The reason of an unfinished Job that has made no progress and has no ready Pod.
+pub(super) const NOT_READY: &str = "NoReadyPod";
 pub(super) const LONGEST_MESSAGE_BYTES: usize = 500;
 
 #[derive(Debug)]
@@ -27,7 +31,7 @@ pub(crate) struct CronJobRecord {
 #[derive(Debug)]
 pub(crate) struct JobRecord {
     object: JobObject,
-    /// The reason and the message, if it has failed or is held.
+    /// The reason and the message, if it has failed, is held or is [`NOT_READY`].
     pub(super) condition: Option<Box<(String, String)>>,
 }
 
@@ -49,6 +53,7 @@ struct ManagedMetadata<'a> {
 struct Manager<'a> {
     #[serde(default)]
     manager: String,
+    time: Option<WallTime>,
     #[serde(borrow)]
     fields_v1: &'a RawValue,
 }
@@ -57,8 +62,7 @@ impl CronJobRecord {
     pub(crate) fn decode(flavor: Flavor, text: &str) -> Result<Self, DecodeError> {
         let object = decode_cronjob_object(text)?;
         let managers = serde_json::from_str(text).map(|it: Managed<'_>| it.metadata.managed_fields).unwrap_or_default();
-        let scheduler = managers.iter().find(|it| it.fields_v1.get().contains("\"f:lastScheduleTime\""));
-        let controller = controller(&object, scheduler.map(|it| &*it.manager));
+        let controller = controller(&object, &managers);
         let owns_suspend = |manager: &Manager<'_>| {
             serde_json::from_str(manager.fields_v1.get()).is_ok_and(|it: Value| it["f:spec"]["f:suspend"].is_object())
         };
@@ -71,12 +75,13 @@ impl CronJobRecord {
     }
 }
 
-/// `scheduler` is the field manager that owns `status.lastScheduleTime`.
-fn controller(cronjob: &CronJobObject, scheduler: Option<&str>) -> Controller {
-    let wrote_since_last_run = cronjob.history.get().next > cronjob.status.last_schedule_time;
-    match scheduler {
-        _ if cronjob.adoption == Adoption::Marked || wrote_since_last_run => Controller::Ours,
-        Some(env!("CARGO_PKG_NAME")) => Controller::Ours,
+fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> Controller {
+    let wrote_since =
+        |other: &Manager<'_>| managers.iter().any(|it| it.manager == FIELD_MANAGER && it.time >= other.time);
+    match managers.iter().find(|it| it.fields_v1.get().contains("\"f:lastScheduleTime\"")) {
+        _ if cronjob.adoption == Adoption::Marked => Controller::Ours,
+        _ if cronjob.history.get().marked => Controller::Other,
+        Some(scheduler) if wrote_since(scheduler) => Controller::Ours,
         Some(_) => Controller::Other,
         None if matches!(cronjob.history, StoredHistory::Valid(_) | StoredHistory::Newer) => Controller::Ours,
         None => Controller::Unknown,
@@ -94,16 +99,24 @@ impl JobRecord {
 fn condition(flavor: Flavor, job: &str) -> Option<(String, String)> {
     #[derive(Deserialize)]
     struct Job {
+        #[serde(default)]
         status: Value,
     }
     let Job { status } = serde_json::from_str(job).ok()?;
     let (condition, kind) = match flavor {
         Flavor::Kubernetes => {
-            let conditions = status["conditions"].as_array()?;
+            let conditions = status["conditions"].as_array().map_or(&[][..], Vec::as_slice);
             let holding = |kind| conditions.iter().find(|it| it["type"] == kind && it["status"] == "True");
-            (["Failed", "FailureTarget", "Suspended"].into_iter().find_map(holding)?, "type")
+            match ["Failed", "FailureTarget", "Suspended"].into_iter().find_map(holding) {
+                Some(condition) => (condition, "type"),
+                None => return not_ready(&status, "active", "ready"),
+            }
         }
-        Flavor::Volcano => (status.get("state").filter(|state| state["phase"] != "Running")?, "phase"),
+        Flavor::Volcano => match status["state"]["phase"].as_str() {
+            None | Some("Pending") => return not_ready(&status, "pending", "running"),
+            Some("Running") => return None,
+            Some(_) => (&status["state"], "phase"),
+        },
     };
     let text = |field: &str| {
         condition[field].as_str().filter(|it| !it.is_empty()).map(|it| shortened(it.to_owned(), LONGEST_MESSAGE_BYTES))
@@ -111,6 +124,13 @@ fn condition(flavor: Flavor, job: &str) -> Option<(String, String)> {
     let kind = text(kind)?;
     let message = text("message").unwrap_or_else(|| format!("The Job is {kind}"));
     Some((text("reason").unwrap_or(kind), message))
+}
+
+/// `existing` and `ready` name the API's counts of Pods.
+fn not_ready(status: &Value, existing: &str, ready: &str) -> Option<(String, String)> {
+    let has = |count: &str| status[count].as_u64() > Some(0);
+    let message = if has(existing) { "None of the Job's Pods is ready" } else { "The Job has no active Pod" };
+    (!has(ready) && !has("succeeded")).then(|| (NOT_READY.to_owned(), message.to_owned()))
 }
 
 impl fmt::Display for CronJobRecord {

@@ -156,9 +156,17 @@ fn of_status(subject: &Subject) -> impl Iterator<Item = Run> {
         Some(run(time_in_name(cronjob, &job.name)?, &job.name, Outcome::Running, "status.active lists the Job"))
     });
     let last = status.last_schedule_time.map(|at| {
-        let (outcome, message) = match status.last_successful_time >= Some(at) {
-            true => (Outcome::Succeeded, "The status shows a success after this time"),
-            false => (Outcome::Unknown, "It started, but the status shows no success since; it may have failed"),
+        let is_of_another_job = subject
+            .jobs
+            .iter()
+            .flatten()
+            .any(|job| job.succeeded && job.completion_time == status.last_successful_time);
+        let (outcome, message) = match status.last_successful_time >= Some(at) && !is_of_another_job {
+            true => (
+                Outcome::Succeeded,
+                "The status shows a success after this time, though a manual run could be its source",
+            ),
+            false => (Outcome::Unknown, "It started, but the status shows no success for it; it may have failed"),
         };
         run(at, &job_name(&cronjob.key.name, at), outcome, message)
     });

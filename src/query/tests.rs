@@ -61,6 +61,7 @@ impl Case {
         let status = end.map(|(kind, end)| {
             json!({"completionTime": at(end), "conditions": [{"type": kind, "status": "True", "message": "Gave up"}]})
         });
+        let status = status.unwrap_or(json!({"active": 1, "ready": 1}));
         if end.is_none() {
             self.cronjob["status"]["active"] = json!([{"name": name}]);
         }
@@ -97,7 +98,20 @@ fn skipped(first: &str, last: &str, reason: &str) -> Value {
 fn health_follows_from_the_newest_runs_and_the_configuration() {
     let succeeded = || Case::built_in().job("08:00", Some(("Complete", "08:05")));
     let forbid = || Case::built_in().spec("concurrencyPolicy", "Forbid").job("08:00", None);
+    let with_status = |status: Value| {
+        let mut case = forbid();
+        case.jobs[0]["status"] = status;
+        case
+    };
+    let replacing = || forbid().spec("concurrencyPolicy", "Replace");
     let cases = [
+        (with_status(json!({"active": 1, "ready": 0})), "08:01", Health::Healthy),
+        (with_status(json!({"active": 1, "ready": 0})), "08:03", Health::Unknown),
+        (with_status(json!({"active": 1, "ready": 0})), "08:06", Health::Blocked),
+        (with_status(json!({})), "08:06", Health::Blocked),
+        (with_status(json!({"conditions": [{"type": "Suspended", "status": "True"}]})), "08:30", Health::Healthy),
+        (replacing(), "08:30", Health::Failing),
+        (replacing().job("07:00", Some(("Complete", "07:05"))), "08:30", Health::Healthy),
         (succeeded(), "09:01", Health::Healthy),
         (succeeded(), "09:02", Health::Overdue),
         (succeeded().spec("schedule", "* * * * *"), "09:00", Health::Overdue),
@@ -146,6 +160,30 @@ fn without_a_history_skips_are_inferred_only_where_a_job_proves_them() {
     ];
     assert_eq!(case.runs("11:30", &Evidence::default()), expected);
     assert_eq!(line(&case.spec("suspend", true).explain("11:30", "01:00").run.unwrap()), "01:00 x1 Unknown - inferred");
+}
+
+#[test]
+fn the_controller_that_wrote_last_is_in_charge_unless_the_cronjob_was_released() {
+    for (ours, expected) in [("07:00", Controller::Other), ("08:10", Controller::Ours)] {
+        let mut case = Case::built_in().history(json!([]));
+        let managers = case.cronjob["metadata"]["managedFields"].as_array_mut().unwrap();
+        managers[0]["time"] = json!(at("08:00"));
+        managers.push(json!({"manager": FIELD_MANAGER, "time": at(ours), "fieldsV1": {}}));
+        assert_eq!(case.subject().cronjob.controller, expected);
+    }
+    let released = Case::ours().annotated("history", r#"{"v":1,"uid":"u","marked":true,"runs":[]}"#);
+    assert_eq!(
+        released.annotated("pause-until", "2027-01-01").subject().starts(as_of("08:30")).next(),
+        Some(at("09:00"))
+    );
+}
+
+#[test]
+fn the_success_of_a_manual_run_is_not_credited_to_a_deleted_job() {
+    let mut case = Case::built_in().job("08:20", Some(("Complete", "08:25")));
+    case.jobs[0]["metadata"]["name"] = "c-20260302".into();
+    case.cronjob["status"]["lastSuccessfulTime"] = json!(at("08:25"));
+    assert_eq!(case.runs("08:30", &Evidence::default()), ["08:20 x1 Succeeded - job", "08:00 x1 Unknown - inferred"]);
 }
 
 #[test]

@@ -103,6 +103,8 @@ pub(crate) struct Summary {
     pub(crate) last_successful_time: Option<WallTime>,
     /// The next start time, with jitter.
     pub(crate) next_run: Option<WallTime>,
+    /// The ids of manual runs and backfills that have runs left to start.
+    pub(crate) open_requests: Vec<Arc<str>>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -123,6 +125,14 @@ pub(crate) struct Advice {
     pub(crate) text: String,
     /// It contains only names that the API server has validated, so it is safe to paste.
     pub(crate) command: Option<String>,
+}
+
+impl Explanation {
+    /// Appends `flags` to each suggested command.
+    pub(crate) fn with_flags(mut self, flags: &str) -> Self {
+        self.advice.iter_mut().filter_map(|advice| advice.command.as_mut()).for_each(|command| command.push_str(flags));
+        self
+    }
 }
 
 impl Run {

@@ -141,11 +141,12 @@ impl Journal {
     }
 
     /// The record to write, unless the API server has recently rejected one.
-    pub(super) fn snapshot(&mut self, next: Option<WallTime>) -> Option<Arc<History>> {
+    pub(super) fn snapshot(&mut self, next: Option<WallTime>, marked: bool) -> Option<Arc<History>> {
         if self.rejected {
             return None;
         }
-        self.edit().next = next;
+        let history = self.edit();
+        (history.next, history.marked) = (next, marked);
         let mut snapshot = self.working.clone()?;
         if snapshot.runs.len() > History::KEPT {
             Arc::make_mut(&mut snapshot).trim(History::KEPT);

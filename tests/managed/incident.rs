@@ -83,7 +83,9 @@ fn run_it_now(plane: &ControlPlane, backup: &str) {
 }
 
 fn pause_until_monday(plane: &ControlPlane, backup: &str) {
-    assert_has(&plane.cron(0, &format!("pause {backup} --until monday")), "paused until Mon");
+    plane.cron(0, &format!("pause {backup}"));
+    assert_has(&plane.cron(0, "pause --all --until monday --dry-run"), "default/backup stays suspended");
+    assert_has(&plane.cron(0, &format!("pause {backup} --until monday")), "00:00 UTC (was suspended)");
     let object = plane.json(&format!("get {backup}"));
     let until = &object["metadata"]["annotations"]["cronjob-controller.dev/pause-until"];
     let until: WallTime = until.as_str().unwrap().parse().unwrap();

@@ -198,6 +198,7 @@ async fn no_run_is_lost_or_repeated_from_install_to_uninstall() {
 
     it.await_runs(first + 2, size - 1).await;
     it.plane.command(0, "release -A --all");
+    assert_eq!(it.plane.cron_column("list allow-kept", "controller"), json!(["other"]));
     println!("Warning events at adoption: {before:?}");
     println!("after {size} runs with a failover: {after_failover:?}");
     println!("after {} more runs: {:?}", size - 1, it.warnings());

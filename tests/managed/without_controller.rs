@@ -29,6 +29,7 @@ async fn the_plugin_works_beside_the_built_in_controllers() {
     }
     plane.create_due("full", &daily(APIS[0], "backup", due), due, 1);
     assert_eq!(verdict(&plane.cron_json("explain backup -A")["run"]), json!(["Waiting", null, "inferred"]));
+    a_run_that_is_still_due_is_not_set_off(&plane);
     let Some(()) = plane.start_controller_manager(TEST, "cronjob,job", &[]) else { return };
     let has_settled = || {
         plane.cron_column("list", "health") == json!(["Healthy", "Failing", "Healthy"])
@@ -40,10 +41,15 @@ async fn the_plugin_works_beside_the_built_in_controllers() {
     let explanation = plane.cron(0, "explain fail");
     assert_has(&explanation, "backoff limit");
     assert_has(&explanation, "no run history");
+    assert_has(
+        &plane.cron(0, "explain fail --as=a;b --as-group=system:masters"),
+        "trigger fail -n default --as='a;b' --as-group=",
+    );
 
     reading_needs_only_the_cronjobs(&plane);
     commands_that_need_our_controller_say_so(&plane);
     trigger_and_pause_need_no_controller(&plane);
+    concurrent_triggers_start_one_job_that_outlasts_its_ttl(&plane);
     output_follows_kubectl(&plane);
     kubectl_completes_commands_flags_and_names(&plane);
 }
@@ -60,11 +66,47 @@ fn reading_needs_only_the_cronjobs(plane: &ControlPlane) {
     assert_has(&plane.cron(1, "pause complete --as=jo"), "cannot patch resource");
 }
 
+/// Returns whether the command wrote to the CronJob `complete` before it gave up.
+fn refuses(plane: &ControlPlane, line: &str) -> bool {
+    let version = || plane.json("get cronjob.batch/complete")["metadata"]["resourceVersion"].take();
+    let before = version();
+    assert_has(&plane.cron(1, line), "this needs cronjob-controller");
+    assert_eq!(plane.annotation_keys("cronjob.batch/complete"), [""; 0]);
+    version() != before
+}
+
+/// As if our controller ran other CronJobs.
+fn with_our_lease(plane: &ControlPlane, check: impl FnOnce()) {
+    let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "any"}, "spec": {"holderIdentity": "a"}});
+    plane.send("create --field-manager=cronjob-controller", &lease);
+    check();
+    plane.ctl("delete lease any");
+}
+
+/// After an edit of the schedule, any write would make the built-in controller start such a run.
+fn a_run_that_is_still_due_is_not_set_off(plane: &ControlPlane) {
+    with_our_lease(plane, || assert!(!refuses(plane, "pause complete --until 2d")));
+    assert_has(&plane.cron(1, "trigger complete"), "is still due");
+}
+
 fn commands_that_need_our_controller_say_so(plane: &ControlPlane) {
     for line in ["pause complete --until 2d", "backfill complete --from 2d"] {
-        assert_has(&plane.cron(1, line), "this needs cronjob-controller");
-        assert_eq!(plane.annotation_keys("cronjob.batch/complete"), [""; 0]);
+        assert!(!refuses(plane, line));
+        with_our_lease(plane, || assert!(refuses(plane, line)));
     }
+}
+
+fn concurrent_triggers_start_one_job_that_outlasts_its_ttl(plane: &ControlPlane) {
+    let mut object = daily(APIS[0], "once", minutes_from_now(-60));
+    object["spec"]["concurrencyPolicy"] = "Forbid".into();
+    object["spec"]["jobTemplate"]["spec"] = json!({"ttlSecondsAfterFinished": 0, "template": pod_template("run")});
+    plane.send("create -n kube-public", &object);
+    let start =
+        |()| plane.kubectl_with_plugin().args("cron trigger once -n kube-public --direct".split(' ')).spawn().unwrap();
+    let mut succeeded = [(); 3].map(start).map(|mut command| command.wait().unwrap().success());
+    succeeded.sort();
+    assert_eq!(succeeded, [false, false, true]);
+    assert_eq!(plane.ctl("get jobs.batch -n kube-public -o jsonpath={.items[*].spec.ttlSecondsAfterFinished}"), "3600");
 }
 
 fn trigger_and_pause_need_no_controller(plane: &ControlPlane) {
@@ -96,6 +138,7 @@ fn output_follows_kubectl(plane: &ControlPlane) {
         list(&[]).replace("Invalid", "INVALID")
     );
     assert_eq!(list(&["CLICOLOR_FORCE", "NO_COLOR"]), list(&[]));
+    assert_eq!(plane.cron(0, "list odd -n full -o name"), "cronjob.batch.volcano.sh/odd\n");
     let yaml: Value = serde_saphyr::from_str(&plane.command(0, "list odd -n full -o yaml")).unwrap();
     assert_eq!(yaml, plane.cron_json("list odd -n full"));
 }

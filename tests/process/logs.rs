@@ -29,6 +29,7 @@ fn the_logs_of_a_run_are_found_by_the_name_of_its_cronjob() {
     assert!(command("trigger c --wait").status.success());
     let logs = command("logs c");
     assert!(logs.status.success() && !logs.stdout.is_empty() && !logs.stdout.starts_with(b"[pod/"), "{logs:?}");
+    assert_eq!(command("logs c --raw").stdout, logs.stdout);
     let all = text(&command("logs c --all-containers --follow").stdout);
     assert!(all.starts_with("[pod/c-m") && all.contains("/one] ") && all.contains("/two] "), "{all}");
     assert!(text(&command("logs c --job other").stderr).contains("it has no Job other"));

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use futures::{StreamExt, stream};
+use tokio::sync::OnceCell;
 
 use super::session::{CommonArgs, Session};
 use super::when::{Direction, When};
@@ -125,9 +126,9 @@ impl ChangeArgs {
         let Session { client, report, as_of, .. } = session;
         let (subjects, token) = (session.subjects(&selection).await?, &format!("{:010x}", any_seed() & 0xff_ffff_ffff));
         ensure!(!subjects.is_empty(), "no CronJob in {} matches", session.scope);
-        let is_single = subjects.len() == 1;
+        let (is_single, has_no_lease) = (subjects.len() == 1, &OnceCell::new());
         let results = stream::iter(subjects).map(async |subject| {
-            let mut target = Target { client, report, subject, as_of: *as_of, token };
+            let mut target = Target { client, report, subject, as_of: *as_of, token, has_no_lease };
             action(session, &mut target).await.with_context(|| target.subject.cronjob.to_string())
         });
         let mut results = results.buffer_unordered(CONCURRENCY);
@@ -161,13 +162,15 @@ pub(super) async fn backfill(BackfillArgs { from, to, request, change }: Backfil
 }
 
 pub(super) async fn pause(PauseArgs { targets, until, change }: PauseArgs) -> anyhow::Result<()> {
+    let selection = targets.selection();
+    let is_named = matches!(selection, Selection::Names(_));
     let action = async |session: &Session, target: &mut Target<'_>| match until
         .map(|until| until.period(session.as_of.now, session.zone(&target.subject), Direction::Future))
     {
-        Some((until, _)) => actions::pause_until(target, until).await,
+        Some((until, _)) => actions::pause_until(target, until, is_named).await,
         None => actions::suspend(target).await,
     };
-    change.apply(targets.selection(), action).await
+    change.apply(selection, action).await
 }
 
 pub(super) async fn resume(ResumeArgs { targets, change }: ResumeArgs) -> anyhow::Result<()> {

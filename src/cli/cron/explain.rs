@@ -27,20 +27,17 @@ pub(in crate::cli) struct ExplainArgs {
 }
 
 pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
-    let cluster_flags = args.common.connection.cluster_flags();
     let session = args.common.connect(None).await?;
     let subject = session.subject(args.name).await?;
     let (evidence, zone, now) =
         (Evidence::read(&session.client, &subject).await, session.zone(&subject), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
-    let explanation = subject.explain_within(session.as_of, period, &evidence);
+    let explanation =
+        subject.explain_within(session.as_of, period, &evidence).with_flags(&session.client.kubectl_flags);
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }
-    let Explanation { cron_job: summary, run, last_problem, advice, mut notes } = explanation;
-    if !cluster_flags.is_empty() && advice.iter().any(|it| it.command.is_some()) {
-        notes.insert(0, format!("Repeat your {} in the commands above.", cluster_flags.join(" and ")));
-    }
+    let Explanation { cron_job: summary, run, last_problem, advice, notes } = explanation;
     let time = |at| format!("{} ({})", text::time(at, zone), text::relative(at, now));
     let times = |run: &Run| match run.through {
         Some(last) => {

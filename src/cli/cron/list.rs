@@ -8,11 +8,12 @@ use serde::Serialize;
 
 use super::output::{self, Column, Format, optional, plain};
 use super::session::{CommonArgs, Session};
+use crate::api::wire;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
-use crate::query::{Summary, text};
+use crate::query::{Controller, CronJobRecord, Subject, Summary, text};
 use crate::schedule::Zone;
 
 /// Where the count of `--within` stops: more than a day has minutes.
@@ -34,7 +35,7 @@ pub(in crate::cli) struct ListArgs {
     #[arg(long)]
     unhealthy: bool,
     /// Output format.
-    #[arg(short, long, value_name = "FORMAT")]
+    #[arg(short, long, value_name = "FORMAT", value_parser = Format::or_name())]
     output: Option<Format>,
     /// Print no table header.
     #[arg(long)]
@@ -58,7 +59,7 @@ struct Row {
     #[serde(skip)]
     zone: Zone,
     #[serde(skip)]
-    is_volcano: bool,
+    flavor: Flavor,
 }
 
 pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
@@ -75,7 +76,7 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         runs_within: within
             .map(|within| subject.starts(as_of).take(MOST_RUNS).take_while(|at| *at - as_of.now <= within).count()),
         zone: session.zone(subject),
-        is_volcano: subject.cronjob.flavor == Flavor::Volcano,
+        flavor: subject.cronjob.flavor,
     });
     let mut rows: Vec<_> = rows
         .filter(|row| row.runs_within != Some(0) && (!args.unhealthy || row.summary.health.is_unhealthy()))
@@ -85,10 +86,34 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         match (subjects.len(), rows.len()) {
             (0, _) => terminal::note(format!("No CronJobs found in {}.", session.scope)),
             (count, 0) => terminal::note(format!("No CronJob in {} matches ({count} checked).", session.scope)),
+            _ if args.output == Some(Format::Name) => terminal::table(
+                rows.iter().map(|row| vec![plain(format!("cronjob.{}/{}", wire(row.flavor).group, row.summary.name))]),
+            )?,
             _ => print(&session, &rows, args.output == Some(Format::Wide), args.unhealthy, !args.no_headers)?,
         }
     }
+    note_uncertain_forecasts(&subjects);
     session.report.finish()
+}
+
+fn note_uncertain_forecasts(subjects: &[Subject]) {
+    let note = |what: &str, applies: fn(&CronJobRecord) -> bool| {
+        let mut cronjobs = subjects.iter().map(|subject| &subject.cronjob).filter(|cronjob| applies(cronjob));
+        match (cronjobs.next(), cronjobs.count()) {
+            (None, _) => {}
+            (Some(first), 0) => terminal::note(format!("{}: {what}", first.key)),
+            (Some(first), others) => terminal::note(format!("{} and {others} more: {what}", first.key)),
+        }
+    };
+    note("policy annotations are assumed to apply, which needs cronjob-controller", |it| {
+        it.policy().is_set && it.controller == Controller::Unknown
+    });
+    note("policy annotations are ignored, because another controller is in charge", |it| {
+        it.policy().is_set && it.controller == Controller::Other
+    });
+    note("a backfill or manual run is open, and starts runs besides the schedule", |it| {
+        it.controller != Controller::Other && it.open_requests().next().is_some()
+    });
 }
 
 fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: bool) -> std::io::Result<()> {
@@ -98,8 +123,8 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
     let columns: [Column<'_, Row>; _] = [
         ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
         ("NAME", true, &|row| plain(&row.summary.name)),
-        ("API", rows.iter().any(|row| row.is_volcano), &|row| {
-            plain(if row.is_volcano { "volcano" } else { "kubernetes" })
+        ("API", rows.iter().any(|row| row.flavor == Flavor::Volcano), &|row| {
+            plain(if row.flavor == Flavor::Volcano { "volcano" } else { "kubernetes" })
         }),
         ("SCHEDULE", true, &|row| plain(shortened(row.summary.schedule.clone(), if wide { 200 } else { 40 }))),
         ("HEALTH", true, &|row| output::health(row.summary.health)),

@@ -49,6 +49,9 @@ pub(in crate::cli) struct LogsArgs {
     /// Begin each line with its time.
     #[arg(long)]
     timestamps: bool,
+    /// Write the bytes unchanged. By default, colors and other control sequences are removed.
+    #[arg(long)]
+    raw: bool,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -76,7 +79,7 @@ pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
     let print = async |log: &Log| {
         let source = format!("pod/{}/{}", log.pod, log.container);
         let prefix = if logs.len() > 1 { format!("[{source}] ") } else { String::new() };
-        let write = |line: &str| terminal::text(&format!("{prefix}{line}\n")).is_ok();
+        let write = |line: &[u8]| terminal::log_line(&[prefix.as_bytes(), line].concat(), args.raw).is_ok();
         if let Err(error) = log.read(&session.client, options, write).await {
             session.report.error(format!("{source}: {error:#}"));
         }

@@ -2,6 +2,7 @@
 
 use anstyle::AnsiColor;
 use clap::ValueEnum;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use serde::Serialize;
 
 use crate::cli::terminal::{self, TableCell};
@@ -12,6 +13,16 @@ pub(super) enum Format {
     Wide,
     Json,
     Yaml,
+    #[value(skip)]
+    Name,
+}
+
+impl Format {
+    /// For a command that lists objects.
+    pub(super) fn or_name() -> impl TypedValueParser<Value = Self> {
+        PossibleValuesParser::new(["wide", "json", "yaml", "name"])
+            .map(|text| Self::from_str(&text, false).unwrap_or(Self::Name))
+    }
 }
 
 /// Prints `data` and returns true if the format is JSON or YAML.
@@ -19,7 +30,7 @@ pub(super) fn print_data(format: Option<Format>, data: &impl Serialize) -> anyho
     let text = match format {
         Some(Format::Json) => serde_json::to_string_pretty(data)? + "\n",
         Some(Format::Yaml) => serde_saphyr::to_string(data)?,
-        Some(Format::Wide) | None => return Ok(false),
+        Some(Format::Wide | Format::Name) | None => return Ok(false),
     };
     terminal::print(text.as_bytes())?;
     Ok(true)

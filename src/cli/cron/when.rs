@@ -62,7 +62,9 @@ fn away(text: &str) -> Option<When> {
         (_, Some(span)) => (span, Some(Direction::Future)),
         _ => (if text == "now" { "0" } else { text }, None),
     };
-    let span = TimeDelta::from_std(parse_duration(span).ok()?).ok().filter(|span| span.num_days() < 50 * 365)?;
+    let weeks = span.strip_suffix('w').and_then(|weeks| weeks.parse::<u8>().ok());
+    let span = weeks.map_or_else(|| span.to_owned(), |weeks| format!("{}d", 7 * u32::from(weeks)));
+    let span = TimeDelta::from_std(parse_duration(&span).ok()?).ok().filter(|span| span.num_days() < 50 * 365)?;
     Some(When::Away(span, direction))
 }
 
@@ -140,6 +142,7 @@ mod tests {
             ("2:15 PM", Future, "Fri 2026-03-27 14:15 +01:00"),
             ("yesterday 02:00", Future, "Thu 2026-03-26 02:00 +01:00"),
             ("90s", Future, "Fri 2026-03-27 10:01:30 +01:00"),
+            ("1w", Past, "Fri 2026-03-20 10:00 +01:00"),
             ("1d ago", Future, "Thu 2026-03-26 10:00 +01:00"),
             ("2026-03-01T02:00", Past, "Sun 2026-03-01 02:00 +01:00"),
             ("2026-03-01 02:00 UTC", Past, "Sun 2026-03-01 03:00 +01:00"),

@@ -82,7 +82,7 @@ impl Reconcile<'_> {
         }
         let next =
             self.valid_timetable().filter(|_| !self.base.spec.suspend).and_then(|timetable| timetable.next_run());
-        self.memory.runs.journal.snapshot(next)
+        self.memory.runs.journal.snapshot(next, self.beside_built_in)
     }
 
     fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {
