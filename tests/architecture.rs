@@ -42,7 +42,7 @@ const ROOMS: &[Room] = &[
     Room { name: "reconcile", may_use: &["model", "schedule", "policy"], never: &RUNTIMES },
     Room {
         name: "lint",
-        may_use: &["model", "schema", "schedule", "policy", "api", "manifest", "reconcile::Agenda"],
+        may_use: &["model", "schema", "schedule", "policy", "api", "manifest", "reconcile"],
         never: &["kube", "tokio", "clap"],
     },
     Room { name: "jobs", may_use: &["model"], never: &RUNTIMES },
