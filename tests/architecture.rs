@@ -74,7 +74,16 @@ const ROOMS: &[Room] = &[
     Room { name: "client", may_use: &["model", "policy", "api", "cluster"], never: &["axum", "clap"] },
     Room {
         name: "query",
-        may_use: &["model", "schedule", "policy", "api", "reconcile", "cluster::Cached", "client"],
+        may_use: &[
+            "model",
+            "schedule",
+            "policy",
+            "api",
+            "reconcile",
+            "cluster::Cached",
+            "cluster::cached_as_target",
+            "client",
+        ],
         never: &["axum", "clap"],
     },
     Room {

@@ -28,6 +28,7 @@ pub use lanes::{Lane, Urgency};
 pub use lease::{Election, ElectionError, Elector, ElectorSetup, LeaderMetrics, Leadership, Lost, Timing};
 pub use limit::Concurrency;
 pub use metrics::{EventMetrics, ReflectorMetrics, RequestMetrics};
+pub(crate) use reflector::cached_as_target;
 pub use reflector::store::Store;
 pub use reflector::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorOptions, Sink};
 pub use reviews::Reviews;

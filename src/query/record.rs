@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::Controller;
 use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
-use crate::cluster::Cached;
+use crate::cluster::{Cached, cached_as_target};
 use crate::model::{Adoption, Finish, Flavor, JobObject, ObjectKey, StoredHistory, Uid, WallTime, shortened};
 use crate::policy::CronJobObject;
 
@@ -139,31 +139,20 @@ impl fmt::Display for CronJobRecord {
     }
 }
 
-macro_rules! wraps {
-    ($($record:ty: $object:ty),*) => {$(
-        impl Deref for $record {
-            type Target = $object;
+impl Deref for CronJobRecord {
+    type Target = CronJobObject;
 
-            fn deref(&self) -> &$object {
-                &self.object
-            }
-        }
-
-        impl Cached for $record {
-            fn key(&self) -> &ObjectKey {
-                &self.key
-            }
-            fn uid(&self) -> &Uid {
-                &self.uid
-            }
-            fn resource_version(&self) -> &str {
-                &self.resource_version
-            }
-            fn owner(&self) -> Option<&Uid> {
-                self.object.owner()
-            }
-        }
-    )*};
+    fn deref(&self) -> &CronJobObject {
+        &self.object
+    }
 }
 
-wraps!(CronJobRecord: CronJobObject, JobRecord: JobObject);
+impl Deref for JobRecord {
+    type Target = JobObject;
+
+    fn deref(&self) -> &JobObject {
+        &self.object
+    }
+}
+
+cached_as_target!(CronJobRecord, JobRecord);

@@ -50,6 +50,7 @@ async fn the_plugin_works_beside_the_built_in_controllers() {
     commands_that_need_our_controller_say_so(&plane);
     trigger_and_pause_need_no_controller(&plane);
     concurrent_triggers_start_one_job_that_outlasts_its_ttl(&plane);
+    assumed_policies_and_open_requests_are_mentioned(&plane);
     output_follows_kubectl(&plane);
     kubectl_completes_commands_flags_and_names(&plane);
 }
@@ -87,6 +88,7 @@ fn with_our_lease(plane: &ControlPlane, check: impl FnOnce()) {
 fn a_run_that_is_still_due_is_not_set_off(plane: &ControlPlane) {
     with_our_lease(plane, || assert!(!refuses(plane, "pause complete --until 2d")));
     assert_has(&plane.cron(1, "trigger complete"), "is still due");
+    assert_has(&plane.cron(0, "explain complete"), "If the schedule was edited");
 }
 
 fn commands_that_need_our_controller_say_so(plane: &ControlPlane) {
@@ -120,6 +122,19 @@ fn trigger_and_pause_need_no_controller(plane: &ControlPlane) {
     assert_eq!(plane.cron_column("list", "health"), json!(["Suspended", "Suspended", "Healthy"]));
     assert_has(&plane.cron(0, "resume --all"), "default/run is not paused");
     assert_eq!(plane.cron_column("list", "health"), json!(["Healthy", "Failing", "Healthy"]));
+}
+
+fn assumed_policies_and_open_requests_are_mentioned(plane: &ControlPlane) {
+    let mut object = daily(APIS[0], "new", minutes_from_now(-60));
+    object["metadata"]["annotations"] =
+        json!({"cronjob-controller.dev/jitter": "1m", "cronjob-controller.dev/run.a": "now"});
+    plane.send("create -n kube-public", &object);
+    let list = plane.cron(0, "list new -n kube-public --within 1h");
+    assert_has(&list, "kube-public/new: policy annotations are assumed to apply");
+    assert_has(&list, "kube-public/new: a backfill or manual run is open");
+    let paused = plane.cron(0, "pause new -n kube-public");
+    plane.ctl(paused.split_once("To stop it: kubectl ").unwrap().1.trim());
+    assert_eq!(plane.annotation_keys("cronjob.batch/new -n kube-public"), ["cronjob-controller.dev/jitter"]);
 }
 
 fn output_follows_kubectl(plane: &ControlPlane) {

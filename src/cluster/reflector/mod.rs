@@ -109,6 +109,8 @@ macro_rules! cached_as_target {
     )*};
 }
 
+pub(crate) use cached_as_target;
+
 cached_as_target!(CronJobObject, JobObject);
 
 impl Cached for BatchJob {
