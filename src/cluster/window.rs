@@ -5,20 +5,24 @@
 //! - A *flow* is one kind of write in one namespace, which is how webhooks are usually selected.
 //! - Each timely response earns a *credit*: one more concurrent request, for twice the flow's lowest latency plus
 //!   [`QUEUE_DELAY`]. Concurrency doubles with each round trip until requests queue, and is gone after an idle period.
-//! - The first response of a flow credits its kind of write instead. Idle flows use those credits, so that a burst
-//!   with one CronJob in each namespace speeds up too.
+//! - The first response of a flow earns part of a credit for its kind of write instead. Idle flows use those credits, so
+//!   that a burst with one CronJob in each namespace speeds up too. One namespace says little about the next, so these
+//!   credits grow slowly, new flows start in mixed order, and first requests that fall behind cancel the credits.
 //! - A request without a credit needs one of [`PROBES`] permits that all flows share. [`RESERVED`] more are for idle
 //!   flows that are not known to be slow, so that a webhook that hangs for one namespace delays no other.
 //! - A timeout or a very slow response cancels the credits.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+mod credits;
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use self::credits::{Credits, FirstRequest, SharedCredits};
 use super::lanes::{Lane, Urgency};
 use super::metrics::LaneMetrics;
 use crate::clock::Clock;
@@ -35,6 +39,10 @@ const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 const SLOW: Duration = Duration::from_secs(5);
 /// How long an idle flow stays known as slow.
 const SLOW_FOR: Duration = Duration::from_secs(600);
+/// How long an idle flow stays known as slower than the others. It covers a daily schedule.
+const LAGGING_FOR: Duration = Duration::from_secs(25 * 3600);
+/// New flows that arrive within this time start in mixed order. Namespaces with similar names tend to share webhooks.
+const ROUND: Duration = Duration::from_secs(1);
 
 /// A kind of write, as the rules of a webhook select it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +65,16 @@ struct Position {
     in_flight: usize,
     slow: bool,
     lane: Lane,
-    /// Renewed with each permit, so that flows take turns.
+    turn: Turn,
+}
+
+/// Renewed with each permit, so that flows take turns.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    /// When its [`ROUND`] began.
+    round: Option<Instant>,
+    /// A hash of the namespace for a new flow, otherwise 0.
+    mix: u64,
     ticket: u64,
 }
 
@@ -71,7 +88,7 @@ pub(super) struct Window {
 struct State {
     kinds: BTreeMap<WriteKind, Flows>,
     probes: usize,
-    tickets: u64,
+    last_turn: Turn,
     next_sweep: Option<Instant>,
 }
 
@@ -80,7 +97,7 @@ struct State {
 struct Flows {
     flows: BTreeMap<Arc<str>, Flow>,
     waiting: BTreeMap<Position, Arc<str>>,
-    credits: Credits,
+    credits: SharedCredits,
 }
 
 #[derive(Default)]
@@ -90,14 +107,10 @@ struct Flow {
     credits: Credits,
     lowest_latency: Option<Duration>,
     slow: bool,
-    ticket: u64,
+    /// Its first request fell behind those of other flows, and none has been fast since.
+    lagging: bool,
+    turn: Turn,
     keep_until: Option<Instant>,
-}
-
-#[derive(Default)]
-struct Credits {
-    expiries: BinaryHeap<Reverse<Instant>>,
-    used: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -113,6 +126,8 @@ pub(super) struct Permit {
     kind: WriteKind,
     namespace: Arc<str>,
     source: Source,
+    /// Identifies it among the first requests of its kind, if its flow has had no response.
+    first: Option<FirstRequest>,
     response: Option<(u16, Duration)>,
 }
 
@@ -139,11 +154,12 @@ impl Window {
     fn grant(self: &Arc<Self>, kind: WriteKind, namespace: &Arc<str>) {
         loop {
             let mut state = self.lock();
-            let Some((kind, namespace, source)) = state.next(kind, namespace, self.clock.mono()) else { return };
-            let Some(sender) = state.take(kind, &namespace, source) else { return };
+            let now = self.clock.mono();
+            let Some((kind, namespace, source)) = state.next(kind, namespace, now) else { return };
+            let Some((sender, first)) = state.take(kind, &namespace, source, now) else { return };
             // An unclaimed permit is dropped here, which takes the lock again.
             drop(state);
-            drop(sender.send(Permit { window: self.clone(), kind, namespace, source, response: None }));
+            drop(sender.send(Permit { window: self.clone(), kind, namespace, source, first, response: None }));
         }
     }
 
@@ -155,16 +171,21 @@ impl Window {
 impl State {
     fn enqueue(&mut self, kind: WriteKind, urgency: &Urgency, sender: oneshot::Sender<Permit>, now: Instant) -> Rank {
         self.sweep(now);
-        self.tickets += 1;
-        let ticket = self.tickets;
-        let rank = (urgency.lane, urgency.due.unwrap_or(WallTime::MAX_UTC), ticket);
+        let turn = self.next_turn(now);
+        let rank = (urgency.lane, urgency.due.unwrap_or(WallTime::MAX_UTC), turn.ticket);
         self.kinds.entry(kind).or_default().update(&urgency.tenant, |flow, _| {
             if flow.waiting.is_empty() {
-                flow.ticket = ticket;
+                flow.turn = turn;
             }
             flow.waiting.insert(rank, sender);
         });
         rank
+    }
+
+    fn next_turn(&mut self, now: Instant) -> Turn {
+        let round = self.last_turn.round.filter(|began| now < *began + ROUND).or(Some(now));
+        self.last_turn = Turn { round, mix: 0, ticket: self.last_turn.ticket + 1 };
+        self.last_turn
     }
 
     /// Forgets idle flows.
@@ -183,7 +204,7 @@ impl State {
         if flows.get_mut(namespace).is_some_and(|flow| flow.credits.has_spare(now) && !flow.waiting.is_empty()) {
             return Some((kind, namespace.clone(), Source::Flow));
         }
-        if credits.has_spare(now)
+        if credits.earned.has_spare(now)
             && let Some((_, idle)) = waiting.first_key_value().filter(|(position, _)| position.is_idle())
         {
             return Some((kind, idle.clone(), Source::Kind));
@@ -191,40 +212,55 @@ impl State {
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
         let ((position, namespace), kind) = heads.min()?;
         let allowed = if position.is_idle() { PROBES + RESERVED } else { PROBES };
-        (self.probes < allowed).then(|| (*kind, namespace.clone(), Source::Probe))
+        // A request whose shared credit has lapsed is as much of a risk as a probe.
+        let lapsed: usize = self.kinds.values().map(|flows| flows.credits.earned.overdrawn()).sum();
+        (self.probes + lapsed < allowed).then(|| (*kind, namespace.clone(), Source::Probe))
     }
 
-    fn take(&mut self, kind: WriteKind, namespace: &Arc<str>, source: Source) -> Option<oneshot::Sender<Permit>> {
-        self.tickets += 1;
+    fn take(
+        &mut self,
+        kind: WriteKind,
+        namespace: &Arc<str>,
+        source: Source,
+        now: Instant,
+    ) -> Option<(oneshot::Sender<Permit>, Option<FirstRequest>)> {
+        let turn = self.next_turn(now);
         self.kinds.get_mut(&kind)?.update(namespace, |flow, shared| {
             let (_, sender) = flow.waiting.pop_first()?;
             flow.in_flight += 1;
-            flow.ticket = self.tickets;
+            flow.turn = turn;
             *source.counter(flow, shared, &mut self.probes) += 1;
-            Some(sender)
+            Some((sender, flow.lowest_latency.is_none().then(|| shared.on_sent(now, turn.ticket))))
         })
     }
 
     fn release(&mut self, permit: &Permit, now: Instant) {
-        self.kinds.entry(permit.kind).or_default().update(&permit.namespace, |flow, shared| {
+        let flows = self.kinds.entry(permit.kind).or_default();
+        flows.update(&permit.namespace, |flow, shared| {
             flow.in_flight -= 1;
             *permit.source.counter(flow, shared, &mut self.probes) -= 1;
+            let fell_behind = permit.first.is_some_and(|first| shared.on_returned(first));
             if let Some((code, latency)) = permit.response {
+                flow.lagging = (flow.lagging || fell_behind) && latency >= QUEUE_DELAY;
                 flow.on_response(shared, code, latency, now);
             }
         });
+        // Unused shared credits would let the next namespaces, which may all be slow, start at once.
+        if !flows.waiting.first_key_value().is_some_and(|(position, _)| position.is_idle()) {
+            flows.credits.earned.cancel();
+        }
     }
 }
 
 impl Flows {
     /// Changes a flow and keeps its position among the waiting flows current.
-    fn update<T>(&mut self, namespace: &Arc<str>, change: impl FnOnce(&mut Flow, &mut Credits) -> T) -> T {
+    fn update<T>(&mut self, namespace: &Arc<str>, change: impl FnOnce(&mut Flow, &mut SharedCredits) -> T) -> T {
         let flow = self.flows.entry(namespace.clone()).or_default();
-        if let Some(position) = flow.position() {
+        if let Some(position) = flow.position(namespace) {
             self.waiting.remove(&position);
         }
         let result = change(flow, &mut self.credits);
-        if let Some(position) = flow.position() {
+        if let Some(position) = flow.position(namespace) {
             self.waiting.insert(position, namespace.clone());
         }
         result
@@ -232,25 +268,39 @@ impl Flows {
 }
 
 impl Flow {
-    fn position(&self) -> Option<Position> {
+    fn position(&self, namespace: &str) -> Option<Position> {
         let (&(lane, ..), _) = self.waiting.first_key_value()?;
-        Some(Position { in_flight: self.in_flight, slow: self.slow, lane, ticket: self.ticket })
+        let mix = if self.lowest_latency.is_none() {
+            BuildHasherDefault::<DefaultHasher>::new().hash_one(namespace)
+        } else {
+            0
+        };
+        Some(Position {
+            in_flight: self.in_flight,
+            slow: self.slow || self.lagging,
+            lane,
+            turn: Turn { mix, ..self.turn },
+        })
     }
 
-    fn on_response(&mut self, shared: &mut Credits, code: u16, latency: Duration, now: Instant) {
+    fn on_response(&mut self, shared: &mut SharedCredits, code: u16, latency: Duration, now: Instant) {
         let timed_out = matches!(code, 0 | 500..) && latency >= SHORTEST_TIMEOUT;
         self.slow = timed_out || latency >= SLOW;
-        self.keep_until = Some(now + if self.slow { SLOW_FOR } else { LONGEST_CREDIT });
+        let kept_for = if self.slow { SLOW_FOR } else { LONGEST_CREDIT };
+        self.keep_until = Some(now + if self.lagging { LAGGING_FOR } else { kept_for });
         // A late response is timely only if the flow is known to be that slow. Otherwise it may have queued.
         let is_timely =
             latency < LONGEST_CREDIT || self.lowest_latency.is_some_and(|lowest| latency <= lowest + QUEUE_DELAY);
-        let credits = if self.lowest_latency.is_none() { shared } else { &mut self.credits };
+        let is_first = self.lowest_latency.is_none();
         let lowest = self.lowest_latency.map_or(latency, |lowest| lowest.min(latency));
         self.lowest_latency = Some(lowest);
-        if self.slow {
-            credits.expiries.clear();
-        } else if is_timely {
-            credits.expiries.push(Reverse(now + (2 * lowest + QUEUE_DELAY).min(LONGEST_CREDIT)));
+        let expiry = now + (2 * lowest + QUEUE_DELAY).min(LONGEST_CREDIT);
+        match (is_first, self.slow) {
+            (true, true) => shared.earned.cancel(),
+            (false, true) => self.credits.cancel(),
+            (true, false) if is_timely && !self.lagging => shared.on_first_response(latency, now, expiry),
+            (false, false) if is_timely => self.credits.add(expiry),
+            _ => {}
         }
     }
 }
@@ -261,20 +311,11 @@ impl Position {
     }
 }
 
-impl Credits {
-    fn has_spare(&mut self, now: Instant) -> bool {
-        while self.expiries.peek().is_some_and(|Reverse(expiry)| *expiry <= now) {
-            self.expiries.pop();
-        }
-        self.used < self.expiries.len()
-    }
-}
-
 impl Source {
-    fn counter<'a>(self, flow: &'a mut Flow, shared: &'a mut Credits, probes: &'a mut usize) -> &'a mut usize {
+    fn counter<'a>(self, flow: &'a mut Flow, shared: &'a mut SharedCredits, probes: &'a mut usize) -> &'a mut usize {
         match self {
             Self::Flow => &mut flow.credits.used,
-            Self::Kind => &mut shared.used,
+            Self::Kind => &mut shared.earned.used,
             Self::Probe => probes,
         }
     }

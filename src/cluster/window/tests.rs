@@ -41,7 +41,7 @@ async fn burst(
         permit.finish(201, latency);
         latency
     });
-    (join_all(writes).await.into_iter().max().unwrap(), window.clock.mono() - start)
+    (join_all(writes).await.into_iter().max().unwrap_or_default(), window.clock.mono() - start)
 }
 
 #[tokio::test(start_paused = true)]
@@ -81,6 +81,50 @@ async fn fast_writes_of_another_kind_or_namespace_do_not_raise_the_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_serial_webhook_for_some_namespaces_never_times_out() {
+    for (fast_namespaces, fast_ms, writes) in
+        [20, 200, 2000].into_iter().flat_map(|count| [(count, 2, 1), (count, 20, 1), (count, 100, 1), (count, 5, 3)])
+    {
+        // The slow namespaces are due first, in the middle or last.
+        for before in [0, fast_namespaces / 2, fast_namespaces] {
+            let (window, fast, serial) = (window(), webhook(64, fast_ms), webhook(1, 1000));
+            let both = async |webhook, namespaces: std::ops::Range<usize>| {
+                let [jobs, pods] = [JOBS, PODS]
+                    .map(|kind| burst(&window, kind, webhook, writes * namespaces.len(), namespaces.clone()));
+                let (jobs, pods) = tokio::join!(biased; jobs, pods);
+                jobs.0.max(pods.0)
+            };
+            let (_, latency, _) = tokio::join!(
+                biased;
+                both(&fast, 0..before),
+                both(&serial, before..before + 20),
+                both(&fast, before + 20..fast_namespaces + 20)
+            );
+            let case = format!("{fast_namespaces} namespaces at {fast_ms} ms, {before} first, {writes} writes each");
+            assert!(latency < WEBHOOK_TIMEOUT, "{case}: {latency:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_namespaces_that_follow_a_burst_inherit_no_credits() {
+    let window = window();
+    burst(&window, JOBS, &webhook(64, 5), 2000, 0..2000).await;
+    assert!(burst(&window, JOBS, &webhook(1, 1000), 20, 2000..2020).await.0 < WEBHOOK_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_namespaces_delay_the_others_only_in_the_first_burst() {
+    let (window, fast, serial) = (window(), webhook(64, 10), webhook(1, 1000));
+    for limit_ms in [20_000, 100, 100] {
+        let ((_, total), (latency, _)) =
+            tokio::join!(biased; burst(&window, JOBS, &fast, 20, 0..20), burst(&window, JOBS, &serial, 20, 20..40));
+        assert!(total < Duration::from_millis(limit_ms) && latency < WEBHOOK_TIMEOUT, "{total:?} {latency:?}");
+        sleep(Duration::from_secs(24 * 3600)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_burst_after_an_idle_period_starts_slowly_again() {
     let window = window();
     burst(&window, JOBS, &webhook(64, 5), 1000, 0..1).await;
@@ -93,7 +137,9 @@ async fn a_healthy_server_is_saturated_within_a_few_round_trips() {
     for namespaces in [1, 20, 400, 3200] {
         let server = webhook(64, 20);
         let (_, total) = burst(&window(), JOBS, &server, 3200, 0..namespaces).await;
-        assert!(total <= server.each * (3200 / 64 + 4), "{namespaces} namespaces: {total:?}");
+        // New namespaces raise the limit by an eighth in each round trip.
+        let round_trips = if namespaces <= 20 { 6 } else { 18 };
+        assert!(total <= server.each * (3200 / 64 + round_trips), "{namespaces} namespaces: {total:?}");
     }
 }
 
@@ -116,6 +162,6 @@ async fn cancelled_writes_leave_no_permit_or_flow_behind() {
     let mut state = window.lock();
     state.sweep(window.clock.mono());
     let Flows { flows, waiting, credits } = &state.kinds[&JOBS];
-    assert_eq!((state.probes, flows.len(), waiting.len(), credits.used), (0, 0, 0, 0));
+    assert_eq!((state.probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
     assert_eq!(window.metrics.queued(Lane::Create).get(), 0);
 }
