@@ -304,6 +304,20 @@ spec:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
 ---
+apiVersion: scheduling.k8s.io/v1
+description: Keeps cronjob-controller running when nodes are full. Its CronJobs do
+  not run while it is down.
+kind: PriorityClass
+metadata:
+  labels:
+    app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: cronjob-controller
+    app.kubernetes.io/name: cronjob-controller
+    app.kubernetes.io/part-of: cronjob-controller
+    app.kubernetes.io/version: 0.1.0
+  name: cronjob-controller
+value: 100000000
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -382,6 +396,7 @@ spec:
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
+      priorityClassName: cronjob-controller
       securityContext:
         runAsNonRoot: true
         seccompProfile:

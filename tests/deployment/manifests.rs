@@ -16,8 +16,8 @@ use crate::support::binaries::find;
 
 const OVERLAYS: [&str; 4] = ["default", "managed", "ha", "demo"];
 /// The labels last, so that they reach what the others add.
-const COMPONENTS: [&str; 9] =
-    ["adoption", "apf", "calendars", "jobs", "networkpolicy", "pdb", "prometheus", "volcano", "labels"];
+const COMPONENTS: [&str; 10] =
+    ["adoption", "apf", "calendars", "jobs", "networkpolicy", "pdb", "priority", "prometheus", "volcano", "labels"];
 
 #[test]
 fn what_is_made_of_other_files_is_up_to_date() {

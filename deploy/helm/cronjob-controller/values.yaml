@@ -154,7 +154,10 @@ revisionHistoryLimit: null
 
 podAnnotations: {}
 podLabels: {}
+# An existing PriorityClass to use instead of the chart's own.
 priorityClassName: ""
+priorityClass:
+  create: true
 nodeSelector:
   kubernetes.io/os: linux
 tolerations: []

@@ -204,3 +204,8 @@ subjects:
 {{- end }}
 {{- toYaml (dict "pod" $podContext "container" $containerContext) -}}
 {{- end -}}
+
+{{- /* Non-empty if the release has a PriorityClass, which is cluster-scoped. */ -}}
+{{- define "cc.ownsPriorityClass" -}}
+{{- if and (.Values.priorityClass).create (not .Values.priorityClassName) (not .Values.namespaces) }}true{{ end }}
+{{- end -}}

@@ -43,7 +43,7 @@ spec:
       {{- if not (kindIs "invalid" .Values.hostUsers) }}
       hostUsers: {{ .Values.hostUsers }}
       {{- end }}
-      {{- with .Values.priorityClassName }}
+      {{- with include "cc.ownsPriorityClass" . | empty | ternary .Values.priorityClassName (include "cc.fullname" .) }}
       priorityClassName: {{ . | quote }}
       {{- end }}
       {{- $contexts := include "cc.securityContexts" . | fromYaml }}

@@ -1,4 +1,4 @@
-# What deploy/install.yaml is made of: both APIs, two replicas, a budget for disruptions, priority for the lease.
+# What deploy/install.yaml is made of: both APIs, two replicas, a budget for disruptions, priority for the Pods and the Lease.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -7,4 +7,5 @@ components:
   - ../../components/volcano
   - ../../components/pdb
   - ../../components/apf
+  - ../../components/priority
   - ../../components/labels

@@ -8,6 +8,7 @@ components:
   - ../../components/jobs
   - ../../components/pdb
   - ../../components/apf
+  - ../../components/priority
   - ../../components/labels
 patches:
   # The built-in TTL controller stays on, so ours is left out.
