@@ -98,7 +98,17 @@ const ROOMS: &[Room] = &[
     },
     Room {
         name: "migration",
-        may_use: &["client", "model", "clock", "policy", "api", "reconcile", "cluster", "controllers::managed_by"],
+        may_use: &[
+            "client",
+            "model",
+            "clock",
+            "policy",
+            "api",
+            "reconcile",
+            "cluster",
+            "jobs::PodAdditions",
+            "controllers::managed_by",
+        ],
         never: &["axum", "clap"],
     },
     Room {

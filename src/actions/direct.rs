@@ -54,15 +54,11 @@ pub(super) async fn dry_run(target: &Target<'_>, requested: &Requested) -> anyho
 fn body(target: &Target<'_>, name: &str, requested: &Requested) -> anyhow::Result<Vec<u8>> {
     let (cronjob, at) = (target.cronjob(), target.as_of.now);
     let job = NewJob {
-        cronjob: cronjob.cronjob.clone(),
         name: name.into(),
-        at,
-        offset_s: target.subject.zone(target.as_of).offset_s(at),
-        finalizer: false,
-        signed: false,
         request: Some(target.request_id().into()),
         exposes_time: true,
         env: requested.env.clone(),
+        ..NewJob::plain(cronjob.cronjob.clone(), at, target.subject.zone(target.as_of).offset_s(at))
     };
     let mut body: Value = serde_json::from_slice(&new_job_body(cronjob.flavor, &job, None))?;
     // Some clusters require a permission on cronjobs/finalizers for it, which users lack.

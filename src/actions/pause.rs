@@ -1,20 +1,25 @@
 //! Pausing and resuming. Active Jobs are left alone.
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use super::target::{Target, annotation};
 use crate::api::rfc3339;
-use crate::model::WallTime;
+use crate::client::{Field, Owners, is_readopted};
+use crate::model::{Adoption, WallTime};
 use crate::policy::PREFIX;
 use crate::query::text;
+
+const PAUSE_UNTIL: Field = Field(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
+const RESUME: Field = Field(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
 
 pub(crate) async fn suspend(target: &mut Target<'_>) -> anyhow::Result<()> {
     if target.subject.cronjob.spec.suspend {
         target.announce("is already suspended");
         return Ok(());
     }
-    target.patch(json!({"spec": {"suspend": true}})).await?;
+    let object = target.refresh().await?;
+    change(target, object, &json!({"spec": {"suspend": true}}), "ends the pause").await?;
     target.announce("suspended until you resume it");
     warn_of_remaining_runs(target);
     Ok(())
@@ -39,7 +44,12 @@ pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_nam
         // In the same patch, so that no missed run starts in between.
         patch["spec"]["suspend"] = false.into();
     }
-    target.patch(patch).await?;
+    let object = target.refresh().await?;
+    warn_of_release(target, &object).await;
+    let object = change(target, object, &patch, "changes the pause").await?;
+    if cronjob.spec.suspend {
+        give_back(target, object, &[Field::SUSPEND]).await?;
+    }
     let before = before.map(|before| format!(" (was {before})")).unwrap_or_default();
     target.announce(&format!("paused until {shown}{before}{}", next_run(target)));
     warn_of_remaining_runs(target);
@@ -60,16 +70,56 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     if cronjob.spec.suspend {
         patch["spec"]["suspend"] = false.into();
     }
+    let fields = [Field::SUSPEND, PAUSE_UNTIL, RESUME];
     if patch.is_null() {
+        // An earlier command may have been interrupted, or the pause ended in another way.
+        give_back(target, object, &fields).await?;
         target.announce(&format!("is not paused{}", next_run(target)));
         return Ok(());
     }
-    target.patch(patch).await?;
+    let object = change(target, object, &patch, "pauses it again").await?;
+    give_back(target, object, &fields).await?;
     target.announce(&format!("resumed{}", next_run(target)));
     if let Some(at) = target.startable_run() {
         target.warn(&format!("the run scheduled for {at} is still due and starts now"));
     }
     Ok(())
+}
+
+/// Warns of the clients that would undo `patch`, sends it, and notes whose fields it takes.
+async fn change(target: &mut Target<'_>, object: Value, patch: &Value, effect: &str) -> anyhow::Result<Value> {
+    let is_set = |field: &Field| !field.of(patch).is_null();
+    let fields: Vec<_> = [Field::SUSPEND, PAUSE_UNTIL].into_iter().filter(is_set).collect();
+    for &field in &fields {
+        Owners(&object).rivals(field, field.of(patch)).iter().for_each(|it| target.warn(&it.describe(field, effect)));
+    }
+    let plan = |object: &Value| {
+        let mut patch = patch.clone();
+        Owners(object).remember(&fields, &mut patch);
+        Some(patch)
+    };
+    target.update(object, plan).await
+}
+
+async fn give_back(target: &mut Target<'_>, object: Value, fields: &[Field]) -> anyhow::Result<()> {
+    let (manager, is_real) = (target.client.field_manager.clone(), !target.is_dry_run());
+    let plan = |object: &Value| Owners(object).give_back(&manager, fields).filter(|_| is_real);
+    target
+        .update(object, plan)
+        .await
+        .map(drop)
+        .context("cannot give its fields back to their managers; repeat the command")
+}
+
+/// The built-in controller ignores `pause-until`, so the pause lasts only as long as the adoption.
+async fn warn_of_release(target: &Target<'_>, object: &Value) {
+    let cronjob = target.cronjob();
+    let rivals = Owners(object).rivals(Field::DEADLINE, &0.into());
+    if cronjob.adoption == Adoption::Marked && !rivals.is_empty() && !is_readopted(target.client, &cronjob.path()).await
+    {
+        let effect = "returns the CronJob to the built-in controller, which ignores the pause";
+        rivals.iter().for_each(|rival| target.warn(&rival.describe(Field::DEADLINE, effect)));
+    }
 }
 
 fn next_run(target: &Target<'_>) -> String {

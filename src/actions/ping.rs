@@ -5,11 +5,10 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use serde_json::Value;
 
 use super::target::{Target, annotation};
-use crate::client::{Client, encoded};
-use crate::query::{Controller, FIELD_MANAGER};
+use crate::client::list_leases;
+use crate::query::Controller;
 
 /// For a CronJob that shows signs of our controller. It covers a failover.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
@@ -41,8 +40,8 @@ impl Target<'_> {
     /// Whether reading alone shows that our controller is not at work.
     async fn is_ruled_out(&mut self) -> anyhow::Result<bool> {
         let before = self.cronjob();
-        if before.controller == Controller::Other && *self.has_no_lease.get_or_init(|| has_no_lease(self.client)).await
-        {
+        let has_no_lease = async || list_leases(self.client, None).await.is_ok_and(|leases| leases.is_empty());
+        if before.controller == Controller::Other && *self.has_no_lease.get_or_init(has_no_lease).await {
             return Ok(true);
         }
         if before.controller == Controller::Ours || self.startable_run().is_none() {
@@ -64,18 +63,4 @@ impl Target<'_> {
         };
         bail!("this needs cronjob-controller, which does not respond ({why}). Nothing was changed. {alternative}")
     }
-}
-
-/// True if the user may list all Leases and our controller has written none.
-async fn has_no_lease(client: &Client) -> bool {
-    let (query, mut found) = (format!("fieldSelector={}", encoded("metadata.namespace!=kube-node-lease")), false);
-    let visit = |text: &str| {
-        let lease: Value = serde_json::from_str(text).unwrap_or_default();
-        found |= lease["metadata"]["managedFields"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .any(|it| it["manager"] == FIELD_MANAGER);
-    };
-    client.list_text("/apis/coordination.k8s.io/v1/leases", &query, visit).await.is_ok() && !found
 }

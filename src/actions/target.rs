@@ -73,12 +73,23 @@ impl Target<'_> {
     }
 
     /// The `resourceVersion` keeps the patch off a recreated CronJob.
-    pub(super) async fn patch(&mut self, mut patch: Value) -> anyhow::Result<()> {
+    pub(super) async fn patch(&mut self, patch: Value) -> anyhow::Result<()> {
+        self.update(Value::Null, |_| Some(patch.clone())).await.map(drop)
+    }
+
+    /// Sends the merge patch that `plan` makes for `object`, and plans again after a conflict. Returns the live object.
+    pub(super) async fn update(
+        &mut self,
+        mut object: Value,
+        plan: impl Fn(&Value) -> Option<Value>,
+    ) -> anyhow::Result<Value> {
         for _ in 0..CONFLICT_RETRIES {
+            let Some(mut patch) = plan(&object) else { return Ok(object) };
             patch["metadata"]["resourceVersion"] = (*self.subject.cronjob.resource_version).into();
             match self.client.patch(&self.subject.cronjob.path(), MERGE_PATCH, patch.to_string().into_bytes()).await {
-                Ok(object) => return object.map_or(Ok(()), |object| self.replace(&object)),
-                Err(failure) if failure.is_conflict() => drop(self.refresh().await?),
+                Ok(None) => return Ok(object),
+                Ok(Some(patched)) => return self.replace(&patched).map(|()| patched),
+                Err(failure) if failure.is_conflict() => object = self.refresh().await?,
                 Err(failure) => return Err(failure.into()),
             }
         }

@@ -48,7 +48,7 @@ pub(super) fn blocker(subject: &Subject, keeps_jobs: bool) -> Option<&str> {
         Policy::Forbid | Policy::Replace => 1,
     };
     let active: Vec<_> = match &subject.jobs {
-        Some(jobs) => jobs.iter().filter(|job| job.finish.is_none()).map(|job| &*job.key.name).collect(),
+        Some(jobs) => jobs.iter().filter(|job| job.may_have_pods()).map(|job| &*job.key.name).collect(),
         None => subject.cronjob.status.active.iter().map(|job| &*job.name).collect(),
     };
     active.first().copied().filter(|_| active.len() >= limit as usize)

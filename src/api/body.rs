@@ -13,7 +13,7 @@ use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
 use crate::model::{
     CREATED_BY_ANNOTATION, CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference,
-    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, job_name,
+    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
 };
 
 /// The Job that a CronJob starts for the due instant `at` (POST to [`super::Wire::jobs_path`]). `offset_s` is the offset of the zone
@@ -21,27 +21,13 @@ use crate::model::{
 /// namespace. Template parts that are not the JSON texts they should be are left out; decoding never lets such texts in.
 /// `managed_by` becomes `spec.managedBy` unless the template has one.
 pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, managed_by: Option<&str>) -> Vec<u8> {
-    let (name, cronjob) = (job_name(&cronjob.key.name, at).into(), Arc::new(cronjob.clone()));
-    new_job_body(
-        flavor,
-        &NewJob {
-            cronjob,
-            name,
-            at,
-            offset_s,
-            finalizer: false,
-            signed: false,
-            request: None,
-            exposes_time: false,
-            env: BTreeMap::new(),
-        },
-        managed_by,
-    )
+    new_job_body(flavor, &NewJob::plain(Arc::new(cronjob.clone()), at, offset_s), managed_by)
 }
 
 /// Like [`job_body`], with the name and metadata that the reconcile chose.
 pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str>) -> Vec<u8> {
-    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed, ref request, exposes_time, ref env } = *job;
+    let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed, ref request, exposes_time, ref env, .. } =
+        *job;
     let wire = wire(flavor);
     let template = &cronjob.spec.template;
     let scheduled = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();

@@ -1,19 +1,22 @@
 //! CronJob of either API, from JSON to model.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::authorship::Authorship;
 use super::decode::{DecodeError, Meta, Time, decode, wrong};
 use super::history::decode_history;
 use crate::model::{
-    Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobTemplate, MANAGED_LABEL, METRICS_LABEL,
-    ObjectKey, ObjectReference, Policy, Uid,
+    Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobController, JobTemplate, MANAGED_LABEL,
+    METRICS_LABEL, ObjectKey, ObjectReference, Policy, Uid,
 };
 use crate::policy::{CronJobObject, RunPolicy};
 
 const KIND: &str = "CronJob";
+const KUEUE_QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";
 
 /// Reads one CronJob from its JSON text (also `RawValue::get`). Both APIs have the same shape here.
 ///
@@ -44,13 +47,17 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
     let (mut cronjob, metadata) = decode_with_metadata(text)?;
     let adoption = Adoption::of(metadata.label(MANAGED_LABEL), cronjob.spec.starting_deadline_s);
     let annotations = metadata.annotations.iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)));
-    let policy = RunPolicy::parse(&cronjob, annotations).map(Arc::new);
+    let authorship = LazyCell::new(|| Authorship::of(text));
+    let policy = RunPolicy::parse_trusted(&cronjob, annotations, |key| authorship.trusts(key)).map(Arc::new);
+    let job_controller = policy.as_ref().and_then(|policy| policy.job_controller);
     let annotated = policy.as_ref().and_then(|policy| policy.starting_deadline_s);
     if adoption == Adoption::Marked || annotated.is_some() {
         cronjob.spec.starting_deadline_s = annotated;
     }
     Ok(CronJobObject {
         adoption,
+        // MultiKueue sets `spec.managedBy` itself, and rejects a Job that has another value.
+        job_controller: job_controller.or_else(|| is_queued(&cronjob.spec.template).then_some(JobController::BuiltIn)),
         policy,
         history: metadata
             .annotation(HISTORY_ANNOTATION)
@@ -60,6 +67,16 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
         metrics: metadata.label(METRICS_LABEL).and_then(|value| value.parse().ok()),
         cronjob: Arc::new(cronjob),
     })
+}
+
+/// Whether the Jobs get Kueue's queue label. A Job without labels takes those of its Pod template.
+fn is_queued(template: &JobTemplate) -> bool {
+    let has_label = |json: &Option<Box<str>>, path: &str| {
+        let json = json.as_deref().filter(|json| json.contains(KUEUE_QUEUE_LABEL));
+        let value = json.and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok());
+        value.is_some_and(|value| value.pointer(path).is_some_and(|labels| labels[KUEUE_QUEUE_LABEL].is_string()))
+    };
+    has_label(&template.labels_json, "") || has_label(&template.spec_json, "/template/metadata/labels")
 }
 
 fn job_ttl_s(job_spec: &str) -> Option<u32> {

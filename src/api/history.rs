@@ -108,6 +108,8 @@ struct Entry<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     job: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    no_leader_since: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     delay: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     duration: Option<u32>,
@@ -231,7 +233,8 @@ impl Entry<'_> {
     }
 
     fn with_cause(at: Time, cause: &Cause) -> Self {
-        Self { at: Some(at), reason: Some(cause.reason.as_str()), job: cause.job.clone(), ..Self::default() }
+        let (reason, no_leader_since) = (Some(cause.reason.as_str()), cause.no_leader_since.map(Time));
+        Self { at: Some(at), reason, job: cause.job.clone(), no_leader_since, ..Self::default() }
     }
 
     fn record(&self) -> Option<RunRecord> {
@@ -263,7 +266,8 @@ impl Entry<'_> {
     }
 
     fn cause(&self) -> Option<Cause> {
-        Some(Cause { reason: Reason::parse(self.reason?)?, job: self.job.clone() })
+        let no_leader_since = self.no_leader_since.map(|time| time.0);
+        Some(Cause { reason: Reason::parse(self.reason?)?, job: self.job.clone(), no_leader_since })
     }
 }
 

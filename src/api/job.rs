@@ -9,7 +9,7 @@ use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Finish, Flavor, Job, JobObject, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
+    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
 };
 
 /// Reads one Job from its JSON text (also `RawValue::get`).
@@ -50,7 +50,28 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
     let is_ours = metadata.annotation(CREATED_BY_ANNOTATION).is_some();
     let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
     let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
-    Ok(JobObject { job: Arc::new(job), request, is_ours, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
+    let deletion = job.deleting.then(|| deletion(&job, &metadata, text));
+    Ok(JobObject { job: Arc::new(job), request, is_ours, deletion, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
+}
+
+fn deletion(job: &Job, metadata: &Meta, text: &str) -> Deletion {
+    #[derive(Deserialize)]
+    struct Pods {
+        #[serde(default)]
+        active: u32,
+        terminating: u32,
+        #[serde(rename = "startTime")]
+        _start_time: Time,
+    }
+    // Volcano's status has no start time, so only the removal of its Job shows that the Pods have ended.
+    let pods = || serde_json::from_str::<WireJob<Pods>>(text).ok()?.status;
+    if job.finish.is_some() || pods().is_some_and(|pods| (pods.active, pods.terminating) == (0, 0)) {
+        Deletion::PodsEnded
+    } else if ["foregroundDeletion", "orphan"].iter().any(|name| metadata.finalizer_index(name).is_some()) {
+        Deletion::Propagating
+    } else {
+        Deletion::PodsRunning
+    }
 }
 
 #[derive(Deserialize)]

@@ -8,6 +8,7 @@
 //!   types: a field of the wrong type is a [`DecodeError`] that names object and field, and never a panic.
 //! - A Job or Pod template is kept as the JSON texts that came, so that fields unknown here reach the Job or Pod unchanged.
 
+mod authorship;
 mod batch_job;
 mod body;
 mod calendar;

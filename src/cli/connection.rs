@@ -10,10 +10,10 @@ use clap::{Arg, Args, Command, ValueEnum};
 use http::Uri;
 use kube::config::Kubeconfig;
 
-use super::values::parse_positive_duration;
-use crate::client::{Client, DryRun, Scope, Selection};
+use super::values::{parse_key, parse_positive_duration};
+use crate::client::{Client, DryRun, Identity, Scope, Selection};
 use crate::cluster::{ConfigSource, Protocol, Timing, connect};
-use crate::model::Flavor;
+use crate::model::{Flavor, ObjectKey};
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
@@ -38,6 +38,13 @@ pub(super) struct WriteArgs {
     /// The manager that owns the changed fields.
     #[arg(long, value_name = "NAME", default_value = "cronjob-controller-cli")]
     field_manager: String,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct LeaseArg {
+    /// The controller's Lease, which shows an outage. Default: any Lease of the controller that you can read.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
+    pub(super) lease: Option<ObjectKey>,
 }
 
 #[derive(Debug, Args)]
@@ -134,6 +141,7 @@ impl Connection {
         } else {
             BTreeSet::from_iter(self.namespace).into_iter().map(Some).collect()
         };
+        let identity = if config.auth_info.impersonate.is_some() { Identity::Configured } else { Identity::Own };
         let clients = connect(config, Protocol::default(), Timing::default()).await?;
         let client = Client {
             kube: clients.requests,
@@ -147,6 +155,7 @@ impl Connection {
                 Some(DryRunMode::Client) | None => DryRun::Client,
             },
             field_manager: write.map(|write| write.field_manager.clone()).unwrap_or_default(),
+            identity,
         };
         let api = self.api.map(|api| match api {
             Api::Kubernetes => Flavor::Kubernetes,

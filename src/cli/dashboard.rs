@@ -3,7 +3,7 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
-use super::connection::Connection;
+use super::connection::{Connection, LeaseArg};
 use super::process::{any_seed, stop_on_signals};
 use super::terminal;
 use super::values::parse_zone;
@@ -26,6 +26,8 @@ pub(super) struct DashboardArgs {
     #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = parse_zone)]
     default_time_zone: Zone,
     #[command(flatten)]
+    lease: LeaseArg,
+    #[command(flatten)]
     connection: Connection,
 }
 
@@ -40,6 +42,7 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
         client,
         scope,
         selector: args.selector,
+        lease: args.lease.lease,
         local: args.default_time_zone,
         clock,
         seed: any_seed(),

@@ -7,15 +7,12 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::connection::{Connection, Targets, WriteArgs};
 use super::terminal::{self, Terminal};
-use super::values::parse_positive_duration;
-use crate::client::{Client, Report, Scope};
+use super::values::{parse_key, parse_positive_duration};
+use crate::client::{Client, DEFAULT_LEASE, Report, Scope};
 use crate::clock::Clock;
 use crate::jobs::names::MANAGED_BY_US;
-use crate::migration::{self, Installation};
+use crate::migration::{self, Installation, UnfinishedJobs};
 use crate::model::ObjectKey;
-
-/// The Lease of the shipped manifests.
-const INSTALLED_AS: &str = "cronjob-controller-system/cronjob-controller";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum MigrationCommand {
@@ -25,7 +22,8 @@ pub(super) enum MigrationCommand {
         /// Print the change instead of making it.
         #[arg(short, long, value_name = "FORMAT")]
         output: Option<Output>,
-        /// Adopt even if the controller has no leader or no permission, or a policy is invalid.
+        /// Adopt even if the controller has no leader or no permission, a policy is invalid, or admission
+        /// rejects its Jobs or Pods.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -39,12 +37,16 @@ pub(super) enum MigrationCommand {
         /// Wait this long for Jobs that only this installation's Job controller can finish, and fail if any remain.
         #[arg(long, value_name = "DURATION", value_parser = parse_positive_duration)]
         wait: Option<Duration>,
+        /// While the controller is down, recreate its unfinished Jobs for the built-in Job controller. Their Pods keep
+        /// running. Each Job is saved in the working directory until it exists again.
+        #[arg(long, conflicts_with = "wait")]
+        hand_back_jobs: bool,
         #[command(flatten)]
         change: Change,
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Check the server version, the leader, permissions, half-adopted CronJobs, policies and left-over finalizers.
+    /// Check the server version, the leader, permissions, admission, half-adopted CronJobs, policies and finalizers.
     #[command(after_help = "Example:\n  cronjob-controller doctor -A")]
     Doctor {
         /// Check instead that no CronJob or Job depends on the installation.
@@ -69,7 +71,7 @@ pub(super) struct Cluster {
     #[command(flatten)]
     connection: Connection,
     /// The controller's Lease.
-    #[arg(long, value_name = "NAMESPACE/NAME", default_value = INSTALLED_AS, value_parser = parse_key)]
+    #[arg(long, value_name = "NAMESPACE/NAME", default_value = DEFAULT_LEASE, value_parser = parse_key)]
     lease: ObjectKey,
     /// The controller's service account. Default: named like the Lease.
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
@@ -83,13 +85,6 @@ pub(super) struct Cluster {
 pub(super) enum Output {
     /// A kustomize patch to keep in Git.
     Patch,
-}
-
-fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {
-    match text.split('/').collect::<Vec<_>>()[..] {
-        [namespace, name] if !namespace.is_empty() && !name.is_empty() => Ok(ObjectKey::new(namespace, name)),
-        _ => Err("write NAMESPACE/NAME"),
-    }
 }
 
 impl Cluster {
@@ -117,9 +112,11 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             let required = (!force).then_some(&installation);
             migration::adopt(&client, &scope, &change.targets.selection(), required, report).await?;
         }
-        MigrationCommand::Release { wait, change, cluster } => {
+        MigrationCommand::Release { wait, hand_back_jobs, change, cluster } => {
+            let otherwise = if hand_back_jobs { UnfinishedJobs::HandBack } else { UnfinishedJobs::Report };
+            let unfinished = wait.map_or(otherwise, UnfinishedJobs::Wait);
             let (client, scope, installation) = cluster.connect(Some(&change)).await?;
-            migration::release(&client, &scope, &change.targets.selection(), &installation, wait, report).await?;
+            migration::release(&client, &scope, &change.targets.selection(), &installation, unfinished, report).await?;
         }
         MigrationCommand::Doctor { before_uninstall, cluster } => {
             let (client, scope, installation) = cluster.connect(None).await?;
@@ -129,7 +126,10 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
                 migration::check_installation(&client, &scope, &installation, report).await?;
             }
             if report.finish().is_ok() {
-                report.info(format!("no problems found in {scope}"));
+                report.info(match report.warnings() {
+                    0 => format!("no problems found in {scope}"),
+                    _ => format!("no errors found in {scope}; see the warnings above"),
+                });
             }
         }
     }

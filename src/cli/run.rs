@@ -139,6 +139,8 @@ pub(super) async fn execute(
         election.scope_to(namespaces, &matches);
     }
     let election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
+    // The kubelet sets this variable in every container.
+    let own_namespace = std::env::var_os("KUBERNETES_SERVICE_HOST").map(|_| config.default_namespace.clone());
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
     let watch_protocol = more.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
     let connecting = cluster::connect(config, watch_protocol, timing);
@@ -160,9 +162,16 @@ pub(super) async fn execute(
     let (options, selected) = (controller.options(serving.shutdown_budget), controller.selected());
     let working: BoxFuture<'_, anyhow::Result<()>> = if shadow.shadow {
         status.line("Shadow mode", || "writes nothing".to_owned());
-        Box::pin(shadow::prepare(&shadow.shadow_report, setup, options, more.options(), &selected, &stop)?)
+        Box::pin(shadow::prepare(
+            &shadow.shadow_report,
+            setup,
+            options,
+            more.options(own_namespace.as_deref()),
+            &selected,
+            &stop,
+        )?)
     } else {
-        let manager = Manager::with_run_options(setup, options, more.options(), &selected);
+        let manager = Manager::with_run_options(setup, options, more.options(own_namespace.as_deref()), &selected);
         tell_status(&status, &manager, &selected);
         Box::pin(manager.run(stop).map(Ok))
     };

@@ -67,8 +67,9 @@ impl RunFlags {
         Self::augment_args(Command::default()).get_arguments().cloned().collect()
     }
 
-    pub(super) fn options(&self) -> RunOptions {
+    pub(super) fn options(&self, own_namespace: Option<&str>) -> RunOptions {
         RunOptions {
+            own_namespace: own_namespace.map(Into::into),
             scope: match self.cronjob_controller {
                 Scope::All => CronJobScope::All,
                 Scope::Marked => CronJobScope::Marked,

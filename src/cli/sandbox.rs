@@ -21,7 +21,7 @@ use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
 use super::{samples, terminal};
-use crate::client::{Client, DryRun, Scope};
+use crate::client::{Client, DryRun, Identity, Scope};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, Setup};
@@ -235,12 +235,14 @@ async fn bind_dashboard(
         timeout: Duration::from_secs(30),
         dry_run: DryRun::Client,
         field_manager: String::new(),
+        identity: Identity::Own,
     };
     let options = dashboard::Options {
         client,
         cluster: format!("sandbox, {}× speed", clock.speed()),
         scope: Scope { api: None, namespaces: vec![None] },
         selector: None,
+        lease: None,
         skew: TimeDelta::zero(),
         local: controller.local_zone(std::env::var("TZ").ok().as_deref()),
         clock,

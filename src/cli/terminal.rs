@@ -87,6 +87,7 @@ fn to_stderr(text: &str) {
 #[derive(Default)]
 pub(super) struct Terminal {
     errors: Cell<usize>,
+    warnings: Cell<usize>,
 }
 
 impl Report for Terminal {
@@ -96,6 +97,7 @@ impl Report for Terminal {
     }
 
     fn warning(&self, text: String) {
+        self.warnings.set(self.warnings.get() + 1);
         warning(text);
     }
 
@@ -106,6 +108,10 @@ impl Report for Terminal {
 }
 
 impl Terminal {
+    pub(super) fn warnings(&self) -> usize {
+        self.warnings.get()
+    }
+
     pub(super) fn finish(&self) -> anyhow::Result<()> {
         match self.errors.get() {
             0 => Ok(()),

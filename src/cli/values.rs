@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 
 use crate::jobs::names::MANAGED_BY_BUILT_IN;
+use crate::model::ObjectKey;
 use crate::schedule::Zone;
 
 /// Flags that are each sound by themselves, but not together.
@@ -165,6 +166,14 @@ impl fmt::Display for BindAddress {
 /// The peers' message.
 pub fn parse_zone(name: &str) -> Result<Zone, String> {
     Zone::load(name, Zone::UTC).map_err(|error| error.to_string())
+}
+
+/// `NAMESPACE/NAME`.
+pub(super) fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {
+    match text.split('/').collect::<Vec<_>>()[..] {
+        [namespace, name] if !namespace.is_empty() && !name.is_empty() => Ok(ObjectKey::new(namespace, name)),
+        _ => Err("write NAMESPACE/NAME"),
+    }
 }
 
 #[cfg(test)]

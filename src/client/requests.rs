@@ -9,11 +9,11 @@ use http::header::{CONTENT_TYPE, DATE};
 use http::{Method, Request};
 use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
 use crate::cluster::exchange;
-use crate::model::{ApiFailure, WallTime};
+use crate::model::{ApiFailure, Uid, WallTime};
 
 pub(crate) const MERGE_PATCH: &str = "application/merge-patch+json";
 pub(crate) const JSON_PATCH: &str = "application/json-patch+json";
@@ -43,6 +43,16 @@ pub(crate) struct Client {
     pub(crate) timeout: Duration,
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,
+    pub(crate) identity: Identity,
+}
+
+/// The user that requests are made as.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Identity {
+    Own,
+    /// `--as` or the kubeconfig impersonates a user. A request can impersonate only one.
+    Configured,
+    Impersonated(String),
 }
 
 pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
@@ -50,6 +60,12 @@ pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
 }
 
 impl Client {
+    /// A client that sends only server dry runs, as `user`. `None` if this one impersonates already.
+    pub(crate) fn dry_run_as(&self, user: String) -> Option<Self> {
+        let identity = Identity::Impersonated(user);
+        (self.identity == Identity::Own).then(|| Self { identity, dry_run: DryRun::Server, ..self.clone() })
+    }
+
     /// kubectl's suffix for a line that reports a change.
     pub(crate) fn suffix(&self) -> &'static str {
         match self.dry_run {
@@ -96,6 +112,15 @@ impl Client {
     /// Creates an object with a fixed name. `None` in a client dry run.
     pub(crate) async fn create(&self, path: &str, object: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
         self.write(Method::POST, path, JSON, object).await
+    }
+
+    /// Deletes the object with this `uid`. `None` in a client dry run.
+    pub(crate) async fn delete(&self, path: &str, uid: &Uid, propagation: &str) -> Result<Option<Value>, ApiFailure> {
+        // With a body, the API server reads `dryRun` only from there.
+        let dry_run = Vec::from_iter((self.dry_run == DryRun::Server).then_some("All"));
+        let options =
+            json!({"preconditions": {"uid": uid.as_str()}, "propagationPolicy": propagation, "dryRun": dry_run});
+        self.write(Method::DELETE, path, JSON, options.to_string().into_bytes()).await
     }
 
     async fn write(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
@@ -147,7 +172,10 @@ impl Client {
         let failed = |message: String| ApiFailure { message: message.into(), ..ApiFailure::default() };
         let mut retries = 0;
         loop {
-            let request = Request::builder().method(&method).uri(path).header(CONTENT_TYPE, kind);
+            let mut request = Request::builder().method(&method).uri(path).header(CONTENT_TYPE, kind);
+            if let Identity::Impersonated(user) = &self.identity {
+                request = request.header("impersonate-user", user);
+            }
             let request = request.body(body.clone().into()).map_err(|error| failed(error.to_string()))?;
             let response = tokio::time::timeout(self.timeout, exchange(&self.kube, request)).await;
             match response.map_err(|_elapsed| failed(format!("no response within {:?}", self.timeout)))? {

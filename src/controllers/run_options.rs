@@ -20,6 +20,8 @@ pub struct RunOptions {
     pub metrics: MetricsSelection,
     /// How many CronJobs have them at most (`--per-cronjob-metrics-limit`).
     pub metrics_limit: usize,
+    /// The namespace of the controller's Pod. Deleting it stops the controller, so objects there get no finalizer.
+    pub(crate) own_namespace: Option<Arc<str>>,
 }
 
 impl Default for RunOptions {
@@ -32,6 +34,7 @@ impl Default for RunOptions {
             hold_jobs_below_ttl,
             metrics: MetricsSelection::All,
             metrics_limit: 1000,
+            own_namespace: None,
         }
     }
 }

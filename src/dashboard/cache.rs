@@ -1,22 +1,25 @@
 //! The CronJobs, Jobs and calendars in scope. Each API and namespace is watched, and can fail, by itself.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::Options;
 use super::feed::{Feed, State};
 use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
-use crate::client::encoded;
+use crate::client::{Leader, encoded, find_leader};
 use crate::cluster::Cached;
 use crate::model::{Flavor, ObjectKey, WallTime};
 use crate::policy::{CALENDAR_LABEL, Calendar};
 use crate::query::{AsOf, CronJobRecord, JobRecord, Subject};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+const LEASE_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct Cache {
     partitions: Vec<Partition>,
+    /// `None` while no Lease can be read.
+    leader: Mutex<Option<Leader>>,
 }
 
 /// The objects of one API, in one namespace or in all.
@@ -34,6 +37,7 @@ pub(super) struct View<'a> {
     pub(super) cronjobs: State,
     pub(super) jobs: State,
     calendars: State,
+    leader: Option<Leader>,
     present: AsOf,
 }
 
@@ -58,7 +62,7 @@ impl Cache {
                 });
             }
         }
-        Self { partitions }
+        Self { partitions, leader: Mutex::default() }
     }
 
     /// Keeps checking that the API server responds. On a dropped network, a watch looks open for much longer.
@@ -77,11 +81,26 @@ impl Cache {
         }
     }
 
+    /// Polls, because the Lease may have to be searched for.
+    pub(super) async fn follow_leader(&self, options: &Options) {
+        let Options { client, scope, lease, .. } = options;
+        loop {
+            let leader = find_leader(client, scope, lease.as_ref(), options.now()).await;
+            *self.leader() = leader.ok();
+            tokio::time::sleep(LEASE_INTERVAL).await;
+        }
+    }
+
+    fn leader(&self) -> MutexGuard<'_, Option<Leader>> {
+        self.leader.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn views<'a>(&'a self, options: &Options) -> Vec<View<'a>> {
         let view = |partition: &'a Partition| {
             let (cronjobs, jobs) = (partition.cronjobs.state(options), partition.jobs.state(options));
             let calendars = partition.calendars.state(options);
-            View { partition, cronjobs, jobs, calendars, present: AsOf { now: options.now(), local: options.local } }
+            let present = AsOf { now: options.now(), local: options.local };
+            View { partition, cronjobs, jobs, calendars, leader: self.leader().clone(), present }
         };
         self.partitions.iter().map(view).collect()
     }
@@ -113,6 +132,12 @@ impl View<'_> {
         AsOf { now, ..self.present }
     }
 
+    /// When the outage began, if it affects a CronJob here.
+    pub(super) fn no_leader_since(&self) -> Option<WallTime> {
+        let since = self.leader.as_ref()?.absent_since()?;
+        self.partition.cronjobs.store.list().iter().any(|cronjob| cronjob.is_unattended_since(since)).then_some(since)
+    }
+
     /// The number of CronJobs and Jobs received.
     pub(super) fn received(&self) -> usize {
         self.partition.cronjobs.store.len() + self.partition.jobs.store.len()
@@ -142,6 +167,7 @@ impl View<'_> {
             jobs: self.jobs.is_readable().then_some(children),
             calendar: cronjob.calendar().filter(|_| self.calendars.is_readable()).map(calendar),
             cronjob,
+            leader: self.leader.clone(),
         })
     }
 }

@@ -54,7 +54,12 @@ struct Message<'a> {
 impl Frame {
     pub(super) fn new(options: &Options, views: &[View<'_>], zone: Zone) -> Self {
         let times = Times { now: options.now(), zone };
-        let notices = stale(views, times).into_iter().chain(unreadable(views)).chain(undecodable(views)).collect();
+        let notices = no_leader(views, times)
+            .into_iter()
+            .chain(stale(views, times))
+            .chain(unreadable(views))
+            .chain(undecodable(views))
+            .collect();
         Self { cluster: options.cluster.clone(), scope: scope(options), times, status: Status::of(views), notices }
     }
 
@@ -129,6 +134,15 @@ fn scope(options: &Options) -> String {
     parts.extend(options.scope.api.map(|flavor| wire(flavor).api_version.to_owned()));
     parts.extend(options.selector.clone());
     parts.join(" · ")
+}
+
+fn no_leader(views: &[View<'_>], times: Times) -> Option<Notice> {
+    let since = views.iter().find_map(View::no_leader_since)?;
+    Some(Notice {
+        title: format!("No leader since {}.", times.absolute(&since)),
+        text: "cronjob-controller is down. Its CronJobs start no runs, and its Jobs may look active after their Pods have ended.".to_owned(),
+        error: None,
+    })
 }
 
 fn stale(views: &[View<'_>], times: Times) -> Option<Notice> {

@@ -27,7 +27,7 @@ use self::tasks::Tasks;
 use crate::api::wire;
 use crate::client::{Client, Scope, encoded};
 use crate::clock::Clock;
-use crate::model::{Flavor, WallTime};
+use crate::model::{Flavor, ObjectKey, WallTime};
 use crate::schedule::Zone;
 
 #[derive(Clone)]
@@ -38,6 +38,8 @@ pub(crate) struct Options {
     pub(crate) scope: Scope,
     /// A label selector for CronJobs.
     pub(crate) selector: Option<String>,
+    /// The controller's Lease; `None` to look for it.
+    pub(crate) lease: Option<ObjectKey>,
     /// The zone of CronJobs without `spec.timeZone`.
     pub(crate) local: Zone,
     pub(crate) clock: Clock,
@@ -80,7 +82,8 @@ impl Dashboard {
         let tasks = Tasks::new(stop);
         let app = Arc::new(App::start(self.options, &self.flavors, &tasks));
         tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
-        tasks.spawn(async move { app.cache.probe(&app.options).await });
+        tasks
+            .spawn(async move { futures::join!(app.cache.probe(&app.options), app.cache.follow_leader(&app.options)) });
         tasks.wait().await;
     }
 }

@@ -72,7 +72,7 @@ pub(super) fn finish_time(pod: &Pod) -> WallTime {
 
 /// The latest end of its containers, once all have one. Init containers count if they run beside the others; they end last, so that their ends
 /// count also where the others never began.
-fn containers_finish(pod: &Pod) -> Option<WallTime> {
+pub(super) fn containers_finish(pod: &Pod) -> Option<WallTime> {
     let finished_at = |status: &ContainerStatus| status.terminated.and_then(|terminated| terminated.finished_at);
     let sidecars = pod.init_containers.iter().filter(|status| status.sidecar);
     let sidecars: Option<Vec<WallTime>> = sidecars.map(finished_at).collect();

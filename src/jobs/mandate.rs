@@ -30,7 +30,12 @@ impl Mandate {
 
     /// Whether the Job is ours.
     pub fn covers(&self, job: &BatchJob) -> bool {
-        match job.spec.managed_by.as_deref() {
+        self.covers_manager(job.spec.managed_by.as_deref())
+    }
+
+    /// Whether Jobs with this `spec.managedBy` are ours.
+    pub(crate) fn covers_manager(&self, managed_by: Option<&str>) -> bool {
+        match managed_by {
             None | Some(MANAGED_BY_BUILT_IN) => self.unmarked,
             Some(name) => *name == *self.name,
         }

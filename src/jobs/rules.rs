@@ -2,8 +2,8 @@
 //! The part of `docs/parity.md` about Jobs has a row for each, and each has a test named after it in `tests/jobs` or
 //! `tests/job_controller`.
 //!
-//! [`Rule`] is public and exhaustive, so two rules have no variant: `status-fits-server` ([`super::fallback`]) and
-//! `unsupported-field-warns`.
+//! [`Rule`] is public and exhaustive, so some rules have no variant: `status-fits-server` ([`super::fallback`]),
+//! `unsupported-field-warns`, `success-before-deadline` and `finalizer-rejection-warns`.
 
 use crate::model::named_rules;
 

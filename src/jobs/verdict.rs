@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::census::Census;
-use super::classify::{is_discharged, is_failed, restarts};
+use super::classify::{containers_finish, is_active, is_discharged, is_failed, restarts};
 use super::conditions;
 use super::failure_policy::judge;
 use super::names::{condition, reason};
@@ -57,7 +57,7 @@ pub(super) fn verdict(job: &BatchJob, pods: &[Arc<Pod>], census: &Census, now: W
     announced(&job.status)
         .or_else(|| by_failure_policy(job, pods))
         .or_else(|| by_back_off_limit(job, pods, census))
-        .or_else(|| by_deadline(job, now))
+        .or_else(|| by_deadline(job, pods, now))
         .or_else(|| by_failed_indexes(job, census))
         .or_else(|| by_success_policy(job, census))
 }
@@ -93,9 +93,22 @@ fn restarted(pods: &[Arc<Pod>]) -> i32 {
     alive.map(|pod| restarts(pod)).fold(0, i32::saturating_add)
 }
 
-fn by_deadline(job: &BatchJob, now: WallTime) -> Option<Verdict> {
+fn by_deadline(job: &BatchJob, pods: &[Arc<Pod>], now: WallTime) -> Option<Verdict> {
     let message = "Job was active longer than specified deadline";
-    (deadline(job)? <= now).then(|| Verdict::failure(reason::DEADLINE_EXCEEDED, message))
+    let deadline = deadline(job).filter(|deadline| *deadline <= now)?;
+    (!succeeded_before(job, pods, deadline)).then(|| Verdict::failure(reason::DEADLINE_EXCEEDED, message))
+}
+
+/// Whether the Job had met its completions or its success policy before `deadline` (rule `success-before-deadline`).
+fn succeeded_before(job: &BatchJob, pods: &[Arc<Pod>], deadline: WallTime) -> bool {
+    let had_ended = |pod: &Arc<Pod>| {
+        matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed)
+            && containers_finish(pod).is_some_and(|end| end < deadline)
+    };
+    let (ended, others): (Vec<_>, Vec<_>) = pods.iter().cloned().partition(had_ended);
+    let census = Census::take(job, &ended);
+    let is_complete = is_complete(job, census.succeeded, 0) && others.iter().all(|pod| !pod.tracked && !is_active(pod));
+    is_complete || matching_rule(job, &census.completed).is_some()
 }
 
 /// When a Job passes its deadline; `None` while it is suspended or has none. One that is about to be resumed starts anew, whatever start
@@ -202,15 +215,15 @@ mod tests {
     #[test]
     fn the_order_of_verdicts_is_settled() {
         let mut job = indexed(3);
-        job.status.completed_indexes = "0-2".into();
+        let pods = [of_index(0, ended(PodPhase::Succeeded, running("a")))];
         job.spec.success_policy = Some(vec![SuccessRule { succeeded_indexes: None, succeeded_count: Some(1) }]);
-        assert_eq!(judged(&job, &[], 0).as_deref(), Some("SuccessPolicy"));
+        assert_eq!(judged(&job, &pods, 0).as_deref(), Some("SuccessPolicy"));
         job.spec.active_deadline_s = Some(0);
         job.status.start_time = Some(at(0));
-        assert_eq!(judged(&job, &[], 0).as_deref(), Some("DeadlineExceeded"));
+        assert_eq!(judged(&job, &pods, 0).as_deref(), Some("DeadlineExceeded"));
         job.spec.backoff_limit = 0;
         job.status.failed = 1;
-        assert_eq!(judged(&job, &[], 0).as_deref(), Some("BackoffLimitExceeded"));
+        assert_eq!(judged(&job, &pods, 0).as_deref(), Some("BackoffLimitExceeded"));
         let announce = |job: &mut BatchJob, name, status, reason| {
             conditions::set(&mut job.status.conditions, name, ConditionStatus::True, reason, "m", at(0));
             if status == ConditionStatus::False {
@@ -218,11 +231,11 @@ mod tests {
             }
         };
         announce(&mut job, "FailureTarget", ConditionStatus::False, "Not");
-        assert_eq!(judged(&job, &[], 0).as_deref(), Some("BackoffLimitExceeded"));
+        assert_eq!(judged(&job, &pods, 0).as_deref(), Some("BackoffLimitExceeded"));
         announce(&mut job, "FailureTarget", ConditionStatus::True, "Told");
-        assert_eq!(judged(&job, &[], 0).as_deref(), Some("Told"));
+        assert_eq!(judged(&job, &pods, 0).as_deref(), Some("Told"));
         announce(&mut job, "SuccessCriteriaMet", ConditionStatus::True, "Good");
-        assert_eq!(judged(&job, &[], 0).as_deref(), Some("Good"));
+        assert_eq!(judged(&job, &pods, 0).as_deref(), Some("Good"));
     }
 
     proptest! {

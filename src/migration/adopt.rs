@@ -6,11 +6,13 @@ use anyhow::{bail, ensure};
 use futures::{StreamExt, stream};
 use serde_json::Value;
 
+use super::creators::{Finding, compare_creators};
 use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
 use super::objects::CronJobEntry;
 use super::policies::Calendars;
 use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
 use crate::api::wire;
+use crate::client::Leader;
 use crate::model::Adoption;
 
 /// Adopts the selected CronJobs. If `installation` is given, it must be able to run them.
@@ -24,8 +26,8 @@ pub(crate) async fn adopt(
     let mut entries = candidates(client, scope, selection, report).await?;
     if let Some(installation) = installation.filter(|_| client.dry_run == DryRun::None) {
         match installation.leader(client).await {
-            Ok(Some(_)) => {}
-            Ok(None) => bail!(
+            Ok(Leader::Elected(_)) => {}
+            Ok(_) => bail!(
                 "no controller holds the Lease {}, so adopted CronJobs would not run; install the controller, name \
                  its Lease with --lease, or pass --force",
                 installation.lease
@@ -35,7 +37,10 @@ pub(crate) async fn adopt(
     }
     if let Some(installation) = installation {
         entries = runnable(client, installation, entries, report).await;
+        entries = admitted(client, installation, entries, report).await;
     }
+    let warnings = stream::iter(&entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
+    warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
     let total = entries.len();
     let results = stream::iter(entries).map(|mut entry| async { (mark(client, &mut entry).await, entry) });
     let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));
@@ -82,6 +87,31 @@ async fn runnable(
     runnable
 }
 
+/// Warns of the CronJobs whose Jobs or Pods would change, and drops those whose Jobs or Pods would be rejected.
+async fn admitted(
+    client: &Client,
+    installation: &Installation,
+    mut entries: Vec<CronJobEntry>,
+    report: &dyn Report,
+) -> Vec<CronJobEntry> {
+    let mut findings =
+        compare_creators(client, installation, &entries.iter().collect::<Vec<_>>(), report).await.into_iter();
+    entries.retain(|entry| {
+        let mut is_admitted = true;
+        for finding in findings.next().unwrap_or_default() {
+            match finding {
+                Finding::Altered(text) | Finding::Remark(text) => report.warning(format!("{entry}: {text}")),
+                Finding::Rejected(why) => {
+                    report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force"));
+                    is_admitted = false;
+                }
+            }
+        }
+        is_admitted
+    });
+    entries
+}
+
 /// The same change as kustomize patches. CronJobs that are adopted already are included.
 pub(crate) async fn adoption_patches(
     client: &Client,
@@ -122,11 +152,12 @@ async fn candidates(
     Ok(entries)
 }
 
-async fn mark(client: &Client, entry: &mut CronJobEntry) -> anyhow::Result<bool> {
+pub(super) async fn mark(client: &Client, entry: &mut CronJobEntry) -> anyhow::Result<bool> {
     let changed = entry.update(client, "", |entry| Ok(entry.patch_to(&entry.marks.adopted()?))).await?;
     ensure!(
         client.dry_run == DryRun::Client || entry.marks.adoption() == Adoption::Marked,
         "an admission policy or webhook changed the label or spec.startingDeadlineSeconds"
     );
+    entry.share_marks(client).await?;
     Ok(changed)
 }

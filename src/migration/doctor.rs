@@ -4,11 +4,18 @@ use std::collections::BTreeSet;
 
 use anyhow::Context;
 use chrono::TimeDelta;
+use futures::{StreamExt, stream};
 
-use super::installation::{CALENDAR_RULE, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions};
+use super::creators::{Finding, compare_creators};
+use super::installation::{
+    CALENDAR_RULE, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions, user_name,
+};
 use super::objects::{CronJobEntry, JobEntry};
 use super::policies::Calendars;
-use super::{Client, Installation, Report, Scope, Selection};
+use super::rejections::check_rejections;
+use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
+use crate::api::rfc3339;
+use crate::client::Leader;
 use crate::controllers::managed_by;
 use crate::model::{Adoption, Flavor, RUN_FINALIZER, StoredHistory};
 
@@ -17,7 +24,7 @@ const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
 /// A working controller removes the finalizer of a finished or deleted Job well within this time.
 const FINALIZER_GRACE: TimeDelta = TimeDelta::minutes(2);
 
-/// Checks the server version, the leader, the permissions, the CronJobs' marks and policies and the Jobs' finalizers.
+/// Checks the server version, the leader, the permissions, the CronJobs and their admission, and the Jobs' finalizers.
 pub(crate) async fn check_installation(
     client: &Client,
     scope: &Scope,
@@ -27,8 +34,12 @@ pub(crate) async fn check_installation(
     check_version(client, report).await?;
     let (lease, leader) = (&installation.lease, installation.leader(client).await);
     match &leader {
-        Ok(Some(holder)) => report.info(format!("leader: {holder}")),
-        Ok(None) => report.error(format!("no controller holds the Lease {lease}; check the Deployment, or --lease")),
+        Ok(Leader::Elected(holder)) => report.info(format!("leader: {holder}")),
+        Ok(absent) => {
+            let since =
+                absent.absent_since().map(|at| format!(" (no leader since {})", rfc3339(at, 0))).unwrap_or_default();
+            report.error(format!("no controller holds the Lease {lease}{since}; check the Deployment, or --lease"));
+        }
         Err(failure) => report.warning(format!("cannot check the leader: {failure}")),
     }
     let cronjobs = scope.cronjobs(client, &Selection::All, report).await?;
@@ -65,10 +76,51 @@ pub(crate) async fn check_installation(
             report.warning(format!("{entry} is paused after failures"));
         }
     }
-    let (is_down, now) = (matches!(leader, Ok(None)), installation.clock.wall());
-    let is_stuck = |job: &&JobEntry| is_down || job.ended.is_some_and(|ended| now - ended > FINALIZER_GRACE);
-    report_dependent_jobs(jobs.iter().filter(is_stuck), installation, report);
+    check_adopted(client, installation, &cronjobs, report).await;
+    check_rejections(client, scope, installation, &cronjobs, &jobs, report).await;
+    if leader.is_ok_and(|leader| !leader.is_elected()) {
+        report_dependent_jobs(jobs.iter(), installation, report);
+    } else {
+        check_finalizers(client, installation, &jobs, report).await;
+    }
     Ok(())
+}
+
+/// Checks what admission and the other owners do to the adopted CronJobs.
+async fn check_adopted(client: &Client, installation: &Installation, cronjobs: &[CronJobEntry], report: &dyn Report) {
+    let adopted: Vec<_> = cronjobs.iter().filter(|entry| entry.marks.adoption() == Adoption::Marked).collect();
+    for (entry, findings) in adopted.iter().zip(compare_creators(client, installation, &adopted, report).await) {
+        for finding in findings {
+            match finding {
+                Finding::Rejected(text) | Finding::Altered(text) => report.error(format!("{entry}: {text}")),
+                Finding::Remark(text) => report.warning(format!("{entry}: {text}")),
+            }
+        }
+    }
+    let warnings = stream::iter(adopted).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
+    warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
+}
+
+/// A working controller has removed the finalizer of each Job that ended a while ago. A dry run may show why it has not.
+async fn check_finalizers(client: &Client, installation: &Installation, jobs: &[JobEntry], report: &dyn Report) {
+    let (account, now) = (&installation.service_account, installation.clock.wall());
+    let as_controller = client.dry_run_as(user_name(account));
+    let as_user = Client { dry_run: DryRun::Server, ..client.clone() };
+    let is_stuck =
+        |job: &&JobEntry| job.job.finalizer.is_some() && job.ended.is_some_and(|at| now - at > FINALIZER_GRACE);
+    let can_impersonate = async |client: &Client| client.get("/version").await.is_ok();
+    let mut stuck = jobs.iter().filter(is_stuck).peekable();
+    let client = match as_controller {
+        Some(client) if stuck.peek().is_some() && can_impersonate(&client).await => client,
+        _ => as_user,
+    };
+    for entry in stuck {
+        let advice = match entry.remove_finalizer(&client).await {
+            Err(error) => format!(". A dry run gives: {error:#}. The controller retries until that is fixed"),
+            Ok(()) => "; see the Job's events and the controller's log".to_owned(),
+        };
+        report.error(format!("{entry} still has the finalizer {RUN_FINALIZER}{advice}"));
+    }
 }
 
 /// Reports each object that would be stranded without the installation.

@@ -1,15 +1,11 @@
 //! What the API server knows about an installation: its leader and its permissions.
 
-use chrono::{DateTime, TimeDelta};
 use serde_json::json;
 
 use crate::api::wire;
-use crate::client::{Client, encoded};
+use crate::client::{Client, Leader, encoded, read_leader};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Flavor, ObjectKey};
-
-/// How far this machine's clock may be ahead of the leader's.
-const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
 
 pub(crate) struct Installation {
     pub(crate) lease: ObjectKey,
@@ -20,18 +16,13 @@ pub(crate) struct Installation {
 }
 
 impl Installation {
-    /// The holder of the Lease, unless it has expired.
-    pub(super) async fn leader(&self, client: &Client) -> Result<Option<String>, ApiFailure> {
-        let (namespace, name) = (encoded(&self.lease.namespace), encoded(&self.lease.name));
-        let lease = client.find(&format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}")).await?;
-        Ok(lease.and_then(|lease| {
-            let spec = &lease["spec"];
-            let renewed = DateTime::parse_from_rfc3339(spec["renewTime"].as_str()?).ok()?;
-            let duration = TimeDelta::try_seconds(spec["leaseDurationSeconds"].as_i64()?)?;
-            let is_valid = self.clock.wall().signed_duration_since(renewed) - CLOCK_SKEW <= duration;
-            spec["holderIdentity"].as_str().filter(|holder| is_valid && !holder.is_empty()).map(str::to_owned)
-        }))
+    pub(super) async fn leader(&self, client: &Client) -> Result<Leader, ApiFailure> {
+        read_leader(client, &self.lease, self.clock.wall()).await
     }
+}
+
+pub(super) fn user_name(account: &ObjectKey) -> String {
+    format!("system:serviceaccount:{}:{}", account.namespace, account.name)
 }
 
 /// API group, resource and verbs.
@@ -73,7 +64,7 @@ pub(super) async fn missing_permissions(
         Some(namespace) => format!("{API}/namespaces/{}/localsubjectaccessreviews", encoded(namespace)),
         None => format!("{API}/subjectaccessreviews"),
     };
-    let user = format!("system:serviceaccount:{}:{}", account.namespace, account.name);
+    let user = user_name(account);
     let own_group = format!("system:serviceaccounts:{}", account.namespace);
     let groups = ["system:authenticated", "system:serviceaccounts", &own_group];
     let mut missing = Vec::new();

@@ -5,18 +5,23 @@
 //! does not stop the others.
 
 mod adopt;
+mod creators;
+mod difference;
 mod doctor;
+mod hand_back;
 mod installation;
 mod marks;
 mod objects;
+mod owners;
 mod policies;
 mod record;
+mod rejections;
 mod release;
 
 pub(crate) use adopt::{adopt, adoption_patches};
 pub(crate) use doctor::{check_installation, check_uninstall};
 pub(crate) use installation::Installation;
-pub(crate) use release::release;
+pub(crate) use release::{UnfinishedJobs, release};
 
 use crate::client::{Client, DryRun, Report, Scope, Selection};
 

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::Report;
 use super::marks::Marks;
-use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
-use crate::client::{Client, MERGE_PATCH, Scope, Selection};
+use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, finalizer_patch, wire};
+use crate::client::{Client, Field, JSON_PATCH, MERGE_PATCH, Owners, Scope, Selection};
 use crate::model::{Flavor, JobObject, WallTime};
 use crate::policy::{CronJobObject, PREFIX};
 
@@ -20,6 +20,8 @@ pub(super) struct CronJobEntry {
     pub(super) marks: Marks,
     /// `managedBy` of the Job template.
     pub(super) managed_by: Option<String>,
+    /// The whole object. Parsed, it would take many times the memory.
+    text: String,
 }
 
 pub(super) struct JobEntry {
@@ -27,6 +29,7 @@ pub(super) struct JobEntry {
     pub(super) job: JobObject,
     /// When it finished, or else when it was deleted.
     pub(super) ended: Option<WallTime>,
+    pub(super) has_active_pods: bool,
     pub(super) managed_by: Option<String>,
 }
 
@@ -79,7 +82,16 @@ impl Scope {
 impl CronJobEntry {
     fn decode(flavor: Flavor, object: &Value) -> Result<Self, DecodeError> {
         let managed_by = object["spec"]["jobTemplate"]["spec"]["managedBy"].as_str().map(str::to_owned);
-        Ok(Self { flavor, cronjob: decode_cronjob_object(&object.to_string())?, marks: Marks::of(object), managed_by })
+        let text = object.to_string();
+        Ok(Self { flavor, cronjob: decode_cronjob_object(&text)?, marks: Marks::of(object), managed_by, text })
+    }
+
+    pub(super) fn object(&self) -> Value {
+        self.text.parse().unwrap_or_default()
+    }
+
+    pub(super) fn path(&self) -> String {
+        wire(self.flavor).cronjob_path(&self.cronjob.key.namespace, &self.cronjob.key.name)
     }
 
     /// The keys of its policies and open requests, which only this controller acts on.
@@ -96,7 +108,7 @@ impl CronJobEntry {
         subresource: &str,
         plan: impl Fn(&Self) -> anyhow::Result<Option<Vec<u8>>>,
     ) -> anyhow::Result<bool> {
-        let path = wire(self.flavor).cronjob_path(&self.cronjob.key.namespace, &self.cronjob.key.name);
+        let path = self.path();
         for _ in 0..CONFLICT_RETRIES {
             let Some(patch) = plan(self)? else { return Ok(false) };
             match client.patch(&format!("{path}{subresource}"), MERGE_PATCH, patch).await {
@@ -122,6 +134,7 @@ impl CronJobEntry {
     pub(super) fn patch_to(&self, target: &Marks) -> Option<Vec<u8>> {
         (*target != self.marks).then(|| {
             let mut patch = target.patch();
+            Owners(&self.object()).remember(&[Field::DEADLINE], &mut patch);
             patch["metadata"]["resourceVersion"] = (*self.cronjob.resource_version).into();
             patch.to_string().into_bytes()
         })
@@ -133,7 +146,32 @@ impl JobEntry {
         let managed_by = object["spec"]["managedBy"].as_str().map(str::to_owned);
         let job = decode_job_object(flavor, &object.to_string())?;
         let deleted = object["metadata"]["deletionTimestamp"].as_str().and_then(|time| time.parse().ok());
-        Ok(Self { flavor, ended: job.finish.and(job.completion_time).or(deleted), job, managed_by })
+        let has_active_pods = object["status"]["active"].as_u64() > Some(0);
+        Ok(Self { flavor, ended: job.finish.and(job.completion_time).or(deleted), has_active_pods, job, managed_by })
+    }
+
+    pub(super) fn path(&self) -> String {
+        wire(self.flavor).job_path(&self.job.key.namespace, &self.job.key.name)
+    }
+
+    /// `None` if the Job is gone.
+    pub(super) async fn reread(&self, client: &Client) -> anyhow::Result<Option<Self>> {
+        let live = client.find(&self.path()).await?.map(|live| Self::decode(self.flavor, &live)).transpose()?;
+        Ok(live.filter(|live| live.job.uid == self.job.uid))
+    }
+
+    pub(super) async fn remove_finalizer(&self, client: &Client) -> anyhow::Result<()> {
+        let mut job = self.job.clone();
+        // The patch names an index, so it fails if any earlier finalizer was removed meanwhile.
+        while let Err(failure) = client.patch(&self.path(), JSON_PATCH, finalizer_patch(&job)).await {
+            let live = self.reread(client).await?.filter(|live| live.job.finalizer.is_some());
+            let Some(live) = live else { return Ok(()) };
+            if live.job.finalizer >= job.finalizer {
+                return Err(anyhow::Error::new(failure).context("cannot remove the finalizer"));
+            }
+            job = live.job;
+        }
+        Ok(())
     }
 
     /// Whether only the Job controller of this name can finish the Job.

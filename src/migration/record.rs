@@ -14,6 +14,10 @@ const CLOCK_SKEW: TimeDelta = TimeDelta::minutes(5);
 pub(super) fn recorded_status(cronjob: &CronJob, jobs: &[JobEntry]) -> CronJobStatus {
     let mut status = cronjob.status.clone();
     for JobEntry { flavor, job, .. } in jobs {
+        // A Job that was handed back has a new uid. The built-in controller would keep the old entry for ever.
+        for entry in status.active.iter_mut().filter(|entry| *entry.name == *job.key.name && entry.uid != job.uid) {
+            (entry.uid, entry.resource_version) = (job.uid.clone(), job.resource_version.clone());
+        }
         let Some(scheduled) = job.run_of(&cronjob.key.name) else { continue };
         if job.creation_time.is_some_and(|created| scheduled - created > CLOCK_SKEW) {
             continue;

@@ -6,14 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use futures::{StreamExt, stream};
 
+use super::hand_back::HandBack;
 use super::objects::{CronJobEntry, JobEntry};
 use super::record::recorded_status;
 use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
-use crate::api::{finalizer_patch, status_patch, wire};
-use crate::client::JSON_PATCH;
+use crate::api::{status_patch, wire};
+use crate::client::{Field, Leader, find_leader};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::reconcile::finalizer::owner_of;
 
@@ -23,21 +24,32 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// Jobs by the uid of their controller. The uid is empty for Jobs without one.
 type JobsByOwner = BTreeMap<Uid, Vec<JobEntry>>;
 
-/// Releases the selected CronJobs, then waits up to `wait` for the Jobs that need the installation's Job controller.
+/// What to do about the Jobs that need the installation's Job controller.
+#[derive(Clone, Copy)]
+pub(crate) enum UnfinishedJobs {
+    Report,
+    Wait(Duration),
+    HandBack,
+}
+
+/// Releases the selected CronJobs.
 pub(crate) async fn release(
     client: &Client,
     scope: &Scope,
     selection: &Selection,
     installation: &Installation,
-    wait: Option<Duration>,
+    unfinished: UnfinishedJobs,
     report: &dyn Report,
 ) -> anyhow::Result<()> {
     let this = Release { client, scope, installation, report };
-    let entries = scope.cronjobs(client, selection, report).await?;
+    let mut entries = scope.cronjobs(client, selection, report).await?;
     if entries.is_empty() && !matches!(selection, Selection::Names(_)) {
         report.warning("no CronJobs found".to_owned());
     }
     let selected: BTreeSet<Uid> = entries.iter().map(|entry| entry.cronjob.uid.clone()).collect();
+    if matches!(unfinished, UnfinishedJobs::HandBack) {
+        entries = this.hand_back(entries).await?;
+    }
     let any_marked = entries.iter().any(|entry| entry.marks.adoption() == Adoption::Marked);
     let released = this.unmark_all(entries).await?;
     if any_marked && client.dry_run == DryRun::None {
@@ -53,8 +65,17 @@ pub(crate) async fn release(
             report.error(format!("{job}: {error:#}"));
         }
     }
-    let unfinished = jobs.values().flatten().filter(|job| job.depends_on(&installation.job_controller));
-    this.await_jobs(unfinished.collect(), wait.filter(|_| client.dry_run == DryRun::None)).await
+    let wait = match unfinished {
+        UnfinishedJobs::Wait(wait) if client.dry_run == DryRun::None => Some(wait),
+        UnfinishedJobs::HandBack => {
+            // Those Jobs are handed back or reported already.
+            jobs.retain(|owner, _| !selected.contains(owner));
+            None
+        }
+        _ => None,
+    };
+    this.await_jobs(jobs.values().flatten().filter(|job| job.depends_on(&installation.job_controller)).collect(), wait)
+        .await
 }
 
 struct Release<'a> {
@@ -72,6 +93,35 @@ impl Release<'_> {
             jobs.entry(owner.unwrap_or_default()).or_default().push(entry);
         }
         Ok(jobs)
+    }
+
+    /// Returns the CronJobs that can be released.
+    async fn hand_back(&self, entries: Vec<CronJobEntry>) -> anyhow::Result<Vec<CronJobEntry>> {
+        let Self { client, scope, installation, report } = *self;
+        let leader = match installation.leader(client).await.context("cannot check that the controller is down")? {
+            Leader::NoLease => {
+                find_leader(client, scope, None, installation.clock.wall()).await.unwrap_or(Leader::NoLease)
+            }
+            leader => leader,
+        };
+        if let Leader::Elected(holder) = leader {
+            bail!(
+                "--hand-back-jobs needs the controller to be down, but {holder} holds its Lease. Let it finish the Jobs \
+                 with --wait, or scale it to 0. Nothing was changed"
+            );
+        }
+        let jobs = &self.jobs().await?;
+        let results = stream::iter(entries).map(|mut entry| async move {
+            let own = jobs.get(&entry.cronjob.uid).into_iter().flatten();
+            let own: Vec<_> = own.filter(|job| job.depends_on(&installation.job_controller)).collect();
+            // The status must cover the runs before their Jobs are deleted.
+            let result = match self.record(&mut entry, jobs).await {
+                Ok(_) => HandBack { client, report }.run(&mut entry, &own).await,
+                Err(error) => Err(error),
+            };
+            result.map_err(|error| report.error(format!("{entry} is not released: {error:#}"))).ok().map(|()| entry)
+        });
+        Ok(results.buffered(CONCURRENCY).filter_map(std::future::ready).collect().await)
     }
 
     /// Returns the CronJobs that are now unmarked.
@@ -95,11 +145,15 @@ impl Release<'_> {
 
     async fn unmark(&self, entry: &mut CronJobEntry, jobs: &JobsByOwner) -> anyhow::Result<&'static str> {
         let recorded = self.record(entry, jobs).await?;
+        if entry.marks.adoption() == Adoption::Marked {
+            entry.release_warnings().into_iter().for_each(|warning| self.report.warning(warning));
+        }
         let unmarked = entry.update(self.client, "", |entry| Ok(entry.patch_to(&entry.marks.released()?))).await?;
         ensure!(
             self.client.dry_run == DryRun::Client || !entry.marks.is_parked(),
             "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
         );
+        entry.give_back(self.client, &[Field::DEADLINE]).await?;
         Ok(match (unmarked, recorded) {
             (true, _) => "released",
             (false, true) => "runs recorded",
@@ -151,25 +205,12 @@ impl Release<'_> {
     }
 
     async fn remove_finalizer(&self, entry: &JobEntry) -> anyhow::Result<()> {
-        let path = wire(entry.flavor).job_path(&entry.job.key.namespace, &entry.job.key.name);
-        let mut job = entry.job.clone();
-        // The patch names an index, so it fails if any earlier finalizer was removed meanwhile.
-        while let Err(failure) = self.client.patch(&path, JSON_PATCH, finalizer_patch(&job)).await {
-            let live = self.reread(entry).await?.filter(|live| live.job.finalizer.is_some());
-            let Some(live) = live else { return Ok(()) };
-            ensure!(live.job.finalizer < job.finalizer, "cannot remove the finalizer: {failure}");
-            job = live.job;
-        }
+        entry.remove_finalizer(self.client).await?;
         self.report.info(format!("{entry} finalizer removed{}", self.client.suffix()));
         Ok(())
     }
 
-    async fn reread(&self, JobEntry { flavor, job, .. }: &JobEntry) -> anyhow::Result<Option<JobEntry>> {
-        let live = self.client.find(&wire(*flavor).job_path(&job.key.namespace, &job.key.name)).await?;
-        Ok(live.map(|live| JobEntry::decode(*flavor, &live)).transpose()?.filter(|live| live.job.uid == job.uid))
-    }
-
-    /// `spec.managedBy` is immutable, so these Jobs cannot be given to the built-in Job controller.
+    /// `spec.managedBy` is immutable, so these Jobs stay with the installation.
     async fn await_jobs(&self, mut jobs: Vec<&JobEntry>, wait: Option<Duration>) -> anyhow::Result<()> {
         let manager = &self.installation.job_controller;
         if let Some(wait) = wait.filter(|_| !jobs.is_empty()) {
@@ -178,14 +219,15 @@ impl Release<'_> {
                 return result;
             }
         }
-        let is_down = !jobs.is_empty() && matches!(self.installation.leader(self.client).await, Ok(None));
+        let is_down = !jobs.is_empty() && self.installation.leader(self.client).await.is_ok_and(|it| !it.is_elected());
         for job in jobs {
             let problem = format!("{job} is unfinished and only {manager} can run it");
             if is_down {
                 let lease = &self.installation.lease;
+                let last = if owner_of(&job.job).is_some() { "pass --hand-back-jobs" } else { "delete the Job" };
                 self.report.error(format!(
                     "{problem}, but no controller holds the Lease {lease}; start the controller, name its Lease with \
-                     --lease, or delete the Job"
+                     --lease, or {last}"
                 ));
             } else if wait.is_some() {
                 self.report.error(format!("{problem}; wait longer or delete the Job"));
@@ -201,7 +243,7 @@ impl Release<'_> {
         while !jobs.is_empty() {
             tokio::time::sleep(PAUSE).await;
             for index in (0..jobs.len()).rev() {
-                let live = self.reread(jobs[index]).await?;
+                let live = jobs[index].reread(self.client).await?;
                 if !live.is_some_and(|live| live.depends_on(&self.installation.job_controller)) {
                     self.report.info(format!("{} ended", jobs.remove(index)));
                 }

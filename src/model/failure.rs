@@ -72,6 +72,11 @@ impl ApiFailure {
         !self.is_not_found() && !matches!(self.code, 400 | 403 | 405 | 406 | 413 | 415 | 422)
     }
 
+    /// Authorization, validation or admission rejected the request. A webhook that cannot be called gives 500.
+    pub(crate) fn is_rejection(&self) -> bool {
+        !self.is_not_found() && (!self.is_retriable() || self.code == 500)
+    }
+
     /// The server says that the object does not exist. Code 404 alone does not say it: a misrouted proxy answers so, too.
     pub fn is_not_found(&self) -> bool {
         &*self.reason == "NotFound"

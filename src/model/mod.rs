@@ -37,8 +37,8 @@ pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailur
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use object::{
-    CronJobHealth, Environment, HISTORY_ANNOTATION, JobObject, METRICS_LABEL, NewJob, REQUEST_ANNOTATIONS,
-    RUN_FINALIZER,
+    CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, METRICS_LABEL, NewJob,
+    PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS, RUN_FINALIZER,
 };
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{CronJob, Job, Reason, WallTime};
+use super::{CronJob, Job, Reason, WallTime, job_name};
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
+/// The annotation in which commands note the field managers that they took a field from.
+pub(crate) const PREVIOUS_MANAGERS_ANNOTATION: &str = "cronjob-controller.dev/previous-managers";
 /// The label that includes a CronJob in the per-CronJob metrics, or excludes it.
 pub(crate) const METRICS_LABEL: &str = "cronjob-controller.dev/metrics";
 /// The finalizer that keeps a Job until its CronJob has recorded the run.
@@ -22,10 +24,45 @@ pub(crate) struct JobObject {
     pub(crate) job: Arc<Job>,
     /// The index of [`RUN_FINALIZER`] in `metadata.finalizers`.
     pub(crate) finalizer: Option<u32>,
+    /// `None` unless it is being deleted.
+    pub(crate) deletion: Option<Deletion>,
     /// Whether it has [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) is_ours: bool,
     /// From [`REQUEST_ANNOTATIONS`].
     pub(crate) request: Option<Box<(Arc<str>, WallTime)>>,
+}
+
+/// The state of the Pods of a Job that is being deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Deletion {
+    /// A background deletion: the Pods run until the last finalizer is removed.
+    PodsRunning,
+    /// The garbage collector is deleting or orphaning the Pods.
+    Propagating,
+    /// The Job has finished, or its status shows no active or terminating Pod.
+    PodsEnded,
+}
+
+/// The Job controller that creates the Pods of a CronJob's runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum JobController {
+    /// The one that `--job-managed-by` names.
+    Configured,
+    BuiltIn,
+}
+
+impl JobController {
+    /// The default for a CronJob that makes no choice. Deleting the installation's own namespace stops its Job
+    /// controller, and the Pods there would keep their tracking finalizer for ever.
+    pub(crate) fn default_for(is_own_namespace: bool) -> Self {
+        if is_own_namespace { Self::BuiltIn } else { Self::Configured }
+    }
+}
+
+impl JobObject {
+    pub(crate) fn may_have_pods(&self) -> bool {
+        self.finish.is_none() && self.deletion != Some(Deletion::PodsEnded)
+    }
 }
 
 impl Deref for JobObject {
@@ -47,6 +84,8 @@ pub(crate) struct NewJob {
     pub(crate) at: WallTime,
     pub(crate) offset_s: i32,
     pub(crate) finalizer: bool,
+    /// The CronJob's choice, if it makes one.
+    pub(crate) job_controller: Option<JobController>,
     /// Whether it gets [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) signed: bool,
     /// The id of the request, unless it is a scheduled run.
@@ -54,6 +93,24 @@ pub(crate) struct NewJob {
     /// Whether its containers get the scheduled time and `env`.
     pub(crate) exposes_time: bool,
     pub(crate) env: Environment,
+}
+
+impl NewJob {
+    /// The Job as upstream creates it.
+    pub(crate) fn plain(cronjob: Arc<CronJob>, at: WallTime, offset_s: i32) -> Self {
+        Self {
+            name: job_name(&cronjob.key.name, at).into(),
+            cronjob,
+            at,
+            offset_s,
+            finalizer: false,
+            job_controller: None,
+            signed: false,
+            request: None,
+            exposes_time: false,
+            env: Environment::new(),
+        }
+    }
 }
 
 /// The values of the per-CronJob metrics.

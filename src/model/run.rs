@@ -99,16 +99,25 @@ impl Reason {
     }
 }
 
-/// A [`Reason`], and the name of the blocking Job if there is one.
+/// A [`Reason`] with its details.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cause {
     pub(crate) reason: Reason,
+    /// The blocking Job.
     pub(crate) job: Option<Arc<str>>,
+    /// When the outage began that the scheduled time falls into.
+    pub(crate) no_leader_since: Option<WallTime>,
+}
+
+impl Cause {
+    pub(crate) fn with_job(reason: Reason, job: Option<Arc<str>>) -> Self {
+        Self { reason, job, no_leader_since: None }
+    }
 }
 
 impl From<Reason> for Cause {
     fn from(reason: Reason) -> Self {
-        Self { reason, job: None }
+        Self::with_job(reason, None)
     }
 }
 

@@ -15,10 +15,10 @@ use chrono::{NaiveDateTime, TimeDelta};
 pub(crate) use self::calendar::{CALENDAR_LABEL, Calendar};
 pub(crate) use self::exclusions::Exclusions;
 pub(crate) use self::object::CronJobObject;
-pub(crate) use self::parse::{MOST_REQUESTS, PREFIX, is_policy_key};
+pub(crate) use self::parse::{MOST_REQUESTS, PREFIX, is_policy_key, is_request_key};
 pub(crate) use self::request::{RunRequest, requested_job_name};
 pub(crate) use self::times::{Expressions, Times};
-use crate::model::WallTime;
+use crate::model::{JobController, WallTime};
 use crate::schedule::Zone;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,8 +41,9 @@ pub(crate) struct RunPolicy {
     /// The hash of the `ping` annotation, which the controller copies into the history.
     pub(crate) ping: Option<u32>,
     pub(crate) starting_deadline_s: Option<i64>,
+    pub(crate) job_controller: Option<JobController>,
     pub(crate) requests: Vec<RunRequest>,
-    /// Whether there is any policy besides the starting deadline and requests.
+    /// Whether there is any policy besides the starting deadline, the Job controller and requests.
     pub(crate) is_set: bool,
     /// Invalid values. They hold all runs.
     pub(crate) errors: Vec<String>,

@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
 use super::{RunPolicy, RunRequest};
-use crate::model::{Adoption, CronJob, CronJobStatus, ObjectKey, StoredHistory};
+use crate::model::{Adoption, CronJob, CronJobStatus, JobController, ObjectKey, StoredHistory};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CronJobObject {
@@ -14,6 +14,8 @@ pub(crate) struct CronJobObject {
     /// `None` without policy annotations.
     pub(crate) policy: Option<Arc<RunPolicy>>,
     pub(crate) history: StoredHistory,
+    /// From the annotation `job-controller`, or else from Kueue's queue label.
+    pub(crate) job_controller: Option<JobController>,
     /// `ttlSecondsAfterFinished` of the Job template.
     pub(crate) job_ttl_s: Option<u32>,
     /// The value of [`METRICS_LABEL`](crate::model::METRICS_LABEL).
@@ -24,7 +26,7 @@ impl CronJobObject {
     /// A CronJob without any of our metadata.
     pub(crate) fn plain(cronjob: Arc<CronJob>) -> Self {
         let (adoption, history) = (Adoption::Unmarked, StoredHistory::Missing);
-        Self { cronjob, adoption, policy: None, history, job_ttl_s: None, metrics: None }
+        Self { cronjob, adoption, policy: None, history, job_controller: None, job_ttl_s: None, metrics: None }
     }
 
     pub(crate) fn with_status(&self, status: CronJobStatus) -> Self {

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
 
 use super::{Exclusions, Expressions, Jitter, MissedRuns, Moment, RunPolicy, RunRequest, quoted, stable_hash};
-use crate::model::{CronJob, HISTORY_ANNOTATION, Policy};
+use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
 use crate::schedule::{Zone, parse_duration_ns};
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
-const KEYS: [&str; 17] = [
+const KEYS: [&str; 18] = [
     "jitter",
     "missed-runs",
     "missed-runs-limit",
@@ -27,7 +27,10 @@ const KEYS: [&str; 17] = [
     "run.ID",
     "lint-ignore",
     "starting-deadline-seconds",
+    "job-controller",
 ];
+/// Our annotations that users do not write.
+const RECORDS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
 pub(super) const LONGEST_VALUE_BYTES: usize = 4096;
 pub(crate) const MOST_REQUESTS: usize = 10;
 const MOST_WARNINGS: usize = 5;
@@ -37,13 +40,28 @@ const YEARS: RangeInclusive<i32> = 1970..=9998;
 impl RunPolicy {
     /// `None` if `cronjob` has no policy annotation.
     pub(crate) fn parse<'a>(cronjob: &CronJob, annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Self> {
-        let ours = annotations.filter(|(key, _)| key.starts_with("cronjob-controller") && *key != HISTORY_ANNOTATION);
+        Self::parse_trusted(cronjob, annotations, |_| true)
+    }
+
+    /// Ignores, with a warning, the annotations whose key is not trusted.
+    pub(crate) fn parse_trusted<'a>(
+        cronjob: &CronJob,
+        annotations: impl Iterator<Item = (&'a str, &'a str)>,
+        is_trusted: impl Fn(&str) -> bool,
+    ) -> Option<Self> {
+        let ours = annotations.filter(|(key, _)| key.starts_with("cronjob-controller") && !RECORDS.contains(key));
         let mut ours = ours.filter_map(|(full, value)| Some((full, full.split_once('/')?.1, value.trim()))).peekable();
         ours.peek()?;
         let (mut policy, mut limit) = (Self::default(), None);
         for (full, key, value) in ours {
             if !full.starts_with(PREFIX) {
                 policy.warn(format!("{full} is ignored: the prefix of policies is {PREFIX}"));
+                continue;
+            }
+            if !is_trusted(full) {
+                let why = "metadata.managedFields does not show that it was set on the CronJob itself, rather than \
+                           through its status subresource. If you want it, remove it and set it again";
+                policy.ignore(key, why);
                 continue;
             }
             let result = match key.strip_prefix("run.") {
@@ -101,6 +119,14 @@ impl RunPolicy {
                 return Ok(());
             }
             "lint-ignore" => return Ok(()),
+            "job-controller" => {
+                self.job_controller = Some(match &*value.to_ascii_lowercase() {
+                    "built-in" => JobController::BuiltIn,
+                    "cronjob-controller" => JobController::Configured,
+                    _ => return Err(expected("built-in or cronjob-controller")),
+                });
+                return Ok(());
+            }
             "starting-deadline-seconds" => {
                 let seconds = value.parse().ok().filter(|seconds| *seconds >= 0);
                 self.starting_deadline_s = Some(seconds.ok_or_else(|| expected("a number of seconds"))?);
@@ -152,8 +178,12 @@ impl RunPolicy {
 
 /// Whether the annotation sets a policy that the built-in controller lacks. Requests are not policies.
 pub(crate) fn is_policy_key(key: &str) -> bool {
-    let others = ["resume", "run.ID", "lint-ignore", "starting-deadline-seconds"];
+    let others = ["resume", "run.ID", "lint-ignore", "starting-deadline-seconds", "job-controller"];
     key.strip_prefix(PREFIX).is_some_and(|key| KEYS.contains(&key) && !others.contains(&key))
+}
+
+pub(crate) fn is_request_key(key: &str) -> bool {
+    key.strip_prefix(PREFIX).is_some_and(|key| key.starts_with("run."))
 }
 
 fn suggestion(key: &str) -> String {

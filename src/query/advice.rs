@@ -5,7 +5,7 @@ use chrono::SecondsFormat;
 use super::analysis::Analysis;
 use super::{Advice, Controller, Health, Outcome, Run, text};
 use crate::api::wire;
-use crate::model::{Flavor, Reason, job_name};
+use crate::model::{Adoption, Flavor, Reason, job_name};
 use crate::policy::PREFIX;
 
 fn say(text: impl Into<String>) -> Advice {
@@ -18,6 +18,19 @@ fn suggest(text: impl Into<String>, command: String) -> Advice {
 
 impl Analysis<'_> {
     pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<Advice> {
+        if self.subject.no_leader_since().is_some() {
+            // Other advice would rest on a stale status, or need the controller.
+            let release = format!(
+                "cronjob-controller release {} -n {} --hand-back-jobs",
+                self.cronjob.key.name, self.cronjob.key.namespace
+            );
+            let pods = "kubectl get pods -A -l app.kubernetes.io/name=cronjob-controller".to_owned();
+            let mut advice = vec![suggest("Find out why the controller is down", pods)];
+            if self.cronjob.adoption == Adoption::Marked {
+                advice.push(suggest("To let the built-in controllers take over", release));
+            }
+            return advice;
+        }
         let mut advice = Vec::from_iter(self.for_state(health));
         if let Some(run) = run.filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));

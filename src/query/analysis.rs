@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{Controller, CronJobRecord, Evidence, JobRecord, Run, recorded};
+use crate::client::Leader;
 use crate::model::{Adoption, History, WallTime};
 use crate::policy::{Calendar, CronJobObject};
 use crate::reconcile::Agenda;
@@ -22,9 +23,16 @@ pub(crate) struct Subject {
     pub(crate) jobs: Option<Vec<Arc<JobRecord>>>,
     /// `None` if it names none, or if it could not be read.
     pub(crate) calendar: Option<Arc<Calendar>>,
+    /// `None` if no Lease could be read, or none was asked for.
+    pub(crate) leader: Option<Leader>,
 }
 
 impl Subject {
+    /// Since when our controller has had no leader, if it is in charge of this CronJob.
+    pub(crate) fn no_leader_since(&self) -> Option<WallTime> {
+        self.leader.as_ref()?.absent_since().filter(|since| self.cronjob.is_unattended_since(*since))
+    }
+
     /// The CronJob without the policies that its controller ignores.
     pub(super) fn effective(&self) -> CronJobObject {
         let policy = self.cronjob.policy.clone().filter(|_| self.cronjob.controller != Controller::Other);

@@ -5,7 +5,8 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use super::health::GRACE;
 use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Subject, text};
-use crate::model::{Reason, StoredHistory, WallTime};
+use crate::client::Leader;
+use crate::model::{Adoption, Reason, StoredHistory, WallTime};
 
 impl Subject {
     /// Explains the run nearest to `at`, or else the newest scheduled one.
@@ -53,6 +54,13 @@ impl Subject {
         if policy.is_set && cronjob.controller != Controller::Ours {
             let assumed = if cronjob.controller == Controller::Other { "ignored" } else { "assumed to apply" };
             notes.push(format!("Its policy annotations need cronjob-controller, and are {assumed} here."));
+        }
+        if cronjob.adoption == Adoption::Marked {
+            notes.extend(match self.leader {
+                None => Some("The controller's Lease could not be read, so an outage shows only once a run is overdue.".to_owned()),
+                Some(Leader::NoLease) => Some("No Lease of the controller was found; unless it runs without leader election, it is not installed.".to_owned()),
+                Some(_) => None,
+            });
         }
         if cronjob.spec.time_zone.is_none() && !cronjob.spec.schedule.contains("TZ") {
             let zone = as_of.local.name();
@@ -153,7 +161,11 @@ impl Analysis<'_> {
             return run;
         }
         let error = self.history().create_error.as_ref().filter(|error| error.at == run.scheduled_time);
-        let cause = match (error, self.at_capacity(due, run.created() - GRACE)) {
+        // The previous time was skipped in an outage because this one was already due, so the outage covers both.
+        let previous = self.scheduled_in(WallTime::UNIX_EPOCH, run.scheduled_time - TimeDelta::seconds(1));
+        let outage = previous.and_then(|at| self.history().skipped_at(at)).map(|runs| runs.cause.clone());
+        let outage = outage.filter(|cause| cause.no_leader_since.is_some() && cause.reason == Reason::Superseded);
+        let cause = match (error, outage.or_else(|| self.at_capacity(due, run.created() - GRACE))) {
             (Some(error), _) => format!("{}: {}", text::cause(&Reason::CreateFailed.into(), false), error.message),
             (None, Some(cause)) => text::cause(&cause, false),
             (None, None) => "No record says why; a suspension or a controller outage would do that".to_owned(),

@@ -47,6 +47,7 @@ impl Analysis<'_> {
             controller: self.subject.cronjob.controller,
             health: health.unwrap_or(Health::Healthy),
             message,
+            no_leader_since: self.subject.no_leader_since(),
             active: self.recorded.iter().filter(|run| run.outcome == Outcome::Running).count(),
             last_run: last_run.cloned(),
             last_successful_time: cronjob.status.last_successful_time,
@@ -60,6 +61,7 @@ impl Analysis<'_> {
         self.stopped()
             .or_else(|| self.invalid().map(|message| (Health::Invalid, message)))
             .or_else(|| self.paused())
+            .or_else(|| Some((Health::Blocked, text::no_leader(self.subject.no_leader_since()?, self.now, self.zone))))
             .or_else(|| self.not_starting(unrecorded))
             .or_else(|| self.not_ready(STARTUP).map(|message| (Health::Blocked, message)))
             .or_else(|| self.always_replaced())

@@ -89,6 +89,7 @@ impl Analysis<'_> {
                 && agenda.exclusion(at).is_none()
                 && !self.cronjob.is_paused_after_failures();
             let obstacle = (self.configured(agenda, at))
+                .or_else(|| self.outage(agenda, at, can_start))
                 .or_else(|| self.concurrent(agenda, at))
                 .or_else(|| self.rejected(agenda, at))
                 .or_else(|| self.reported_miss(at));
@@ -105,7 +106,8 @@ impl Analysis<'_> {
         };
         let message = text::cause(&cause, outcome != Outcome::Skipped);
         Run {
-            reason: Some(cause.reason.as_str().to_owned()),
+            reason: Some(cause.reason.as_str().to_owned())
+                .filter(|_| outcome == Outcome::Skipped || cause.no_leader_since.is_none()),
             message: Some(detail.into_iter().fold(message, |message, detail| format!("{message}: {detail}"))),
             blocked_by: cause.job,
             ..Run::new(at, outcome, source)
@@ -129,6 +131,14 @@ impl Analysis<'_> {
         Some(Obstacle::new(reason, detail.as_ref(), if is_stored { Source::History } else { Source::Inferred }))
     }
 
+    /// The current outage, if it began before `at` or the run is still waiting. The reason is the one that the next leader
+    /// records if the run cannot start.
+    fn outage(&self, agenda: &Agenda, at: WallTime, can_start: bool) -> Option<Obstacle> {
+        let since = self.subject.no_leader_since().filter(|since| can_start || *since < at)?;
+        let reason = if Some(at) <= agenda.window() { Reason::Deadline } else { Reason::Superseded };
+        Some(Obstacle::new(Cause { no_leader_since: Some(since), ..reason.into() }, None, Source::Inferred))
+    }
+
     /// The time up to which the run could have started.
     fn last_chance(&self, agenda: &Agenda, at: WallTime) -> WallTime {
         let deadline = self.cronjob.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
@@ -147,12 +157,12 @@ impl Analysis<'_> {
             Policy::Forbid => (Reason::Forbid, 1),
             _ => (Reason::MaxActive, self.cronjob.policy().max_active?),
         };
+        let is_listed = |run: &Run| self.cronjob.status.active.iter().any(|job| Some(&*job.name) == run.job.as_deref());
         let blocks = |run: &&Run| match run.outcome {
+            // A Job that timed out stays listed until its Pods have ended.
+            Outcome::Running | Outcome::TimedOut if is_listed(run) => run.created() <= from || to == self.now,
             // A Job that the status does not list blocks nothing.
-            Outcome::Running => {
-                let is_listed = self.cronjob.status.active.iter().any(|job| Some(&*job.name) == run.job.as_deref());
-                is_listed && (run.created() <= from || to == self.now)
-            }
+            Outcome::Running => false,
             _ => {
                 let counted = run.request.as_ref().is_none_or(|id| self.history().progress(id).is_some());
                 let end = run.duration_seconds.map(|seconds| run.created() + TimeDelta::seconds(seconds.into()));
@@ -160,7 +170,7 @@ impl Analysis<'_> {
             }
         };
         let jobs: Vec<Arc<str>> = self.recorded.iter().filter(blocks).filter_map(|run| run.job.clone()).collect();
-        (jobs.len() >= limit as usize).then(|| Cause { reason, job: jobs.last().cloned() })
+        (jobs.len() >= limit as usize).then(|| Cause::with_job(reason, jobs.last().cloned()))
     }
 
     /// A failed attempt to create the Job.

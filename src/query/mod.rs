@@ -21,8 +21,8 @@ mod view;
 pub(crate) use analysis::{AsOf, Subject};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
-pub(crate) use read::read_subjects;
-pub(crate) use record::{CronJobRecord, FIELD_MANAGER, JobRecord};
+pub(crate) use read::{add_leader, read_subjects};
+pub(crate) use record::{CronJobRecord, JobRecord};
 pub(crate) use view::{Advice, Controller, Explanation, Health, Outcome, Run, Source, Summary};
 
 #[cfg(test)]

@@ -7,10 +7,10 @@ use anyhow::{Context, bail};
 use futures::{StreamExt, stream};
 use rustc_hash::FxHashMap;
 
-use super::{CronJobRecord, JobRecord, Subject};
+use super::{Controller, CronJobRecord, JobRecord, Subject};
 use crate::api::wire;
-use crate::client::{Client, Report, Scope, Selection, encoded, read_calendar};
-use crate::model::{ApiFailure, Flavor, Uid};
+use crate::client::{Client, Leader, Report, Scope, Selection, encoded, find_leader, read_calendar};
+use crate::model::{ApiFailure, Flavor, ObjectKey, Uid, WallTime};
 
 const CONCURRENCY: usize = 8;
 
@@ -75,8 +75,28 @@ pub(crate) async fn read_subjects(
             .map(|by_owner| by_owner.remove(&(cronjob.key.namespace.clone(), cronjob.uid.clone())).unwrap_or_default()),
         calendar: cronjob.calendar().and_then(|key| calendars.get(&key)?.clone()),
         cronjob,
+        leader: None,
     };
     Ok(cronjobs.into_iter().map(subject).collect())
+}
+
+/// Sets [`Subject::leader`], if our controller runs any of `subjects`.
+pub(crate) async fn add_leader(
+    client: &Client,
+    scope: &Scope,
+    lease: Option<&ObjectKey>,
+    now: WallTime,
+    subjects: &mut [Subject],
+) -> anyhow::Result<()> {
+    if subjects.iter().any(|subject| subject.cronjob.controller == Controller::Ours) {
+        let leader = find_leader(client, scope, lease, now).await;
+        match (lease, &leader) {
+            (Some(lease), Ok(Leader::NoLease)) => bail!("--lease: the Lease {lease} does not exist"),
+            (Some(_), Err(failure)) => bail!("--lease: {failure}"),
+            _ => subjects.iter_mut().for_each(|subject| subject.leader = leader.clone().ok()),
+        }
+    }
+    Ok(())
 }
 
 impl Subject {

@@ -3,21 +3,23 @@
 use std::fmt;
 use std::ops::Deref;
 
+use chrono::TimeDelta;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::Controller;
 use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
+use crate::client::FIELD_MANAGER;
 use crate::cluster::{Cached, cached_as_target};
 use crate::model::{Adoption, Finish, Flavor, JobObject, ObjectKey, StoredHistory, Uid, WallTime, shortened};
 use crate::policy::CronJobObject;
 
-/// The API server derives it from the controller's User-Agent.
-pub(crate) const FIELD_MANAGER: &str = "cronjob-controller";
 /// The reason of an unfinished Job that has made no progress and has no ready Pod.
 pub(super) const NOT_READY: &str = "NoReadyPod";
 pub(super) const LONGEST_MESSAGE_BYTES: usize = 500;
+/// How long a leader may write after the last renewal that its Lease shows, as during a graceful shutdown.
+const LAST_WRITES: TimeDelta = TimeDelta::minutes(1);
 
 #[derive(Debug)]
 pub(crate) struct CronJobRecord {
@@ -26,6 +28,8 @@ pub(crate) struct CronJobRecord {
     pub(crate) controller: Controller,
     /// The field manager that owns `spec.suspend`, if it is true.
     pub(super) suspended_by: Option<String>,
+    /// When our controller last wrote to it.
+    written_by_us: Option<WallTime>,
 }
 
 #[derive(Debug)]
@@ -66,8 +70,15 @@ impl CronJobRecord {
         let owns_suspend = |manager: &Manager<'_>| {
             serde_json::from_str(manager.fields_v1.get()).is_ok_and(|it: Value| it["f:spec"]["f:suspend"].is_object())
         };
+        let written_by_us = managers.iter().filter(|it| it.manager == FIELD_MANAGER).filter_map(|it| it.time).max();
         let suspended_by = managers.into_iter().find(|it| object.spec.suspend && owns_suspend(it)).map(|it| it.manager);
-        Ok(Self { flavor, object, controller, suspended_by })
+        Ok(Self { flavor, object, controller, suspended_by, written_by_us })
+    }
+
+    /// Whether an outage since then affects this CronJob. A later write shows that another installation runs it, or one
+    /// without leader election.
+    pub(crate) fn is_unattended_since(&self, since: WallTime) -> bool {
+        self.controller == Controller::Ours && self.written_by_us.is_none_or(|at| at <= since + LAST_WRITES)
     }
 
     pub(crate) fn path(&self) -> String {

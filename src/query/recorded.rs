@@ -19,8 +19,11 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
     let (cronjob, history) = (&*subject.cronjob, subject.cronjob.history.get());
     let (finished, unfinished): (Vec<_>, Vec<_>) = subject.jobs.iter().flatten().partition(|job| job.finish.is_some());
     let of_job = |job: &Arc<JobRecord>| of_job(cronjob, job, now, evidence);
-    // From the most reliable trace to the least. A Job that is being deleted looks unfinished, and the history knows why.
-    let traces = (finished.into_iter().map(of_job))
+    // From the most reliable trace to the least. A Job that is being deleted looks unfinished or failed, and the history
+    // knows why.
+    let stopped = history.finished().filter(|run| matches!(run.result, JobResult::TimedOut | JobResult::Replaced));
+    let traces = (stopped.map(|run| of_entry(cronjob, run)))
+        .chain(finished.into_iter().map(of_job))
         .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(cronjob, run)))
         .chain(unfinished.into_iter().map(of_job))
         .chain(of_events(cronjob, evidence))

@@ -4,6 +4,7 @@ use chrono::TimeDelta;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::client::FIELD_MANAGER;
 use crate::model::{Flavor, WallTime, job_name, unix_minutes};
 use crate::schedule::Zone;
 
@@ -73,7 +74,7 @@ impl Case {
     fn subject(&self) -> Subject {
         let job = |job: &Value| Arc::new(JobRecord::decode(Flavor::Kubernetes, &job.to_string()).unwrap());
         let cronjob = Arc::new(CronJobRecord::decode(Flavor::Kubernetes, &self.cronjob.to_string()).unwrap());
-        Subject { cronjob, jobs: Some(self.jobs.iter().map(job).collect()), calendar: None }
+        Subject { cronjob, jobs: Some(self.jobs.iter().map(job).collect()), calendar: None, leader: None }
     }
 
     fn runs(&self, now: &str, evidence: &Evidence) -> Vec<String> {

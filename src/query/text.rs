@@ -31,9 +31,18 @@ pub(crate) fn time(at: WallTime, zone: Zone) -> String {
     }
 }
 
+/// The outage that lasts until `now`.
+pub(crate) fn no_leader(since: WallTime, now: WallTime, zone: Zone) -> String {
+    let (since, ago) = (time(since, zone), relative(since, now));
+    format!("No leader since {since} ({ago}): cronjob-controller is down, so its CronJobs start no runs")
+}
+
 /// `is_current` selects the present tense.
 pub(super) fn cause(cause: &Cause, is_current: bool) -> String {
     let is = if is_current { "is" } else { "was" };
+    if let Some(since) = cause.no_leader_since {
+        return format!("cronjob-controller {is} down, with no leader since {}", time(since, Zone::UTC));
+    }
     let job = cause.job.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
     match cause.reason {
         Reason::Forbid => format!("{job} {is} still active, and concurrencyPolicy {is} Forbid"),

@@ -97,6 +97,9 @@ pub(crate) struct Summary {
     pub(crate) health: Health,
     /// Why it is not healthy.
     pub(crate) message: Option<String>,
+    /// Set while our controller is in charge and its Lease shows no leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) no_leader_since: Option<WallTime>,
     pub(crate) active: usize,
     /// The newest run that is due, active or over.
     pub(crate) last_run: Option<Run>,

@@ -13,6 +13,9 @@ const UNWRITTEN_LIMIT: usize = 100;
 const LONGEST_ERROR_BYTES: usize = 300;
 const RETRY_AFTER: TimeDelta = TimeDelta::seconds(5);
 const RETRY_REJECTED_AFTER: TimeDelta = TimeDelta::minutes(10);
+/// Another client that overwrites the annotation this soon, this many times in a row, is assumed to do so always.
+const OVERWRITTEN_WITHIN: TimeDelta = TimeDelta::minutes(1);
+const MOST_OVERWRITES: u8 = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Journal {
@@ -25,6 +28,10 @@ pub(super) struct Journal {
     /// The API server rejected the annotation, so status writes leave it out until `retry_at`.
     rejected: bool,
     retry_at: Option<WallTime>,
+    /// Since when the annotation has held only what this actor wrote.
+    intact_since: Option<WallTime>,
+    /// How often in a row another client has overwritten it within [`OVERWRITTEN_WITHIN`].
+    overwrites: u8,
 }
 
 impl Journal {
@@ -47,6 +54,20 @@ impl Journal {
         if let Some((oldest, _)) = removed.next().filter(|_| removed.count() >= History::KEPT) {
             self.edit().requests.remove(oldest);
         }
+    }
+
+    /// Whether another client keeps removing or replacing the annotation. Call it before [`Self::load`].
+    pub(super) fn is_contested(&mut self, current: &StoredHistory, now: WallTime) -> bool {
+        let is_intact = matches!(current, StoredHistory::Valid(current) if self.stored.as_ref() == Some(current));
+        let Some(since) = self.intact_since.take_if(|_| !is_intact) else { return false };
+        let is_soon = now.signed_duration_since(since) < OVERWRITTEN_WITHIN;
+        self.overwrites = if is_soon { self.overwrites.saturating_add(1) } else { 0 };
+        self.overwrites >= MOST_OVERWRITES
+    }
+
+    /// A write without a clear result may have changed the annotation, which must not count as another client's doing.
+    pub(super) fn on_write_unconfirmed(&mut self) {
+        (self.intact_since, self.overwrites) = (None, 0);
     }
 
     /// Takes in the annotation. Returns whether it differs from the one seen before.
@@ -163,11 +184,12 @@ impl Journal {
     }
 
     /// A write with the [snapshot](Self::snapshot) succeeded. Returns false if the response lacks the record.
-    pub(super) fn on_written(&mut self, response: &StoredHistory) -> bool {
+    pub(super) fn on_written(&mut self, response: &StoredHistory, now: WallTime) -> bool {
         self.trim(History::KEPT);
         let is_stored = matches!(response, StoredHistory::Valid(stored) if **stored == *self.history());
         if is_stored {
             self.load(response);
+            self.intact_since.get_or_insert(now);
         }
         is_stored
     }

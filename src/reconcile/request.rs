@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::{SubsecRound, TimeDelta};
+
 use super::call::{Answer, Call, Outcome};
 use super::edits::Edit;
 use crate::model::{
@@ -10,6 +12,8 @@ use crate::model::{
     RunRecord, Uid, WallTime,
 };
 use crate::policy::{Calendar, CronJobObject};
+
+const LONGEST_JOB_STATUS_WAIT: TimeDelta = TimeDelta::seconds(10);
 
 /// What a reconcile needs to know about the process that runs it.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +27,8 @@ pub(crate) struct Context {
     pub(crate) reads_history: bool,
     pub(crate) writes_history: bool,
     pub(crate) protection: Protection,
+    /// The Jobs that are being deleted and whose Pods have ended. Only a finalizer keeps them.
+    pub(crate) ended_jobs: Box<[Uid]>,
 }
 
 /// This replica became the leader after another one.
@@ -33,6 +39,22 @@ pub(crate) struct Failover {
     pub(crate) previous_renewal: Option<WallTime>,
     /// The CronJob cache shows everything that the previous leader wrote.
     pub(crate) cache_is_current: bool,
+    /// The Job controller failed over too, so the status of Jobs is as old as the outage.
+    pub(crate) includes_jobs: bool,
+}
+
+impl Failover {
+    /// When the outage began, if the scheduled time `at` falls into it.
+    pub(super) fn no_leader_since(&self, at: WallTime) -> Option<WallTime> {
+        self.previous_renewal.filter(|since| *since < at && at <= self.at).map(|since| since.trunc_subsecs(0))
+    }
+
+    /// Until then, a Job that looks unfinished may have completed during the outage. The wait grows with the outage, so
+    /// that a routine failover delays little.
+    pub(super) fn job_status_stale_until(&self) -> Option<WallTime> {
+        let outage = self.at.signed_duration_since(self.previous_renewal.filter(|_| self.includes_jobs)?);
+        self.at.checked_add_signed((outage / 4).min(LONGEST_JOB_STATUS_WAIT))
+    }
 }
 
 /// How a run is protected against its Job being deleted before it is recorded (rule `short-ttl-held`).
@@ -42,7 +64,7 @@ pub(crate) enum Protection {
     #[default]
     None,
     Finalizer,
-    /// The permission to remove a finalizer is missing, so the status is written ahead of other runs.
+    /// The controller may be unable to remove a finalizer, so the status is written ahead of other runs.
     RecordAtOnce,
 }
 
@@ -60,12 +82,28 @@ impl Protection {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    GetCronJob { key: ObjectKey },
-    GetJob { key: ObjectKey },
+    GetCronJob {
+        key: ObjectKey,
+    },
+    GetJob {
+        key: ObjectKey,
+    },
     CreateJob(Box<NewJob>),
-    DeleteJob { key: ObjectKey, uid: Uid },
-    PatchStatus { base: Arc<CronJob>, status: CronJobStatus, history: Option<Arc<History>> },
-    PatchHistory { base: Arc<CronJob>, history: Arc<History> },
+    /// With `foreground`, the Job remains until its Pods are gone.
+    DeleteJob {
+        key: ObjectKey,
+        uid: Uid,
+        foreground: bool,
+    },
+    PatchStatus {
+        base: Arc<CronJob>,
+        status: CronJobStatus,
+        history: Option<Arc<History>>,
+    },
+    PatchHistory {
+        base: Arc<CronJob>,
+        history: Arc<History>,
+    },
 }
 
 impl Request {
@@ -78,7 +116,7 @@ impl Request {
                 let NewJob { cronjob, name, at, offset_s, request: None, .. } = *job else { return None };
                 Call::CreateJob { cronjob, name, at, offset_s }
             }
-            Self::DeleteJob { key, uid } => Call::DeleteJob { key, uid },
+            Self::DeleteJob { key, uid, .. } => Call::DeleteJob { key, uid },
             Self::PatchStatus { base, status, .. } => Call::PatchStatus { base, status },
             Self::PatchHistory { .. } => return None,
         })

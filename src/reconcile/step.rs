@@ -39,7 +39,7 @@ use super::health::health;
 use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
-use super::request::{Context, Notice, Priority, Protection, Report, Request, Response, Validity};
+use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
 use super::zones::zone_of;
 use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
@@ -69,6 +69,8 @@ pub(crate) struct Reconcile<'a> {
     time: WallTime,
     edit: Option<Arc<Edit>>,
     calendar: Option<Arc<Calendar>>,
+    failover: Option<Failover>,
+    ended_jobs: Box<[Uid]>,
     beside_built_in: bool,
     /// When to reconcile again for work that has to wait.
     revisit_at: Option<WallTime>,
@@ -115,7 +117,16 @@ impl<'a> Reconcile<'a> {
         memory: &'a mut Memory,
         now: WallTime,
     ) -> Self {
-        let Context { edit, calendar, failover, beside_built_in, reads_history, writes_history, protection } = context;
+        let Context {
+            edit,
+            calendar,
+            failover,
+            beside_built_in,
+            reads_history,
+            writes_history,
+            protection,
+            ended_jobs,
+        } = context;
         let newest = memory.newest(&cached, now);
         let mut todo = VecDeque::new();
         if newest.is_some() {
@@ -130,6 +141,8 @@ impl<'a> Reconcile<'a> {
             time: now,
             edit,
             calendar,
+            failover,
+            ended_jobs,
             beside_built_in,
             revisit_at: None,
             reads_history,
@@ -181,6 +194,7 @@ impl<'a> Reconcile<'a> {
         self.recover_requests();
         // Before any of them is deleted for the history limits.
         self.children.clone().iter().for_each(|job| self.observe_end(job));
+        self.drop_ended_jobs();
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
         self.todo.extend(self.memory.runs.lookups().map(Task::Lookup));
         self.todo.extend([Task::FindOverdue, Task::Requests, Task::Gates, Task::Write]);

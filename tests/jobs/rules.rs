@@ -304,7 +304,7 @@ fn a_finalizer_that_stays_is_no_deletion_that_failed() {
     let mut world = World::new(started(job(1, Some(2))), vec![running("a"), running("b")]);
     world.failing = vec![("untrack".into(), failure(403, "Forbidden"))];
     let run = world.step();
-    assert_eq!((run.number("untrack"), run.number("delete"), run.reasons()), (1, 0, vec![]));
+    assert_eq!((run.number("untrack"), run.number("delete"), run.reasons()), (1, 0, vec!["FailedRemoveFinalizer"]));
     assert!(run.error().unwrap().starts_with("removing completion finalizer: "), "{:?}", run.error());
 }
 
@@ -455,4 +455,31 @@ fn stopped_pod_fails_nobody() {
     let run = World::new(resumed.clone(), vec![stopped]).step();
     assert_eq!((run.number("create"), run.last().conditions.len()), (1, 0));
     assert!(World::new(resumed, vec![failed("a")]).step().last().is_true("FailureTarget"));
+}
+
+#[test]
+fn success_before_deadline() {
+    let ended_at = |pod: Pod, seconds| {
+        let terminated = Some(Termination { exit_code: 0, finished_at: Some(at(seconds)) });
+        Pod { containers: vec![ContainerStatus { terminated, ..ContainerStatus::default() }], ..pod }
+    };
+    let (early, late) = (|name| ended_at(succeeded(name), -51), |name| ended_at(succeeded(name), -50));
+    let mut leader_only = indexed(2, 2);
+    leader_only.spec.success_policy =
+        Some(vec![SuccessRule { succeeded_indexes: Some("0".into()), succeeded_count: None }]);
+    for (mut job, pods, succeeds) in [
+        (job(1, Some(1)), vec![early("a")], true),
+        (job(1, Some(1)), vec![late("a")], false),
+        (job(1, Some(1)), vec![succeeded("a")], false),
+        (job(2, Some(2)), vec![early("a"), early("b")], true),
+        (job(2, Some(2)), vec![early("a"), late("b")], false),
+        (job(2, None), vec![early("a"), running("b")], false),
+        (job(2, None), vec![early("a"), late("b")], false),
+        (leader_only.clone(), vec![of_index(0, early("a")), of_index(1, running("b"))], true),
+        (leader_only, vec![of_index(0, late("a")), of_index(1, early("b"))], false),
+    ] {
+        (job.status.start_time, job.spec.active_deadline_s) = (Some(at(-60)), Some(10));
+        let conditions = World::new(job, pods.clone()).step().conditions();
+        assert_eq!(conditions[0], if succeeds { "SuccessCriteriaMet=True" } else { "FailureTarget=True" }, "{pods:?}");
+    }
 }

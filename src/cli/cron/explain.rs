@@ -5,6 +5,7 @@ use clap::Args;
 use super::output::{self, Format, plain};
 use super::session::CommonArgs;
 use super::when::{Direction, When};
+use crate::cli::connection::LeaseArg;
 use crate::cli::terminal::{self, TableCell};
 use crate::query::{Advice, Evidence, Explanation, Outcome, Run, Source, text};
 
@@ -23,12 +24,15 @@ pub(in crate::cli) struct ExplainArgs {
     #[arg(short, long, value_name = "FORMAT")]
     output: Option<Format>,
     #[command(flatten)]
+    lease: LeaseArg,
+    #[command(flatten)]
     common: CommonArgs,
 }
 
 pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let session = args.common.connect(None).await?;
-    let subject = session.subject(args.name).await?;
+    let mut subject = session.subject(args.name).await?;
+    session.check_leader(&args.lease, std::slice::from_mut(&mut subject)).await?;
     let (evidence, zone, now) =
         (Evidence::read(&session.client, &subject).await, session.zone(&subject), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));

@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use super::output::{self, Column, Format, optional, plain};
 use super::session::CommonArgs;
+use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::query::{Evidence, Run, text};
 
@@ -20,6 +21,8 @@ pub(in crate::cli) struct HistoryArgs {
     #[arg(long)]
     no_headers: bool,
     #[command(flatten)]
+    lease: LeaseArg,
+    #[command(flatten)]
     common: CommonArgs,
 }
 
@@ -31,7 +34,8 @@ struct History<'a> {
 
 pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     let session = args.common.connect(None).await?;
-    let subject = session.subject(args.name).await?;
+    let mut subject = session.subject(args.name).await?;
+    session.check_leader(&args.lease, std::slice::from_mut(&mut subject)).await?;
     let evidence = Evidence::read(&session.client, &subject).await;
     let (runs, notes) = (subject.runs(session.as_of, &evidence), subject.notes(session.as_of, &evidence));
     if output::print_data(args.output, &History { items: &runs, notes: &notes })? {

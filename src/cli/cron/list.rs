@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::output::{self, Column, Format, optional, plain};
 use super::session::{CommonArgs, Session};
 use crate::api::wire;
+use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
@@ -41,6 +42,8 @@ pub(in crate::cli) struct ListArgs {
     #[arg(long)]
     no_headers: bool,
     #[command(flatten)]
+    lease: LeaseArg,
+    #[command(flatten)]
     common: CommonArgs,
 }
 
@@ -69,7 +72,8 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         None if args.names.is_empty() => Selection::All,
         None => Selection::Names(args.names),
     };
-    let (subjects, as_of) = (session.subjects(&selection).await?, session.as_of);
+    let (mut subjects, as_of) = (session.subjects(&selection).await?, session.as_of);
+    session.check_leader(&args.lease, &mut subjects).await?;
     let within = args.within.map(|within| TimeDelta::from_std(within).unwrap_or(TimeDelta::MAX));
     let rows = subjects.iter().map(|subject| Row {
         summary: subject.summary(as_of),

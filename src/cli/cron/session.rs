@@ -3,12 +3,12 @@
 use anyhow::Context;
 use clap::Args;
 
-use crate::cli::connection::{Connection, WriteArgs};
+use crate::cli::connection::{Connection, LeaseArg, WriteArgs};
 use crate::cli::terminal::Terminal;
 use crate::cli::values::parse_zone;
-use crate::client::{Client, Scope, Selection};
+use crate::client::{Client, Report, Scope, Selection};
 use crate::clock::Clock;
-use crate::query::{self, AsOf, Subject};
+use crate::query::{self, AsOf, Subject, text};
 use crate::schedule::Zone;
 
 #[derive(Debug, Args)]
@@ -48,6 +48,16 @@ impl Session {
 
     pub(super) async fn subject(&self, name: String) -> anyhow::Result<Subject> {
         self.subjects(&Selection::Names(vec![name])).await?.pop().context("CronJob not found")
+    }
+
+    /// Looks up the controller's leader. An outage is reported ahead of any other output.
+    pub(super) async fn check_leader(&self, lease: &LeaseArg, subjects: &mut [Subject]) -> anyhow::Result<()> {
+        let now = self.as_of.now;
+        query::add_leader(&self.client, &self.scope, lease.lease.as_ref(), now, subjects).await?;
+        if let Some((since, subject)) = subjects.iter().find_map(|it| Some((it.no_leader_since()?, it))) {
+            self.report.warning(text::no_leader(since, now, self.zone(subject)));
+        }
+        Ok(())
     }
 
     /// The zone of the times that the user types and reads.

@@ -52,9 +52,10 @@ impl CronJobs {
     async fn context(&self, cronjob: &CronJobObject, edit: Option<Arc<Edit>>, cache_is_current: bool) -> Context {
         let Shared { options, permissions, settings, .. } = &*self.shared;
         let beside_built_in = self.shared.beside_built_in();
+        let is_own_namespace = options.own_namespace.as_ref() == Some(&cronjob.key.namespace);
         let protection = match Protection::is_needed(cronjob, options.hold_jobs_below_ttl, beside_built_in) {
             false => Protection::None,
-            true if permissions.allows(Patch::Jobs).await => Protection::Finalizer,
+            true if !is_own_namespace && permissions.allows(Patch::Jobs).await => Protection::Finalizer,
             true => Protection::RecordAtOnce,
         };
         let writes_history =
@@ -69,6 +70,7 @@ impl CronJobs {
             reads_history: options.history,
             writes_history,
             protection,
+            ended_jobs: self.shared.jobs.ended(cronjob),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::actor::Message;
-use super::finalizers::looks_releasable;
+use super::finalizers::needs_work;
 use super::shared::Shared;
 use super::term::{CronJobBlueprint, FinalizerBlueprint};
 use crate::cluster::Change;
@@ -89,7 +89,7 @@ impl Feed {
     }
 
     pub(super) fn check_finalizer(&self, job: &JobObject) {
-        if looks_releasable(&self.shared, job) && !self.finalizers.is_standing_by() {
+        if needs_work(&self.shared, job) && !self.finalizers.is_standing_by() {
             self.finalizers.send(job.key.clone(), ());
         }
     }

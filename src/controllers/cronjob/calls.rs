@@ -7,9 +7,10 @@ use bytes::Bytes;
 use http::Method;
 use tokio::time::timeout;
 
+use super::ManagedBy;
 use crate::api::{
-    decode_cronjob_object, decode_job, decode_list_version, delete_body, finalizer_patch, history_patch, new_job_body,
-    status_and_history_patch, wire,
+    decode_cronjob_object, decode_job, decode_job_object, decode_list_version, delete_body, finalizer_patch,
+    history_patch, new_job_body, status_and_history_patch, wire,
 };
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
@@ -26,19 +27,12 @@ pub(in crate::controllers) struct Calls {
     api: ApiClient,
     clock: Clock,
     flavor: Flavor,
-    /// `spec.managedBy` of the Jobs made, where their template has none.
-    managed_by: Option<Arc<str>>,
+    pub(super) managed_by: ManagedBy,
 }
 
 impl Calls {
-    /// `managed_by` counts for `batch/v1` only: Jobs of Volcano have no such field.
-    pub(in crate::controllers) fn new(
-        api: ApiClient,
-        clock: Clock,
-        flavor: Flavor,
-        managed_by: Option<Arc<str>>,
-    ) -> Self {
-        Self { api, clock, flavor, managed_by: managed_by.filter(|_| flavor == Flavor::Kubernetes) }
+    pub(in crate::controllers) fn new(api: ApiClient, clock: Clock, flavor: Flavor, managed_by: ManagedBy) -> Self {
+        Self { api, clock, flavor, managed_by }
     }
 
     pub(in crate::controllers) async fn perform(
@@ -68,6 +62,22 @@ impl Calls {
     pub(super) async fn read_cronjob(&self, key: &ObjectKey) -> Result<Arc<CronJobObject>, ApiFailure> {
         let urgency = Urgency { lane: Lane::Read, due: None, tenant: key.namespace.clone() };
         self.cronjob(&self.api.send(urgency, self.encode(&Request::GetCronJob { key: key.clone() })?).await?, key)
+    }
+
+    pub(super) async fn read_job(&self, key: &ObjectKey) -> Result<JobObject, ApiFailure> {
+        let urgency = Urgency { lane: Lane::Read, due: None, tenant: key.namespace.clone() };
+        let body = self.api.send(urgency, self.encode(&Request::GetJob { key: key.clone() })?).await?;
+        answer_about("Job", key, &body, |text| decode_job_object(self.flavor, text))
+    }
+
+    /// Makes the garbage collector delete the Pods of a Job that a finalizer keeps.
+    pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
+        let request = Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone(), foreground: true };
+        let priority = Priority { run: job.scheduled_time, give_up_at: None };
+        match self.perform(&job.key.namespace, priority, &request).await {
+            Response::Deleted(Err(failure)) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
+            _ => Ok(()),
+        }
     }
 
     pub(super) async fn remove_finalizer(&self, job: &JobObject) -> Result<(), ApiFailure> {
@@ -110,10 +120,11 @@ impl Calls {
             Request::GetJob { key } => request(Method::GET, job(key), JSON, Vec::new()),
             Request::CreateJob(new) => {
                 let path = wire.jobs_path(Some(&new.cronjob.key.namespace));
-                request(Method::POST, path, JSON, new_job_body(self.flavor, new, self.managed_by.as_deref()))
+                request(Method::POST, path, JSON, new_job_body(self.flavor, new, self.managed_by.of(new)))
             }
-            Request::DeleteJob { key, uid } => {
-                request(Method::DELETE, job(key), JSON, delete_body(uid.as_str(), wire.propagation))
+            Request::DeleteJob { key, uid, foreground } => {
+                let propagation = if *foreground { Some("Foreground") } else { wire.propagation };
+                request(Method::DELETE, job(key), JSON, delete_body(uid.as_str(), propagation))
             }
             Request::PatchStatus { base, status, history } => {
                 let patch = status_and_history_patch(base, status, history.as_deref());

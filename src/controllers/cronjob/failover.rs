@@ -47,6 +47,6 @@ impl FailoverState {
         let elapsed = shared.clock.mono().saturating_duration_since(*self.at.get()?);
         let at = shared.clock.wall().checked_sub_signed(TimeDelta::from_std(elapsed).ok()?)?;
         let previous_renewal = shared.leadership.as_ref().and_then(Leadership::previous_renewal);
-        Some(Failover { at, previous_renewal, cache_is_current })
+        Some(Failover { at, previous_renewal, cache_is_current, includes_jobs: shared.calls.managed_by.is_own })
     }
 }

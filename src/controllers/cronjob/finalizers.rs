@@ -1,32 +1,99 @@
 //! Removes the run finalizer from Jobs. The queue is keyed by Job, because the CronJob may be gone.
+//!
+//! The finalizer would also keep the Pods of a deleted Job running. So if it cannot be removed at once, the Job is
+//! deleted again in the foreground, which needs no patch.
 
 use std::sync::Arc;
+
+use chrono::TimeDelta;
 
 use super::shared::Shared;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
-use crate::model::{ApiFailure, JobObject, ObjectKey, RUN_FINALIZER, WallTime};
+use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, WallTime};
 use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
+
+/// Events expire after an hour, so a rejection that lasts is reported again.
+const REPEAT: TimeDelta = TimeDelta::minutes(40);
 
 pub(super) struct Finalizers(pub(super) Arc<Shared>);
 
-/// Whether the caches show that `job` has a finalizer that it no longer needs.
-pub(super) fn looks_releasable(shared: &Shared, job: &JobObject) -> bool {
-    job.finalizer.is_some() && can_release_run(job, shared.owner(job).as_deref())
+/// When each rejection was last reported for one Job.
+#[derive(Default)]
+pub(super) struct Reported {
+    patch: Option<WallTime>,
+    deletion: Option<WallTime>,
+}
+
+/// Whether the caches show that `job` no longer needs its finalizer, or that the finalizer keeps its Pods running.
+pub(super) fn needs_work(shared: &Shared, job: &JobObject) -> bool {
+    job.finalizer.is_some() && (job.deletion == Some(Deletion::PodsRunning) || looks_releasable(shared, job))
+}
+
+fn looks_releasable(shared: &Shared, job: &JobObject) -> bool {
+    can_release_run(job, shared.owner(job).as_deref())
 }
 
 impl Finalizers {
-    /// Returns false if the cache lacks a CronJob that still needs the Job.
-    async fn release(&self, job: &JobObject) -> Result<bool, ApiFailure> {
-        let is_cached = self.0.owner(job).is_some_and(|owner| owns(&owner, job) && can_release_run(job, Some(&owner)));
-        if let Some(owner) = owner_of(job).filter(|_| !is_cached) {
-            match self.0.calls.read_cronjob(&owner).await {
-                Ok(live) if !can_release_run(job, Some(&live)) => return Ok(false),
-                Err(failure) if !failure.is_not_found() && !failure.is_unreadable() => return Err(failure),
-                _ => {}
-            }
+    /// Returns whether the finalizer is gone. It stays if the CronJob still needs it or the cached Job is stale.
+    async fn release(&self, job: &JobObject, reported: &mut Reported) -> Result<bool, ApiFailure> {
+        if !self.can_release(job).await? {
+            return Ok(false);
         }
-        self.0.calls.remove_finalizer(job).await.map(|()| true)
+        let failure = match self.0.calls.remove_finalizer(job).await {
+            Err(failure) if !failure.is_not_found() => failure,
+            _ => return Ok(true),
+        };
+        // The patch also gets 422 if its own test of the finalizer's index fails.
+        let is_stale = |live: JobObject| live.uid != job.uid || live.finalizer != job.finalizer;
+        if failure.code == 422 && self.0.calls.read_job(&job.key).await.map_or_else(|it| it.is_not_found(), is_stale) {
+            return Ok(false);
+        }
+        let action = format!(
+            "remove the finalizer {RUN_FINALIZER} from Job {}, which keeps it from being deleted",
+            job.key.name
+        );
+        self.report(job, "FailedRemoveFinalizer", &action, &failure, &mut reported.patch);
+        Err(failure)
+    }
+
+    /// Reads the CronJob unless the cache has it.
+    async fn can_release(&self, job: &JobObject) -> Result<bool, ApiFailure> {
+        let cached = self.0.owner(job).filter(|owner| owns(owner, job));
+        let Some(owner) = owner_of(job).filter(|_| cached.is_none()) else {
+            return Ok(can_release_run(job, cached.as_deref()));
+        };
+        match self.0.calls.read_cronjob(&owner).await {
+            Ok(live) => Ok(can_release_run(job, Some(&live))),
+            Err(failure) if failure.is_not_found() || failure.is_unreadable() => Ok(true),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    async fn stop_pods(&self, job: &JobObject, reported: &mut Reported) {
+        if let Err(failure) = self.0.calls.delete_in_foreground(job).await {
+            let action = format!("stop the Pods of the deleted Job {}", job.key.name);
+            self.report(job, "FailedDelete", &action, &failure, &mut reported.deletion);
+        }
+    }
+
+    fn report(
+        &self,
+        job: &JobObject,
+        reason: &'static str,
+        action: &str,
+        failure: &ApiFailure,
+        last: &mut Option<WallTime>,
+    ) {
+        let now = self.0.clock.wall();
+        if !failure.is_rejection() {
+            tracing::warn!(job = %job.key, error = %failure, "cannot {action}");
+        } else if last.is_none_or(|last| now.signed_duration_since(last) >= REPEAT) {
+            *last = Some(now);
+            let owner = self.0.owner(job).filter(|owner| owns(owner, job));
+            let owner = owner.as_ref().map(|owner| &*owner.cronjob);
+            self.0.reporter.warn_about_job(job, owner, reason, format!("Cannot {action}: {failure}"));
+        }
     }
 }
 
@@ -35,7 +102,7 @@ impl Reconciler for Finalizers {
     type Message = ();
     type Mailbox = ();
     type Mail = ();
-    type State = ();
+    type State = Reported;
 
     fn tenant(key: &ObjectKey) -> u64 {
         stable_hash(&*key.namespace)
@@ -51,23 +118,21 @@ impl Reconciler for Finalizers {
         None
     }
 
-    fn new_state(&self, _key: &ObjectKey) {}
+    fn new_state(&self, _key: &ObjectKey) -> Reported {
+        Reported::default()
+    }
 
-    async fn step(&self, key: &ObjectKey, _state: &mut (), _mail: (), _step: &StepContext) -> Next {
-        let Some(job) = self.0.jobs.store.get(key).filter(|job| looks_releasable(&self.0, job)) else {
+    async fn step(&self, key: &ObjectKey, reported: &mut Reported, _mail: (), _step: &StepContext) -> Next {
+        let Some(job) = self.0.jobs.store.get(key).filter(|job| needs_work(&self.0, job)) else {
             return Next::gone();
         };
-        match self.release(&job).await {
-            Ok(true) => Next::gone(),
-            Ok(false) => Next::failed(retry_after_or_backoff(None), None),
-            Err(failure) if failure.is_not_found() => Next::gone(),
-            Err(failure) => {
-                // The patch fails its own test with 422 if the cached Job is stale.
-                if failure.code != 422 || failure.message.contains("denied") {
-                    tracing::warn!(job = %key, finalizer = RUN_FINALIZER, error = %failure, "cannot remove the finalizer");
-                }
-                Next::failed(retry_after_or_backoff(failure.retry_after), None)
-            }
+        let released = self.release(&job, reported).await;
+        if released == Ok(true) {
+            return Next::gone();
         }
+        if job.deletion == Some(Deletion::PodsRunning) {
+            self.stop_pods(&job, reported).await;
+        }
+        Next::failed(retry_after_or_backoff(released.err().and_then(|failure| failure.retry_after)), None)
     }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::cluster::Store;
 use crate::lru::Lru;
-use crate::model::{Job, JobObject, ObjectKey, Uid, WallTime};
+use crate::model::{CronJob, Deletion, Job, JobObject, ObjectKey, Uid, WallTime};
 use crate::reconcile::JobCache;
 
 /// How many CronJobs with a vanished run are remembered. Each needs a status that could not be written for as long as its Job lived.
@@ -30,6 +30,12 @@ impl Default for Jobs {
 }
 
 impl Jobs {
+    /// The Jobs of `cronjob` that are being deleted and whose Pods have ended.
+    pub(super) fn ended(&self, cronjob: &CronJob) -> Box<[Uid]> {
+        let jobs = self.store.children(&cronjob.uid);
+        jobs.iter().filter(|job| job.deletion == Some(Deletion::PodsEnded)).map(|job| job.uid.clone()).collect()
+    }
+
     /// `unrecorded` is the scheduled time of `job` if the status of its CronJob does not cover it.
     pub(super) fn on_deleted(&self, job: &Arc<Job>, unrecorded: Option<WallTime>) {
         let mut deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner);

@@ -13,6 +13,7 @@ mod checks;
 mod failover;
 mod finalizers;
 mod jobs;
+mod managed_by;
 mod permissions;
 mod reporter;
 mod shared;
@@ -30,6 +31,7 @@ use self::actor::Message;
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
 use self::jobs::Jobs;
+pub(super) use self::managed_by::ManagedBy;
 use self::permissions::Permissions;
 use self::reporter::Reporter;
 use self::shared::Shared;
@@ -61,7 +63,12 @@ impl CronJobController {
             namespace: deps.namespace.clone(),
             cronjobs: Store::default(),
             jobs: Jobs::default(),
-            calls: Calls::new(deps.api.clone(), deps.clock.clone(), flavor, options.job_managed_by.clone()),
+            calls: Calls::new(
+                deps.api.clone(),
+                deps.clock.clone(),
+                flavor,
+                ManagedBy::new(flavor, options, &deps.run_options),
+            ),
             permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor, deps.namespace.clone()),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),

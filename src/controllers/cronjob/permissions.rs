@@ -50,15 +50,17 @@ impl Permissions {
     pub(super) async fn allows(&self, patch: Patch) -> bool {
         let mut review = self.reviews[patch as usize].lock().await;
         if review.valid_until <= Some(self.clock.mono()) {
-            let (resource, effect) = match patch {
-                Patch::Jobs => ("jobs", "a crash can repeat runs with a short ttlSecondsAfterFinished"),
-                Patch::CronJobs => ("cronjobs", "their run history is not stored"),
+            let (resource, namespace, effect) = match patch {
+                // A Role is deleted with its namespace, possibly before the Jobs have lost the finalizer.
+                Patch::Jobs => ("jobs", None, "Jobs get no finalizer, so a crash can repeat runs with a short TTL"),
+                Patch::CronJobs => ("cronjobs", self.namespace.as_deref(), "their run history is not stored"),
             };
-            let allowed = Box::pin(timeout(TIMEOUT, self.review(resource))).await.ok().flatten();
+            let allowed = Box::pin(timeout(TIMEOUT, self.review(resource, namespace))).await.ok().flatten();
             if allowed == Some(false) && review.allowed != allowed {
+                let scope = if namespace.is_none() { " in all namespaces" } else { "" };
                 tracing::warn!(
                     namespace = self.namespace.as_deref(),
-                    "no permission to patch {resource}.{}: {effect}",
+                    "no permission to patch {resource}.{}{scope}: {effect}",
                     self.group
                 );
             }
@@ -68,8 +70,8 @@ impl Permissions {
         review.allowed == Some(true)
     }
 
-    async fn review(&self, resource: &str) -> Option<bool> {
-        let namespace = self.namespace.as_deref().unwrap_or_default();
+    async fn review(&self, resource: &str, namespace: Option<&str>) -> Option<bool> {
+        let namespace = namespace.unwrap_or_default();
         let attributes = json!({"verb": "patch", "group": self.group, "resource": resource, "namespace": namespace});
         let body = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
             "spec": {"resourceAttributes": attributes}});

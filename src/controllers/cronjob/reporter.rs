@@ -5,7 +5,7 @@ use chrono::TimeDelta;
 use crate::api::{rfc3339, wire};
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::controllers::{CronJobScope, Deps, Registration};
-use crate::model::{CronJob, CronJobHealth, EventContent, Flavor, ObjectKey, RunRecord, Uid, job_name};
+use crate::model::{CronJob, CronJobHealth, EventContent, EventType, Flavor, Job, ObjectKey, RunRecord, Uid, job_name};
 use crate::reconcile::{Call, Notice, Outcome, Reconcile, Retry};
 use crate::schedule::{COUNTED, MissedCount};
 use crate::telemetry::{Breach, CronMetrics, RunMetrics};
@@ -16,6 +16,7 @@ pub(super) struct Reporter {
     controller: &'static str,
     flavor: Flavor,
     recorder: ObjectRecorder,
+    job_recorder: ObjectRecorder,
     metrics: CronMetrics,
     runs: RunMetrics,
 }
@@ -29,9 +30,10 @@ impl Reporter {
         };
         let controller = registration.name;
         let recorder = ObjectRecorder::new(controller, component, (wire(flavor).api_version, "CronJob"), deps);
+        let job_recorder = ObjectRecorder::new(controller, component, (wire(flavor).api_version, "Job"), deps);
         let runs = deps.metrics.runs.clone();
         runs.add_controller(controller);
-        Self { controller, flavor, recorder, runs, metrics: deps.metrics.controllers.cron(controller) }
+        Self { controller, flavor, recorder, job_recorder, runs, metrics: deps.metrics.controllers.cron(controller) }
     }
 
     pub(super) fn metrics(&self) -> &CronMetrics {
@@ -87,6 +89,7 @@ impl Reporter {
                 outcome = "skipped",
                 reason = runs.cause.reason.as_str(),
                 blocking_job = runs.cause.job.as_deref(),
+                no_leader_since = runs.cause.no_leader_since.map(|since| rfc3339(since, 0)),
                 "run skipped"
             ),
         }
@@ -97,6 +100,16 @@ impl Reporter {
         for event in events {
             let version = cronjob.resource_version.clone();
             self.recorder.record(&cronjob.key, cronjob.uid.clone(), version, event.clone());
+        }
+    }
+
+    /// Logs a Warning about `job`, and emits it there and on its CronJob. A terminating namespace accepts no events.
+    pub(super) fn warn_about_job(&self, job: &Job, owner: Option<&CronJob>, reason: &'static str, message: String) {
+        tracing::warn!(controller = self.controller, job = %job.key, reason, "{message}");
+        let event = EventContent { event_type: EventType::Warning, reason, message, due_minutes: None };
+        self.job_recorder.record(&job.key, job.uid.clone(), job.resource_version.clone(), event.clone());
+        if let Some(owner) = owner {
+            self.report_events(owner, &[event]);
         }
     }
 

@@ -37,7 +37,7 @@ use self::plan::Planner;
 use self::tally::{ShadowMetrics, Tally};
 use super::calendars::Calendars;
 use super::controller::run_once_begun;
-use super::cronjob::Calls;
+use super::cronjob::{Calls, ManagedBy};
 use super::manager::{LOOP_TIMEOUT, beat};
 use super::namespaces::{instances, qualified, warn_of_missing};
 use super::readiness::Readiness;
@@ -121,7 +121,7 @@ impl Shadow {
                 ..engine::Options::new(shared.clock.clone())
             };
             let settings = Settings { flavor, local_zone: options.local_zone };
-            let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, options.job_managed_by.clone());
+            let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, ManagedBy::default());
             let judge = Judge { controller: registration.name, tally: tally.clone(), open: open.clone() };
             Some(Controller::new(settings, calls, judge, engine_options, namespace))
         };

@@ -9,7 +9,7 @@ use super::super::manage::MAX_PODS_PER_STEP;
 use super::super::names::reason;
 use super::super::verdict::Verdict;
 use super::{Stage, Step, Task, job_of, patched_of};
-use crate::model::{BatchJob, EventType, Pod};
+use crate::model::{ApiFailure, BatchJob, EventType, Pod, TRACKING_FINALIZER};
 
 impl Step<'_> {
     /// A write of its own where Pods are deleted for the verdict: else their end could pass for a failure of the Job, and for another
@@ -62,8 +62,20 @@ impl Step<'_> {
                 self.tracked.remove(&pod.uid);
             }
             Err(failure) => {
+                if self.counting_error.is_none() {
+                    self.report_kept_finalizer(pod, &failure);
+                }
                 self.counting_error.get_or_insert_with(|| StepError::of("tracking status: ", &failure));
             }
+        }
+    }
+
+    /// Rule `finalizer-rejection-warns`.
+    pub(super) fn report_kept_finalizer(&mut self, pod: &Pod, failure: &ApiFailure) {
+        if failure.is_rejection() {
+            let message =
+                format!("Cannot remove the finalizer {TRACKING_FINALIZER} from Pod {}: {failure}", pod.key.name);
+            self.emit(EventType::Warning, "FailedRemoveFinalizer", message);
         }
     }
 

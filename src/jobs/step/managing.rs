@@ -89,6 +89,9 @@ impl Step<'_> {
                     // It is not as we know it, and the cache may be late.
                     self.memory.doubt();
                 }
+                if self.managing_error.is_none() {
+                    self.report_kept_finalizer(pod, &failure);
+                }
                 self.managing_error.get_or_insert_with(|| StepError::of("removing completion finalizer: ", &failure));
             }
         }

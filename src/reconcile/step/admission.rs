@@ -1,6 +1,6 @@
 //! Whether the pending scheduled run starts now: the scheduling policy, the deadline and the concurrency policy.
 
-use super::{Reconcile, Task};
+use super::{PATIENCE, Reconcile, Task};
 use crate::model::{Cause, EventType, ObjectReference, Policy, Reason, WallTime, job_name};
 use crate::policy::MissedRuns;
 use crate::reconcile::agenda::Agenda;
@@ -45,6 +45,12 @@ impl Reconcile<'_> {
             }
             return None;
         }
+        let replaces = self.base.spec.policy == Policy::Replace && !self.active.is_empty();
+        let can_wait = |until: &WallTime| agenda.expiry().is_none_or(|expiry| expiry > *until + PATIENCE);
+        if let Some(until) = self.job_status_stale_until().filter(|until| replaces && can_wait(until)) {
+            self.revisit(Some(until));
+            return None;
+        }
         (!matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest)).then_some(at)
     }
 
@@ -85,7 +91,7 @@ impl Reconcile<'_> {
     pub(super) fn at_capacity(&self) -> Option<Cause> {
         let (limit, reason) = self.capacity()?;
         self.active.iter().nth(limit - 1)?;
-        Some(Cause { reason, job: self.active.iter().next().map(|entry| (&*entry.name).into()) })
+        Some(Cause::with_job(reason, self.active.iter().next().map(|entry| (&*entry.name).into())))
     }
 
     /// Rule `miss-speaks`: all pending runs are past their deadline. The newest is reported as missed, unless active
@@ -94,7 +100,10 @@ impl Reconcile<'_> {
         let Some(at) = agenda.newest().filter(|at| !agenda.is_taken(*at)) else { return };
         self.skip_through(agenda, at);
         let recorded = self.memory.runs.journal.history().skipped_at(at).map(|runs| runs.cause.clone());
-        let blocked = self.at_capacity().or(recorded.filter(|cause| cause.reason.is_concurrency()));
+        let blocked = self
+            .at_capacity()
+            .filter(|_| self.no_leader_since(at).is_none())
+            .or(recorded.filter(|cause| cause.reason.is_concurrency()));
         self.observe(at, blocked.map_or(Observation::Expired, Observation::Blocked));
     }
 

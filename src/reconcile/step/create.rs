@@ -61,15 +61,11 @@ impl Reconcile<'_> {
         // The annotation shows UTC where no zone is set, whatever zone the schedule runs in.
         let zone = zone_of(&self.base.spec, self.local).ok().flatten();
         NewJob {
-            cronjob: self.base.cronjob.clone(),
-            name: job_name(&self.base.key.name, at).into(),
-            at,
-            offset_s: zone.map_or(0, |zone| zone.offset_s(at)),
             finalizer: self.protection == Protection::Finalizer,
+            job_controller: self.base.job_controller,
             signed: self.beside_built_in,
-            request: None,
             exposes_time: self.base.policy().is_set,
-            env: Default::default(),
+            ..NewJob::plain(self.base.cronjob.clone(), at, zone.map_or(0, |zone| zone.offset_s(at)))
         }
     }
 
@@ -228,7 +224,7 @@ impl Reconcile<'_> {
     /// Rule `foreign-requeues`: said by both controllers, and the timer is kept. Where the cache does not show that Job, it may never show its
     /// end either, which is to wake us (rule `freed-name-wakes`): then we come back by ourselves.
     fn report_foreign(&mut self, at: WallTime, job: &Job) {
-        let cause = Cause { reason: Reason::NameTaken, job: Some(job.key.name.clone()) };
+        let cause = Cause::with_job(Reason::NameTaken, Some(job.key.name.clone()));
         if self.observe(at, Observation::Blocked(cause)) {
             let owner = job.controller.as_ref().map_or("none", |owner| &*owner.name);
             let name = &job.key.name;

@@ -19,18 +19,32 @@ impl Reconcile<'_> {
             if !self.is_active(&job.uid) || !self.base.status.active.iter().any(|entry| entry.uid == job.uid) {
                 continue;
             }
+            if self.is_stopping(&job) {
+                continue;
+            }
             // creationTimestamp is rounded down to a second.
-            match job.creation_time.and_then(|created| created.checked_add_signed(limit + TimeDelta::seconds(1))) {
+            let end = job.creation_time.and_then(|created| created.checked_add_signed(limit + TimeDelta::seconds(1)));
+            match end.map(|end| self.job_status_stale_until().map_or(end, |until| until.max(end))) {
                 Some(end) if end <= self.now => self.todo.push_front(Task::CheckOverdue(job)),
                 end => self.revisit(end),
             }
         }
     }
 
+    /// Whether `job` is being deleted and its run has an outcome. It stays active until its Pods have ended.
+    fn is_stopping(&self, job: &Job) -> bool {
+        let history = self.memory.runs.journal.history();
+        let has_outcome = || match job.scheduled_time {
+            Some(at) => Some(at) <= history.trimmed_through || history.scheduled().any(|run| run.at == at),
+            None => self.open_requested().iter().all(|(_, _, name)| *name != *job.key.name),
+        };
+        job.deleting && has_outcome()
+    }
+
     /// The Job was read from the API server, because it may have finished since the cache showed it.
     pub(super) fn on_overdue_checked(&mut self, uid: &Uid, response: Response) {
         match job_of(response) {
-            Ok(job) if job.uid == *uid && job.finish.is_none() && self.controls(&job) => {
+            Ok(job) if job.uid == *uid && job.finish.is_none() && self.controls(&job) && !self.is_stopping(&job) => {
                 self.todo.push_front(Task::DeleteOverdue(job));
             }
             Err(failure) if !failure.is_not_found() => self.outcome.left_over = Some(StepError::of(&failure)),
@@ -39,7 +53,7 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: Response) {
-        if let Err(failure) = self.on_deleted(job, response) {
+        if let Err(failure) = self.report_deletion(job, response) {
             self.outcome.left_over = Some(StepError::of(&failure));
             return;
         }

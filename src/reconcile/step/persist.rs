@@ -46,7 +46,7 @@ impl Reconcile<'_> {
                 self.todo.push_back(Task::WriteHistory);
             }
             // The annotation may be the cause, and must never keep the status from being written.
-            Err(failure) if with_history && is_rejection(&failure) => self.todo.push_back(Task::WriteStatus(None)),
+            Err(failure) if with_history && is_permanent(&failure) => self.todo.push_back(Task::WriteStatus(None)),
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 self.memory.writes.on_unwritten_success(self.status.last_successful_time);
@@ -68,7 +68,7 @@ impl Reconcile<'_> {
     pub(super) fn on_history_written(&mut self, response: Response) {
         match cronjob_of(response) {
             Ok(cronjob) => self.on_patched(cronjob, true),
-            Err(failure) if is_rejection(&failure) => self.on_history_rejected(&failure.message),
+            Err(failure) if is_permanent(&failure) => self.on_history_rejected(&failure.message),
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 self.memory.runs.journal.on_write_failed(false, self.time);
@@ -86,7 +86,7 @@ impl Reconcile<'_> {
     }
 
     fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {
-        if with_history && !self.memory.runs.journal.on_written(&cronjob.history) {
+        if with_history && !self.memory.runs.journal.on_written(&cronjob.history, self.now) {
             self.on_history_rejected("the API server or a webhook removed it");
         } else if with_history && let StoredHistory::Corrupt(error) = &self.base.history {
             self.warn(
@@ -103,16 +103,19 @@ impl Reconcile<'_> {
             self.memory.on_gone(&self.base, self.now);
         } else if failure.is_conflict() {
             self.memory.conflicted = self.cached_version();
+        } else {
+            self.memory.runs.journal.on_write_unconfirmed();
         }
     }
 
-    fn on_history_rejected(&mut self, error: &str) {
+    pub(super) fn on_history_rejected(&mut self, error: &str) {
         self.memory.runs.journal.on_write_failed(true, self.time);
-        let message = format!("Cannot store the annotation {HISTORY_ANNOTATION}; runs are not affected: {error}");
+        let message =
+            format!("Cannot store the annotation {HISTORY_ANNOTATION}; scheduled runs are not affected: {error}");
         self.warn("HistoryNotStored", message, None);
     }
 }
 
-fn is_rejection(failure: &ApiFailure) -> bool {
+fn is_permanent(failure: &ApiFailure) -> bool {
     !failure.is_retriable() && !failure.is_not_found()
 }

@@ -45,7 +45,10 @@ impl Reconcile<'_> {
     /// Event reasons and messages.
     fn problems(&self) -> Vec<(&'static str, String)> {
         if !self.is_ours() {
-            return self.base.adoption.problem().map(|message| ("HalfAdopted", message)).into_iter().collect();
+            let ignores = self.base.policy().is_set && self.base.adoption == Adoption::LabelOnly;
+            let effect =
+                if ignores { ". Until then its policy annotations, including any pause, are ignored" } else { "" };
+            return self.base.adoption.problem().map(|text| ("HalfAdopted", text + effect)).into_iter().collect();
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
         let errors = self

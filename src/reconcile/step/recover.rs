@@ -72,6 +72,11 @@ impl Reconcile<'_> {
         Some(self.valid_timetable().filter(|_| !self.base.spec.suspend)?.until(until))
     }
 
+    /// Rule `outage-spares-jobs`: until this time, no Job is deleted for being unfinished.
+    pub(super) fn job_status_stale_until(&self) -> Option<WallTime> {
+        self.failover?.job_status_stale_until().filter(|until| *until > self.now)
+    }
+
     /// After a conflict, the same cached version would repeat all its requests and conflict again.
     pub(super) fn refresh(&mut self) -> Option<Request> {
         self.memory.conflicted = self.memory.conflicted.filter(|version| Some(*version) == self.cached_version());
@@ -101,6 +106,9 @@ impl Reconcile<'_> {
 
     /// Continues with this copy of the CronJob: its status times, its stored history and its schedule.
     pub(super) fn set_base(&mut self, base: Arc<CronJobObject>) {
+        if self.memory.runs.journal.is_contested(&base.history, self.now) {
+            self.on_history_rejected("another client, such as an operator, keeps removing or replacing it");
+        }
         let (runs, schedule) = (&mut self.memory.runs, &mut self.memory.schedule);
         if self.reads_history && runs.journal.load(&base.history) {
             schedule.restore(&base, runs.journal.history().cutoff, self.local);

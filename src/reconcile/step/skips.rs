@@ -103,7 +103,13 @@ impl Reconcile<'_> {
 
     fn cause(&self, timetable: &Agenda, at: WallTime) -> Cause {
         let late = if Some(at) <= timetable.window() { Reason::Deadline } else { Reason::Superseded };
-        self.policy_reason(timetable, at).map(Cause::from).or_else(|| self.obstacle(at)).unwrap_or(late.into())
+        let late = Cause { no_leader_since: self.no_leader_since(at), ..late.into() };
+        self.policy_reason(timetable, at).map(Cause::from).or_else(|| self.obstacle(at)).unwrap_or(late)
+    }
+
+    /// When the outage began that the scheduled time `at` falls into.
+    pub(super) fn no_leader_since(&self, at: WallTime) -> Option<WallTime> {
+        self.failover?.no_leader_since(at)
     }
 
     /// Why the policy skips the pending run at `at`, if it does.
@@ -122,7 +128,9 @@ impl Reconcile<'_> {
         let runs = &self.memory.runs;
         let blocked = runs.journal.history().blocked.as_ref();
         let held = blocked.filter(|blocked| blocked.cause.reason.is_hold() && blocked.since <= at);
-        runs.blocked_by(at).or(held.map(|blocked| &blocked.cause)).cloned().or_else(|| self.overlap(at))
+        // During an outage a Job can look active only because no Job controller finished it.
+        let overlap = || self.overlap(at).filter(|_| self.no_leader_since(at).is_none());
+        runs.blocked_by(at).or(held.map(|blocked| &blocked.cause)).cloned().or_else(overlap)
     }
 
     /// Under Forbid, the earlier run that was active at `at`. This does not depend on which replica led at the time.
@@ -135,6 +143,6 @@ impl Reconcile<'_> {
             let run = self.memory.runs.journal.history().scheduled().find(|run| run.at < at && run.end() > Some(at))?;
             Some(job_name(&self.base.key.name, run.at).into())
         })?;
-        Some(Cause { reason: Reason::Forbid, job: Some(job) })
+        Some(Cause::with_job(Reason::Forbid, Some(job)))
     }
 }

@@ -87,7 +87,8 @@ impl Reconcile<'_> {
             Task::Gates => self.pass_gates(),
             Task::DeleteOld(_) if !self.portion.take_one() => {}
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::DeleteOverdue(job) | Task::Disown(job) => {
-                return Some(Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone() });
+                let foreground = matches!(task, Task::DeleteOverdue(_));
+                return Some(Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone(), foreground });
             }
             Task::Replace(reference) => return Some(Request::GetJob { key: self.key_of(reference) }),
             Task::Create(at) => return Some(Request::CreateJob(Box::new(self.new_job(*at)))),

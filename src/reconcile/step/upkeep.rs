@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{Reconcile, Task, cronjob_of, deleted_of, job_of};
-use crate::model::{ApiFailure, EventType, Finish, Job, ObjectReference, Uid, WallTime};
+use crate::model::{ApiFailure, EventType, Finish, Job, JobResult, ObjectReference, Uid, WallTime};
 use crate::policy::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::CLOCKS_DIFFER_BY;
@@ -107,11 +107,32 @@ impl Reconcile<'_> {
         self.memory.cleanup.on_failed_deletion();
     }
 
-    /// Takes note of a deletion that succeeded, or found the Job gone.
-    ///
-    /// # Errors
-    /// The Job still stands; said already where the server refused.
+    /// Takes a Job out of `active` after a background deletion.
     pub(super) fn on_deleted(&mut self, job: &Job, response: Response) -> Result<(), ApiFailure> {
+        self.report_deletion(job, response)?;
+        self.memory.writes.on_deleted(&job.uid);
+        self.drop_active(&job.uid);
+        Ok(())
+    }
+
+    /// Rule `deleted-job-ends`: a run is over once its Pods have ended, even if a finalizer keeps its deleted Job.
+    pub(super) fn drop_ended_jobs(&mut self) {
+        for uid in std::mem::take(&mut self.ended_jobs) {
+            let job = self.children.iter().find(|job| job.uid == uid && job.finish.is_none()).cloned();
+            let Some(job) = job.filter(|job| job.scheduled_time <= self.base.status.last_schedule_time) else {
+                continue;
+            };
+            if self.is_active(&uid) {
+                self.observe_deleted(&job, JobResult::Unknown);
+                self.drop_active(&uid);
+            }
+            self.children.retain(|job| job.uid != uid);
+            self.memory.writes.on_deleted(&uid);
+        }
+    }
+
+    /// Emits the event for a deletion. A Job that was already gone is no error.
+    pub(super) fn report_deletion(&mut self, job: &Job, response: Response) -> Result<(), ApiFailure> {
         let words = &self.profile.words;
         let by_us = match deleted_of(response) {
             Ok(()) => true,
@@ -127,8 +148,6 @@ impl Reconcile<'_> {
                 return Err(failure);
             }
         };
-        self.memory.writes.on_deleted(&job.uid);
-        self.drop_active(&job.uid);
         if by_us {
             self.emit(EventType::Normal, "SuccessfulDelete", (words.deleted)(&job.key.name));
         }

@@ -1,0 +1,97 @@
+//! Whether the controller has a leader, as its Lease shows.
+
+use chrono::TimeDelta;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+
+use super::{Client, Scope, encoded};
+use crate::model::{ApiFailure, ObjectKey, WallTime};
+
+/// The API server derives it from the controller's User-Agent.
+pub(crate) const FIELD_MANAGER: &str = "cronjob-controller";
+/// The Lease of the shipped manifests, as `NAMESPACE/NAME`.
+pub(crate) const DEFAULT_LEASE: &str = "cronjob-controller-system/cronjob-controller";
+
+const API: &str = "/apis/coordination.k8s.io/v1";
+/// How far the caller's clock may be ahead of the leader's.
+const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
+/// The most namespaces that are searched one by one.
+const MOST_NAMESPACES: usize = 8;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Leader {
+    /// The holder's identity.
+    Elected(String),
+    /// The Lease was released or has expired.
+    Absent { since: WallTime },
+    /// No Lease was found. The controller is not installed, or runs without leader election.
+    NoLease,
+}
+
+impl Leader {
+    fn of(lease: &Lease, now: WallTime) -> Self {
+        let Some(spec) = &lease.spec else { return Self::NoLease };
+        let renewed = spec.renew_time.as_ref().and_then(|MicroTime(at)| WallTime::from_timestamp(at.as_second(), 0));
+        let Some(since) = renewed else { return Self::NoLease };
+        let duration = TimeDelta::seconds(spec.lease_duration_seconds.unwrap_or(0).into());
+        let holder = spec.holder_identity.clone().filter(|it| !it.is_empty() && now - since <= duration + CLOCK_SKEW);
+        holder.map_or(Self::Absent { since }, Self::Elected)
+    }
+
+    pub(crate) fn absent_since(&self) -> Option<WallTime> {
+        if let Self::Absent { since } = self { Some(*since) } else { None }
+    }
+
+    pub(crate) fn is_elected(&self) -> bool {
+        matches!(self, Self::Elected(_))
+    }
+}
+
+pub(crate) async fn read_leader(client: &Client, lease: &ObjectKey, now: WallTime) -> Result<Leader, ApiFailure> {
+    let path = format!("{API}/namespaces/{}/leases/{}", encoded(&lease.namespace), encoded(&lease.name));
+    let Some(lease) = client.find(&path).await? else { return Ok(Leader::NoLease) };
+    let lease = serde_json::from_value(lease).map_err(|error| ApiFailure::unreadable(error.to_string()))?;
+    Ok(Leader::of(&lease, now))
+}
+
+/// Reads `lease`, or else looks for the controller's Leases. A Lease does not say which CronJobs its holder runs, so any
+/// leader counts. Fails if the user can read none of the places.
+pub(crate) async fn find_leader(
+    client: &Client,
+    scope: &Scope,
+    lease: Option<&ObjectKey>,
+    now: WallTime,
+) -> Result<Leader, ApiFailure> {
+    if let Some(lease) = lease {
+        return read_leader(client, lease, now).await;
+    }
+    let (namespace, name) = DEFAULT_LEASE.split_once('/').unwrap_or_default();
+    let default = read_leader(client, &ObjectKey::new(namespace, name), now).await;
+    if default.as_ref().is_ok_and(Leader::is_elected) {
+        return default;
+    }
+    let mut leases = Vec::new();
+    match list_leases(client, None).await {
+        Ok(all) => leases = all,
+        Err(_) => {
+            for namespace in scope.namespaces.iter().flatten().take(MOST_NAMESPACES) {
+                leases.extend(list_leases(client, Some(namespace)).await.unwrap_or_default());
+            }
+        }
+    }
+    let leaders = leases.iter().map(|lease| Leader::of(lease, now)).chain(default.clone());
+    leaders.max_by_key(|leader| (leader.is_elected(), leader.absent_since())).map_or(default, Ok)
+}
+
+/// The Leases that the controller has written, in one namespace or in all.
+pub(crate) async fn list_leases(client: &Client, namespace: Option<&str>) -> Result<Vec<Lease>, ApiFailure> {
+    let scope = namespace.map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
+    let query = format!("fieldSelector={}", encoded("metadata.namespace!=kube-node-lease"));
+    let is_ours = |lease: &Lease| {
+        lease.metadata.managed_fields.iter().flatten().any(|entry| entry.manager.as_deref() == Some(FIELD_MANAGER))
+    };
+    let mut leases = Vec::new();
+    let visit = |text: &str| leases.extend(serde_json::from_str(text).ok().filter(is_ours));
+    client.list_text(&format!("{API}{scope}/leases"), &query, visit).await?;
+    Ok(leases)
+}

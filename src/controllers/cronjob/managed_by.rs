@@ -1,0 +1,33 @@
+//! The `spec.managedBy` of the Jobs that a CronJob controller creates (rule `job-controller-choice`).
+
+use std::sync::Arc;
+
+use crate::controllers::{Options, RunOptions};
+use crate::model::{Flavor, JobController, NewJob};
+
+#[derive(Clone, Default)]
+pub(in crate::controllers) struct ManagedBy {
+    /// `--job-managed-by`.
+    name: Option<Arc<str>>,
+    /// Whether this installation's Job controller runs the Jobs by default.
+    pub(super) is_own: bool,
+    own_namespace: Option<Arc<str>>,
+}
+
+impl ManagedBy {
+    /// Volcano's Jobs have no such field.
+    pub(in crate::controllers) fn new(flavor: Flavor, options: &Options, run_options: &RunOptions) -> Self {
+        if flavor != Flavor::Kubernetes {
+            return Self::default();
+        }
+        let name = options.job_managed_by.clone();
+        let is_own = options.mandate.covers_manager(name.as_deref());
+        Self { name, is_own, own_namespace: run_options.own_namespace.clone().filter(|_| is_own) }
+    }
+
+    /// The value for `job`, unless its template has one.
+    pub(super) fn of(&self, job: &NewJob) -> Option<&str> {
+        let default = JobController::default_for(self.own_namespace.as_ref() == Some(&job.cronjob.key.namespace));
+        self.name.as_deref().filter(|_| job.job_controller.unwrap_or(default) == JobController::Configured)
+    }
+}

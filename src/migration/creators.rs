@@ -1,0 +1,253 @@
+//! Whether admission treats a CronJob's Jobs and Pods differently once this controller creates them.
+//!
+//! Injectors and policies often trust only the service accounts of kube-system. So the Job and its Pod are created in
+//! server dry runs, as the built-in controllers and as this one.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+use futures::{StreamExt, stream};
+use serde_json::{Value, json};
+
+use super::difference::{Change, differences};
+use super::installation::user_name;
+use super::objects::CronJobEntry;
+use super::{Client, Installation, Report};
+use crate::api::{NewPod, decode_batch_job, new_job_body, pod_body, pods_path, wire};
+use crate::jobs::PodAdditions;
+use crate::model::{ApiFailure, CREATED_BY_ANNOTATION, Flavor, JobController, NewJob, ObjectKey, shortened};
+
+/// Low, because the dry runs pass the cluster's webhooks.
+const CONCURRENCY: usize = 4;
+const MOST_PATHS: usize = 8;
+const LONGEST_MESSAGE_BYTES: usize = 1000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Job(Flavor),
+    Pod,
+}
+
+/// What the dry runs of one CronJob have shown.
+pub(super) enum Finding {
+    /// Only this controller's request is rejected.
+    Rejected(String),
+    /// The spec differs.
+    Altered(String),
+    /// Only metadata differs, or the comparison was not possible.
+    Remark(String),
+}
+
+/// Clients that impersonate the creators of one kind of object in one namespace.
+struct Creators {
+    /// `None` if only our own request can be tried.
+    built_in: Option<Client>,
+    ours: Client,
+}
+
+/// The findings for each of `entries`. Warns once for each reason that keeps CronJobs from being checked.
+pub(super) async fn compare_creators(
+    client: &Client,
+    installation: &Installation,
+    entries: &[&CronJobEntry],
+    report: &dyn Report,
+) -> Vec<Vec<Finding>> {
+    let (mut creators, mut unchecked) = (BTreeMap::new(), Vec::new());
+    for entry in entries {
+        let namespace = &entry.cronjob.key.namespace;
+        for kind in
+            [Kind::Job(entry.flavor)].into_iter().chain((entry.flavor == Flavor::Kubernetes).then_some(Kind::Pod))
+        {
+            if let Entry::Vacant(slot) = creators.entry((namespace.clone(), kind)) {
+                slot.insert(Creators::of(client, installation, namespace, kind, &mut unchecked).await);
+            }
+        }
+    }
+    for why in unchecked {
+        report.warning(format!(
+            "unchecked: whether admission webhooks and policies treat the Jobs and Pods of service account {} like those \
+             of the built-in controllers, because {why}",
+            installation.service_account
+        ));
+    }
+    let comparison = Comparison { installation, creators };
+    stream::iter(entries).map(|entry| comparison.check(entry)).buffered(CONCURRENCY).collect().await
+}
+
+impl Kind {
+    fn name(self) -> &'static str {
+        if self == Self::Pod { "Pod" } else { "Job" }
+    }
+
+    fn built_in_account(self) -> ObjectKey {
+        match self {
+            Self::Job(Flavor::Kubernetes) => ObjectKey::new("kube-system", "cronjob-controller"),
+            Self::Job(Flavor::Volcano) => ObjectKey::new("volcano-system", "volcano-controllers"),
+            Self::Pod => ObjectKey::new("kube-system", "job-controller"),
+        }
+    }
+
+    /// A client for `account`, or `None` if the account may not create this kind. The error says why that is unknown.
+    async fn creator(self, client: &Client, account: &ObjectKey, namespace: &str) -> Result<Option<Client>, String> {
+        let client = client.dry_run_as(user_name(account)).ok_or("you are impersonating a user already")?;
+        let (group, resource) = if let Self::Job(flavor) = self { (wire(flavor).group, "jobs") } else { ("", "pods") };
+        let attributes = json!({"namespace": namespace, "group": group, "resource": resource, "verb": "create"});
+        let review = json!({"spec": {"resourceAttributes": attributes}});
+        // Every user may review their own access, so a 403 is about the impersonation.
+        match client.review("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", &review).await {
+            Ok(review) => Ok((review["status"]["allowed"] == true).then_some(client)),
+            Err(failure) if failure.code == 403 => Err(format!("you may not impersonate service account {account}")),
+            Err(failure) => Err(format!("an access review failed: {failure}")),
+        }
+    }
+}
+
+impl Creators {
+    /// `None` if this controller does not create `kind` there, or cannot be impersonated.
+    async fn of(
+        client: &Client,
+        installation: &Installation,
+        namespace: &str,
+        kind: Kind,
+        unchecked: &mut Vec<String>,
+    ) -> Option<Self> {
+        let mut note = |why: String| unchecked.extend((!unchecked.contains(&why)).then_some(why));
+        let ours = kind.creator(client, &installation.service_account, namespace).await.map_err(&mut note).ok()??;
+        let account = kind.built_in_account();
+        let built_in = kind.creator(client, &account, namespace).await;
+        let built_in =
+            built_in.and_then(|it| it.ok_or(format!("service account {account} may not create {}s", kind.name())));
+        Some(Self { built_in: built_in.map_err(note).ok(), ours })
+    }
+}
+
+struct Comparison<'a> {
+    installation: &'a Installation,
+    creators: BTreeMap<(Arc<str>, Kind), Option<Creators>>,
+}
+
+impl Comparison<'_> {
+    async fn check(&self, entry: &CronJobEntry) -> Vec<Finding> {
+        let (cronjob, kind, installation) = (&entry.cronjob, Kind::Job(entry.flavor), self.installation);
+        let namespace = &cronjob.key.namespace;
+        let creators = |kind| self.creators.get(&(namespace.clone(), kind))?.as_ref();
+        let Some(jobs) = creators(kind) else { return Vec::new() };
+        let default = JobController::default_for(*namespace == installation.service_account.namespace);
+        let manages_pods = entry.managed_by.as_ref().map_or_else(
+            || cronjob.job_controller.unwrap_or(default) == JobController::Configured,
+            |name| *name == installation.job_controller,
+        );
+        let pods = creators(Kind::Pod).filter(|_| manages_pods && entry.flavor == Flavor::Kubernetes);
+
+        // No Job has the name of a run in the future.
+        let plain = NewJob::plain(cronjob.cronjob.clone(), installation.clock.wall() + TimeDelta::days(1), 0);
+        let managed_by = pods.map(|_| &*installation.job_controller);
+        let ours = new_job_body(entry.flavor, &NewJob { signed: true, ..plain.clone() }, managed_by);
+        let bodies = [new_job_body(entry.flavor, &plain, None), ours];
+        let (job, finding) = self.compare(kind, jobs, &wire(entry.flavor).jobs_path(Some(namespace)), bodies).await;
+        let mut findings = Vec::from_iter(finding);
+        if let Some((pods, body)) = pods.zip(job.as_ref().and_then(first_pod)) {
+            findings.extend(self.compare(Kind::Pod, pods, &pods_path(namespace), [body.clone(), body]).await.1);
+        }
+        findings
+    }
+
+    /// Returns our object if it is admitted, and any finding.
+    async fn compare(
+        &self,
+        kind: Kind,
+        creators: &Creators,
+        path: &str,
+        [built_in_body, our_body]: [Vec<u8>; 2],
+    ) -> (Option<Value>, Option<Finding>) {
+        let create = async |client: &Client, body: &Vec<u8>| {
+            client.create(path, body.clone()).await.map(Option::unwrap_or_default)
+        };
+        let as_built_in = async || Some(create(creators.built_in.as_ref()?, &built_in_body).await);
+        // In this order, a timestamp that differs in our result also differs between the other two.
+        let (first, ours, second) = (as_built_in().await, create(&creators.ours, &our_body).await, as_built_in().await);
+        let finding = match (&ours, first, second) {
+            (Err(failure), Some(Ok(_)), Some(Ok(_))) if failure.is_rejection() => Some(self.rejected(kind, failure)),
+            (Err(failure), ..) => Some(Finding::Remark(format!(
+                "a dry run of its {} fails, so its admission is unchecked: {}",
+                kind.name(),
+                quote(failure)
+            ))),
+            (Ok(ours), Some(Ok(first)), Some(Ok(second))) => self.altered(kind, &first, &second, ours),
+            (Ok(_), Some(Err(failure)), _) | (Ok(_), _, Some(Err(failure))) => Some(Finding::Remark(format!(
+                "its {} is admitted for this controller, but not for {}: {}",
+                kind.name(),
+                kind.built_in_account(),
+                quote(&failure)
+            ))),
+            (Ok(_), ..) => None,
+        };
+        (ours.ok(), finding)
+    }
+
+    fn rejected(&self, kind: Kind, failure: &ApiFailure) -> Finding {
+        let (name, built_in, ours) = (kind.name(), kind.built_in_account(), &self.installation.service_account);
+        Finding::Rejected(format!(
+            "its {name} is admitted when {built_in} creates it, but rejected for {ours}: {}. {}",
+            quote(failure),
+            remedy(kind)
+        ))
+    }
+
+    fn altered(&self, kind: Kind, first: &Value, second: &Value, ours: &Value) -> Option<Finding> {
+        let mut found = differences(first, second, ours);
+        let own = ["spec.managedBy".to_owned(), format!("metadata.annotations.{CREATED_BY_ANNOTATION}")];
+        // A webhook that gives the built-in controller's Jobs a manager does make a difference.
+        found.retain(|(path, change)| *change != Change::Added || !own.contains(path));
+        let is_metadata = |path: &str| path.starts_with("metadata.") || path.contains(".metadata.");
+        found.sort_by_key(|(path, _)| is_metadata(path));
+        let finding = if is_metadata(&found.first()?.0) { Finding::Remark } else { Finding::Altered };
+        let describe = |(path, change): &(String, Change)| match change {
+            Change::Missing => format!("lacks {path}"),
+            Change::Added => format!("gains {path}"),
+            Change::Changed => format!("differs in {path}"),
+        };
+        let mut list: Vec<_> = found.iter().take(MOST_PATHS).map(describe).collect();
+        list.extend((found.len() > MOST_PATHS).then(|| format!("and differs in {} more", found.len() - MOST_PATHS)));
+        let (name, built_in, ours) = (kind.name(), kind.built_in_account(), &self.installation.service_account);
+        Some(finding(format!(
+            "when {ours} creates its {name} instead of {built_in}, the {name} {}. {}",
+            list.join(", "),
+            remedy(kind)
+        )))
+    }
+}
+
+fn remedy(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Job(_) => "Allow that service account in the webhook or policy",
+        Kind::Pod => {
+            "Allow that service account in the webhook or policy, or annotate the CronJob with \
+             cronjob-controller.dev/job-controller=built-in"
+        }
+    }
+}
+
+fn quote(failure: &ApiFailure) -> String {
+    shortened(failure.message.trim_end_matches(['.', '\n']).to_owned(), LONGEST_MESSAGE_BYTES)
+}
+
+/// The Pod that a Job controller would create for `job`, apart from a completion index.
+fn first_pod(job: &Value) -> Option<Vec<u8>> {
+    let job = decode_batch_job(&job.to_string()).ok()?;
+    let PodAdditions { generate_name, owner, .. } = PodAdditions::new(&job, None);
+    let (labels, annotations, hostname, variable) = Default::default();
+    let template_json = &job.spec.template.json;
+    pod_body(&NewPod {
+        template_json,
+        generate_name: &generate_name,
+        owner: &owner,
+        labels,
+        annotations,
+        hostname,
+        variable,
+    })
+    .ok()
+}

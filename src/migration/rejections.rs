@@ -1,0 +1,52 @@
+//! The rejected Jobs and Pods that the cluster has a record of.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::objects::{CronJobEntry, JobEntry};
+use super::{Client, Installation, Report, Scope};
+use crate::api::rfc3339;
+use crate::client::encoded;
+use crate::model::CreateError;
+
+/// Reports each CronJob whose newest attempt to create a Job was rejected, and each of our Jobs without a Pod whose
+/// Pods were rejected.
+pub(super) async fn check_rejections(
+    client: &Client,
+    scope: &Scope,
+    installation: &Installation,
+    cronjobs: &[CronJobEntry],
+    jobs: &[JobEntry],
+    report: &dyn Report,
+) {
+    for entry in cronjobs {
+        let error = entry.cronjob.history.get().create_error.as_deref();
+        if let Some(CreateError { at, message }) =
+            error.filter(|it| Some(it.at) > entry.cronjob.status.last_schedule_time)
+        {
+            report.error(format!(
+                "{entry}: the Job for {} was rejected, and no run has started since: {message}",
+                rfc3339(*at, 0)
+            ));
+        }
+    }
+    let waiting = jobs.iter().filter(|job| job.depends_on(&installation.job_controller) && !job.has_active_pods);
+    let mut waiting: BTreeMap<_, _> = waiting.map(|entry| (entry.job.uid.as_str(), entry)).collect();
+    let query = format!("fieldSelector={}", encoded("involvedObject.kind=Job,reason=FailedCreate"));
+    for namespace in &scope.namespaces {
+        if waiting.is_empty() {
+            return;
+        }
+        let scope = namespace.as_ref().map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
+        let visit = |text: &str| {
+            let event: Value = text.parse().unwrap_or_default();
+            if let Some(job) = event["involvedObject"]["uid"].as_str().and_then(|uid| waiting.remove(uid)) {
+                report.error(format!("{job} has no active Pod: {}", event["message"].as_str().unwrap_or_default()));
+            }
+        };
+        if let Err(failure) = client.list_text(&format!("/api/v1{scope}/events"), &query, visit).await {
+            report.warning(format!("cannot check for rejected Pods: {failure}"));
+        }
+    }
+}
