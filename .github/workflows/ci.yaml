@@ -21,7 +21,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       # The version of the image: a newer clippy knows more lints, and each is an error.
       - run: rustup default "$(sed -n 's/^FROM .* rust:\([0-9.]*\)-.*/\1/p' deploy/Dockerfile)"
-      # containerd needs root.
+      # Some tests and installations need root. The node stage is skipped, because these runners have cgroup v2.
       - run: sudo -E env "PATH=$PATH" "HOME=$HOME" .ci/run
   # Not yet run: it was written without a Docker engine at hand, and is only linted.
   kind:

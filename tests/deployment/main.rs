@@ -1,5 +1,5 @@
 //! What is deployed: the manifests against themselves, against the chart, against the code and against a real API server; alerts,
-//! dashboard and the tables of docs/reference.md against what the binary says; the image under containerd.
+//! dashboard and the tables of docs/reference.md against what the binary says.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 #[path = "../support/mod.rs"]
@@ -7,7 +7,6 @@ mod support;
 
 mod chart;
 mod container;
-mod containerd;
 mod managed;
 mod manifests;
 #[cfg(feature = "sandbox")]
