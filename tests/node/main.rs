@@ -20,8 +20,10 @@ use std::thread;
 
 use crate::node::Node;
 
+type Case = fn(&Node);
+
 /// Cases that run side by side, each in the namespace of its name. Each needs a leader and leaves nothing adopted.
-const CASES: [(&str, fn(&Node)); 4] = [
+const CASES: [(&str, Case); 4] = [
     ("max-duration", max_duration::forbid_waits_for_the_pod_of_a_timed_out_run),
     ("helm-adopt", helm_ownership::helm_owns_the_deadline_again_after_release),
     ("helm-pause", helm_ownership::helm_owns_suspend_again_after_resume),
