@@ -299,6 +299,15 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_is_one_more_field_of_a_skip() {
+        let text = concat!(
+            r#"{"v":1,"uid":"u","runs":[{"at":"2026-03-01T11:00:00Z","result":"skipped","reason":"Superseded","#,
+            r#""noLeaderSince":"2026-03-01T10:30:07Z"}]}"#,
+        );
+        assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+    }
+
+    #[test]
     fn the_last_miss_outlasts_its_entry() {
         let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
         let missed = history.skipped().next().unwrap().clone();

@@ -79,18 +79,19 @@ async fn dashboard_shows(plane: &ControlPlane, expected: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_outage_is_named_and_fails_no_job_that_succeeded() {
+async fn outage_spares_jobs() {
     let Some(plane) = install("outage").await else { return };
     drop(plane.start_leader(&mut plane.controller()).await);
     let since = minutes_from_now(-10) + chrono::TimeDelta::seconds(5);
     backdate_lease(&plane, since);
     create_stranded(&plane, "forbid", "Forbid");
+    create_stranded(&plane, "limit", "Allow");
     create_stranded(&plane, "replace", "Replace");
     plane.create_in("idle", &adopted(task("complete")));
     plane.create_in("built-in", &task("complete"));
 
-    assert_eq!(plane.cron_column("list -A", "noLeaderSince"), json!([null, since, since, since]));
-    assert_eq!(plane.cron_column("list -A", "health"), json!(["Healthy", "Blocked", "Blocked", "Blocked"]));
+    assert_eq!(plane.cron_column("list -A", "noLeaderSince"), json!([null, since, since, since, since]));
+    assert_eq!(plane.cron_column("list -A", "health"), json!(["Healthy", "Blocked", "Blocked", "Blocked", "Blocked"]));
     for line in ["list -n idle", "explain task -n idle", "history task -n forbid"] {
         assert_has(&plane.cron(0, line), &format!("warning: No leader since {}", since.format("%a %F %T")));
     }
@@ -100,8 +101,9 @@ async fn an_outage_is_named_and_fails_no_job_that_succeeded() {
     assert_has(&plane.cron(1, "list -n idle --lease=a/typo"), "the Lease a/typo does not exist");
     dashboard_shows(&plane, "<b>No leader since").await;
 
+    plane.ctl("annotate -n limit cronjob/task cronjob-controller.dev/max-duration=1s");
     let _leader = plane.start_leader(&mut plane.controller()).await;
-    for namespace in ["forbid", "replace"] {
+    for namespace in ["forbid", "limit", "replace"] {
         plane.await_result(namespace, "succeeded").await;
         plane.await_result(namespace, "skipped").await;
         let runs = plane.stored_runs(namespace);
