@@ -7,7 +7,7 @@ use super::openapi;
 use super::resources::{RESOURCES, Resource};
 
 /// The Kubernetes release whose behaviour the sandbox follows.
-pub(super) const VERSION: &str = "v1.36.2";
+pub(super) const VERSION: &str = "v1.37.3";
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const LEGACY_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
@@ -56,7 +56,7 @@ pub fn respond(path: &str, accept: &str) -> Option<Response<Vec<u8>>> {
 fn version() -> Value {
     json!({
         "major": "1",
-        "minor": "36",
+        "minor": "37",
         "gitVersion": format!("{VERSION}+sandbox"),
         "gitCommit": "",
         "gitTreeState": "clean",
@@ -249,7 +249,7 @@ mod tests {
     #[test]
     fn health_and_version_are_there_and_other_paths_are_not_ours() {
         assert_eq!(respond("/readyz", "").unwrap().body(), b"ok");
-        assert_eq!(body("/version", "")["minor"], "36");
+        assert_eq!(body("/version", "")["minor"], "37");
         for path in ["/apis/apps/v1", "/apis/nope", "/api/v2", "/openapi/v3/apis/nope/v1", "/metrics", "/"] {
             assert!(respond(path, "").is_none(), "{path}");
         }

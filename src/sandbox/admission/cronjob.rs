@@ -1,4 +1,4 @@
-//! batch/v1 CronJob: defaults, validation and warnings of Kubernetes 1.36.
+//! batch/v1 CronJob: defaults, validation and warnings of Kubernetes 1.37.
 
 use serde_json::Value;
 
@@ -41,6 +41,9 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes)
     for limit in ["successfulJobsHistoryLimit", "failedJobsHistoryLimit"] {
         causes.non_negative(format!("spec.{limit}"), at(spec, &[limit]));
     }
+    if text(spec, &["schedule"]).is_empty() {
+        causes.required("spec.schedule", "");
+    }
     let name = at(object, &["metadata", "name"]);
     if old.is_none() && name.as_str().is_some_and(|name| name.len() > MAX_NAME) {
         causes.invalid("metadata.name", name, &format!("must be no more than {MAX_NAME} characters"));
@@ -52,7 +55,6 @@ fn validate_schedule(spec: &Value, old: Option<&Value>, has_zone: bool, causes: 
     let value = at(spec, &["schedule"]);
     let schedule = value.as_str().unwrap_or_default();
     if schedule.is_empty() {
-        causes.required("spec.schedule", "");
         return;
     }
     if let Err(error) = Schedule::parse(schedule) {

@@ -111,8 +111,9 @@ impl Causes {
     }
 
     fn push(&mut self, reason: &'static str, field: impl Into<String>, message: String) {
-        if self.0.len() < MAX_CAUSES {
-            self.0.push(Cause { reason, message, field: field.into() });
+        let cause = Cause { reason, message, field: field.into() };
+        if self.0.len() < MAX_CAUSES && !self.0.contains(&cause) {
+            self.0.push(cause);
         }
     }
 

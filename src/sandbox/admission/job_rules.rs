@@ -27,21 +27,15 @@ const PATH_SIGNS: &[u8] = b"/-._~%!$&'()*+,;=:";
 /// The rules for a Job, with those for changes if there is an old one.
 pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes) {
     let spec = at(object, &["spec"]);
-    if at(spec, &["manualSelector"]) != &Value::Bool(true) && !at(spec, &["selector"]).is_null() {
-        validate_generated(object, old, causes);
+    if old.is_none() && at(spec, &["manualSelector"]) != &Value::Bool(true) && !at(spec, &["selector"]).is_null() {
+        validate_generated(object, causes);
     }
-    validate_whole(spec, causes);
-    validate_pod_names(object, causes);
-    if let Some(old) = old {
-        // The real server asks for the whole spec once more when it looks at the change.
-        validate_whole(spec, causes);
-        job_change::validate(spec, old, causes);
-    }
-}
-
-fn validate_whole(spec: &Value, causes: &mut Causes) {
     validate_spec(spec, "spec", causes);
     validate_selector(spec, causes);
+    validate_pod_names(object, causes);
+    if let Some(old) = old {
+        job_change::validate(spec, old, causes);
+    }
 }
 
 /// The rules for `spec.jobTemplate` of a CronJob; `field` is its path. Its metadata is not looked at.
@@ -59,13 +53,11 @@ pub(super) fn validate_template(template: &Value, field: &str, causes: &mut Caus
     }
 }
 
-/// The generated labels name this Job; on update those with a prefix are asked for only if the old Job had both.
-fn validate_generated(object: &Value, old: Option<&Value>, causes: &mut Causes) {
+/// The generated labels name this Job.
+fn validate_generated(object: &Value, causes: &mut Causes) {
     let labels = at(object, &["spec", "template", "metadata", "labels"]);
-    let had = |old, name| !at(old, &["spec", "template", "metadata", "labels", name]).is_null();
-    let prefixed = old.is_none_or(|old| had(old, UID_LABELS[0]) && had(old, NAME_LABELS[0]));
     let mut expected = Map::new();
-    for legacy in [true, false].into_iter().filter(|legacy| *legacy || prefixed) {
+    for legacy in [true, false] {
         for (names, field) in [(UID_LABELS, "uid"), (NAME_LABELS, "name")] {
             let (name, value) = (names[usize::from(legacy)], text(object, &["metadata", field]));
             let (field, why) = (format!("spec.template.metadata.labels[{name}]"), format!("must be '{value}'"));

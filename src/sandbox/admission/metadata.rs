@@ -78,18 +78,18 @@ const MAX_CONTROLLERS_TOLD: usize = 8;
 fn validate_owners(references: &Value, causes: &mut Causes) {
     let field = "metadata.ownerReferences";
     let (mut controller, mut told): (Option<&Value>, usize) = (None, 0);
-    for reference in references.as_array().into_iter().flatten() {
-        let version = at(reference, &["apiVersion"]).as_str().unwrap_or_default();
-        if version.is_empty() || version.split('/').count() > 2 || version.ends_with('/') {
-            causes.invalid(format!("{field}.apiVersion"), &version.into(), "version must not be empty");
+    for (index, reference) in references.as_array().into_iter().flatten().enumerate() {
+        let (version, entry) = (text(reference, &["apiVersion"]), format!("{field}[{index}]"));
+        if version.split('/').count() > 2 || version.ends_with('/') {
+            causes.invalid(format!("{entry}.apiVersion"), &version.into(), "must be <group>/<version> or <version>");
         }
-        for name in ["kind", "name", "uid"] {
+        for name in ["apiVersion", "kind", "name", "uid"] {
             if text(reference, &[name]).is_empty() {
-                causes.invalid(format!("{field}.{name}"), &"".into(), "must not be empty");
+                causes.required(format!("{entry}.{name}"), "must not be empty");
             }
         }
         if (version, text(reference, &["kind"])) == ("v1", "Event") {
-            causes.invalid_text(field, &reference_text(reference), "/v1, Kind=Event is disallowed from being an owner");
+            causes.invalid_text(entry, &reference_text(reference), "/v1, Kind=Event is disallowed from being an owner");
         }
         if at(reference, &["controller"]) != &Value::Bool(true) {
             continue;

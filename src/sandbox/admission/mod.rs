@@ -4,7 +4,7 @@
 //! - Pure: the object, the old object and the tables of this room decide; no clock, no store, no randomness.
 //! - [`decode`] comes first (fields that the kind does not have), then [`admit`] (defaults, then validation); a dry run goes
 //!   through both.
-//! - Messages are those of a real API server of Kubernetes 1.36 and of Volcano's webhook, since users read them in kubectl.
+//! - Messages are those of a real API server of Kubernetes 1.37 and of Volcano's webhook, since users read them in kubectl.
 
 mod cronjob;
 mod duplicates;
