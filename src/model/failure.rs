@@ -77,6 +77,16 @@ impl ApiFailure {
         !self.is_not_found() && (!self.is_retriable() || self.code == 500)
     }
 
+    /// The beginning and the end of the message. A validation error can quote a whole Pod template before its reason.
+    pub(crate) fn brief(&self) -> String {
+        const KEPT_CHARS: usize = 200;
+        let starts = || self.message.char_indices().map(|(index, _)| index);
+        match starts().nth(KEPT_CHARS).zip(starts().nth_back(KEPT_CHARS)).filter(|(head, tail)| head < tail) {
+            Some((head, tail)) => format!("{} ... {}", &self.message[..head], &self.message[tail..]),
+            None => self.message.to_string(),
+        }
+    }
+
     /// The server says that the object does not exist. Code 404 alone does not say it: a misrouted proxy answers so, too.
     pub fn is_not_found(&self) -> bool {
         &*self.reason == "NotFound"

@@ -206,6 +206,26 @@ async fn short_ttl_held() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_deleted_job_that_keeps_its_finalizer_is_deleted_in_the_foreground_once() {
+    for api in APIS {
+        let mut world = world();
+        world.create(&with_ttl_zero(api.cronjob("0 * * * *", "99h", json!({})))).await;
+        world.start();
+        world.pass_until(&today("08:00:10")).await;
+        world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Patch).resource(api.group, "jobs"));
+        world.delete(api.jobs(), "default", &run_of("c", &today("08:00:00"))).await;
+        world.sandbox.requests().reset();
+        world.pass_until(&today("08:30:00")).await;
+        let deletions = world.sandbox.requests().sum(|key| key.verb == Verb::Delete && key.resource == "jobs");
+        assert_eq!((deletions, world.times_said("c", "FailedRemoveFinalizer")), (1, 1));
+        world.sandbox.heal();
+        world.pass_until(&today("08:59:00")).await;
+        assert_eq!(world.list(api.jobs()).await.len(), 0);
+        world.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn deleted_job_counts() {
     for api in APIS {
         let mut world = world();

@@ -156,11 +156,11 @@ async fn roles_are_sufficient_and_a_forbidden_namespace_blocks_no_other() {
     assert!(line["why"].as_str().unwrap().contains("check the RBAC permissions"), "{line}");
     ready(&mut running).await;
     appears(&client, &format!("{CORE}/k/pods")).await;
-    // The Job is created with a finalizer only if the access review succeeded.
+    // Deleting the namespace can delete the Role first, so the Job gets no finalizer despite its short TTL.
     let version = before["metadata"]["resourceVersion"].as_str().unwrap();
     let watch = http::Request::get(format!("{BATCH}/k/jobs?watch=1&timeoutSeconds=2&resourceVersion={version}"));
     let events = client.request_text(watch.body(Vec::new()).unwrap()).await.unwrap();
-    assert!(events.contains("\"finalizers\":[\"cronjob-controller.dev/"), "{events}");
+    assert!(events.contains("ADDED") && !events.contains("cronjob-controller.dev/record-run"), "{events}");
     grant(&client, "forbidden").await;
     appears(&client, &format!("{CORE}/forbidden/pods")).await;
 }

@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 use super::shared::Shared;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
-use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, WallTime};
+use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Uid, WallTime};
 use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
 
 /// Events expire after an hour, so a rejection that lasts is reported again.
@@ -18,25 +18,24 @@ const REPEAT: TimeDelta = TimeDelta::minutes(40);
 
 pub(super) struct Finalizers(pub(super) Arc<Shared>);
 
-/// When each rejection was last reported for one Job.
+/// What has been done for one Job.
 #[derive(Default)]
-pub(super) struct Reported {
-    patch: Option<WallTime>,
-    deletion: Option<WallTime>,
+pub(super) struct Progress {
+    patch_reported: Option<WallTime>,
+    deletion_reported: Option<WallTime>,
+    /// The Job that was deleted in the foreground. Once the garbage collector is done, it looks as it did before.
+    stopped: Option<Uid>,
 }
 
-/// Whether the caches show that `job` no longer needs its finalizer, or that the finalizer keeps its Pods running.
+/// Whether the caches show that `job` no longer needs its finalizer, or that the finalizer may keep its Pods running.
 pub(super) fn needs_work(shared: &Shared, job: &JobObject) -> bool {
-    job.finalizer.is_some() && (job.deletion == Some(Deletion::PodsRunning) || looks_releasable(shared, job))
-}
-
-fn looks_releasable(shared: &Shared, job: &JobObject) -> bool {
-    can_release_run(job, shared.owner(job).as_deref())
+    job.finalizer.is_some()
+        && (job.deleting && job.finish.is_none() || can_release_run(job, shared.owner(job).as_deref()))
 }
 
 impl Finalizers {
     /// Returns whether the finalizer is gone. It stays if the CronJob still needs it or the cached Job is stale.
-    async fn release(&self, job: &JobObject, reported: &mut Reported) -> Result<bool, ApiFailure> {
+    async fn release(&self, job: &JobObject, progress: &mut Progress) -> Result<bool, ApiFailure> {
         if !self.can_release(job).await? {
             return Ok(false);
         }
@@ -53,7 +52,7 @@ impl Finalizers {
             "remove the finalizer {RUN_FINALIZER} from Job {}, which keeps it from being deleted",
             job.key.name
         );
-        self.report(job, "FailedRemoveFinalizer", &action, &failure, &mut reported.patch);
+        self.report(job, "FailedRemoveFinalizer", &action, &failure, &mut progress.patch_reported);
         Err(failure)
     }
 
@@ -70,10 +69,13 @@ impl Finalizers {
         }
     }
 
-    async fn stop_pods(&self, job: &JobObject, reported: &mut Reported) {
-        if let Err(failure) = self.0.calls.delete_in_foreground(job).await {
-            let action = format!("stop the Pods of the deleted Job {}", job.key.name);
-            self.report(job, "FailedDelete", &action, &failure, &mut reported.deletion);
+    async fn stop_pods(&self, job: &JobObject, progress: &mut Progress) {
+        match self.0.calls.delete_in_foreground(job).await {
+            Ok(()) => progress.stopped = Some(job.uid.clone()),
+            Err(failure) => {
+                let action = format!("stop the Pods of the deleted Job {}", job.key.name);
+                self.report(job, "FailedDelete", &action, &failure, &mut progress.deletion_reported);
+            }
         }
     }
 
@@ -92,7 +94,7 @@ impl Finalizers {
             *last = Some(now);
             let owner = self.0.owner(job).filter(|owner| owns(owner, job));
             let owner = owner.as_ref().map(|owner| &*owner.cronjob);
-            self.0.reporter.warn_about_job(job, owner, reason, format!("Cannot {action}: {failure}"));
+            self.0.reporter.warn_about_job(job, owner, reason, format!("Cannot {action}: {}", failure.brief()));
         }
     }
 }
@@ -102,7 +104,7 @@ impl Reconciler for Finalizers {
     type Message = ();
     type Mailbox = ();
     type Mail = ();
-    type State = Reported;
+    type State = Progress;
 
     fn tenant(key: &ObjectKey) -> u64 {
         stable_hash(&*key.namespace)
@@ -118,20 +120,20 @@ impl Reconciler for Finalizers {
         None
     }
 
-    fn new_state(&self, _key: &ObjectKey) -> Reported {
-        Reported::default()
+    fn new_state(&self, _key: &ObjectKey) -> Progress {
+        Progress::default()
     }
 
-    async fn step(&self, key: &ObjectKey, reported: &mut Reported, _mail: (), _step: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, progress: &mut Progress, _mail: (), _step: &StepContext) -> Next {
         let Some(job) = self.0.jobs.store.get(key).filter(|job| needs_work(&self.0, job)) else {
             return Next::gone();
         };
-        let released = self.release(&job, reported).await;
+        let released = self.release(&job, progress).await;
         if released == Ok(true) {
             return Next::gone();
         }
-        if job.deletion == Some(Deletion::PodsRunning) {
-            self.stop_pods(&job, reported).await;
+        if job.deletion == Some(Deletion::PodsRunning) && progress.stopped.as_ref() != Some(&job.uid) {
+            self.stop_pods(&job, progress).await;
         }
         Next::failed(retry_after_or_backoff(released.err().and_then(|failure| failure.retry_after)), None)
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::{SubsecRound, TimeDelta};
 
 use super::{Reconcile, Task, job_of};
-use crate::model::{Job, JobResult, Uid};
+use crate::model::{Job, JobResult, Uid, unix_minutes};
 use crate::policy::PREFIX;
 use crate::reconcile::call::StepError;
 use crate::reconcile::request::Response;
@@ -35,7 +35,10 @@ impl Reconcile<'_> {
     fn is_stopping(&self, job: &Job) -> bool {
         let history = self.memory.runs.journal.history();
         let has_outcome = || match job.scheduled_time {
-            Some(at) => Some(at) <= history.trimmed_through || history.scheduled().any(|run| run.at == at),
+            Some(at) => {
+                Some(at) <= history.trimmed_through
+                    || history.scheduled().any(|run| unix_minutes(run.at) == unix_minutes(at))
+            }
             None => self.open_requested().iter().all(|(_, _, name)| *name != *job.key.name),
         };
         job.deleting && has_outcome()

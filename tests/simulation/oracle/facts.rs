@@ -73,6 +73,8 @@ pub(super) struct Job {
     pub(super) has_ttl: bool,
     /// Whether it has the controller's finalizer.
     pub(super) is_held: bool,
+    /// Whether it is being deleted in the foreground.
+    pub(super) is_foreground: bool,
     /// When the store first showed its end, or that it went before.
     pub(super) over: Option<Ms>,
 }
@@ -261,6 +263,7 @@ impl Job {
             created: wall(metadata.creation_timestamp),
             has_ttl: spec.ttl_seconds_after_finished.is_some(),
             is_held: metadata.finalizers.iter().any(|name| name == "cronjob-controller.dev/record-run"),
+            is_foreground: metadata.finalizers.iter().any(|name| name == "foregroundDeletion"),
             over: None,
         }
     }

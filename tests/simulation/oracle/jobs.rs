@@ -29,6 +29,9 @@ impl Oracle {
                     self.on_left(at, &key, &before);
                 }
             }
+            // The replica stops the Pods of a deleted Job that its finalizer keeps.
+            (Some(before), Some(_))
+                if before.is_held && before.deleting && !before.is_foreground && job.is_foreground => {}
             (Some(_), Some(_)) => self.blame(8, at, &key, "a replica changed a Job".to_owned()),
             (Some(before), None) if gone => self.on_left(at, &key, &before),
             (_, None) => {}
