@@ -73,7 +73,7 @@ pub(super) struct Cluster {
     /// The controller's Lease.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = DEFAULT_LEASE, value_parser = parse_key)]
     lease: ObjectKey,
-    /// The controller's service account. Default: named like the Lease.
+    /// The controller's service account. Default: named like the Lease, without a suffix .NAMESPACE.
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     service_account: Option<ObjectKey>,
     /// The spec.managedBy that names the installation's Job controller.
@@ -92,7 +92,9 @@ impl Cluster {
     async fn connect(self, change: Option<&Change>) -> anyhow::Result<(Client, Scope, Installation)> {
         let (client, scope) = self.connection.connect(change.map(|change| &change.write)).await?;
         let (lease, job_controller) = (self.lease, self.job_controller_name);
-        let service_account = self.service_account.unwrap_or_else(|| lease.clone());
+        // The chart appends the namespace to the Lease of an installation for some namespaces.
+        let name = lease.name.strip_suffix(&format!(".{}", lease.namespace)).unwrap_or(&lease.name);
+        let service_account = self.service_account.unwrap_or_else(|| ObjectKey::new(lease.namespace.clone(), name));
         let installation = Installation { lease, service_account, job_controller, clock: Clock::system() };
         Ok((client, scope, installation))
     }

@@ -66,7 +66,7 @@ impl Rival {
     pub(crate) fn describe(&self, field: Field, effect: &str) -> String {
         match self {
             Self::Applier(manager) => format!(
-                "{manager} sets {field} by server-side apply, so its next apply, upgrade or rollback fails with a \
+                "{manager} has set {field} by server-side apply. An apply, upgrade or rollback with that field fails with a \
                  conflict or, if forced, {effect}"
             ),
             Self::Helm => format!("if the chart sets {field}, the next helm upgrade or rollback {effect}"),

@@ -9,7 +9,7 @@ use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, encoded, find_leader};
 use crate::cluster::Cached;
-use crate::model::{Flavor, ObjectKey, WallTime};
+use crate::model::{Adoption, Flavor, ObjectKey, WallTime};
 use crate::policy::{CALENDAR_LABEL, Calendar};
 use crate::query::{AsOf, CronJobRecord, JobRecord, Subject};
 
@@ -136,6 +136,11 @@ impl View<'_> {
     pub(super) fn no_leader_since(&self) -> Option<WallTime> {
         let since = self.leader.as_ref()?.absent_since()?;
         self.partition.cronjobs.store.list().iter().any(|cronjob| cronjob.is_unattended_since(since)).then_some(since)
+    }
+
+    pub(super) fn lacks_installation(&self) -> bool {
+        let is_adopted = |cronjob: &Arc<CronJobRecord>| cronjob.adoption == Adoption::Marked;
+        self.leader == Some(Leader::NoLease) && self.partition.cronjobs.store.list().iter().any(is_adopted)
     }
 
     /// The number of CronJobs and Jobs received.

@@ -9,6 +9,7 @@ use super::cache::View;
 use super::feed::State;
 use super::html::{Times, grouped, respond};
 use crate::api::wire;
+use crate::query::text::NO_LEASE;
 use crate::schedule::Zone;
 
 /// How many undecodable objects a notice names.
@@ -137,6 +138,9 @@ fn scope(options: &Options) -> String {
 }
 
 fn no_leader(views: &[View<'_>], times: Times) -> Option<Notice> {
+    if views.iter().any(View::lacks_installation) {
+        return Some(Notice { title: "No leader.".to_owned(), text: format!("{NO_LEASE}."), error: None });
+    }
     let since = views.iter().find_map(View::no_leader_since)?;
     Some(Notice {
         title: format!("No leader since {}.", times.absolute(&since)),

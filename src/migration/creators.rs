@@ -15,14 +15,14 @@ use super::difference::{Change, differences};
 use super::installation::user_name;
 use super::objects::CronJobEntry;
 use super::{Client, Installation, Report};
-use crate::api::{NewPod, decode_batch_job, new_job_body, pod_body, pods_path, wire};
+use crate::api::{NewPod, decode_batch_job, new_job_body, pod_body, pod_path, pods_path, wire};
+use crate::client::{MERGE_PATCH, encoded};
 use crate::jobs::PodAdditions;
-use crate::model::{ApiFailure, CREATED_BY_ANNOTATION, Flavor, JobController, NewJob, ObjectKey, shortened};
+use crate::model::{ApiFailure, CREATED_BY_ANNOTATION, Flavor, JobController, NewJob, ObjectKey, job_name};
 
 /// Low, because the dry runs pass the cluster's webhooks.
 const CONCURRENCY: usize = 4;
 const MOST_PATHS: usize = 8;
-const LONGEST_MESSAGE_BYTES: usize = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -151,7 +151,25 @@ impl Comparison<'_> {
         if let Some((pods, body)) = pods.zip(job.as_ref().and_then(first_pod)) {
             findings.extend(self.compare(Kind::Pod, pods, &pods_path(namespace), [body.clone(), body]).await.1);
         }
+        if let Some(pods) = pods.filter(|_| findings.is_empty()) {
+            findings.extend(self.check_pod_update(entry, pods).await);
+        }
         findings
+    }
+
+    /// A Job controller also patches each Pod, to remove its finalizer. That can be tried only on an existing Pod.
+    async fn check_pod_update(&self, entry: &CronJobEntry, creators: &Creators) -> Option<Finding> {
+        let (key, built_in) = (&entry.cronjob.key, creators.built_in.as_ref()?);
+        let selector = format!("job-name={}", job_name(&key.name, entry.cronjob.status.last_schedule_time?));
+        let pods =
+            built_in.get(&format!("{}?limit=1&labelSelector={}", pods_path(&key.namespace), encoded(&selector))).await;
+        let path = pod_path(&key.namespace, pods.ok()?["items"][0]["metadata"]["name"].as_str()?);
+        let patch = async |client: &Client| {
+            let patch = json!({"metadata": {"finalizers": null}}).to_string().into_bytes();
+            client.patch(&path, MERGE_PATCH, patch).await
+        };
+        let failure = patch(&creators.ours).await.err().filter(ApiFailure::is_rejection)?;
+        patch(built_in).await.is_ok().then(|| self.rejected(Kind::Pod, "updates", &failure))
     }
 
     /// Returns our object if it is admitted, and any finding.
@@ -169,7 +187,9 @@ impl Comparison<'_> {
         // In this order, a timestamp that differs in our result also differs between the other two.
         let (first, ours, second) = (as_built_in().await, create(&creators.ours, &our_body).await, as_built_in().await);
         let finding = match (&ours, first, second) {
-            (Err(failure), Some(Ok(_)), Some(Ok(_))) if failure.is_rejection() => Some(self.rejected(kind, failure)),
+            (Err(failure), Some(Ok(_)), Some(Ok(_))) if failure.is_rejection() => {
+                Some(self.rejected(kind, "creates", failure))
+            }
             (Err(failure), ..) => Some(Finding::Remark(format!(
                 "a dry run of its {} fails, so its admission is unchecked: {}",
                 kind.name(),
@@ -187,10 +207,10 @@ impl Comparison<'_> {
         (ours.ok(), finding)
     }
 
-    fn rejected(&self, kind: Kind, failure: &ApiFailure) -> Finding {
+    fn rejected(&self, kind: Kind, verb: &str, failure: &ApiFailure) -> Finding {
         let (name, built_in, ours) = (kind.name(), kind.built_in_account(), &self.installation.service_account);
         Finding::Rejected(format!(
-            "its {name} is admitted when {built_in} creates it, but rejected for {ours}: {}. {}",
+            "its {name} is admitted when {built_in} {verb} it, but rejected for {ours}: {}. {}",
             quote(failure),
             remedy(kind)
         ))
@@ -231,7 +251,7 @@ fn remedy(kind: Kind) -> &'static str {
 }
 
 fn quote(failure: &ApiFailure) -> String {
-    shortened(failure.message.trim_end_matches(['.', '\n']).to_owned(), LONGEST_MESSAGE_BYTES)
+    failure.brief().trim_end_matches(['.', '\n']).to_owned()
 }
 
 /// The Pod that a Job controller would create for `job`, apart from a completion index.

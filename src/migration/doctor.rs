@@ -79,7 +79,7 @@ pub(crate) async fn check_installation(
     check_adopted(client, installation, &cronjobs, report).await;
     check_rejections(client, scope, installation, &cronjobs, &jobs, report).await;
     if leader.is_ok_and(|leader| !leader.is_elected()) {
-        report_dependent_jobs(jobs.iter(), installation, report);
+        report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
     } else {
         check_finalizers(client, installation, &jobs, report).await;
     }
@@ -101,26 +101,26 @@ async fn check_adopted(client: &Client, installation: &Installation, cronjobs: &
     warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
 }
 
-/// A working controller has removed the finalizer of each Job that ended a while ago. A dry run may show why it has not.
+/// A working controller has removed the finalizer of each Job that ended a while ago.
 async fn check_finalizers(client: &Client, installation: &Installation, jobs: &[JobEntry], report: &dyn Report) {
-    let (account, now) = (&installation.service_account, installation.clock.wall());
-    let as_controller = client.dry_run_as(user_name(account));
-    let as_user = Client { dry_run: DryRun::Server, ..client.clone() };
+    let now = installation.clock.wall();
     let is_stuck =
         |job: &&JobEntry| job.job.finalizer.is_some() && job.ended.is_some_and(|at| now - at > FINALIZER_GRACE);
-    let can_impersonate = async |client: &Client| client.get("/version").await.is_ok();
     let mut stuck = jobs.iter().filter(is_stuck).peekable();
-    let client = match as_controller {
-        Some(client) if stuck.peek().is_some() && can_impersonate(&client).await => client,
-        _ => as_user,
+    let client = match client.dry_run_as(user_name(&installation.service_account)) {
+        Some(as_controller) if stuck.peek().is_some() && as_controller.get("/version").await.is_ok() => as_controller,
+        _ => client.clone(),
     };
     for entry in stuck {
-        let advice = match entry.remove_finalizer(&client).await {
-            Err(error) => format!(". A dry run gives: {error:#}. The controller retries until that is fixed"),
-            Ok(()) => "; see the Job's events and the controller's log".to_owned(),
-        };
-        report.error(format!("{entry} still has the finalizer {RUN_FINALIZER}{advice}"));
+        report_finalizer(&client, entry, "see the Job's events and the controller's log", report).await;
     }
+}
+
+/// Gives `advice` only if a dry run shows that the finalizer can be removed.
+async fn report_finalizer(client: &Client, entry: &JobEntry, advice: &str, report: &dyn Report) {
+    let dry_run = entry.remove_finalizer(&Client { dry_run: DryRun::Server, ..client.clone() }).await;
+    let advice = dry_run.map_or_else(|error| format!("a dry run gives: {error:#}"), |()| advice.to_owned());
+    report.error(format!("{entry} still has the finalizer {RUN_FINALIZER}; {advice}"));
 }
 
 /// Reports each object that would be stranded without the installation.
@@ -139,7 +139,7 @@ pub(crate) async fn check_uninstall(
             report.error(format!("{entry} gives its Jobs to {manager}; remove spec.jobTemplate.spec.managedBy"));
         }
     }
-    report_dependent_jobs(scope.jobs(client, report).await?.iter(), installation, report);
+    report_dependent_jobs(client, &scope.jobs(client, report).await?, manager, report).await;
     Ok(())
 }
 
@@ -164,30 +164,25 @@ fn check_marks(cronjobs: &[CronJobEntry], report: &dyn Report) {
     let adopted = cronjobs.iter().filter(|entry| entry.marks.adoption() == Adoption::Marked).count();
     report.info(format!("CronJobs: {adopted} of {} adopted", cronjobs.len()));
     for entry in cronjobs {
-        // With nothing adopted, the installation may be in `all` mode, where 0 is a valid deadline.
-        if adopted == 0 && entry.marks.adoption() == Adoption::DeadlineOnly && !entry.marks.is_parked() {
+        // In `all` mode, 0 is a valid deadline.
+        let may_be_all = adopted == 0 && !entry.cronjob.history.get().marked;
+        if may_be_all && entry.marks.adoption() == Adoption::DeadlineOnly && !entry.marks.is_parked() {
             report.warning(format!("{entry} runs only with --cronjob-controller=all: its starting deadline is 0"));
         } else if let Some(problem) = entry.marks.adoption().problem() {
             report.error(format!("{entry} is half-adopted. {problem}"));
         }
         // In `all` mode, the controller writes a history to CronJobs that are not adopted.
-        let may_be_ours = entry.marks.is_parked() || adopted == 0 && entry.cronjob.history != StoredHistory::Missing;
+        let may_be_ours = entry.marks.is_parked() || may_be_all && entry.cronjob.history != StoredHistory::Missing;
         if let Some(policies) = entry.policies().filter(|_| !may_be_ours) {
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
     }
 }
 
-fn report_dependent_jobs<'a>(
-    jobs: impl Iterator<Item = &'a JobEntry>,
-    Installation { job_controller, .. }: &Installation,
-    report: &dyn Report,
-) {
+async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controller: &str, report: &dyn Report) {
     for entry in jobs {
         if entry.job.finalizer.is_some() {
-            report.error(format!(
-                "{entry} still has the finalizer {RUN_FINALIZER}; `cronjob-controller release --all` removes it"
-            ));
+            report_finalizer(client, entry, "`cronjob-controller release --all` removes it", report).await;
         }
         if entry.depends_on(job_controller) {
             report.error(format!("{entry} is unfinished and only {job_controller} can run it"));

@@ -9,14 +9,14 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
 use super::objects::{CronJobEntry, JobEntry};
 use super::{Client, DryRun, Report, adopt};
-use crate::api::{pods_path, wire};
+use crate::api::{decode_pod, pods_path, wire};
 use crate::client::encoded;
-use crate::model::{Flavor, RUN_FINALIZER};
+use crate::model::{Flavor, Pod, PodPhase, RUN_FINALIZER};
 
 /// In the working directory.
 const FOLDER: &str = "cronjob-controller-hand-back";
@@ -40,6 +40,10 @@ impl HandBack<'_> {
             adopt::mark(self.client, entry).await?;
         }
         for job in jobs {
+            if job.awaits_pods {
+                self.finish_deletion(job).await?;
+                continue;
+            }
             let Some(manifest) = self.manifest(job).await.with_context(|| job.to_string())? else { continue };
             if self.client.dry_run == DryRun::None {
                 let file = folder.join(format!("{}.json", encoded(job.job.uid.as_str())));
@@ -59,15 +63,32 @@ impl HandBack<'_> {
         Ok(())
     }
 
+    /// Once the Job is gone, the built-in Job controller removes the finalizers of its Pods.
+    async fn finish_deletion(&self, job: &JobEntry) -> anyhow::Result<()> {
+        self.delete(job, "Background").await?;
+        self.report.info(format!("{job} deleted{}; its deletion had begun", self.client.suffix()));
+        Ok(())
+    }
+
+    async fn delete(&self, job: &JobEntry, propagation: &str) -> anyhow::Result<()> {
+        if job.job.finalizer.is_some() {
+            job.remove_finalizer(self.client).await?;
+        }
+        match self.client.delete(&job.path(), &job.job.uid, propagation).await {
+            Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => {
+                bail!("cannot delete {job}: {failure}")
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The live Job, unless it has ended meanwhile. Fails if a new Job would be rejected or would repeat finished work.
     async fn manifest(&self, job: &JobEntry) -> anyhow::Result<Option<Value>> {
         let live = self.client.find(&job.path()).await?.filter(|live| live["metadata"]["uid"] == job.job.uid.as_str());
-        let Some(live) = live else { return Ok(None) };
-        ensure!(
-            !self.would_repeat_work(&live).await?,
-            "a Pod that succeeded is deleted, so a new Job would repeat its work. Start the controller, or delete the Job \
-             if its work is done"
-        );
+        let Some(mut live) = live else { return Ok(None) };
+        let limit = backoff_limit(&live, &self.pods(&live).await?);
+        live["spec"]["backoffLimit"] =
+            limit.map_err(|why| anyhow!("{why}. Start the controller, or delete the Job"))?.into();
         let dry_run = Client { dry_run: DryRun::Server, ..self.client.clone() };
         // Admission and validation come before the check of the name.
         match dry_run.create(&jobs_path(&live), successor(&live)).await {
@@ -76,21 +97,16 @@ impl HandBack<'_> {
         }
     }
 
-    /// The new Job counts only the Pods that it adopts. A deleted Pod goes as soon as it is orphaned.
-    async fn would_repeat_work(&self, job: &Value) -> anyhow::Result<bool> {
+    async fn pods(&self, job: &Value) -> anyhow::Result<Vec<Pod>> {
         let labels = job["spec"]["selector"]["matchLabels"].as_object().into_iter().flatten();
         let selector: Vec<_> =
             labels.map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default())).collect();
-        let (mut kept, mut is_deleted) = (0, false);
-        let visit = |pod: &Value| {
-            let mut owners = pod["metadata"]["ownerReferences"].as_array().into_iter().flatten();
-            if pod["status"]["phase"] == "Succeeded" && owners.any(|owner| owner["uid"] == job["metadata"]["uid"]) {
-                is_deleted |= pod["metadata"]["deletionTimestamp"].is_string();
-                kept += 1;
-            }
-        };
+        let mut pods = Vec::new();
+        let visit = |pod: &Value| pods.push(decode_pod(&pod.to_string()));
         self.client.list(&pods_path(text(job, "namespace")), &selector.join(","), visit).await?;
-        Ok(is_deleted || job["status"]["succeeded"].as_u64() > Some(kept))
+        let mut pods = pods.into_iter().collect::<Result<Vec<_>, _>>()?;
+        pods.retain(|pod| pod.controller.as_ref().is_some_and(|owner| owner.uid.as_str() == text(job, "uid")));
+        Ok(pods)
     }
 
     async fn recreate(&self, file: &Path) -> anyhow::Result<()> {
@@ -106,24 +122,35 @@ impl HandBack<'_> {
 
     /// Deletes the Job without its Pods, and waits until it is gone.
     async fn orphan(&self, job: &JobEntry) -> anyhow::Result<()> {
-        let uid = &job.job.uid;
-        if job.job.finalizer.is_some() {
-            job.remove_finalizer(self.client).await?;
-        }
-        match self.client.delete(&job.path(), uid, "Orphan").await {
-            Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => {
-                bail!("cannot delete {job}: {failure}")
-            }
-            _ => {}
-        }
+        self.delete(job, "Orphan").await?;
         for _ in 0..POLLS {
-            if self.client.find(&job.path()).await?.is_none_or(|live| live["metadata"]["uid"] != uid.as_str()) {
+            if job.reread(self.client).await?.is_none() {
                 tokio::time::sleep(SETTLE).await;
                 return Ok(());
             }
             tokio::time::sleep(POLL).await;
         }
         bail!("{job} is still being deleted; check its finalizers")
+    }
+}
+
+/// The `backoffLimit` with which a new Job starts no Pod that the old one would not. The new Job counts only the Pods that
+/// it adopts, and a deleted Pod goes as soon as it is orphaned.
+fn backoff_limit(job: &Value, pods: &[Pod]) -> Result<i64, &'static str> {
+    let lost = |phase: PodPhase, counter: &str| {
+        let count = |test: fn(&Pod) -> bool| pods.iter().filter(|pod| pod.phase == phase && test(pod)).count() as i64;
+        job["status"][counter].as_i64().unwrap_or(0) + count(|pod| pod.tracked) - count(|pod| !pod.deleting())
+    };
+    let (limit, failures) =
+        (job["spec"]["backoffLimit"].as_i64().unwrap_or(0), lost(PodPhase::Failed, "failed").max(0));
+    if pods.iter().any(|pod| pod.deleting() && !matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed)) {
+        Err("one of its Pods is terminating, so its result is not known yet; repeat the command once it has ended")
+    } else if lost(PodPhase::Succeeded, "succeeded") > 0 {
+        Err("a Pod that succeeded is deleted, so a new Job would repeat its work")
+    } else if failures > limit || failures > 0 && !job["spec"]["backoffLimitPerIndex"].is_null() {
+        Err("a Pod that failed is deleted, so a new Job could retry beyond its backoff limit")
+    } else {
+        Ok(limit - failures)
     }
 }
 
@@ -177,4 +204,32 @@ fn saved(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
     files.sort();
     Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_new_job_neither_repeats_work_nor_gains_retries() {
+        let pod = |phase: &str, tracked: bool, deleted: bool| {
+            let finalizers = Vec::from_iter(tracked.then_some(crate::model::TRACKING_FINALIZER));
+            let metadata =
+                json!({"finalizers": finalizers, "deletionTimestamp": deleted.then_some("2026-03-01T00:00:00Z")});
+            decode_pod(&json!({"metadata": metadata, "status": {"phase": phase}}).to_string()).unwrap()
+        };
+        for (limit, status, pods, expected) in [
+            (0, json!({}), vec![pod("Running", true, false)], Some(0)),
+            (0, json!({}), vec![pod("Failed", true, false)], Some(0)),
+            (0, json!({}), vec![pod("Failed", true, true)], None),
+            (6, json!({}), vec![pod("Running", true, true)], None),
+            (6, json!({"failed": 2}), vec![pod("Failed", false, false), pod("Failed", true, true)], Some(4)),
+            (6, json!({"succeeded": 1}), vec![pod("Succeeded", false, false), pod("Succeeded", true, false)], Some(6)),
+            (6, json!({"succeeded": 1}), vec![pod("Succeeded", true, false)], None),
+            (6, json!({}), vec![pod("Succeeded", true, true)], None),
+        ] {
+            let job = json!({"spec": {"backoffLimit": limit}, "status": status});
+            assert_eq!(backoff_limit(&job, &pods).ok(), expected, "{job} {pods:?}");
+        }
+    }
 }

@@ -30,6 +30,8 @@ pub(super) struct JobEntry {
     /// When it finished, or else when it was deleted.
     pub(super) ended: Option<WallTime>,
     pub(super) has_active_pods: bool,
+    /// It is being deleted in the foreground, which ends only once its Job controller has let its Pods go.
+    pub(super) awaits_pods: bool,
     pub(super) managed_by: Option<String>,
 }
 
@@ -147,7 +149,16 @@ impl JobEntry {
         let job = decode_job_object(flavor, &object.to_string())?;
         let deleted = object["metadata"]["deletionTimestamp"].as_str().and_then(|time| time.parse().ok());
         let has_active_pods = object["status"]["active"].as_u64() > Some(0);
-        Ok(Self { flavor, ended: job.finish.and(job.completion_time).or(deleted), has_active_pods, job, managed_by })
+        let mut finalizers = object["metadata"]["finalizers"].as_array().into_iter().flatten();
+        let awaits_pods = job.deleting && finalizers.any(|name| name == "foregroundDeletion");
+        Ok(Self {
+            flavor,
+            ended: job.finish.and(job.completion_time).or(deleted),
+            has_active_pods,
+            awaits_pods,
+            job,
+            managed_by,
+        })
     }
 
     pub(super) fn path(&self) -> String {
@@ -167,7 +178,7 @@ impl JobEntry {
             let live = self.reread(client).await?.filter(|live| live.job.finalizer.is_some());
             let Some(live) = live else { return Ok(()) };
             if live.job.finalizer >= job.finalizer {
-                return Err(anyhow::Error::new(failure).context("cannot remove the finalizer"));
+                bail!("cannot remove the finalizer: {}", failure.brief());
             }
             job = live.job;
         }
@@ -176,7 +187,9 @@ impl JobEntry {
 
     /// Whether only the Job controller of this name can finish the Job.
     pub(super) fn depends_on(&self, job_controller: &str) -> bool {
-        self.managed_by.as_deref() == Some(job_controller) && self.job.finish.is_none() && !self.job.deleting
+        self.managed_by.as_deref() == Some(job_controller)
+            && self.job.finish.is_none()
+            && (!self.job.deleting || self.awaits_pods)
     }
 }
 

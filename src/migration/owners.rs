@@ -32,14 +32,18 @@ impl CronJobEntry {
         let object = self.object();
         let is_adopter = |rival: &Rival| !matches!(rival, Rival::Terraform | Rival::Operator(_));
         let rivals = Owners(&object).rivals(Field::LABEL, &serde_json::Value::Null).into_iter().filter(is_adopter);
-        let warning = |rival: Rival| match rival {
-            Rival::Applier(manager) => format!("the manifest that {manager} applies"),
-            Rival::Helm => "its chart".to_owned(),
-            _ => "the last applied manifest".to_owned(),
+        let warning = |rival: Rival| {
+            let manifest = match rival {
+                Rival::Applier(manager) => format!("the manifest that {manager} applies"),
+                Rival::Helm => "its chart".to_owned(),
+                _ => "the last applied manifest".to_owned(),
+            };
+            format!(
+                "{self}: remove the adoption marks from {manifest}. Otherwise the next apply adopts it again or, if it \
+                 restores only the deadline of 0, stops its runs"
+            )
         };
-        rivals
-            .map(|rival| format!("{self}: {} adopts it again until you remove the marks there", warning(rival)))
-            .collect()
+        rivals.map(warning).collect()
     }
 
     /// After an adoption, lets an applying manager change the marks without a conflict. The label and the deadline are

@@ -10,8 +10,8 @@ use crate::api::rfc3339;
 use crate::client::encoded;
 use crate::model::CreateError;
 
-/// Reports each CronJob whose newest attempt to create a Job was rejected, and each of our Jobs without a Pod whose
-/// Pods were rejected.
+/// Reports each CronJob whose newest attempt to create a Job was rejected, and each of our Jobs that is stuck
+/// because a request about its Pods was rejected.
 pub(super) async fn check_rejections(
     client: &Client,
     scope: &Scope,
@@ -33,20 +33,23 @@ pub(super) async fn check_rejections(
     }
     let waiting = jobs.iter().filter(|job| job.depends_on(&installation.job_controller) && !job.has_active_pods);
     let mut waiting: BTreeMap<_, _> = waiting.map(|entry| (entry.job.uid.as_str(), entry)).collect();
-    let query = format!("fieldSelector={}", encoded("involvedObject.kind=Job,reason=FailedCreate"));
-    for namespace in &scope.namespaces {
-        if waiting.is_empty() {
-            return;
-        }
-        let scope = namespace.as_ref().map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
-        let visit = |text: &str| {
-            let event: Value = text.parse().unwrap_or_default();
-            if let Some(job) = event["involvedObject"]["uid"].as_str().and_then(|uid| waiting.remove(uid)) {
-                report.error(format!("{job} has no active Pod: {}", event["message"].as_str().unwrap_or_default()));
+    for reason in ["FailedRemoveFinalizer", "FailedCreate"] {
+        let query = format!("fieldSelector={}", encoded(&format!("involvedObject.kind=Job,reason={reason}")));
+        for namespace in &scope.namespaces {
+            if waiting.is_empty() {
+                return;
             }
-        };
-        if let Err(failure) = client.list_text(&format!("/api/v1{scope}/events"), &query, visit).await {
-            report.warning(format!("cannot check for rejected Pods: {failure}"));
+            let scope = namespace.as_ref().map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
+            let visit = |text: &str| {
+                let event: Value = text.parse().unwrap_or_default();
+                if let Some(job) = event["involvedObject"]["uid"].as_str().and_then(|uid| waiting.remove(uid)) {
+                    let message = event["message"].as_str().unwrap_or_default();
+                    report.error(format!("{job} is unfinished and has no active Pod: {message}"));
+                }
+            };
+            if let Err(failure) = client.list_text(&format!("/api/v1{scope}/events"), &query, visit).await {
+                return report.warning(format!("cannot check for rejected Pods: {failure}"));
+            }
         }
     }
 }

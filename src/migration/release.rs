@@ -149,11 +149,11 @@ impl Release<'_> {
             entry.release_warnings().into_iter().for_each(|warning| self.report.warning(warning));
         }
         let unmarked = entry.update(self.client, "", |entry| Ok(entry.patch_to(&entry.marks.released()?))).await?;
+        entry.give_back(self.client, &[Field::DEADLINE]).await?;
         ensure!(
             self.client.dry_run == DryRun::Client || !entry.marks.is_parked(),
             "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
         );
-        entry.give_back(self.client, &[Field::DEADLINE]).await?;
         Ok(match (unmarked, recorded) {
             (true, _) => "released",
             (false, true) => "runs recorded",

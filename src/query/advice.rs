@@ -102,7 +102,7 @@ impl Analysis<'_> {
             run.blocked_by.as_deref().and_then(|name| self.subject.job(name)).filter(|job| job.finish.is_none())
         {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
-            let problem = job.condition.as_deref().cloned().or_else(|| self.evidence.problem_of(job));
+            let problem = self.evidence.problem_of(job).or_else(|| job.condition.as_deref().cloned());
             advice.extend(problem.map(|(_, message)| say(format!("Fix what holds up the active Job. {message}"))));
             advice.push(suggest(
                 format!("If that Job is stuck (active for {age})"),

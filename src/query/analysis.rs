@@ -33,6 +33,11 @@ impl Subject {
         self.leader.as_ref()?.absent_since().filter(|since| self.cronjob.is_unattended_since(*since))
     }
 
+    /// Whether it is adopted although no Lease of the controller was found.
+    pub(crate) fn lacks_installation(&self) -> bool {
+        self.leader == Some(Leader::NoLease) && self.cronjob.adoption == Adoption::Marked
+    }
+
     /// The CronJob without the policies that its controller ignores.
     pub(super) fn effective(&self) -> CronJobObject {
         let policy = self.cronjob.policy.clone().filter(|_| self.cronjob.controller != Controller::Other);

@@ -72,6 +72,9 @@ impl Evidence {
 
     /// What is wrong with the Pods of `job`, or why it has none: a reason and a message.
     pub(super) fn problem_of(&self, job: &JobRecord) -> Option<(String, String)> {
+        if let Some(event) = self.events(&job.uid, "FailedRemoveFinalizer").find(|_| job.finish.is_none()) {
+            return Some((event.reason.clone(), event.message.clone()));
+        }
         let mut pods = self.pods.iter().rev().filter(|pod| pods::belongs_to(pod, job)).peekable();
         if pods.peek().is_some() {
             return pods.find_map(pods::problem).map(|(reason, text)| (reason, shortened(text, LONGEST_MESSAGE_BYTES)));

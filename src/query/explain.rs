@@ -5,7 +5,6 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use super::health::GRACE;
 use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Subject, text};
-use crate::client::Leader;
 use crate::model::{Adoption, Reason, StoredHistory, WallTime};
 
 impl Subject {
@@ -55,12 +54,12 @@ impl Subject {
             let assumed = if cronjob.controller == Controller::Other { "ignored" } else { "assumed to apply" };
             notes.push(format!("Its policy annotations need cronjob-controller, and are {assumed} here."));
         }
-        if cronjob.adoption == Adoption::Marked {
-            notes.extend(match self.leader {
-                None => Some("The controller's Lease could not be read, so an outage shows only once a run is overdue.".to_owned()),
-                Some(Leader::NoLease) => Some("No Lease of the controller was found; unless it runs without leader election, it is not installed.".to_owned()),
-                Some(_) => None,
-            });
+        if self.lacks_installation() {
+            notes.push(format!("{}.", text::NO_LEASE));
+        } else if self.leader.is_none() && cronjob.adoption == Adoption::Marked {
+            notes.push(
+                "The controller's Lease could not be read, so an outage shows only once a run is overdue.".into(),
+            );
         }
         if cronjob.spec.time_zone.is_none() && !cronjob.spec.schedule.contains("TZ") {
             let zone = as_of.local.name();

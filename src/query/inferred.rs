@@ -110,6 +110,7 @@ impl Analysis<'_> {
                 .filter(|_| outcome == Outcome::Skipped || cause.no_leader_since.is_none()),
             message: Some(detail.into_iter().fold(message, |message, detail| format!("{message}: {detail}"))),
             blocked_by: cause.job,
+            no_leader_since: cause.no_leader_since,
             ..Run::new(at, outcome, source)
         }
     }

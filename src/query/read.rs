@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::{Controller, CronJobRecord, JobRecord, Subject};
 use crate::api::wire;
-use crate::client::{Client, Leader, Report, Scope, Selection, encoded, find_leader, read_calendar};
+use crate::client::{Client, Report, Scope, Selection, encoded, find_leader, read_calendar};
 use crate::model::{ApiFailure, Flavor, ObjectKey, Uid, WallTime};
 
 const CONCURRENCY: usize = 8;
@@ -90,11 +90,10 @@ pub(crate) async fn add_leader(
 ) -> anyhow::Result<()> {
     if subjects.iter().any(|subject| subject.cronjob.controller == Controller::Ours) {
         let leader = find_leader(client, scope, lease, now).await;
-        match (lease, &leader) {
-            (Some(lease), Ok(Leader::NoLease)) => bail!("--lease: the Lease {lease} does not exist"),
-            (Some(_), Err(failure)) => bail!("--lease: {failure}"),
-            _ => subjects.iter_mut().for_each(|subject| subject.leader = leader.clone().ok()),
+        if let (Some(_), Err(failure)) = (lease, &leader) {
+            bail!("--lease: {failure}");
         }
+        subjects.iter_mut().for_each(|subject| subject.leader = leader.clone().ok());
     }
     Ok(())
 }

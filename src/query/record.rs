@@ -17,7 +17,7 @@ use crate::policy::CronJobObject;
 
 /// The reason of an unfinished Job that has made no progress and has no ready Pod.
 pub(super) const NOT_READY: &str = "NoReadyPod";
-pub(super) const LONGEST_MESSAGE_BYTES: usize = 500;
+pub(super) const LONGEST_MESSAGE_BYTES: usize = 600;
 /// How long a leader may write after the last renewal that its Lease shows, as during a graceful shutdown.
 const LAST_WRITES: TimeDelta = TimeDelta::minutes(1);
 

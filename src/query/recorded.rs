@@ -126,6 +126,7 @@ fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
         reason: Some(runs.cause.reason.as_str().to_owned()),
         message: Some(message),
         blocked_by: runs.cause.job.clone(),
+        no_leader_since: runs.cause.no_leader_since,
         ..Run::new(runs.first, Outcome::Skipped, Source::History)
     }
 }

@@ -5,6 +5,9 @@ use chrono::TimeDelta;
 use crate::model::{Cause, Reason, WallTime};
 use crate::schedule::Zone;
 
+pub(crate) const NO_LEASE: &str = "No Lease of cronjob-controller was found. Unless it runs without leader election or \
+                                   with a Lease that you cannot see, adopted CronJobs start no runs";
+
 /// The two largest units, as in `3h5m`.
 pub(crate) fn duration(seconds: i64) -> String {
     let s = seconds.unsigned_abs();

@@ -77,6 +77,9 @@ pub(crate) struct Run {
     pub(crate) message: Option<String>,
     pub(crate) job: Option<Arc<str>>,
     pub(crate) blocked_by: Option<Arc<str>>,
+    /// When the outage began that keeps or kept it from starting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) no_leader_since: Option<WallTime>,
     /// The id of a manual run or a backfill.
     pub(crate) request: Option<Arc<str>>,
     pub(crate) delay_seconds: Option<u32>,
@@ -151,6 +154,7 @@ impl Run {
             message,
             job,
             blocked_by,
+            no_leader_since: None,
             request,
             delay_seconds,
             duration_seconds,

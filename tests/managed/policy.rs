@@ -28,6 +28,8 @@ pub(crate) async fn a_namespace_is_adopted(plane: &ControlPlane) {
         assert_eq!(marks(&plane.send("create", &cronjob(api, "dormant", Some(0)))), json!([null, 0, null]));
     }
     assert_has(&plane.command(1, "release --all"), "marked it again");
+    // A refused release leaves the deadline with its manager.
+    plane.send("apply --server-side", &cronjob(APIS[0], "server", Some(45)));
     plane.ctl(&format!("label namespace default {LABEL}-"));
     await_policy(plane, false).await;
     plane.command(0, "release --all");

@@ -48,7 +48,7 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         ("THROUGH", has_ranges, &|run| optional(run.through.map(|at| text::time(at, zone)))),
         ("RUNS", has_ranges, &|run| plain(output::count(run))),
         ("OUTCOME", true, &output::marked_outcome),
-        ("REASON", true, &|run| optional(run.reason.as_ref())),
+        ("REASON", true, &|run| optional(run.no_leader_since.map(|_| "no leader").or(run.reason.as_deref()))),
         ("DELAY", true, &|run| output::seconds(run.delay_seconds)),
         ("DURATION", true, &|run| output::seconds(run.duration_seconds)),
         ("JOB", true, &|run| optional(run.job.as_ref())),

@@ -56,6 +56,8 @@ impl Session {
         query::add_leader(&self.client, &self.scope, lease.lease.as_ref(), now, subjects).await?;
         if let Some((since, subject)) = subjects.iter().find_map(|it| Some((it.no_leader_since()?, it))) {
             self.report.warning(text::no_leader(since, now, self.zone(subject)));
+        } else if subjects.iter().any(Subject::lacks_installation) {
+            self.report.warning(text::NO_LEASE.to_owned());
         }
         Ok(())
     }

@@ -73,8 +73,11 @@ impl Step<'_> {
     /// Rule `finalizer-rejection-warns`.
     pub(super) fn report_kept_finalizer(&mut self, pod: &Pod, failure: &ApiFailure) {
         if failure.is_rejection() {
-            let message =
-                format!("Cannot remove the finalizer {TRACKING_FINALIZER} from Pod {}: {failure}", pod.key.name);
+            let message = format!(
+                "Cannot remove the finalizer {TRACKING_FINALIZER} from Pod {}: {}",
+                pod.key.name,
+                failure.brief()
+            );
             self.emit(EventType::Warning, "FailedRemoveFinalizer", message);
         }
     }

@@ -27,6 +27,7 @@ async fn adopt_and_doctor_name_what_admission_does_to_our_jobs_and_pods() {
     without_webhooks_nothing_is_reported(&plane);
     a_dropped_sidecar_is_named(&plane).await;
     rejections_are_named(&plane).await;
+    rejected_updates_are_named(&plane).await;
     job_controller_choice(&plane).await;
 }
 
@@ -83,6 +84,18 @@ async fn rejections_are_named(plane: &ControlPlane) {
         assert!(output.lines().any(|line| line.contains(stored) && line.contains("only kube-system")), "{output}");
         plane.ctl(&format!("delete cronjob/task -n {resource}"));
     }
+}
+
+async fn rejected_updates_are_named(plane: &ControlPlane) {
+    let deny = async |request: Value| {
+        if is_built_in(&request) || request["operation"] == "CREATE" { Ok(json!([])) } else { Err("no updates") }
+    };
+    plane.add_webhook("updates", "pods", deny).await;
+    create_behind(plane, "updates", &task("run"));
+    plane.make_due("updates");
+    plane.await_items("pods -n updates", 1).await;
+    plane.until("the status", || plane.json("get cronjob/task -n updates")["status"]["active"].is_array()).await;
+    assert_has(&plane.command(1, "adopt -n updates task"), "when kube-system/job-controller updates it, but rejected");
 }
 
 async fn job_controller_choice(plane: &ControlPlane) {

@@ -98,7 +98,7 @@ async fn outage_spares_jobs() {
     assert!(!plane.cron(0, "list -n built-in").contains("leader"));
     let explained = plane.cron(0, "explain task -n forbid");
     assert!(explained.contains("is down, with no leader since") && !explained.contains("Forbid"), "{explained}");
-    assert_has(&plane.cron(1, "list -n idle --lease=a/typo"), "the Lease a/typo does not exist");
+    assert_has(&plane.cron(0, "list -n idle --lease=a/gone"), "warning: No Lease of cronjob-controller was found");
     dashboard_shows(&plane, "<b>No leader since").await;
 
     plane.ctl("annotate -n limit cronjob/task cronjob-controller.dev/max-duration=1s");
@@ -112,6 +112,7 @@ async fn outage_spares_jobs() {
         assert!(skipped["count"].as_u64() >= Some(9), "{runs:?}");
     }
     assert_has(&plane.cron(0, "explain task -n forbid --at 5m"), "was down, with no leader since");
+    assert_has(&plane.cron(0, "history task -n forbid"), "no leader");
     assert_eq!(plane.cron_column("list -n idle", "health"), json!(["Healthy"]));
 }
 
@@ -157,7 +158,8 @@ async fn release_hands_unfinished_jobs_back_without_repeating_a_pod() {
     );
     assert_eq!(marks(&plane.json("get cronjob/task -n interrupted"))[0], "true");
     plane.ctl("label namespace interrupted webhook-");
-    plane.ctl("delete jobs --all -n drained --wait=false");
+    plane.ctl("delete jobs --all -n drained --wait=false --cascade=foreground");
+    assert_has(&plane.command(1, "doctor -n drained --before-uninstall"), "is unfinished");
     let (succeeded, output) = hand_back("-A");
     assert!(succeeded && std::fs::read_dir(folder.path()).unwrap().next().is_none(), "{output}");
 

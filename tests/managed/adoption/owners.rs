@@ -46,7 +46,7 @@ fn release_and_resume_end_the_conflict(plane: &ControlPlane, api: &str) {
     let name = format!("cronjob.{}/chart", group(api));
     upgrade(plane, &chart(api, Some(300), false)).unwrap();
     for line in ["adopt chart --dry-run", "adopt chart", "doctor"] {
-        assert_has(&plane.command(0, line), "helm sets spec.startingDeadlineSeconds by server-side apply");
+        assert_has(&plane.command(0, line), "helm has set spec.startingDeadlineSeconds by server-side apply");
     }
     assert_has(&upgrade(plane, &chart(api, Some(300), false)).unwrap_err(), "conflict");
     assert!(!plane.command(0, "release chart").contains("warning"));
@@ -54,11 +54,11 @@ fn release_and_resume_end_the_conflict(plane: &ControlPlane, api: &str) {
     upgrade(plane, &chart(api, None, false)).unwrap();
     assert_eq!(marks(&plane.json(&format!("get {name}"))), json!([null, null, null]));
 
-    assert_has(&plane.cron(0, "pause chart"), "helm sets spec.suspend by server-side apply");
+    assert_has(&plane.cron(0, "pause chart"), "helm has set spec.suspend by server-side apply");
     assert_has(&upgrade(plane, &chart(api, None, false)).unwrap_err(), "conflict");
     assert!(!plane.cron(0, "resume chart").contains("warning"));
     upgrade(plane, &chart(api, None, true)).unwrap();
-    assert_has(&plane.cron(0, "resume chart"), "helm sets spec.suspend");
+    assert_has(&plane.cron(0, "resume chart"), "helm has set spec.suspend");
     upgrade(plane, &chart(api, None, true)).unwrap();
     assert_eq!(plane.annotation_keys(&name), [] as [String; 0]);
     plane.ctl(&format!("delete {name}"));
@@ -105,6 +105,11 @@ async fn clients_without_server_side_apply_are_named(plane: &ControlPlane) {
     assert_has(&plane.cron(0, "pause task --until 2h"), "which ignores the pause");
     plane.send("apply", &object);
     assert_has(&plane.await_warning("default", "CronJob", "HalfAdopted").await, "including any pause");
+    plane.ctl(&format!("label cronjob.batch/task {PREFIX}managed-"));
+    assert_has(&plane.command(0, "doctor"), "is not adopted, and the built-in controller ignores");
+    plane.ctl(r#"patch cronjob.batch/task -p {"spec":{"startingDeadlineSeconds":0}}"#);
+    plane.ctl(&format!("annotate cronjob.batch/task {DEADLINE}-"));
+    assert_has(&plane.command(1, "doctor"), "No controller starts the runs");
 }
 
 async fn the_controller_backs_off_from_an_operator(plane: &ControlPlane) {

@@ -83,7 +83,7 @@ async fn replace_stops_the_pod_of_a_held_job(plane: &ControlPlane) {
     request_run(plane, "replace");
     await_only_the_requested_pod(plane, "replace").await;
     let message = plane.await_warning("replace", "CronJob", "FailedRemoveFinalizer").await;
-    assert!(message.contains(&job) && message.contains("field is immutable"), "{message}");
+    assert!(message.contains(&job) && message.ends_with("field is immutable") && message.len() < 600, "{message}");
     plane.await_result("replace", "replaced").await;
 }
 
@@ -120,4 +120,9 @@ async fn finalizer_rejection_warns(plane: &ControlPlane) {
     start_run(plane, "frozen", &adopted(task("run")), "frozen").await;
     plane.ctl(&format!("annotate -n frozen pods --all --overwrite {OUTCOME}=complete"));
     assert_has(&plane.await_warning("frozen", "Job", "FailedRemoveFinalizer").await, "Pods are frozen");
+    assert_has(&plane.cron(0, "explain task -n frozen"), "Pods are frozen");
+    assert_has(
+        &plane.command(1, "doctor -n frozen"),
+        "is unfinished and has no active Pod: Cannot remove the finalizer",
+    );
 }
