@@ -52,15 +52,14 @@ impl Permissions {
         if review.valid_until <= Some(self.clock.mono()) {
             let (resource, namespace, effect) = match patch {
                 // A Role is deleted with its namespace, possibly before the Jobs have lost the finalizer.
-                Patch::Jobs => ("jobs", None, "Jobs get no finalizer, so a crash can repeat runs with a short TTL"),
+                Patch::Jobs => ("jobs", None, "without it in all namespaces, a crash can repeat runs with a short TTL"),
                 Patch::CronJobs => ("cronjobs", self.namespace.as_deref(), "their run history is not stored"),
             };
             let allowed = Box::pin(timeout(TIMEOUT, self.review(resource, namespace))).await.ok().flatten();
             if allowed == Some(false) && review.allowed != allowed {
-                let scope = if namespace.is_none() { " in all namespaces" } else { "" };
                 tracing::warn!(
                     namespace = self.namespace.as_deref(),
-                    "no permission to patch {resource}.{}{scope}: {effect}",
+                    "no permission to patch {resource}.{}: {effect}",
                     self.group
                 );
             }

@@ -279,9 +279,7 @@ fn check_finalizers(call: &Call, current: &Object, old: &Value, new: &Value) -> 
     }
     let quoted: Vec<String> = added.iter().map(|finalizer| format!("{finalizer:?}")).collect();
     let why = format!("{FINALIZER_RULE} []string{{{}}}", quoted.join(", "));
-    // The real server asks twice: once for every kind, once for this one.
-    let cause = Cause::of("metadata.finalizers", &why);
-    Err(Refusal::invalid(call.resource, &call.name, vec![cause.clone(), cause]))
+    Err(Refusal::invalid(call.resource, &call.name, vec![Cause::of("metadata.finalizers", &why)]))
 }
 
 /// What a patch makes of the `stored` object, in the form of the request's resource.
