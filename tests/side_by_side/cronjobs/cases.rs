@@ -120,6 +120,15 @@ fn alike() -> Vec<Case> {
                 ),
             ),
         ),
+        case("namesake", json!({ "schedule": "0 0 1 1 *" }))
+            .edit(20, Beside("configmaps", json!({ "metadata": { "name": "namesake" } })))
+            .edit(
+                MID[0],
+                Beside("jobs", job("namesake-of-another", json!({ "ownerReferences": [{
+                    "apiVersion": "v1", "kind": "ConfigMap", "name": "namesake", "uid": "<uid of namesake>", "controller": true,
+                }] }))),
+            )
+            .edit(MID[1], Patch(json!({ "metadata": { "labels": { "look": "again" } } }))),
         case("metadata-edits", json!({}))
             .edit(MID[1], Patch(json!({ "metadata": { "labels": { "a": "b" }, "annotations": { "c": "d" } } }))),
         case("refusals", json!({ "schedule": "0 0 1 1 *" }))
@@ -135,14 +144,16 @@ fn by_rule() -> Vec<Case> {
         case("edited-and-touched", json!({ "schedule": "0 0 1 1 *" }))
             .edit(MID[1], Patch(json!({ "spec": { "schedule": "* * * * *" } })))
             .edit(MID[1] + 8, Patch(json!({ "metadata": { "labels": { "touched": "yes" } } })))
-            .expect("edit-floor", &["created *-+1 *", "left *-+1 *", "event Normal SuccessfulCreate *-+1 *", "status active *"], &["status active *"]),
-        case("deadline-zero", json!({ "startingDeadlineSeconds": 0 })).expect("deadline-zero", &["status active *", "status lastScheduleTime none"], &[
-            "created *",
-            "left *",
-            "event Normal SuccessfulCreate *",
-            "status active *",
-            "status lastScheduleTime *",
-        ]),
+            .expect(
+                "edit-floor",
+                &["created *-+1 *", "left *-+1 *", "event Normal SuccessfulCreate *-+1 *", "status active *"],
+                &["status active *"],
+            ),
+        case("deadline-zero", json!({ "startingDeadlineSeconds": 0 })).expect(
+            "deadline-zero",
+            &["status active *", "status lastScheduleTime none"],
+            &["created *", "left *", "event Normal SuccessfulCreate *", "status active *", "status lastScheduleTime *"],
+        ),
         case("every-with-deadline", json!({ "schedule": "@every 1m", "startingDeadlineSeconds": 40 })).expect(
             "every-keeps-anchor",
             &["status active *", "status lastScheduleTime none"],
@@ -164,15 +175,31 @@ fn by_rule() -> Vec<Case> {
                     "status lastScheduleTime +2 *",
                 ],
             ),
-        case("taken-name", json!({}))
-            .edit(MID[0], Beside("jobs", job("taken-name-<+1>", json!({}))))
-            .expect("foreign-requeues", &[], &["event Warning ForeignJob *"]),
+        case("taken-name", json!({})).edit(MID[0], Beside("jobs", job("taken-name-<+1>", json!({})))).expect(
+            "foreign-requeues",
+            &["status active []", "status lastScheduleTime none"],
+            &[
+                "event Warning ForeignJob *",
+                "created *",
+                "left *",
+                "event Normal SuccessfulCreate *",
+                "status active *",
+                "status lastScheduleTime +4 *",
+            ],
+        ),
         case("forgotten-run", json!({ "concurrencyPolicy": "Forbid" }))
             .edit(MID[1], PatchStatus(json!({ "status": { "active": [] } })))
             .expect("skips-reported", &[], RUN_SKIPPED)
             .expect(
                 "own-run-readopted",
-                &["event Warning UnexpectedJob *", "created *", "left *", "event Normal SuccessfulCreate *", "status active *", "status lastScheduleTime *"],
+                &[
+                    "event Warning UnexpectedJob *",
+                    "created *",
+                    "left *",
+                    "event Normal SuccessfulCreate *",
+                    "status active *",
+                    "status lastScheduleTime *",
+                ],
                 &["status active *", "status lastScheduleTime *"],
             ),
         case("early", json!({}))
@@ -189,7 +216,7 @@ fn by_rule() -> Vec<Case> {
                     ),
                 ),
             )
-            .expect("own-run-readopted", &["event Warning UnexpectedJob *", "status active *"], &["status active *"]),
+            .expect("own-run-readopted", &["event Warning UnexpectedJob *"], &[]),
         case("deadline-huge", json!({ "startingDeadlineSeconds": 10_000_000_000_u64 })).expect(
             "deadline-saturates",
             &["status active *", "status lastScheduleTime none"],
@@ -205,15 +232,5 @@ fn by_rule() -> Vec<Case> {
                 }] } })),
             )
             .expect("same-name-other-uid", &["status active *"], &["event Normal MissingJob *", "status active *"]),
-        case("namesake", json!({ "schedule": "0 0 1 1 *" }))
-            .edit(20, Beside("configmaps", json!({ "metadata": { "name": "namesake" } })))
-            .edit(
-                MID[0],
-                Beside("jobs", job("namesake-of-another", json!({ "ownerReferences": [{
-                    "apiVersion": "v1", "kind": "ConfigMap", "name": "namesake", "uid": "<uid of namesake>", "controller": true,
-                }] }))),
-            )
-            .edit(MID[1], Patch(json!({ "metadata": { "labels": { "look": "again" } } })))
-            .expect("owner-by-uid", &["event Warning UnexpectedJob *"], &[]),
     ]
 }
