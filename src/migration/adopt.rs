@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::creators::{Finding, compare_creators};
 use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
 use super::objects::CronJobEntry;
+use super::owners::warn_of_rivals;
 use super::policies::Calendars;
 use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
 use crate::api::wire;
@@ -39,8 +40,7 @@ pub(crate) async fn adopt(
         entries = runnable(client, installation, entries, report).await;
         entries = admitted(client, installation, entries, report).await;
     }
-    let warnings = stream::iter(&entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
-    warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
+    warn_of_rivals(client, &entries, report).await;
     let total = entries.len();
     let results = stream::iter(entries).map(|mut entry| async { (mark(client, &mut entry).await, entry) });
     let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));

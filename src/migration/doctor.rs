@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use anyhow::Context;
 use chrono::TimeDelta;
-use futures::{StreamExt, stream};
 
 use super::creators::{Finding, compare_creators};
 use super::installation::{
     CALENDAR_RULE, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions, user_name,
 };
 use super::objects::{CronJobEntry, JobEntry};
+use super::owners::warn_of_rivals;
 use super::policies::Calendars;
 use super::rejections::check_rejections;
-use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
+use super::{Client, DryRun, Installation, Report, Scope, Selection};
 use crate::api::rfc3339;
 use crate::client::Leader;
 use crate::controllers::managed_by;
@@ -97,8 +97,7 @@ async fn check_adopted(client: &Client, installation: &Installation, cronjobs: &
             }
         }
     }
-    let warnings = stream::iter(adopted).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
-    warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
+    warn_of_rivals(client, adopted, report).await;
 }
 
 /// A working controller has removed the finalizer of each Job that ended a while ago.

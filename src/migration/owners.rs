@@ -1,14 +1,24 @@
 //! The other owners of a CronJob's adoption marks.
 
 use anyhow::Context;
+use futures::{StreamExt, stream};
 
 use super::objects::CronJobEntry;
-use super::{Client, DryRun};
+use super::{CONCURRENCY, Client, DryRun, Report};
 use crate::client::{Field, Owners, Rival, is_readopted};
 
+/// Warns of the clients that would undo the adoption of `entries`.
+pub(super) async fn warn_of_rivals(
+    client: &Client,
+    entries: impl IntoIterator<Item = &CronJobEntry>,
+    report: &dyn Report,
+) {
+    let warnings = stream::iter(entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
+    warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
+}
+
 impl CronJobEntry {
-    /// Warnings about the clients that would undo the adoption.
-    pub(super) async fn adoption_warnings(&self, client: &Client) -> Vec<String> {
+    async fn adoption_warnings(&self, client: &Client) -> Vec<String> {
         let rivals = Owners(&self.object()).rivals(Field::DEADLINE, &0.into());
         if rivals.is_empty() || is_readopted(client, &self.path()).await {
             return Vec::new();

@@ -72,9 +72,14 @@ impl ApiFailure {
         !self.is_not_found() && !matches!(self.code, 400 | 403 | 405 | 406 | 413 | 415 | 422)
     }
 
+    /// The object exists, and the same request would fail again.
+    pub(crate) fn is_permanent(&self) -> bool {
+        !self.is_retriable() && !self.is_not_found()
+    }
+
     /// Authorization, validation or admission rejected the request. A webhook that cannot be called gives 500.
     pub(crate) fn is_rejection(&self) -> bool {
-        !self.is_not_found() && (!self.is_retriable() || self.code == 500)
+        self.is_permanent() || self.code == 500
     }
 
     /// The beginning and the end of the message. A validation error can quote a whole Pod template before its reason.

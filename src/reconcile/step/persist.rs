@@ -46,7 +46,7 @@ impl Reconcile<'_> {
                 self.todo.push_back(Task::WriteHistory);
             }
             // The annotation may be the cause, and must never keep the status from being written.
-            Err(failure) if with_history && is_permanent(&failure) => self.todo.push_back(Task::WriteStatus(None)),
+            Err(failure) if with_history && failure.is_permanent() => self.todo.push_back(Task::WriteStatus(None)),
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 self.memory.writes.on_unwritten_success(self.status.last_successful_time);
@@ -68,7 +68,7 @@ impl Reconcile<'_> {
     pub(super) fn on_history_written(&mut self, response: Response) {
         match cronjob_of(response) {
             Ok(cronjob) => self.on_patched(cronjob, true),
-            Err(failure) if is_permanent(&failure) => self.on_history_rejected(&failure.message),
+            Err(failure) if failure.is_permanent() => self.on_history_rejected(&failure.message),
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 self.memory.runs.journal.on_write_failed(false, self.time);
@@ -114,8 +114,4 @@ impl Reconcile<'_> {
             format!("Cannot store the annotation {HISTORY_ANNOTATION}; scheduled runs are not affected: {error}");
         self.warn("HistoryNotStored", message, None);
     }
-}
-
-fn is_permanent(failure: &ApiFailure) -> bool {
-    !failure.is_retriable() && !failure.is_not_found()
 }
