@@ -24,7 +24,7 @@ mod lru;
 mod manifest;
 mod migration;
 pub mod model;
-mod policy;
+mod plan;
 mod query;
 pub mod reconcile;
 #[cfg(feature = "sandbox")]

@@ -8,7 +8,7 @@ use super::target::Target;
 use crate::api::{new_job_body, wire};
 use crate::client::{Client, DryRun};
 use crate::model::{NewJob, Policy, REQUEST_ANNOTATIONS};
-use crate::policy::requested_job_name;
+use crate::plan::requested_job_name;
 
 /// The Job is the only record of the run, so a shorter TTL is raised to this.
 const LEAST_TTL_S: u32 = 3600;

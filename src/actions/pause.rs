@@ -7,7 +7,7 @@ use super::target::{Target, annotation};
 use crate::api::rfc3339;
 use crate::client::{Field, Owners, is_readopted};
 use crate::model::{Adoption, WallTime};
-use crate::policy::PREFIX;
+use crate::plan::PREFIX;
 use crate::query::text;
 
 const PAUSE_UNTIL: Field = Field(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);

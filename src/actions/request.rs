@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::target::{Target, annotation};
 use crate::api::rfc3339;
 use crate::model::{Environment, WallTime};
-use crate::policy::{MOST_REQUESTS, Moment, PREFIX, RunRequest};
+use crate::plan::{MOST_REQUESTS, Moment, PREFIX, RunRequest};
 use crate::query::text;
 
 /// Marks the requests that a later command may remove once they are done.

@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 
 use crate::api::wire;
 use crate::client::{Client, DryRun, MERGE_PATCH, Report};
-use crate::policy::PREFIX;
+use crate::plan::PREFIX;
 use crate::query::{AsOf, CronJobRecord, Evidence, Outcome, Subject, text};
 
 const CONFLICT_RETRIES: usize = 8;

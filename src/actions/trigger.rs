@@ -8,7 +8,7 @@ use super::request::Requested;
 use super::target::{POLL, Target};
 use crate::api::wire;
 use crate::model::Policy;
-use crate::policy::requested_job_name;
+use crate::plan::requested_job_name;
 use crate::query::{Controller, CronJobRecord, Evidence, Subject};
 
 /// Returns the name of the Job once it exists.

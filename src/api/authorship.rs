@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::policy::is_request_key;
+use crate::plan::is_request_key;
 
 /// The API server merges the oldest of more than ten updaters into this entry, whatever their subresource.
 const MERGED_MANAGER: &str = "ancient-changes";

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::decode::{DecodeError, Meta, decode};
-use crate::policy::Calendar;
+use crate::plan::{Calendar, Mistake};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -20,9 +20,11 @@ pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
     let ConfigMap { mut metadata, data, binary_data } = decode("ConfigMap", text)?;
     // kubectl puts a file that is not UTF-8 there.
     let calendar = match binary_data.iter().flatten().next() {
-        Some((name, _)) => {
-            Calendar::unusable(metadata.key(), &format!("has binaryData.{name}; save the file as UTF-8"))
-        }
+        Some((name, _)) => Calendar::unusable(
+            metadata.key(),
+            Some(format!("binaryData.{name}")),
+            Mistake::new("the file is not UTF-8", "save it as UTF-8"),
+        ),
         None => Calendar::parse(metadata.key(), data.iter().flatten().map(|(name, text)| (&**name, &**text))),
     };
     Ok(Calendar { uid: metadata.uid(), resource_version: metadata.take_resource_version(), ..calendar })

@@ -13,7 +13,7 @@ use crate::model::{
     Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobController, JobTemplate, MANAGED_LABEL,
     METRICS_LABEL, ObjectKey, ObjectReference, Policy, Uid,
 };
-use crate::policy::{CronJobObject, RunPolicy};
+use crate::plan::{CronJobObject, RunPolicy};
 
 const KIND: &str = "CronJob";
 const KUEUE_QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";

@@ -3,7 +3,7 @@
 use super::Client;
 use crate::api::decode_calendar;
 use crate::model::ObjectKey;
-use crate::policy::{CALENDAR_LABEL, Calendar};
+use crate::plan::{CALENDAR_LABEL, Calendar};
 
 pub(crate) async fn read_calendar(client: &Client, key: &ObjectKey) -> anyhow::Result<Calendar> {
     let object = client.find(&format!("/api/v1/namespaces/{}/configmaps/{}", key.namespace, key.name)).await?;

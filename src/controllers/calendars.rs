@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use super::reflectors::Source;
 use crate::cluster::{Cached, Change, Store};
 use crate::model::{ObjectKey, Uid};
-use crate::policy::{Calendar, CronJobObject};
+use crate::plan::{Calendar, CronJobObject, Mistake};
 
 /// How long reconciles wait for the first list before they report the calendar as unavailable.
 const FIRST_LIST: Duration = Duration::from_secs(3);
@@ -32,13 +32,12 @@ impl Calendars {
         let key = cronjob.calendar()?;
         self.prepare(cronjob);
         self.settled.cancelled().await;
-        let unreadable =
-            "cannot be read; the controller needs list and watch on configmaps (chart value rbac.calendars)";
+        let fix = "give the controller list and watch on configmaps (chart value rbac.calendars)";
         self.store.get(&key).or_else(|| {
             Some(Arc::new(if self.store.has_synced() {
                 Calendar::missing(key)
             } else {
-                Calendar::unusable(key, unreadable)
+                Calendar::unusable(key, None, Mistake::new("cannot be read", fix))
             }))
         })
     }

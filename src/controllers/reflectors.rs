@@ -12,7 +12,7 @@ use crate::api::{
 use crate::clock::Clock;
 use crate::cluster::{Cached, Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
 use crate::model::{BatchJob, Flavor, Pod, PodTemplate};
-use crate::policy::{CALENDAR_LABEL, Calendar, CronJobObject};
+use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 
 /// What reflectors are made from.
 pub(super) struct Source<'a> {

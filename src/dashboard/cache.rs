@@ -10,7 +10,7 @@ use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, encoded, find_leader};
 use crate::cluster::Cached;
 use crate::model::{Adoption, Flavor, ObjectKey, WallTime};
-use crate::policy::{CALENDAR_LABEL, Calendar};
+use crate::plan::{CALENDAR_LABEL, Calendar};
 use crate::query::{AsOf, CronJobRecord, JobRecord, Subject};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);

@@ -7,7 +7,7 @@ use super::finding::{Check, annotation_field};
 use super::{Finding, Rule};
 use crate::manifest::Object;
 use crate::model::ObjectKey;
-use crate::policy::{CALENDAR_LABEL, CronJobObject, Exclusions, PREFIX};
+use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Exclusions, Mistake, PREFIX};
 
 /// Why a ConfigMap could not be fetched from the cluster.
 pub(crate) enum Unavailable {
@@ -46,14 +46,13 @@ impl<'a> Calendars<'a> {
         }
         let mut check = Check::of(object);
         super::structure::check_duplicates(&mut check);
-        let parsed = object.calendar().map(|calendar| calendar.exclusions);
-        let parsed = parsed.unwrap_or_else(|| Err("a value is not a string; put it in quotes".to_owned()));
-        if let Err(error) = &parsed {
-            let in_entry = error.split_once(" has an error in ").and_then(|(_, rest)| rest.split_once(": "));
-            let (field, text) = in_entry.unwrap_or(("data", error));
-            check.add(field, Finding::from_advice(Rule::InvalidCalendar, text, "correct or remove the entry"));
+        let calendar = object.calendar().unwrap_or_else(|| {
+            Calendar::unusable(key.clone(), None, Mistake::new("a value is not a string", "put it in quotes"))
+        });
+        for problem in calendar.exclusions.as_ref().err().into_iter().chain(&calendar.warnings) {
+            check.add(problem.calendar_path().unwrap_or("data"), Finding::of(problem));
         }
-        self.found.insert(key, parsed.map_or(State::Invalid, State::Valid));
+        self.found.insert(key, calendar.exclusions.map_or(State::Invalid, State::Valid));
         Some(check)
     }
 

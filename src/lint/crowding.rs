@@ -9,7 +9,7 @@ use super::expression::schedule_field;
 use super::{Finding, ObjectName, Options, Rule};
 use crate::manifest::Object;
 use crate::model::{WallTime, unix_minutes};
-use crate::policy::{CronJobObject, PREFIX};
+use crate::plan::{CronJobObject, PREFIX};
 use crate::reconcile::{self, Agenda};
 
 /// A month, so that monthly schedules count on whichever day the check runs.

@@ -5,7 +5,7 @@ use chrono::Month;
 use super::finding::{Check, annotation_field};
 use super::suggest::nearest;
 use super::{Finding, Rule, Severity};
-use crate::policy::{CronJobObject, Expressions, PREFIX};
+use crate::plan::{CronJobObject, Expressions, PREFIX};
 use crate::schedule::{STAR, Schedule, Timing, Zone};
 
 const SCHEDULE: &str = "spec.schedule";

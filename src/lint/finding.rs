@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::{Rule, Severity, suggest};
 use crate::manifest::{Object, Source, has_placeholder};
 use crate::model::shortened;
+use crate::plan::{Problem, ProblemKind};
 use crate::schema::path;
 
 pub(super) const IGNORE_ANNOTATION: &str = "cronjob-controller.dev/lint-ignore";
@@ -37,6 +38,19 @@ impl Finding {
         let (file, line, object, field, related) = Default::default();
         let [message, fix] = [message.into(), fix.into()].map(|text| shortened(text, LONGEST_TEXT));
         Self { file, line, object, field, id, severity: id.severity(), message, fix, related }
+    }
+
+    pub(super) fn of(problem: &Problem) -> Self {
+        let rule = match problem.kind {
+            ProblemKind::Invalid => Rule::InvalidAnnotation,
+            ProblemKind::Ignored | ProblemKind::Ineffective => Rule::IgnoredAnnotation,
+            ProblemKind::Doubtful => Rule::AmbiguousAnnotation,
+            ProblemKind::InvalidCalendar(_) => Rule::InvalidCalendar,
+            ProblemKind::IncompleteCalendar(_) => Rule::IncompleteCalendar,
+            ProblemKind::EndingCalendar(_) => Rule::CalendarEnds,
+        };
+        let effect = if problem.kind == ProblemKind::Invalid { "; this holds all runs" } else { "" };
+        Self::new(rule, problem.mistake.message.clone() + effect, &*problem.mistake.fix)
     }
 
     /// From a message of the form `problem; advice`. `fallback` is the fix if it has no advice.

@@ -1,13 +1,13 @@
 //! Rules for this controller's annotations and labels.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::finding::{Check, IGNORE_ANNOTATION, annotation_field};
 use super::structure::pod_templates;
 use super::{Finding, Rule, Severity};
 use crate::manifest::has_placeholder;
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, MANAGED_LABEL, METRICS_LABEL};
-use crate::policy::{CronJobObject, PREFIX, RunPolicy, is_policy_key};
+use crate::plan::{CronJobObject, PREFIX, Problem, ProblemKind, is_policy_key};
 
 const LABELS: [&str; 2] = [MANAGED_LABEL, METRICS_LABEL];
 
@@ -15,39 +15,17 @@ fn entries<'a>(check: &Check<'a>, field: &str) -> impl Iterator<Item = (&'a str,
     check.get(field).as_object().into_iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)))
 }
 
-/// Reports what the controller's policy parser reports. Each of its messages starts with the annotation's key.
+/// Reports what the controller's policy parser reports.
 pub(super) fn check_annotations(check: &mut Check<'_>, cronjob: &CronJobObject, is_patch: bool) {
-    for error in &cronjob.policy().errors {
-        let (key, text) = error.split_once(": ").unwrap_or(("", error));
-        let mut finding = Finding::from_advice(Rule::InvalidAnnotation, text, "correct or remove the annotation");
-        finding.message += "; this holds all runs";
-        check.add(&annotation_field(key), finding);
+    let policy = cronjob.policy();
+    let problems = policy.errors.iter().chain(&policy.warnings);
+    // A patch may lack the setting that the annotation needs.
+    let is_certain = |problem: &&Problem| !(is_patch && problem.kind == ProblemKind::Ineffective);
+    for problem in problems.clone().filter(is_certain).filter(|problem| !LABELS.contains(&&*problem.key)) {
+        check.add(&annotation_field(&problem.key), Finding::of(problem));
     }
-    let mut rest: BTreeMap<_, _> = entries(check, "metadata.annotations").collect();
-    rest.retain(|key, _| !LABELS.contains(key));
-    // The parser limits its warnings, so each pass leaves out those already reported.
-    while let Some(policy) = RunPolicy::parse(cronjob, rest.iter().map(|(key, value)| (*key, *value))) {
-        let before = rest.len();
-        for (key, why) in policy.warnings.iter().filter_map(|warning| warning.split_once(" is ignored: ")) {
-            rest.remove(key);
-            let finding = match why.strip_prefix("it needs ") {
-                Some(_) if is_patch => continue,
-                Some(needed) => Finding::new(
-                    Rule::IgnoredAnnotation,
-                    format!("it has no effect without {needed}"),
-                    "set that, or remove the annotation",
-                ),
-                None => wrong_prefix(Rule::IgnoredAnnotation, key).unwrap_or_else(|| {
-                    Finding::from_advice(Rule::IgnoredAnnotation, why, "correct or remove the annotation")
-                }),
-            };
-            check.add(&annotation_field(key), finding);
-        }
-        if rest.len() == before {
-            break;
-        }
-    }
-    for key in rest.keys() {
+    let reported: BTreeSet<_> = problems.map(|problem| &*problem.key).collect();
+    for (key, _) in entries(check, "metadata.annotations").filter(|(key, _)| !reported.contains(key)) {
         if let Some(finding) = wrong_prefix(Rule::IgnoredAnnotation, key) {
             check.add(&annotation_field(key), finding);
         }

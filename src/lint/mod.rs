@@ -27,7 +27,7 @@ pub(crate) use self::finding::{Finding, ObjectName};
 pub(crate) use self::rule::{Rule, Severity};
 use crate::manifest::{Cause, Object, Problem, Search};
 use crate::model::{Flavor, ObjectKey, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::schedule::Zone;
 
 pub(crate) struct Options {

@@ -9,7 +9,7 @@ use super::finding::{Check, annotation_field};
 use super::structure::{JOB_SPEC, pod_templates};
 use super::{Options, Rule};
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, Policy, WallTime};
-use crate::policy::{CronJobObject, Exclusions, PREFIX};
+use crate::plan::{CronJobObject, Exclusions, PREFIX};
 use crate::reconcile::Agenda;
 use crate::schedule::{Zone, clock_change};
 

@@ -8,7 +8,7 @@ use super::{Finding, Rule, Severity};
 use crate::api::{decode_cronjob_object, wire};
 use crate::manifest::{Object, inspect_cronjob};
 use crate::model::Flavor;
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::schema::{Inspection, path};
 
 pub(super) const JOB_SPEC: &str = "spec.jobTemplate.spec";

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Object;
 use crate::api::{decode_calendar, decode_cronjob_object, wire};
 use crate::model::Flavor;
-use crate::policy::{CALENDAR_LABEL, Calendar, CronJobObject};
+use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 use crate::schema::{Inspection, typed, volcano};
 
 /// A CronJob of a manifest.

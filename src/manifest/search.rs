@@ -11,7 +11,7 @@ use serde_json::Value;
 use walkdir::WalkDir;
 
 use super::{Cause, Object, Problem, Source, files, resembles_object, template, text, yaml};
-use crate::policy::CALENDAR_LABEL;
+use crate::plan::CALENDAR_LABEL;
 
 /// Directories that tools fill. Other hidden directories, such as `.k8s`, often hold manifests.
 const SKIPPED_DIRECTORIES: [&str; 5] = [".git", ".cache", ".terraform", ".venv", "node_modules"];

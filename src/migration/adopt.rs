@@ -78,7 +78,7 @@ async fn runnable(
         }
         let missing = reviews.get(&review).filter(|missing| !missing.is_empty());
         let denied = missing.map(|it| format!("service account {account} (see --service-account) may not {it} there"));
-        let obstacle = denied.or_else(|| calendars.errors_of(&entry).next().cloned());
+        let obstacle = denied.or_else(|| calendars.errors_of(&entry).next().map(ToString::to_string));
         match obstacle {
             Some(why) => report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force")),
             None => runnable.push(entry),

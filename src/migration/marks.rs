@@ -4,7 +4,7 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use crate::model::{Adoption, DEADLINE_ANNOTATION, MANAGED_LABEL};
-use crate::policy::is_policy_key;
+use crate::plan::is_policy_key;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Marks {

@@ -10,7 +10,7 @@ use super::marks::Marks;
 use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, finalizer_patch, wire};
 use crate::client::{Client, Field, JSON_PATCH, MERGE_PATCH, Owners, Scope, Selection};
 use crate::model::{Flavor, JobObject, WallTime};
-use crate::policy::{CronJobObject, PREFIX};
+use crate::plan::{CronJobObject, PREFIX};
 
 const CONFLICT_RETRIES: usize = 8;
 

@@ -6,7 +6,7 @@ use super::objects::CronJobEntry;
 use super::{Client, Report};
 use crate::client::read_calendar;
 use crate::model::ObjectKey;
-use crate::policy::Calendar;
+use crate::plan::{Calendar, Problem};
 
 /// The calendars that some CronJobs name, except those that the user may not read.
 pub(super) struct Calendars(BTreeMap<ObjectKey, Calendar>);
@@ -24,7 +24,7 @@ impl Calendars {
     }
 
     /// The errors in the annotations and the calendar of `entry`.
-    pub(super) fn errors_of<'a>(&'a self, entry: &'a CronJobEntry) -> impl Iterator<Item = &'a String> {
+    pub(super) fn errors_of<'a>(&'a self, entry: &'a CronJobEntry) -> impl Iterator<Item = &'a Problem> {
         let calendar = entry.cronjob.calendar().and_then(|key| self.0.get(&key)?.exclusions.as_ref().err());
         entry.cronjob.policy().errors.iter().chain(calendar)
     }

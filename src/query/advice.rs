@@ -6,7 +6,7 @@ use super::analysis::Analysis;
 use super::{Advice, Controller, Health, Outcome, Run, text};
 use crate::api::wire;
 use crate::model::{Adoption, Flavor, Reason, job_name};
-use crate::policy::PREFIX;
+use crate::plan::PREFIX;
 
 fn say(text: impl Into<String>) -> Advice {
     Advice { text: text.into(), command: None }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Controller, CronJobRecord, Evidence, JobRecord, Run, recorded};
 use crate::client::Leader;
 use crate::model::{Adoption, History, WallTime};
-use crate::policy::{Calendar, CronJobObject};
+use crate::plan::{Calendar, CronJobObject, Problem};
 use crate::reconcile::Agenda;
 use crate::schedule::Zone;
 
@@ -63,7 +63,7 @@ impl Subject {
     }
 
     /// The invalid annotation or calendar that holds all runs.
-    pub(crate) fn annotation_error(&self) -> Option<&String> {
+    pub(crate) fn annotation_error(&self) -> Option<&Problem> {
         let calendar = self.calendar.as_ref().and_then(|calendar| calendar.exclusions.as_ref().err());
         self.cronjob.policy().errors.first().or(calendar).filter(|_| self.cronjob.controller != Controller::Other)
     }

@@ -73,7 +73,7 @@ impl Subject {
         notes.extend(
             cronjob.open_requests().map(|request| format!("The request run.{} has runs left to start.", request.id)),
         );
-        notes.extend(policy.warnings.iter().chain(&evidence.failures).cloned());
+        notes.extend(policy.warnings.iter().map(ToString::to_string).chain(evidence.failures.iter().cloned()));
         notes
     }
 }

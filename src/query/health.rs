@@ -7,7 +7,7 @@ use super::record::NOT_READY;
 use super::{AsOf, Controller, Evidence, Health, Outcome, Run, Source, Subject, Summary, text};
 use crate::api::wire;
 use crate::model::{Policy, Reason, WallTime};
-use crate::policy::Times;
+use crate::plan::Times;
 
 /// How late a run may be before it is overdue. It covers a failover and a small clock skew.
 pub(super) const GRACE: TimeDelta = TimeDelta::minutes(1);
@@ -81,7 +81,7 @@ impl Analysis<'_> {
     fn invalid(&self) -> Option<String> {
         let agenda = match &self.agenda {
             Ok(agenda) => agenda,
-            Err(error) => return Some(error.clone()),
+            Err(error) => return Some(error.to_string()),
         };
         if matches!(agenda.times(), Times::Upstream(_)) && agenda.times_after(self.now).next().is_none() {
             return Some("spec.schedule matches no date".to_owned());
@@ -92,7 +92,7 @@ impl Analysis<'_> {
         if self.cronjob.status.last_schedule_time > Some(self.now + AHEAD) {
             return Some("status.lastScheduleTime is in the future; no run starts before it".to_owned());
         }
-        self.subject.annotation_error().cloned()
+        self.subject.annotation_error().map(ToString::to_string)
     }
 
     fn paused(&self) -> Option<(Health, String)> {

@@ -120,7 +120,7 @@ impl Analysis<'_> {
         let (reason, detail) = if self.cronjob.spec.suspend {
             (Reason::Suspended, None)
         } else if let Some(error) = self.subject.annotation_error() {
-            (Reason::InvalidAnnotation, Some(error.clone()))
+            (Reason::InvalidAnnotation, Some(error.to_string()))
         } else if self.subject.has_zero_deadline() {
             (Reason::Deadline, Some("spec.startingDeadlineSeconds is 0".to_owned()))
         } else if self.cronjob.is_paused_after_failures() {

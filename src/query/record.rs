@@ -13,7 +13,7 @@ use crate::api::{DecodeError, decode_cronjob_object, decode_job_object, wire};
 use crate::client::FIELD_MANAGER;
 use crate::cluster::{Cached, cached_as_target};
 use crate::model::{Adoption, Finish, Flavor, JobObject, ObjectKey, StoredHistory, Uid, WallTime, shortened};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// The reason of an unfinished Job that has made no progress and has no ready Pod.
 pub(super) const NOT_READY: &str = "NoReadyPod";

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{CronJobRecord, Evidence, JobRecord, Outcome, Run, Source, Subject, text};
 use crate::model::{FinishedRun, History, JobResult, Reason, SkippedRuns, WallTime, job_name};
-use crate::policy::requested_job_name;
+use crate::plan::requested_job_name;
 
 /// Stands for the request id of a Job that was created by hand.
 const MANUAL: &str = "manual";

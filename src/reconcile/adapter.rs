@@ -8,7 +8,7 @@ use super::memory::Memory;
 use super::request::{Context, Request};
 use super::step::{Reconcile, Settings};
 use crate::model::{CronJob, EventContent, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// A reconcile in progress. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance).
 pub struct Step<'a>(Reconcile<'a>);

@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 
 use super::zones::{times_of, zone_of};
 use crate::model::{CronJob, Cutoff, Reason, WallTime, unix_minutes};
-use crate::policy::{CronJobObject, Exclusions, MissedRuns, Moment, RunPolicy, Times};
+use crate::plan::{CronJobObject, Exclusions, MissedRuns, Moment, RunPolicy, Times};
 use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, ParseError, Zone};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);

@@ -5,7 +5,7 @@ use chrono::TimeDelta;
 use super::agenda::Agenda;
 use super::zones::effective_schedule;
 use crate::model::{CronJob, WallTime};
-use crate::policy::Times;
+use crate::plan::Times;
 use crate::schedule::{Missed, NeverTwice, ParseError, Schedule, Zone};
 
 /// Added to every wake-up for a due instant, so that a timer that fires a little early still finds it due.

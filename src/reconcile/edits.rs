@@ -5,7 +5,7 @@ use chrono::TimeDelta;
 use super::agenda::Agenda;
 use super::zones::{times_of, zone_of};
 use crate::model::{CronJob, Cutoff, Uid, WallTime};
-use crate::policy::{CronJobObject, Times, stable_hash};
+use crate::plan::{CronJobObject, Times, stable_hash};
 use crate::schedule::Zone;
 
 /// An edit as the watch showed it. Standby replicas keep the last one, in case the leader fails before storing it.

@@ -1,7 +1,7 @@
 //! When a Job no longer needs the run finalizer (rule `short-ttl-held`).
 
 use crate::model::{CronJob, Job, JobObject, ObjectKey};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// The key of the CronJob that controls `job`.
 pub(crate) fn owner_of(job: &Job) -> Option<ObjectKey> {

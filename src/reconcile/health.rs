@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use super::agenda::Agenda;
 use crate::model::{CronJob, CronJobHealth, History, JobResult, Reason, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// `timetable` is `None` if the schedule is invalid.
 pub(super) fn health(cronjob: &CronJobObject, history: &History, timetable: Option<&Agenda>) -> CronJobHealth {

@@ -5,7 +5,7 @@
 
 use super::journal::Journal;
 use crate::model::{Blocked, Cause, FinishedRun, Reason, RunRecord, SkippedRuns, WallTime, unix_minutes};
-use crate::policy::RunRequest;
+use crate::plan::RunRequest;
 
 /// A new leader emits `MissSchedule` again for this many minutes before the failover, because the previous leader may
 /// not have sent it. The event has the same name, so it is stored once.

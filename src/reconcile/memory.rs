@@ -8,7 +8,7 @@ use super::edits::ScheduleState;
 use super::ledger::{Observation, RunLedger};
 use super::writes::{Freshness, PendingWrites};
 use crate::model::{CronJob, Cutoff, Uid, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// Kept by the actor of one CronJob and passed to each of its reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
     RunRecord, Uid, WallTime,
 };
-use crate::policy::{Calendar, CronJobObject};
+use crate::plan::{Calendar, CronJobObject};
 
 const LONGEST_JOB_STATUS_WAIT: TimeDelta = TimeDelta::seconds(10);
 

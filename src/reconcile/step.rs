@@ -45,7 +45,7 @@ use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
     RunResult, Uid, WallTime, unix_minutes,
 };
-use crate::policy::{Calendar, CronJobObject, MissedRuns};
+use crate::plan::{Calendar, CronJobObject, MissedRuns};
 use crate::schedule::{ParseError, Zone};
 
 /// How long a request that can be repeated later may keep a run waiting in the client's queue.

@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use super::finalizer::owns;
 use crate::model::{Adoption, CronJob, EventContent, EventType, Job, JobObject, ObjectKey, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// The CronJob whose runs have names like `job`.
 pub(crate) fn named_after(job: &ObjectKey) -> Option<ObjectKey> {

@@ -12,7 +12,7 @@ use chrono::TimeDelta;
 
 use super::cache::JobCache;
 use crate::model::{CronJob, CronJobStatus, Job, ObjectKey, Uid, WallTime, compare_versions, is_newer_than_cached};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// How long a pending write overrides a cache that does not show it.
 pub const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(10);

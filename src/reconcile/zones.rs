@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::model::{CronJobSpec, WallTime};
-use crate::policy::{CronJobObject, Times};
+use crate::plan::{CronJobObject, Times};
 use crate::schedule::{ParseError, Schedule, Zone, ZoneError, next_start};
 
 /// The zone of `spec.timeZone`, if one is set. `local` is the process's zone, for the name `Local`.

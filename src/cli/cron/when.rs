@@ -6,7 +6,7 @@ use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, SubsecRound, TimeDelta, W
 
 use crate::cli::values::parse_duration;
 use crate::model::WallTime;
-use crate::policy::Moment;
+use crate::plan::Moment;
 use crate::schedule::Zone;
 
 const FORMS: &str = "write a day (2026-12-24, monday, yesterday), a time (02:00, 2am), both, a duration (3h, 2d) or \

@@ -6,7 +6,7 @@ use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde::Serialize;
 
 use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, WallTime};
-use crate::policy::{CronJobObject, Exclusions, PREFIX, Times};
+use crate::plan::{CronJobObject, Exclusions, PREFIX, Times};
 use crate::reconcile::Agenda;
 use crate::schedule::clock_change::{self, ClockChange, Place};
 use crate::schedule::{ParseError, Zone, ZoneError, describe};

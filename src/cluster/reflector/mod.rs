@@ -39,7 +39,7 @@ use self::wire::Requests;
 use super::metrics::{ReflectorMetrics, ResourceMetrics};
 use crate::clock::Clock;
 use crate::model::{BatchJob, CronJob, Job, JobObject, ObjectKey, Pod, Uid};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 
 /// What the cache must know of an object.
 pub trait Cached: Send + Sync + 'static {

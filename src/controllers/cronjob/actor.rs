@@ -11,7 +11,7 @@ use super::shared::Shared;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{Cutoff, Flavor, InvalidReason, Job, ObjectKey, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::{
     self, Agenda, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
     WAKE_DELAY,

@@ -10,7 +10,7 @@ use crate::cluster::Change;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
 use crate::model::{CronJob, JobObject, ObjectKey};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::triggers::{
     lists_disowned, may_wait_for, named_after, needs_relist_check, started_by_another, unrecorded_run,
 };

@@ -16,7 +16,7 @@ use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
 use crate::controllers::requests::{JSON, JSON_PATCH, MERGE_PATCH, answer_about, answer_of, deleted, request};
 use crate::model::{ApiFailure, CronJob, Flavor, Job, JobObject, ObjectKey, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::{Priority, Request, Response};
 
 /// The shortest wait in the client's queue, in real time. The sandbox's clock can run much faster.

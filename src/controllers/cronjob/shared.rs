@@ -11,7 +11,7 @@ use crate::cluster::{Leadership, Store};
 use crate::controllers::calendars::Calendars;
 use crate::controllers::{CronJobScope, RunOptions};
 use crate::model::Job;
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
 

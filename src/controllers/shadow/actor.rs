@@ -17,7 +17,7 @@ use super::view::View;
 use crate::cluster::{Phase, ReflectorHealth, Store};
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{ObjectKey, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::{Agenda, WAKE_DELAY};
 
 /// An instant is opened this long before it comes, so that no act for it can be part of what is decided on.

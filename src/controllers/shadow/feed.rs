@@ -9,7 +9,7 @@ use super::actor::Shadows;
 use crate::cluster::{Change, Store};
 use crate::engine::{Supervisor, Wake};
 use crate::model::{Job, ObjectKey, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 
 /// Most changes that wait for one actor. Beyond, the oldest are dropped, and the actor begins anew with what the caches show.

@@ -14,7 +14,7 @@ use super::feed::{Heard, Mail, News};
 use super::plan::{PUNCTUAL, Plan};
 use super::view::View;
 use crate::model::{Flavor, Job, Policy, Uid, WallTime, job_name};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::{ScheduleState, Settings};
 
 /// How many refused instants are remembered.

@@ -48,7 +48,7 @@ use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics, Store};
 use crate::engine::{self, Supervisor};
 use crate::model::{Job, ObjectKey};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::telemetry::{Health, Scope};
 use crate::workqueue;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::cluster::Store;
 use crate::model::{CronJobStatus, Job, ObjectKey, Uid, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
 
 /// A CronJob and the Jobs that its uid controls.

@@ -2,7 +2,7 @@
 
 use super::{PATIENCE, Reconcile, Task};
 use crate::model::{Cause, EventType, ObjectReference, Policy, Reason, WallTime, job_name};
-use crate::policy::MissedRuns;
+use crate::plan::MissedRuns;
 use crate::reconcile::agenda::Agenda;
 use crate::reconcile::ledger::Observation;
 use crate::schedule::{Missed, MissedKind};

@@ -6,7 +6,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::{Reconcile, Task, job_of};
 use crate::model::{Job, JobResult, Uid, unix_minutes};
-use crate::policy::PREFIX;
+use crate::plan::PREFIX;
 use crate::reconcile::call::StepError;
 use crate::reconcile::request::Response;
 

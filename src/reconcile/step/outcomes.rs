@@ -5,7 +5,7 @@ use crate::model::{
     EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, RunRecord, RunResult, SkippedRuns,
     WallTime, unix_minutes,
 };
-use crate::policy::PREFIX;
+use crate::plan::PREFIX;
 use crate::reconcile::ledger::{Observation, Transition};
 use crate::reconcile::request::Notice;
 use crate::schedule::{COUNTED, MissedCount};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{Reconcile, Task, cronjob_of};
 use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, StoredHistory};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::edits::fingerprint;
 use crate::reconcile::request::{Request, Response};

@@ -7,7 +7,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::Reconcile;
 use crate::model::Adoption;
-use crate::policy::PREFIX;
+use crate::plan::PREFIX;
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
 use crate::reconcile::request::Validity;
@@ -55,7 +55,7 @@ impl Reconcile<'_> {
             .annotation_errors()
             .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
         let mut problems: Vec<_> =
-            errors.chain(policy.warnings.iter().map(|text| ("IgnoredAnnotation", text.clone()))).collect();
+            errors.chain(policy.warnings.iter().map(|text| ("IgnoredAnnotation", text.to_string()))).collect();
         if history.paused.is_some() {
             let message = format!(
                 "Paused by {PREFIX}pause-after-failures. To resume, set the annotation {PREFIX}resume to a new value"
@@ -80,15 +80,15 @@ impl Reconcile<'_> {
     }
 
     /// What holds all runs.
-    pub(super) fn annotation_errors(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn annotation_errors(&self) -> impl Iterator<Item = String> {
         let calendar = match (&self.base.policy().calendar, &self.calendar) {
             (None, _) => None,
             (Some(name), Some(calendar)) if calendar.key.name == *name => {
-                calendar.exclusions.as_ref().err().map(String::as_str)
+                calendar.exclusions.as_ref().err().map(ToString::to_string)
             }
             // A GET has shown the annotation before the watch did.
-            (Some(_), _) => Some("the calendar is not loaded yet"),
+            (Some(_), _) => Some("the calendar is not loaded yet".to_owned()),
         };
-        self.base.policy().errors.iter().map(String::as_str).chain(calendar)
+        self.base.policy().errors.iter().map(ToString::to_string).chain(calendar)
     }
 }

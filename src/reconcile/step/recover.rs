@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 
 use super::{Reconcile, cronjob_of};
 use crate::model::{Policy, Reason, WallTime, unix_minutes};
-use crate::policy::{CronJobObject, stable_hash};
+use crate::plan::{CronJobObject, stable_hash};
 use crate::reconcile::agenda::Agenda;
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;

@@ -11,7 +11,7 @@ use super::{Reconcile, Task, cronjob_of, job_of};
 use crate::model::{
     EventType, FinishedRun, Job, JobResult, NewJob, ObjectKey, Policy, Progress, StoredHistory, WallTime,
 };
-use crate::policy::{PREFIX, RunRequest, requested_job_name};
+use crate::plan::{PREFIX, RunRequest, requested_job_name};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Request, Response};

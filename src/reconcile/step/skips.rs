@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Reconcile;
 use crate::model::{Cause, Policy, Reason, SkippedRuns, WallTime, job_name, unix_minutes};
-use crate::policy::MissedRuns;
+use crate::plan::MissedRuns;
 use crate::reconcile::agenda::Agenda;
 use crate::reconcile::ledger::Observation;
 

@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 
 use super::{Reconcile, Task, cronjob_of, deleted_of, job_of};
 use crate::model::{ApiFailure, EventType, Finish, Job, JobResult, ObjectReference, Uid, WallTime};
-use crate::policy::CronJobObject;
+use crate::plan::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::CLOCKS_DIFFER_BY;
 use crate::reconcile::profile::Stage;

@@ -6,7 +6,8 @@ use chrono::{Datelike, NaiveDate};
 use icalendar::parser::{Component, read_calendar, unfold};
 
 use super::exclusions::{Days, MOST_RULES, Rule};
-use super::{Exclusions, PREFIX, quoted};
+use super::problem::CalendarField;
+use super::{Exclusions, Mistake, PREFIX, Problem, ProblemKind, quoted};
 use crate::model::{ObjectKey, Uid};
 
 /// Only ConfigMaps with this label set to `true` are watched.
@@ -19,19 +20,24 @@ pub(crate) struct Calendar {
     pub(crate) key: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) resource_version: Box<str>,
-    /// The error names the annotation, the ConfigMap and the key.
-    pub(crate) exclusions: Result<Arc<Exclusions>, String>,
+    pub(crate) exclusions: Result<Arc<Exclusions>, Problem>,
+    pub(crate) warnings: Vec<Problem>,
 }
 
 impl Calendar {
-    /// A calendar that cannot be used; `problem` continues the sentence "ConfigMap NAME ...".
-    pub(crate) fn unusable(key: ObjectKey, problem: &str) -> Self {
-        let exclusions = Err(format!("{PREFIX}calendar: ConfigMap {key} {problem}"));
-        Self { key, uid: Uid::default(), resource_version: Box::default(), exclusions }
+    /// A calendar that cannot be used; see [`CalendarField::path`].
+    pub(crate) fn unusable(key: ObjectKey, path: Option<String>, mistake: Mistake) -> Self {
+        let kind = ProblemKind::InvalidCalendar(CalendarField { config_map: key.clone(), path });
+        let exclusions = Err(mistake.of(&format!("{PREFIX}calendar"), kind));
+        Self { key, uid: Uid::default(), resource_version: Box::default(), exclusions, warnings: Vec::new() }
     }
 
     pub(crate) fn missing(key: ObjectKey) -> Self {
-        Self::unusable(key, &format!("does not exist or lacks the label {CALENDAR_LABEL}=true"))
+        Self::unusable(
+            key,
+            None,
+            Mistake::new(format!("does not exist or lacks the label {CALENDAR_LABEL}=true"), "create or label it"),
+        )
     }
 
     pub(crate) fn parse<'a>(key: ObjectKey, data: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
@@ -41,14 +47,24 @@ impl Calendar {
             let is_icalendar = text.get(..15).is_some_and(|start| start.eq_ignore_ascii_case("BEGIN:VCALENDAR"));
             match if is_icalendar { parse_icalendar(text) } else { Exclusions::parse(text) } {
                 Ok(exclusions) => rules.extend(exclusions.0),
-                Err(error) => return Self::unusable(key, &format!("has an error in data.{name}: {error}")),
+                Err(error) => {
+                    return Self::unusable(
+                        key,
+                        Some(format!("data.{name}")),
+                        Mistake::new(error, "correct or remove the entry"),
+                    );
+                }
             }
         }
         if rules.len() > MOST_RULES {
-            return Self::unusable(key, &format!("has more than {MOST_RULES} entries; remove those in the past"));
+            return Self::unusable(
+                key,
+                None,
+                Mistake::new(format!("has more than {MOST_RULES} entries"), "remove those in the past"),
+            );
         }
         let exclusions = Ok(Arc::new(Exclusions(rules)));
-        Self { key, uid: Uid::default(), resource_version: Box::default(), exclusions }
+        Self { key, uid: Uid::default(), resource_version: Box::default(), exclusions, warnings: Vec::new() }
     }
 }
 
@@ -134,3 +150,6 @@ fn is_anniversary(rule: &str, first: NaiveDate) -> bool {
         _ => false,
     })
 }
+
+#[cfg(test)]
+mod tests;

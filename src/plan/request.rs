@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::parse::{LONGEST_VALUE_BYTES, end_moment, is_name, start_moment};
+use super::annotations::{LONGEST_VALUE_BYTES, end_moment, is_name, start_moment};
 use super::{Moment, quoted, stable_hash};
 use crate::model::{Environment, WallTime, unix_minutes};
 

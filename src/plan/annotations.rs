@@ -4,7 +4,10 @@ use std::ops::RangeInclusive;
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
 
-use super::{Exclusions, Expressions, Jitter, MissedRuns, Moment, RunPolicy, RunRequest, quoted, stable_hash};
+use super::{
+    Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, ProblemKind, RunPolicy, RunRequest, quoted,
+    stable_hash,
+};
 use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
 use crate::schedule::{Zone, parse_duration_ns};
 
@@ -55,7 +58,10 @@ impl RunPolicy {
         let (mut policy, mut limit) = (Self::default(), None);
         for (full, key, value) in ours {
             if !full.starts_with(PREFIX) {
-                policy.warn(format!("{full} is ignored: the prefix of policies is {PREFIX}"));
+                policy.warn(
+                    Mistake::new("the prefix is misspelled", format!("rename it to {PREFIX}{key}"))
+                        .of(full, ProblemKind::Ignored),
+                );
                 continue;
             }
             if !is_trusted(full) {
@@ -72,7 +78,9 @@ impl RunPolicy {
                 None if key == "missed-runs-limit" => number(value).map(|value| limit = Some(value)),
                 None => policy.set(cronjob, key, value),
             };
-            policy.errors.extend(result.err().map(|error| format!("{PREFIX}{key}: {error}")));
+            policy
+                .errors
+                .extend(result.err().map(|error| Mistake::new(error, "correct it").of(full, ProblemKind::Invalid)));
         }
         policy.check_combinations(cronjob, limit);
         Some(policy)
@@ -161,15 +169,18 @@ impl RunPolicy {
         let zone =
             cronjob.spec.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok()).unwrap_or(Zone::UTC);
         if self.not_before.zip(self.not_after).is_some_and(|(from, to)| from.resolve(zone) > to.resolve(zone)) {
-            self.errors.push(format!("{PREFIX}not-after: it is earlier than not-before; correct one of them"));
+            self.errors.push(
+                Mistake::new("it is earlier than not-before", "correct one of them")
+                    .of(&format!("{PREFIX}not-after"), ProblemKind::Invalid),
+            );
         }
     }
 
     fn ignore(&mut self, key: &str, why: &str) {
-        self.warn(format!("{PREFIX}{key} is ignored: {why}"));
+        self.warn(Mistake::new(why, "correct or remove it").of(&format!("{PREFIX}{key}"), ProblemKind::Ignored));
     }
 
-    fn warn(&mut self, text: String) {
+    fn warn(&mut self, text: super::Problem) {
         if self.warnings.len() < MOST_WARNINGS {
             self.warnings.push(text);
         }
@@ -232,3 +243,6 @@ pub(super) fn end_moment(text: &str) -> Result<Moment, String> {
         .and_then(|date| date.and_hms_opt(23, 59, 59))
         .map_or_else(|| start_moment(text), |at| Ok(Moment::Local(at)))
 }
+
+#[cfg(test)]
+mod tests;

@@ -2,7 +2,7 @@
 
 use chrono::{Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Weekday};
 
-use super::parse::{date, local_time};
+use super::annotations::{date, local_time};
 use super::{entries, offset, quoted};
 use crate::model::WallTime;
 use crate::schedule::Zone;
