@@ -1,6 +1,6 @@
 //! Every way in which the Job controller decides otherwise than its peer. Whatever is not here is parity; a new rule needs an ADR.
-//! The part of `docs/parity.md` about Jobs has a row for each, and each has a test named after it in `tests/jobs` or
-//! `tests/job_controller`.
+//! The part of `docs/parity.md` about Jobs has a row for each, and each has a test named after it in `tests/components/jobs` or
+//! `tests/controllers/job_controller`.
 //!
 //! [`Rule`] is public and exhaustive, so some rules have no variant: `status-fits-server` ([`super::fallback`]),
 //! `unsupported-field-warns`, `success-before-deadline` and `finalizer-rejection-warns`.
@@ -43,8 +43,10 @@ named_rules! {
 mod tests {
     use super::*;
 
-    const TESTS: [&str; 2] =
-        [include_str!("../../tests/jobs/rules.rs"), include_str!("../../tests/job_controller/lifecycle.rs")];
+    const TESTS: [&str; 2] = [
+        include_str!("../../tests/components/jobs/rules.rs"),
+        include_str!("../../tests/controllers/job_controller/lifecycle.rs"),
+    ];
 
     #[test]
     fn every_rule_has_its_test() {

@@ -1,4 +1,4 @@
-//! What several test crates share. Each includes it with `#[path = "../support/mod.rs"] mod support;`.
+//! Shared by the test binaries `live` and `commands` and by the load benchmark, which include it with `#[path]`.
 #![allow(dead_code, reason = "each test crate uses its part")]
 
 pub(crate) mod binaries;

@@ -1,0 +1,285 @@
+//! Values of the chart that more than one object must follow, or that are refused because some object would not.
+
+use serde_json::{Value, json};
+
+use crate::deployment::chart::takes_its_flags;
+use crate::deployment::manifests::selectors_meet_the_pods;
+use crate::deployment::objects::{CHART, NAMESPACE, charted, name, object, rights, run, template, text, texts};
+use crate::support::binaries::find;
+
+fn made(test: &str, values: &[&str]) -> Option<Vec<Value>> {
+    charted(test, "cronjob-controller", values)
+}
+
+/// The flag of the pods that says which controllers run.
+fn controllers(objects: &[Value]) -> Option<String> {
+    let args = texts(&template(objects)["spec"]["containers"][0]["args"]);
+    args.into_iter().find(|arg| arg.starts_with("--controllers"))
+}
+
+#[test]
+fn role_and_binding_follow_the_lease() {
+    let test = "role_and_binding_follow_the_lease";
+    let moved = r#"config={"leaderElection":{"resourceName":"mine","resourceNamespace":"leases"}}"#;
+    for (value, name, namespace) in [
+        (moved, "mine", "leases"),
+        (r#"config={"leaderElection":{"resourceName":"mine"}}"#, "mine", NAMESPACE),
+        (r#"config={"leaderElection":{"resourceNamespace":"leases"}}"#, "cronjob-controller", "leases"),
+        (r#"config={"leaderElection":{"resourceName":null}}"#, "cronjob-controller", NAMESPACE),
+        (r#"config={"leaderElection":null}"#, "cronjob-controller", NAMESPACE),
+    ] {
+        let Some(objects) = made(test, &[value]) else { return };
+        let role = object(&objects, "Role/cronjob-controller-leader-election");
+        assert_eq!(role["metadata"]["namespace"], namespace, "{value}");
+        assert_eq!(role["rules"][1]["resourceNames"], json!([name]), "{value}");
+        let binding = object(&objects, "RoleBinding/cronjob-controller-leader-election");
+        assert_eq!(binding["metadata"]["namespace"], namespace, "{value}");
+        let account = json!([{"kind": "ServiceAccount", "name": "cronjob-controller", "namespace": NAMESPACE}]);
+        assert_eq!(binding["subjects"], account, "{value}");
+        let flow = object(&objects, "FlowSchema/cronjob-controller-leader-election");
+        assert_eq!(flow["spec"]["rules"][0]["resourceRules"][0]["namespaces"], json!(["*"]), "{value}");
+    }
+}
+
+#[test]
+fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
+    let Some(helm) = find("what_other_objects_would_not_follow_is_refused_with_the_way_that_works", "helm") else {
+        return;
+    };
+    let flags = [
+        ("metrics-bind-address", ":9443", "metrics.port"),
+        ("metrics-secure", "false", "config.metrics.secure"),
+        ("health-probe-bind-address", ":9081", "port 8081"),
+        ("leader-elect", "false", "config.leaderElection.leaderElect"),
+        ("leader-elect-resource-name", "mine", "config.leaderElection.resourceName"),
+        ("leader-elect-resource-namespace", "leases", "config.leaderElection.resourceNamespace"),
+        ("logging-format", "text", "logging.format"),
+    ];
+    let mut cases: Vec<(String, String, String)> = Vec::new();
+    for (flag, value, instead) in flags {
+        let variable = format!("CRONJOB_CONTROLLER_{}", flag.replace('-', "_").to_uppercase());
+        let refused = |place: &str| format!("{place}: --{flag} cannot be set here");
+        cases.push((format!(r#"extraArgs=["--{flag}={value}"]"#), refused("extraArgs"), instead.to_owned()));
+        cases.push((
+            format!(r#"extraEnv=[{{"name":"{variable}","value":"{value}"}}]"#),
+            refused("extraEnv"),
+            instead.to_owned(),
+        ));
+    }
+    for (value, field, instead) in [
+        (r#"config={"metrics":{"bindAddress":":9443"}}"#, "config.metrics.bindAddress", "metrics.port"),
+        (r#"config={"health":{"bindAddress":"0"}}"#, "config.health.bindAddress", "port 8081"),
+        ("metrics.port=8081", "metrics.port=8081", "take another"),
+        (
+            r#"config={"metrics":{"secure":false}},metrics.tls.secretName="certificate""#,
+            "config.metrics.secure=false",
+            "metrics.tls.secretName",
+        ),
+        ("rbac.jobs=true,rbac.kubernetes=false", "rbac.jobs=true", "rbac.kubernetes=true"),
+        ("rbac.volcano=false,rbac.kubernetes=false", "no controller is left", "set one to true"),
+        ("podDisruptionBudget.minAvailable=2", "podDisruptionBudget.minAvailable=2", "set it lower"),
+        (r#"podDisruptionBudget.minAvailable="51%""#, "podDisruptionBudget.minAvailable=51%", "set it lower"),
+        (r#"config={"logging":{"format":"text"}}"#, "config.logging.format", "logging.format"),
+        (r#"config={"leaderElection":{"leaderElect":false}}"#, "config.leaderElection.leaderElect", "replicaCount=1"),
+    ] {
+        cases.push((value.to_owned(), field.to_owned(), instead.to_owned()));
+    }
+    for (value, complaint, instead) in cases {
+        let output = run(&helm, &["template", "x", CHART, "--kube-version=1.36.0", &format!("--set-json={value}")]);
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && said.contains(&complaint) && said.contains(&instead), "{value}: {said}");
+    }
+}
+
+#[test]
+fn flags_that_only_begin_like_those_are_taken() {
+    let test = "flags_that_only_begin_like_those_are_taken";
+    let value = r#"extraArgs=["--leader-elect-lease-duration=30s","--controllers=*"]"#;
+    let Some(objects) = made(test, &[value]) else { return };
+    takes_its_flags(&objects);
+    let alone =
+        [r#"config={"leaderElection":{"leaderElect":false}}"#, "replicaCount=1", r#"updateStrategy.type="Recreate""#];
+    assert!(made(test, &alone).is_some());
+}
+
+#[test]
+fn recreation_has_no_rolling_update() {
+    let test = "recreation_has_no_rolling_update";
+    let Some(objects) = made(test, &[r#"updateStrategy.type="Recreate""#]) else { return };
+    let strategy = |objects: &[Value]| object(objects, "Deployment/cronjob-controller")["spec"]["strategy"].clone();
+    assert_eq!(strategy(&objects), json!({"type": "Recreate"}));
+    let rolling = json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}});
+    assert_eq!(strategy(&made(test, &["updateStrategy.rollingUpdate.maxUnavailable=1"]).unwrap()), rolling);
+}
+
+#[test]
+fn who_names_a_certificate_authority_has_the_certificate_verified() {
+    let test = "who_names_a_certificate_authority_has_the_certificate_verified";
+    let verified = r#"metrics.serviceMonitor={"create":true,"tlsConfig":{"serverName":"cc"}}"#;
+    for (values, expected) in [
+        (verified, json!({"serverName": "cc"})),
+        ("metrics.serviceMonitor.create=true", json!({"insecureSkipVerify": true})),
+    ] {
+        let Some(objects) = made(test, &[values]) else { return };
+        let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
+        assert_eq!(endpoint["tlsConfig"], expected);
+    }
+}
+
+#[test]
+fn plain_metrics_are_scraped_in_plain_http() {
+    let test = "plain_metrics_are_scraped_in_plain_http";
+    for (secure, scheme) in [("true", "https"), ("false", "http")] {
+        let config = format!(r#"config={{"metrics":{{"secure":{secure}}}}}"#);
+        let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &config]) else { return };
+        let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
+        assert_eq!(endpoint["scheme"], scheme);
+        for field in ["tlsConfig", "bearerTokenFile"] {
+            assert_eq!(endpoint[field].is_null(), scheme == "http", "{field} with {scheme}");
+        }
+        // Nobody is asked who reads them.
+        for review in ["tokenreviews", "subjectaccessreviews"] {
+            let may_ask = rights(&objects).iter().any(|right| right.2 == review);
+            assert_eq!(may_ask, scheme == "https", "{review} with {scheme}");
+        }
+    }
+}
+
+#[test]
+fn the_service_monitor_has_the_fields_that_are_given() {
+    let test = "the_service_monitor_has_the_fields_that_are_given";
+    let given = json!({
+        "scrapeTimeout": "10s",
+        "relabelings": [{"targetLabel": "cluster", "replacement": "blue"}],
+        "metricRelabelings": [{"action": "labeldrop", "regex": "host"}],
+    });
+    for (field, expected) in given.as_object().unwrap() {
+        let value = format!("metrics.serviceMonitor.{field}={expected}");
+        let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &value]) else { return };
+        let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
+        assert_eq!(&endpoint[field], expected);
+    }
+}
+
+#[test]
+fn no_old_replica_sets_is_not_the_clusters_default() {
+    let test = "no_old_replica_sets_is_not_the_clusters_default";
+    for (value, expected) in [("revisionHistoryLimit=0", json!(0)), ("revisionHistoryLimit=null", Value::Null)] {
+        let Some(objects) = made(test, &[value]) else { return };
+        assert_eq!(object(&objects, "Deployment/cronjob-controller")["spec"]["revisionHistoryLimit"], expected);
+    }
+}
+
+/// Kustomize and Flux refuse a key that stands twice, and so does what reads the objects here.
+#[test]
+fn a_label_given_twice_stands_once_and_the_selectors_still_find_the_pods() {
+    let test = "a_label_given_twice_stands_once_and_the_selectors_still_find_the_pods";
+    const PART_OF: &str = "app.kubernetes.io/part-of";
+    let values = [
+        r#"commonLabels={"app.kubernetes.io/part-of":"platform","app.kubernetes.io/instance":"mine"}"#,
+        r#"podLabels={"app.kubernetes.io/part-of":"pods","app.kubernetes.io/name":"mine"}"#,
+        r#"podAnnotations={"kubectl.kubernetes.io/default-container":"mine"}"#,
+        r#"metrics.serviceMonitor={"create":true,"labels":{"app.kubernetes.io/part-of":"monitoring"}}"#,
+    ];
+    let Some(objects) = made(test, &values) else { return };
+    selectors_meet_the_pods(&objects);
+    for object in &objects {
+        let expected = if object["kind"] == "ServiceMonitor" { "monitoring" } else { "platform" };
+        assert_eq!(object["metadata"]["labels"][PART_OF], expected, "{}", name(object));
+    }
+    assert_eq!(template(&objects)["metadata"]["labels"][PART_OF], "pods");
+}
+
+#[test]
+fn what_parent_charts_set_changes_nothing() {
+    let test = "what_parent_charts_set_changes_nothing";
+    let Some(plain) = made(test, &[]) else { return };
+    assert_eq!(made(test, &["enabled=true", r#"global={"team":"batch"}"#]), Some(plain));
+}
+
+#[test]
+fn a_token_from_a_secret_takes_the_place_of_the_one_in_a_file() {
+    let test = "a_token_from_a_secret_takes_the_place_of_the_one_in_a_file";
+    let secret = json!({"credentials": {"name": "scrape", "key": "token"}});
+    let value = format!("metrics.serviceMonitor.authorization={secret}");
+    let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &value]) else { return };
+    let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
+    assert_eq!((&endpoint["authorization"], &endpoint["bearerTokenFile"]), (&secret, &Value::Null));
+}
+
+#[test]
+fn without_its_rights_a_controller_is_off() {
+    let test = "without_its_rights_a_controller_is_off";
+    let mine = r#"extraArgs=["--controllers=volcano-cronjob"]"#;
+    let file = r#"config={"controllers":{"enabled":["volcano-cronjob"]}}"#;
+    let variable = r#"extraEnv=[{"name":"CRONJOB_CONTROLLERS","value":"x"},{"name":"CRONJOB_CONTROLLER_CONTROLLERS","value":"*"}]"#;
+    for (values, expected) in [
+        (&["rbac.volcano=false"][..], Some("--controllers=*,-volcano-cronjob")),
+        (&["rbac.kubernetes=false"], Some("--controllers=*,-kubernetes-cronjob")),
+        (&["rbac.volcano=true"], None),
+        (&["rbac.volcano=false", mine], Some("--controllers=volcano-cronjob")),
+        (&["rbac.volcano=false", file], None),
+        (&["rbac.volcano=false", variable], None),
+    ] {
+        let Some(objects) = made(test, values) else { return };
+        takes_its_flags(&objects);
+        assert_eq!(controllers(&objects).as_deref(), expected, "{values:?}");
+    }
+}
+
+#[test]
+fn with_the_rights_on_pods_the_job_controller_is_on() {
+    let test = "with_the_rights_on_pods_the_job_controller_is_on";
+    let on = "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished";
+    let without_volcano = "--controllers=*,-volcano-cronjob,kubernetes-job,kubernetes-ttl-after-finished";
+    let mine = r#"extraArgs=["--controllers=kubernetes-job"]"#;
+    for (values, expected) in [
+        (&["rbac.jobs=true"][..], Some(on)),
+        (&["rbac.jobs=true", "rbac.volcano=false"], Some(without_volcano)),
+        (&["rbac.jobs=true", mine], Some("--controllers=kubernetes-job")),
+        (&[], None),
+    ] {
+        let Some(objects) = made(test, values) else { return };
+        takes_its_flags(&objects);
+        assert_eq!(controllers(&objects).as_deref(), expected, "{values:?}");
+        assert_eq!(rights(&objects).iter().any(|right| right.2 == "pods"), values.contains(&"rbac.jobs=true"));
+    }
+}
+
+/// Kubernetes reads YAML 1.1, where `y` and `on` are booleans.
+#[test]
+fn names_that_look_like_something_else_stay_names() {
+    let Some(helm) = find("names_that_look_like_something_else_stay_names", "helm") else { return };
+    for called in ["y", "on", "123", "null"] {
+        let everywhere: Vec<String> =
+            ["fullnameOverride", "nameOverride", "serviceAccount.name", "priorityClassName", "metrics.tls.secretName"]
+                .map(|value| format!(r#"--set-json={value}="{called}""#))
+                .into();
+        let optional = ["serviceMonitor", "prometheusRule", "dashboard"]
+            .map(|what| format!("--set-json=metrics.{what}.create=true"));
+        let lease = format!(
+            r#"--set-json=config={{"leaderElection":{{"resourceName":"{called}","resourceNamespace":"{called}"}}}}"#
+        );
+        let mut arguments = vec![
+            "template",
+            called,
+            CHART,
+            "--namespace",
+            called,
+            "--kube-version=1.36.0",
+            "--set-json=networkPolicy.create=true",
+        ];
+        arguments.extend(everywhere.iter().chain(&optional).map(String::as_str));
+        arguments.push(&lease);
+        let output = run(&helm, &arguments);
+        let (said, made) = (String::from_utf8_lossy(&output.stderr), String::from_utf8_lossy(&output.stdout));
+        assert!(output.status.success(), "{called}: {said}");
+        let bare: Vec<&str> = made
+            .lines()
+            .filter(|line| line.ends_with(&format!(": {called}")) || line.ends_with(&format!("- {called}")))
+            .collect();
+        assert!(bare.is_empty() && made.contains(&format!("namespace: \"{called}\"")), "{called}: {bare:?}");
+        let objects = crate::deployment::objects::parse(&made);
+        assert!(objects.iter().all(|object| !text(&object["metadata"]["name"]).is_empty()));
+    }
+}

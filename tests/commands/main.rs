@@ -1,0 +1,13 @@
+//! The binaries as processes, and the files that deploy them.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
+
+mod binary;
+mod dashboard;
+mod deployment;
+mod kubectl;
+mod load;
+mod manifests;
+mod process;
+
+// The benchmark includes `tests/support`. A second copy would hand out the same ports.
+use load::bench::support;

@@ -1,0 +1,29 @@
+//! Checks the reader, and the expectations of the other tests, against kubectl and a real API server.
+
+use cronjob_controller::cli::manifests;
+use serde_json::Value;
+
+use crate::manifests::{accepted, rejected};
+use crate::support::controlplane::{ControlPlane, Options};
+use crate::support::process::text;
+
+#[tokio::test]
+async fn kubectl_reads_the_same_values_and_a_cluster_accepts_the_same_manifests() {
+    let Some(plane) = ControlPlane::start("manifests", Options::default()).await else { return };
+    let values = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/commands/manifests/values.yaml");
+    let theirs = plane.kubectl_ok(&["label", "--local", "-f", values, "a=b", "-o", "json"]);
+    let theirs: Value = serde_json::from_str(&theirs).unwrap();
+    assert_eq!(manifests::read(values.as_ref()).unwrap()[0].object["spec"], theirs["spec"]);
+
+    let file = plane.path("manifest.yaml");
+    let valid = accepted().into_iter().map(|manifest| (manifest, true));
+    let mut differences = Vec::new();
+    for (manifest, is_valid) in valid.chain(rejected().into_iter().map(|(manifest, _)| (manifest, false))) {
+        std::fs::write(&file, &manifest).unwrap();
+        let output = plane.kubectl(&["apply", "--dry-run=server", "-f", file.to_str().unwrap()]);
+        if output.status.success() != is_valid {
+            differences.push(manifest + &text(&output.stderr));
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("---\n"));
+}

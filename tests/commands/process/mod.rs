@@ -1,0 +1,10 @@
+//! The process from outside: how it is configured, and what its ports show to whom.
+
+mod config;
+mod controlplane;
+mod documents;
+mod layers;
+mod logs;
+mod namespaces;
+mod ports;
+mod restore;

@@ -1,0 +1,93 @@
+//! `--cronjob-controller=marked`: running beside the built-in controller.
+
+use std::time::Duration;
+
+use cronjob_controller::controllers::CronJobScope;
+use serde_json::{Value, json};
+
+use crate::controller::apis::{APIS, today};
+use crate::controller::world::{World, run_of};
+
+const LABEL: &str = "cronjob-controller.dev/managed";
+const DEADLINE: &str = "cronjob-controller.dev/starting-deadline-seconds";
+
+async fn world_with(mut cronjob: Value, label: &str, deadline: Option<i64>) -> World {
+    let mut world = World::new(&today("07:59:30"));
+    world.run_options.scope = CronJobScope::Marked;
+    cronjob["metadata"]["labels"] = json!({LABEL: label});
+    cronjob["spec"]["startingDeadlineSeconds"] = json!(deadline);
+    world.create(&cronjob).await;
+    world.run_jobs();
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn marked_only() {
+    for api in APIS {
+        for (label, deadline, runs, warnings) in
+            [("no", None, 0, 0), ("true", Some(60), 0, 1), ("no", Some(0), 0, 1), ("true", Some(0), 3, 0)]
+        {
+            let mut world = world_with(api.cronjob("* * * * *", "5s", json!({})), label, deadline).await;
+            let before = world.sandbox.get(api.cronjobs(), "default", "c");
+            world.start();
+            world.pass_until(&today("08:02:30")).await;
+            assert_eq!((world.created(api.group), world.times_said("c", "HalfAdopted")), (runs, warnings));
+            assert_eq!(world.sandbox.get(api.cronjobs(), "default", "c") == before, runs == 0);
+            assert_eq!(world.said("c").len(), runs as usize + warnings, "only SuccessfulCreate");
+            world.end().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_annotation_is_the_deadline_in_both_modes() {
+    for (api, scope) in APIS.into_iter().flat_map(|api| [(api, CronJobScope::All), (api, CronJobScope::Marked)]) {
+        for (deadline, event) in [
+            (None, "SuccessfulCreate"),
+            (Some("900"), "SuccessfulCreate"),
+            (Some("60"), "MissSchedule"),
+            (Some("soon"), "InvalidAnnotation"),
+        ] {
+            let mut world = world_with(api.cronjob("0 * * * *", "1h", json!({})), "true", Some(0)).await;
+            world.run_options.scope = scope;
+            api.annotate(&world, json!({DEADLINE: deadline})).await;
+            world.pass_until(&today("08:10:00")).await;
+            world.start();
+            world.pass(Duration::from_secs(5)).await;
+            assert_eq!(world.said("c").iter().map(|said| said.reason).collect::<Vec<_>>(), [event]);
+            world.end().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_with_history_limit_zero_is_held_and_left_to_the_built_in_controller_for_a_while() {
+    for api in APIS {
+        let cronjob = api.cronjob("0 * * * *", "20s", json!({"successfulJobsHistoryLimit": 0}));
+        let mut world = world_with(cronjob, "true", Some(0)).await;
+        world.start();
+        world.pass_until(&today("08:00:10")).await;
+        assert_eq!(world.list(api.jobs()).await[0]["metadata"]["finalizers"][0], "cronjob-controller.dev/record-run");
+        world.pass_until(&today("08:05:00")).await;
+        assert_eq!(world.list(api.jobs()).await[0]["metadata"]["finalizers"].get(0), None);
+        world.pass_until(&today("08:05:30")).await;
+        assert_eq!((world.list(api.jobs()).await.len(), api.outcomes(&world)), (0, vec!["08:00 succeeded".into()]));
+        world.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_that_another_controller_starts_is_reported() {
+    let api = APIS[0];
+    let mut world = world_with(api.cronjob("0 * * * *", "1h", json!({})), "true", Some(0)).await;
+    world.start();
+    world.pass_until(&today("08:01:00")).await;
+    let (ours, cronjob) = (world.list(api.jobs()).await.remove(0), api.cronjob("", "1h", json!({})));
+    let metadata = json!({"name": run_of("c", &today("08:01:00")), "ownerReferences": ours["metadata"]["ownerReferences"],
+        "annotations": {"batch.kubernetes.io/cronjob-scheduled-timestamp": today("08:01:00")}});
+    let spec = &cronjob["spec"]["jobTemplate"]["spec"];
+    world.create(&json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec})).await;
+    world.pass(Duration::from_secs(5)).await;
+    assert_eq!(world.times_said("c", "StartedByAnotherController"), 1);
+    world.end().await;
+}

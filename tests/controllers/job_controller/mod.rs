@@ -1,0 +1,9 @@
+//! The Job controller from end to end: the production wiring on the sandbox's API server, under paused time.
+
+mod burst;
+mod core;
+mod indexed;
+mod lifecycle;
+mod nodes;
+mod policies;
+mod world;

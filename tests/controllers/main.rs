@@ -1,0 +1,13 @@
+//! Whole controllers on the sandbox, in virtual time.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
+
+mod controller;
+mod job_controller;
+mod job_simulation;
+#[path = "../support/request.rs"]
+mod request;
+mod shadow;
+
+/// With the system allocator, these tests spend much of their time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,0 +1,14 @@
+//! Suites that run on real control planes and wait for the wall clock.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
+
+mod conformance;
+mod controlplane;
+mod e2e;
+mod handover;
+mod managed;
+mod node;
+mod shadow_beside;
+mod side_by_side;
+#[path = "../support/mod.rs"]
+mod support;
+mod versions;

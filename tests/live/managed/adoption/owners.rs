@@ -1,0 +1,130 @@
+//! Other owners of the CronJob. Helm 4 and Flux are server-side apply under their manager's name.
+
+use serde_json::{Value, json};
+
+use super::installed::{PREFIX, adopted, install, task};
+use crate::managed::cluster::{APIS, DEADLINE, assert_has, cronjob, group, marks};
+use crate::support::controlplane::ControlPlane;
+use crate::support::process::text;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_owners_are_named_and_get_their_fields_back() {
+    let Some(plane) = install("other owners").await else { return };
+    plane.ctl("create -f config/crd");
+    plane.ctl("wait --for=condition=Established -f config/crd");
+    let _leader = plane.start_leader(&mut plane.controller()).await;
+    for api in APIS {
+        release_and_resume_end_the_conflict(&plane, api);
+    }
+    a_manifest_takes_the_marks_over(&plane);
+    clients_without_server_side_apply_are_named(&plane).await;
+    the_controller_backs_off_from_an_operator(&plane).await;
+}
+
+/// The error, if the apply fails.
+fn upgrade(plane: &ControlPlane, object: &Value) -> Result<(), String> {
+    let file = plane.path("chart.json");
+    std::fs::write(&file, object.to_string()).unwrap();
+    let output = plane.kubectl(&[
+        "apply",
+        "--server-side",
+        "--field-manager=helm",
+        "--validate=false",
+        "-f",
+        file.to_str().unwrap(),
+    ]);
+    if output.status.success() { Ok(()) } else { Err(text(&output.stderr)) }
+}
+
+fn chart(api: &str, deadline_s: Option<i64>, suspend: bool) -> Value {
+    let mut object = cronjob(api, "chart", deadline_s);
+    (object["spec"]["schedule"], object["spec"]["suspend"]) = ("0 0 29 2 *".into(), suspend.into());
+    object
+}
+
+fn release_and_resume_end_the_conflict(plane: &ControlPlane, api: &str) {
+    let name = format!("cronjob.{}/chart", group(api));
+    upgrade(plane, &chart(api, Some(300), false)).unwrap();
+    for line in ["adopt chart --dry-run", "adopt chart", "doctor"] {
+        assert_has(&plane.command(0, line), "helm has set spec.startingDeadlineSeconds by server-side apply");
+    }
+    assert_has(&upgrade(plane, &chart(api, Some(300), false)).unwrap_err(), "conflict");
+    assert!(!plane.command(0, "release chart").contains("warning"));
+    // Only an owner's apply removes a field.
+    upgrade(plane, &chart(api, None, false)).unwrap();
+    assert_eq!(marks(&plane.json(&format!("get {name}"))), json!([null, null, null]));
+
+    assert_has(&plane.cron(0, "pause chart"), "helm has set spec.suspend by server-side apply");
+    assert_has(&upgrade(plane, &chart(api, None, false)).unwrap_err(), "conflict");
+    assert!(!plane.cron(0, "resume chart").contains("warning"));
+    upgrade(plane, &chart(api, None, true)).unwrap();
+    assert_has(&plane.cron(0, "resume chart"), "helm has set spec.suspend");
+    upgrade(plane, &chart(api, None, true)).unwrap();
+    assert_eq!(plane.annotation_keys(&name), [] as [String; 0]);
+    plane.ctl(&format!("delete {name}"));
+}
+
+fn a_manifest_takes_the_marks_over(plane: &ControlPlane) {
+    let marked = |deadline: &str| {
+        let mut object = adopted(chart(APIS[0], None, false));
+        object["metadata"]["annotations"][DEADLINE] = deadline.into();
+        object
+    };
+    upgrade(plane, &chart(APIS[0], Some(300), false)).unwrap();
+    plane.command(0, "adopt chart");
+    for deadline in ["300", "60"] {
+        upgrade(plane, &marked(deadline)).unwrap();
+    }
+    assert_has(&plane.command(0, "doctor"), "no problems found");
+    plane.command(0, "adopt chart");
+    upgrade(plane, &chart(APIS[0], Some(30), false)).unwrap();
+    assert_eq!(marks(&plane.json("get cronjob.batch/chart")), json!([null, 30, null]));
+
+    upgrade(plane, &marked("60")).unwrap();
+    assert_has(&plane.command(0, "release chart"), "adopts it again");
+    upgrade(plane, &chart(APIS[0], Some(5), false)).unwrap();
+    plane.ctl("delete cronjob.batch/chart");
+}
+
+async fn clients_without_server_side_apply_are_named(plane: &ControlPlane) {
+    let mut object = task("complete");
+    object["spec"]["startingDeadlineSeconds"] = 300.into();
+    let mut owned = object.clone();
+    owned["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "example.com/v1", "kind": "Backup", "name": "db", "uid": "1", "controller": true}]);
+    for (command, object, expected) in [
+        ("create", &owned, "its owner Backup/db may restore spec.startingDeadlineSeconds"),
+        ("create --field-manager=helm", &object, "the next helm upgrade or rollback returns the CronJob"),
+        ("create --field-manager=HashiCorp", &object, "kubernetes_manifest"),
+        ("apply", &object, "the last applied manifest has another spec.startingDeadlineSeconds"),
+    ] {
+        plane.ctl("delete cronjob.batch/task --ignore-not-found");
+        plane.send(command, object);
+        assert_has(&plane.command(0, "adopt task"), expected);
+    }
+    assert_has(&plane.cron(0, "pause task --until 2h"), "which ignores the pause");
+    plane.send("apply", &object);
+    assert_has(&plane.await_warning("default", "CronJob", "HalfAdopted").await, "including any pause");
+    plane.ctl(&format!("label cronjob.batch/task {PREFIX}managed-"));
+    assert_has(&plane.command(0, "doctor"), "is not adopted, and the built-in controller ignores");
+    plane.ctl(r#"patch cronjob.batch/task -p {"spec":{"startingDeadlineSeconds":0}}"#);
+    plane.ctl(&format!("annotate cronjob.batch/task {DEADLINE}-"));
+    assert_has(&plane.command(1, "doctor"), "No controller starts the runs");
+}
+
+async fn the_controller_backs_off_from_an_operator(plane: &ControlPlane) {
+    plane.create_in("operator", &adopted(task("complete")));
+    plane.cron(0, "trigger task -n operator --wait");
+    let mut resets = 0;
+    let reset_until_warned = || {
+        if !plane.annotation_keys("cronjob.batch/task -n operator").is_empty() {
+            resets += 1;
+            plane.ctl(&format!("annotate -n operator cronjob.batch/task {PREFIX}history-"));
+        }
+        !plane.items("events -n operator --field-selector=reason=HistoryNotStored").is_empty()
+    };
+    plane.until("a Warning", reset_until_warned).await;
+    plane.make_due("operator");
+    plane.await_items("jobs.batch -n operator --field-selector=status.successful=1", 2).await;
+    assert_eq!((resets, plane.stored_runs("operator")), (3, Vec::new()));
+}

@@ -1,0 +1,40 @@
+//! The Job controllers: the same Jobs, the same edits, and Pods that come to the same ends. No kubelet runs; the script writes what one
+//! would.
+//!
+//! Compared are the Pods that came, went and are left, the events, the status and the metadata of each Job, without uids, versions, times
+//! and random ends of names. Every case goes its way as soon as its controller lets it, so that nobody must be as fast as the other.
+
+mod cases;
+mod facts;
+mod script;
+mod stage;
+
+use futures::future::join_all;
+
+use crate::side_by_side::plane::{Compared, Plane};
+use crate::side_by_side::verdict::Verdict;
+use stage::Stage;
+
+const COMPARED: Compared = Compared {
+    test: "side_by_side of Jobs",
+    theirs: "job-controller,ttl-after-finished-controller",
+    ours: &["--controllers=kubernetes-job,kubernetes-ttl-after-finished", "--job-controller=all"],
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn differences_to_the_real_controller_are_those_of_the_rules() {
+    let Some([theirs, ours]) = Plane::pair(&COMPARED).await else { return };
+    let (theirs, ours) = (Stage::begin(theirs), Stage::begin(ours));
+    let cases = cases::selected();
+    let play = async |stage: &Stage| {
+        let mut records = join_all(cases.iter().map(|case| stage.play(case))).await;
+        stage.conclude(&cases, &mut records).await;
+        records
+    };
+    let (they_did, we_did) = tokio::join!(play(&theirs), play(&ours));
+    let mut verdict = Verdict::new(|_, _| false);
+    for ((case, theirs), ours) in cases.iter().zip(&they_did).zip(&we_did) {
+        verdict.judge(case, theirs, ours);
+    }
+    verdict.conclude(&ours.plane);
+}

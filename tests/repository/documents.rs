@@ -1,0 +1,83 @@
+//! Checks the samples and the links between documents. The manifests have their own suite, `commands::deployment`.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn documents(path: &str) -> Vec<Value> {
+    let text = fs::read_to_string(root().join(path)).unwrap();
+    let documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap_or_else(|error| panic!("{path}: {error}"));
+    documents.into_iter().filter(|document| !document.is_null()).collect()
+}
+
+#[test]
+fn the_samples_show_both_apis_every_policy_and_each_trap() {
+    let mut seen = BTreeSet::new();
+    for file in files("config/samples", "yaml") {
+        for object in documents(&file) {
+            if object["kind"] != "CronJob" {
+                continue;
+            }
+            let spec = &object["spec"];
+            seen.insert(object["apiVersion"].as_str().unwrap().to_owned());
+            seen.insert(spec["concurrencyPolicy"].as_str().unwrap_or("Allow").to_owned());
+            let traps = [("zone", spec["timeZone"].is_string()), ("suspended", spec["suspend"] == true)];
+            seen.extend(traps.iter().filter(|(_, there)| *there).map(|(trap, _)| (*trap).to_owned()));
+        }
+    }
+    let expected = ["Allow", "Forbid", "Replace", "batch.volcano.sh/v1alpha1", "batch/v1", "suspended", "zone"];
+    assert_eq!(seen.iter().map(String::as_str).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn every_link_between_documents_leads_somewhere() {
+    let mut broken = Vec::new();
+    for folder in [".", "docs", "docs/adr", "config", "deploy/helm/cronjob-controller"] {
+        for file in files(folder, "md") {
+            let text = fs::read_to_string(root().join(&file)).unwrap();
+            let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+            for target in targets.filter(|target| !target.contains("://")) {
+                let (path, anchor) = target.split_once('#').unwrap_or((target, ""));
+                let path = if path.is_empty() { root().join(&file) } else { root().join(folder).join(path) };
+                let there = match anchor {
+                    "" => path.exists(),
+                    anchor => fs::read_to_string(&path).is_ok_and(|text| anchors(&text).contains(anchor)),
+                };
+                if !there {
+                    broken.push(format!("{file}: {target}"));
+                }
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// The anchors of a document's headings, as GitHub makes them.
+fn anchors(text: &str) -> BTreeSet<String> {
+    let headings = text
+        .lines()
+        .filter_map(|line| line.trim_start_matches('#').strip_prefix(' ').filter(|_| line.starts_with('#')));
+    let anchor = |heading: &str| -> String {
+        let kept = heading.to_lowercase();
+        kept.chars()
+            .filter(|c| c.is_alphanumeric() || " -_".contains(*c))
+            .map(|c| if c == ' ' { '-' } else { c })
+            .collect()
+    };
+    headings.map(anchor).collect()
+}
+
+/// Paths from the root of the files with this extension right inside a folder, in order.
+fn files(folder: &str, extension: &str) -> Vec<String> {
+    let mut paths: Vec<PathBuf> =
+        fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().path()).collect();
+    paths.sort();
+    let wanted = paths.iter().filter(|path| path.extension().is_some_and(|found| found == extension));
+    wanted.map(|path| format!("{folder}/{}", path.file_name().unwrap().to_str().unwrap())).collect()
+}
