@@ -17,6 +17,8 @@ mod dashboard;
 pub mod engine;
 mod escape;
 pub mod file;
+#[cfg(all(feature = "sandbox", any(test, fuzzing)))]
+pub mod harness;
 pub mod jobs;
 pub mod latest;
 mod lint;

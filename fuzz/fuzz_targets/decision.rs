@@ -1,3 +1,3 @@
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| cronjob_controller_fuzz::decision::run(input));
+libfuzzer_sys::fuzz_target!(|input: &[u8]| cronjob_controller::harness::decision::run(input));

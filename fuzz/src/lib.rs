@@ -2,7 +2,6 @@
 //! same code is fuzzed and tested. A body panics where a promise is broken.
 
 pub mod config;
-pub mod decision;
 pub mod port;
 pub mod sandbox;
 pub mod schedule;

@@ -8,7 +8,7 @@ use super::target::Target;
 use crate::api::{new_job_body, wire};
 use crate::client::{Client, DryRun};
 use crate::model::{NewJob, Policy, REQUEST_ANNOTATIONS};
-use crate::plan::requested_job_name;
+use crate::plan::RunId;
 
 /// The Job is the only record of the run, so a shorter TTL is raised to this.
 const LEAST_TTL_S: u32 = 3600;
@@ -28,7 +28,7 @@ pub(super) async fn create(target: &Target<'_>, requested: &Requested) -> anyhow
         let (uids, status) = (jobs.iter().map(|job| job.uid.as_str()).collect::<String>(), &cronjob.status);
         format!("{uids} {:?} {:?}", status.last_schedule_time, status.last_successful_time)
     });
-    let name = requested_job_name(&cronjob.key.name, seen.as_ref().unwrap_or(&id), None);
+    let name = RunId::Manual(seen.as_deref().unwrap_or(&id).into()).job_name(&cronjob);
     let (api, namespace) = (wire(cronjob.flavor), &*cronjob.key.namespace);
     match target.client.create(&api.jobs_path(Some(namespace)), body(target, &name, requested)?).await {
         Err(failure) if failure.is_already_exists() => {
@@ -46,7 +46,7 @@ pub(super) async fn create(target: &Target<'_>, requested: &Requested) -> anyhow
 
 pub(super) async fn dry_run(target: &Target<'_>, requested: &Requested) -> anyhow::Result<()> {
     let (client, cronjob) = (Client { dry_run: DryRun::Server, ..target.client.clone() }, target.cronjob());
-    let body = body(target, &requested_job_name(&cronjob.key.name, &target.request_id(), None), requested)?;
+    let body = body(target, &RunId::Manual(target.request_id().into()).job_name(&cronjob), requested)?;
     client.create(&wire(cronjob.flavor).jobs_path(Some(&cronjob.key.namespace)), body).await?;
     Ok(())
 }

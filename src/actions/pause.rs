@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::target::{Target, annotation};
 use crate::api::rfc3339;
 use crate::client::{Field, Owners, is_readopted};
-use crate::model::{Adoption, WallTime};
+use crate::model::{Adoption, StoredHistory, WallTime};
 use crate::plan::PREFIX;
 use crate::query::text;
 
@@ -61,7 +61,9 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     // The parsed policy would not show an invalid value.
     let (object, until) = (target.refresh().await?, format!("{PREFIX}pause-until"));
     let (cronjob, mut patch) = (target.cronjob(), Value::Null);
-    if cronjob.is_paused_after_failures() {
+    // Without a readable history, the leader may know of a pause that the CronJob does not show.
+    let has_history = matches!(cronjob.history, StoredHistory::Valid(_));
+    if cronjob.is_paused_after_failures() || cronjob.policy().pause_after_failures.is_some() && !has_history {
         patch = annotation("resume", Some(target.token));
     }
     if object["metadata"]["annotations"][&until].is_string() {

@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::target::{Target, annotation};
 use crate::api::rfc3339;
-use crate::model::{Environment, WallTime};
-use crate::plan::{MOST_REQUESTS, Moment, PREFIX, RunRequest};
+use crate::model::{Environment, Policy, WallTime};
+use crate::plan::{Budget, MOST_REQUESTS, Moment, PREFIX, RunRequest};
 use crate::query::text;
 
 /// Marks the requests that a later command may remove once they are done.
@@ -34,7 +34,7 @@ impl Target<'_> {
     }
 
     pub(super) async fn submit(&mut self, value: &str) -> anyhow::Result<()> {
-        if let Some(error) = self.subject.annotation_error() {
+        if let Some(error) = self.subject.plan(self.as_of).errors().next() {
             bail!("no run starts until this is fixed: {error}");
         }
         let cronjob = self.cronjob();
@@ -61,11 +61,20 @@ pub(crate) async fn backfill(
     requested: &Requested,
 ) -> anyhow::Result<()> {
     target.require_controller("trigger starts a single run with any controller").await?;
-    let agenda = target.subject.agenda(target.as_of).map_err(anyhow::Error::msg)?;
+    let agenda = target.subject.plan(target.as_of).agenda().map_err(|invalid| anyhow!(invalid.in_field()))?;
     let (time, to) = (|at| text::time(at, agenda.zone()), to.min(target.as_of.now));
-    let times = agenda.backfill_times((Moment::Exact(from), Moment::Exact(to)), None);
+    let times = agenda.backfill_times((Moment::Exact(from), Moment::Exact(to)), None, &mut Budget::full());
     let times = times.map_err(|why| anyhow!("cannot backfill from {} to {}: {why}", time(from), time(to)))?;
     let (first, last) = (times[0], times[times.len() - 1]);
+    let replacing =
+        target.subject.starts(target.as_of).next().filter(|_| target.cronjob().spec.policy == Policy::Replace);
+    if let Some(at) = replacing {
+        target.warn(&format!(
+            "concurrencyPolicy Replace: the scheduled run at {} deletes any Job of the backfill that is still active, and \
+             that time is not run again. Pause the CronJob to prevent that",
+            time(at)
+        ));
+    }
     target.submit(&requested.value(&format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0)))?).await?;
     let runs = match times.len() {
         1 => format!("1 run, {}", time(first)),
@@ -77,7 +86,7 @@ pub(crate) async fn backfill(
         return Ok(());
     }
     target.report.info(format!("To stop it: {}", target.stop_command(&target.request_id())));
-    if let Some(job) = super::trigger::blocker(&target.subject, true).filter(|_| !requested.force) {
+    if let Some(job) = super::trigger::blocker(target, true).filter(|_| !requested.force) {
         target.warn(&format!("the backfill waits while Job {job} is active"));
     }
     Ok(())

@@ -1,5 +1,7 @@
 //! Starts one run now: through our controller, or else by creating its Job.
 
+use std::sync::Arc;
+
 use anyhow::bail;
 
 use super::direct;
@@ -8,7 +10,7 @@ use super::request::Requested;
 use super::target::{POLL, Target};
 use crate::api::wire;
 use crate::model::Policy;
-use crate::plan::requested_job_name;
+use crate::plan::RunId;
 use crate::query::{Controller, CronJobRecord, Evidence, Subject};
 
 /// Returns the name of the Job once it exists.
@@ -24,7 +26,7 @@ pub(crate) async fn trigger(target: &mut Target<'_>, requested: &Requested, dire
         // The ping may have taken seconds.
         target.subject.reread_jobs(target.client).await?;
     }
-    if let Some(job) = blocker(&target.subject, is_direct).filter(|_| !requested.force) {
+    if let Some(job) = blocker(target, is_direct).filter(|_| !requested.force) {
         bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
     }
     let name = if is_direct {
@@ -34,24 +36,22 @@ pub(crate) async fn trigger(target: &mut Target<'_>, requested: &Requested, dire
             target.warn(&format!("concurrencyPolicy Replace deletes the active Job {}", job.name));
         }
         request(target, requested, &value).await?;
-        requested_job_name(&cronjob.key.name, &target.request_id(), None)
+        RunId::Manual(target.request_id().into()).job_name(&cronjob)
     };
     target.report.info(format!("job.{}/{name} created{}", wire(cronjob.flavor).group, target.client.suffix()));
     Ok(name)
 }
 
 /// An active Job that a new run must not overlap. `keeps_jobs`: the run does not replace any.
-pub(super) fn blocker(subject: &Subject, keeps_jobs: bool) -> Option<&str> {
-    let limit = match subject.cronjob.spec.policy {
-        Policy::Allow => subject.cronjob.policy().max_active?,
-        Policy::Replace if !keeps_jobs => return None,
-        Policy::Forbid | Policy::Replace => 1,
-    };
+pub(super) fn blocker(Target { subject, as_of, .. }: &Target<'_>, keeps_jobs: bool) -> Option<Arc<str>> {
     let active: Vec<_> = match &subject.jobs {
         Some(jobs) => jobs.iter().filter(|job| job.may_have_pods()).map(|job| &*job.key.name).collect(),
         None => subject.cronjob.status.active.iter().map(|job| &*job.name).collect(),
     };
-    active.first().copied().filter(|_| active.len() >= limit as usize)
+    if keeps_jobs && subject.cronjob.spec.policy == Policy::Replace {
+        return active.first().map(|job| (*job).into());
+    }
+    subject.plan(*as_of).blocker(active.into_iter())?.job
 }
 
 /// The request is removed in any case, so that a command that has failed starts no run later.

@@ -13,7 +13,7 @@ use crate::model::{
     Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobController, JobTemplate, MANAGED_LABEL,
     METRICS_LABEL, ObjectKey, ObjectReference, Policy, Uid,
 };
-use crate::plan::{CronJobObject, RunPolicy};
+use crate::plan::{CronJobObject, RunPolicy, needs_short_names};
 
 const KIND: &str = "CronJob";
 const KUEUE_QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";
@@ -54,6 +54,8 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
     if adoption == Adoption::Marked || annotated.is_some() {
         cronjob.spec.starting_deadline_s = annotated;
     }
+    let job_spec = cronjob.spec.template.spec_json.as_deref().and_then(|json| serde_json::from_str(json).ok());
+    let job_spec: JobSpec = job_spec.unwrap_or_default();
     Ok(CronJobObject {
         adoption,
         // MultiKueue sets `spec.managedBy` itself, and rejects a Job that has another value.
@@ -63,7 +65,8 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
             .annotation(HISTORY_ANNOTATION)
             .map(|text| decode_history(text, &cronjob.uid))
             .unwrap_or_default(),
-        job_ttl_s: cronjob.spec.template.spec_json.as_deref().and_then(job_ttl_s),
+        job_ttl_s: job_spec.ttl_seconds_after_finished.and_then(|ttl_s| ttl_s.try_into().ok()),
+        short_names: needs_short_names(&cronjob.key.name, job_spec.pod_suffix_len()),
         metrics: metadata.label(METRICS_LABEL).and_then(|value| value.parse().ok()),
         cronjob: Arc::new(cronjob),
     })
@@ -79,13 +82,33 @@ fn is_queued(template: &JobTemplate) -> bool {
     has_label(&template.labels_json, "") || has_label(&template.spec_json, "/template/metadata/labels")
 }
 
-fn job_ttl_s(job_spec: &str) -> Option<u32> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct JobSpec {
-        ttl_seconds_after_finished: Option<u32>,
+/// What decisions need of the Job template, in either API.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct JobSpec {
+    ttl_seconds_after_finished: Option<i64>,
+    completion_mode: Option<String>,
+    completions: Option<i64>,
+    tasks: Option<Vec<JobTask>>,
+}
+
+#[derive(Deserialize)]
+struct JobTask {
+    name: Option<String>,
+}
+
+impl JobSpec {
+    /// The length of what admission appends to the Job's name and then limits to a DNS label: the last index of an Indexed
+    /// Job, or the name and position of a Volcano task.
+    fn pod_suffix_len(&self) -> usize {
+        let indexed = self.completions.filter(|_| self.completion_mode.as_deref() == Some("Indexed"));
+        let tasks = self.tasks.iter().flatten().enumerate().map(|(index, task)| match task.name.as_deref() {
+            None | Some("") => format!("-default{index}-{index}"),
+            Some(name) => format!("-{name}-{index}"),
+        });
+        let last_index = indexed.filter(|count| *count > 0).map(|count| format!("-{}", count - 1));
+        tasks.chain(last_index).map(|suffix| suffix.len()).max().unwrap_or(0)
     }
-    serde_json::from_str::<JobSpec>(job_spec).ok()?.ttl_seconds_after_finished
 }
 
 #[derive(Deserialize)]

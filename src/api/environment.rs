@@ -19,13 +19,24 @@ fn add_to_template(parent: &mut Value, time: &str, overrides: &Environment) {
     for path in ["/template/spec/initContainers", "/template/spec/containers"] {
         for container in elements(parent.pointer_mut(path)).filter_map(Value::as_object_mut) {
             let Value::Array(env) = container.entry("env").or_insert(json!([])) else { continue };
-            env.retain(|variable| variable["name"].as_str().is_none_or(|name| !overrides.contains_key(name)));
-            // First, so that other variables can refer to them.
-            env.splice(..0, overrides.iter().map(|(name, value)| json!({"name": name, "value": value})));
+            for (name, value) in overrides.iter().rev() {
+                set(env, name, value);
+            }
             if !env.iter().any(|variable| variable["name"] == SCHEDULED_TIME) {
                 env.insert(0, json!({"name": SCHEDULED_TIME, "value": time}));
             }
         }
+    }
+}
+
+/// The kubelet expands `$(NAME)` only from earlier variables. So an existing variable keeps its place, and a new one goes
+/// first unless it has a reference itself.
+fn set(env: &mut Vec<Value>, name: &str, value: &str) {
+    let new = json!({"name": name, "value": value});
+    if env.iter().any(|variable| variable["name"] == name) {
+        env.iter_mut().filter(|variable| variable["name"] == name).for_each(|variable| variable.clone_from(&new));
+    } else {
+        env.insert(if value.contains("$(") { env.len() } else { 0 }, new);
     }
 }
 
@@ -38,11 +49,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_override_replaces_a_reference_and_precedes_its_uses() {
+    fn an_override_keeps_the_place_of_its_variable_and_a_new_one_can_use_or_be_used() {
         let spec = |env: Value| json!({"template": {"spec": {"containers": [{"env": env}]}}}).to_string();
-        let user = json!({"name": "B", "value": "$(A)"});
-        let own = spec(json!([user, {"name": "A", "valueFrom": {}}]));
-        let expected = spec(json!([{"name": SCHEDULED_TIME, "value": "t"}, {"name": "A", "value": "1"}, user]));
-        assert_eq!(with_environment(&own, "t", &[("A".to_owned(), "1".to_owned())].into()), Some(expected));
+        let variable = |name, value| json!({"name": name, "value": value});
+        let own = spec(json!([variable("BUCKET", "$(NEW)"), {"name": "TARGET", "valueFrom": {}}, variable("Z", "")]));
+        let overrides = [("TARGET", "$(BUCKET)/full"), ("NEW", "1"), ("COPY", "$(Z)")];
+        let [target, new, copy] = overrides.map(|(name, value)| variable(name, value));
+        let expected =
+            json!([variable(SCHEDULED_TIME, "t"), new, variable("BUCKET", "$(NEW)"), target, variable("Z", ""), copy]);
+        let overrides = overrides.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        assert_eq!(with_environment(&own, "t", &overrides), Some(spec(expected)));
     }
 }

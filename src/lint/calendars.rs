@@ -7,7 +7,7 @@ use super::finding::{Check, annotation_field};
 use super::{Finding, Rule};
 use crate::manifest::Object;
 use crate::model::ObjectKey;
-use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Exclusions, Mistake, PREFIX};
+use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Mistake, PREFIX};
 
 /// Why a ConfigMap could not be fetched from the cluster.
 pub(crate) enum Unavailable {
@@ -24,7 +24,7 @@ pub(crate) fn calendar_of(cronjob: &Object) -> Option<ObjectKey> {
 enum State {
     Unlabelled,
     Invalid,
-    Valid(Arc<Exclusions>),
+    Valid(Arc<Calendar>),
 }
 
 pub(super) struct Calendars<'a> {
@@ -52,19 +52,20 @@ impl<'a> Calendars<'a> {
         for problem in calendar.exclusions.as_ref().err().into_iter().chain(&calendar.warnings) {
             check.add(problem.calendar_path().unwrap_or("data"), Finding::of(problem));
         }
-        self.found.insert(key, calendar.exclusions.map_or(State::Invalid, State::Valid));
+        self.found
+            .insert(key, if calendar.exclusions.is_ok() { State::Valid(calendar.into()) } else { State::Invalid });
         Some(check)
     }
 
-    /// The exclusions of the calendar that `cronjob` names, if it is usable.
-    pub(super) fn resolve(&self, check: &mut Check<'_>, cronjob: &CronJobObject) -> Option<Arc<Exclusions>> {
+    /// The calendar that `cronjob` names, if it is usable.
+    pub(super) fn resolve(&self, check: &mut Check<'_>, cronjob: &CronJobObject) -> Option<Arc<Calendar>> {
         let key = cronjob.calendar()?;
         let label = format!("the label {CALENDAR_LABEL}: \"true\"");
         let holds = |problem, fix| {
             Finding::new(Rule::InvalidCalendar, format!("ConfigMap {key} {problem}; this holds all runs"), fix)
         };
         let finding = match (self.found.get(&key), self.unavailable.get(&key)) {
-            (Some(State::Valid(exclusions)), _) => return Some(exclusions.clone()),
+            (Some(State::Valid(calendar)), _) => return Some(calendar.clone()),
             // Reported once, on the ConfigMap.
             (Some(State::Invalid), _) => return None,
             (Some(State::Unlabelled), _) => holds("is not labelled as a calendar", format!("give it {label}")),

@@ -9,8 +9,7 @@ use super::expression::schedule_field;
 use super::{Finding, ObjectName, Options, Rule};
 use crate::manifest::Object;
 use crate::model::{WallTime, unix_minutes};
-use crate::plan::{CronJobObject, PREFIX};
-use crate::reconcile::{self, Agenda};
+use crate::plan::{self, Agenda, Hold, PREFIX, Plan};
 
 /// A month, so that monthly schedules count on whichever day the check runs.
 const MINUTES: usize = 31 * 24 * 60;
@@ -23,19 +22,17 @@ const MINUTE: TimeDelta = TimeDelta::minutes(1);
 
 pub(super) struct Scheduled<'a> {
     pub(super) object: &'a Object,
-    pub(super) cronjob: CronJobObject,
+    pub(super) plan: Plan,
     pub(super) agenda: Agenda,
 }
 
 impl Scheduled<'_> {
     /// Whether it starts runs, at times that its author can move to other minutes. `@every` counts from the creation.
     fn counts(&self, options: &Options) -> bool {
-        let (cronjob, times) = (&self.cronjob, self.agenda.times());
+        let times = self.agenda.times();
         let first: Vec<WallTime> = times.after(options.now, options.zone).take(3).collect();
         let is_every_minute = matches!(first[..], [first, _, third] if third - first == MINUTE * 2);
-        !(cronjob.spec.suspend || cronjob.deleting || is_every_minute)
-            && cronjob.policy().errors.is_empty()
-            && times.interval_s().is_none()
+        matches!(self.plan.hold(), None | Some(Hold::Failures)) && !is_every_minute && times.interval_s().is_none()
     }
 
     /// The scheduled times after this one start at `time` or later.
@@ -44,7 +41,7 @@ impl Scheduled<'_> {
     }
 
     fn starts_in(&self, minute: WallTime) -> bool {
-        let next = self.agenda.runs_after(self.started_before(minute)).next();
+        let next = self.agenda.runs_between(self.started_before(minute), minute + MINUTE).next();
         next.is_some_and(|at| self.agenda.start_time(at) < minute + MINUTE)
     }
 }
@@ -78,7 +75,7 @@ pub(super) fn check(mut rest: Vec<Scheduled<'_>>, options: &Options) -> Vec<Find
 
 fn starts_per_minute(cronjobs: &[Scheduled<'_>], from: WallTime) -> Vec<usize> {
     let agendas = cronjobs.iter().map(|it| (&it.agenda, it.started_before(from)));
-    reconcile::starts_per_minute(agendas, from, MINUTES + 2 * AROUND).into_iter().map(|count| count as usize).collect()
+    plan::starts_per_minute(agendas, from, MINUTES + 2 * AROUND).into_iter().map(|count| count as usize).collect()
 }
 
 fn finding(crowd: &[Scheduled<'_>], starts: usize, minute: WallTime) -> Option<Finding> {
@@ -93,6 +90,6 @@ fn finding(crowd: &[Scheduled<'_>], starts: usize, minute: WallTime) -> Option<F
     let fix = format!("use different minutes, or set the annotation {PREFIX}jitter: 1h on them; `-o json` lists them");
     Some(
         Finding { related, ..Finding::new(Rule::CrowdedMinute, message, fix) }
-            .on(first.object, &schedule_field(&first.cronjob)),
+            .on(first.object, &schedule_field(first.plan.cronjob())),
     )
 }

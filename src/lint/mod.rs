@@ -27,7 +27,7 @@ pub(crate) use self::finding::{Finding, ObjectName};
 pub(crate) use self::rule::{Rule, Severity};
 use crate::manifest::{Cause, Object, Problem, Search};
 use crate::model::{Flavor, ObjectKey, WallTime};
-use crate::plan::CronJobObject;
+use crate::plan::{CronJobObject, Plan};
 use crate::schedule::Zone;
 
 pub(crate) struct Options {
@@ -144,8 +144,10 @@ fn check_cronjob<'a>(
     metadata::check_adoption(check, &cronjob);
     runs::check_time_limit(check, flavor, &cronjob);
     let calendar = calendars.resolve(check, &cronjob);
-    let agenda = runs::check_times(check, &cronjob, calendar, options)?;
-    Some(Scheduled { object: check.object, cronjob, agenda })
+    let plan = Plan::of(cronjob.into(), calendar, options.zone, options.now);
+    let agenda = plan.timetable().ok()?.clone();
+    runs::check_times(check, &plan, &agenda, options);
+    Some(Scheduled { object: check.object, plan, agenda })
 }
 
 /// The findings for input that yielded no object.

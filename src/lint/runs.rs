@@ -9,8 +9,7 @@ use super::finding::{Check, annotation_field};
 use super::structure::{JOB_SPEC, pod_templates};
 use super::{Options, Rule};
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, Policy, WallTime};
-use crate::plan::{CronJobObject, Exclusions, PREFIX};
-use crate::reconcile::Agenda;
+use crate::plan::{Agenda, CronJobObject, PREFIX, Plan};
 use crate::schedule::{Zone, clock_change};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
@@ -19,16 +18,9 @@ const HOUR: TimeDelta = TimeDelta::hours(1);
 const YEAR: TimeDelta = TimeDelta::weeks(53);
 const SHORTEST_DEADLINE_S: i64 = 10;
 
-/// Checks the scheduled times. Returns the agenda, if schedule and time zone are valid.
-pub(super) fn check_times(
-    check: &mut Check<'_>,
-    cronjob: &CronJobObject,
-    calendar: Option<Arc<Exclusions>>,
-    options: &Options,
-) -> Option<Agenda> {
+pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, agenda: &Agenda, options: &Options) {
+    let cronjob = plan.cronjob();
     let (now, field) = (options.now, schedule_field(cronjob));
-    Zone::load(cronjob.spec.time_zone.as_deref().unwrap_or_default(), options.zone).ok()?;
-    let agenda = Agenda::of(cronjob, options.zone, now).ok()?.with_calendar(calendar.clone());
     let is_possible = cronjob.policy().schedules.is_some() || agenda.times().next(now, options.zone).is_some();
     if is_possible && !cronjob.spec.suspend && agenda.runs_after(now).next().is_none() {
         let message = format!("the policies allow no run after {}", now.format("%Y-%m-%d %H:%M UTC"));
@@ -40,15 +32,16 @@ pub(super) fn check_times(
         );
     }
     if cronjob.policy().dst_once || agenda.times().interval_s().is_some() {
-        return Some(agenda);
+        return;
     }
     let (zone, mut reported) = (agenda.zone(), Vec::new());
     for change in clock_change::between(zone, now, now + YEAR) {
         // With the smaller offset, the period after the change shows the local times that are skipped or repeated.
         let fixed = Zone::fixed(zone.offset_s(change.at - SECOND).min(zone.offset_s(change.at)));
-        let unchanged = Agenda::of(&without_zone(cronjob), fixed, now).ok()?.with_calendar(calendar.clone());
+        let unchanged = Plan::of(without_zone(cronjob).into(), plan.calendar().cloned(), fixed, now);
+        let Ok(unchanged) = unchanged.timetable() else { return };
         let is_scheduled = |at: WallTime| unchanged.times().next(at - SECOND, fixed) == Some(at);
-        let mut affected = unchanged.runs_after(change.at - SECOND).take_while(|at| *at < change.at + change.length());
+        let mut affected = unchanged.runs_between(change.at - SECOND, change.at + change.length() - SECOND);
         // An hourly schedule keeps its interval.
         let Some(at) = affected.find(|at| !is_scheduled(*at - HOUR) || !is_scheduled(*at + HOUR)) else { continue };
         let (rule, effect) =
@@ -61,11 +54,10 @@ pub(super) fn check_times(
                 rule,
                 &field,
                 message,
-                format!("choose another hour, or set the annotation {PREFIX}dst: once"),
+                format!("choose another hour, or set the annotation {PREFIX}dst: auto"),
             );
         }
     }
-    Some(agenda)
 }
 
 fn without_zone(cronjob: &CronJobObject) -> CronJobObject {

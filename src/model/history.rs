@@ -74,6 +74,7 @@ pub(crate) struct History {
     pub(crate) last_failure: Option<FinishedRun>,
     /// The newest dropped entry of skips that no policy asked for.
     pub(crate) last_miss: Option<Box<SkippedRuns>>,
+    /// Of scheduled runs.
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
     pub(crate) create_error: Option<Box<CreateError>>,
@@ -143,6 +144,11 @@ impl History {
         &mut self.requests[index]
     }
 
+    /// Skips up to this scheduled time are recorded.
+    pub(crate) fn skipped_through(&self, now: WallTime) -> Option<WallTime> {
+        self.skipped().map(|runs| runs.last).max().max(self.trimmed_through.filter(|at| *at <= now))
+    }
+
     pub(crate) fn skipped_at(&self, at: WallTime) -> Option<&SkippedRuns> {
         self.skipped().find(|runs| runs.covers(at))
     }
@@ -163,13 +169,12 @@ impl History {
         if let Some(id) = &run.request {
             self.progress_mut(id).active.retain(|at| *at != run.at);
         }
-        match run.result {
-            JobResult::Succeeded => self.consecutive_failures = 0,
-            JobResult::Failed | JobResult::TimedOut => {
-                self.consecutive_failures = self.consecutive_failures.saturating_add(1);
-                self.last_failure = Some(run.clone());
-            }
-            JobResult::Replaced | JobResult::Unknown => {}
+        let has_failed = matches!(run.result, JobResult::Failed | JobResult::TimedOut);
+        if has_failed {
+            self.last_failure = Some(run.clone());
+        }
+        if run.request.is_none() && (has_failed || run.result == JobResult::Succeeded) {
+            self.consecutive_failures = if has_failed { self.consecutive_failures.saturating_add(1) } else { 0 };
         }
         self.push(RunRecord::Finished(run));
     }
@@ -232,6 +237,10 @@ impl History {
             }
         }
         self.closed_through = self.closed_through.max(local.closed_through);
+        // An older copy of the record must not end a pause.
+        if local.paused.is_some() && self.paused.is_none() {
+            (self.paused, self.resume) = (local.paused, local.resume);
+        }
         let errors = self.create_error.take().into_iter().chain(local.create_error.clone());
         self.create_error = errors.rev().max_by_key(|error| error.at);
         for newer in &local.requests {

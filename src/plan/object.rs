@@ -20,13 +20,24 @@ pub(crate) struct CronJobObject {
     pub(crate) job_ttl_s: Option<u32>,
     /// The value of [`METRICS_LABEL`](crate::model::METRICS_LABEL).
     pub(crate) metrics: Option<bool>,
+    /// See [`needs_short_names`](super::needs_short_names).
+    pub(crate) short_names: bool,
 }
 
 impl CronJobObject {
     /// A CronJob without any of our metadata.
     pub(crate) fn plain(cronjob: Arc<CronJob>) -> Self {
         let (adoption, history) = (Adoption::Unmarked, StoredHistory::Missing);
-        Self { cronjob, adoption, policy: None, history, job_controller: None, job_ttl_s: None, metrics: None }
+        Self {
+            cronjob,
+            adoption,
+            policy: None,
+            history,
+            job_controller: None,
+            job_ttl_s: None,
+            metrics: None,
+            short_names: false,
+        }
     }
 
     pub(crate) fn with_status(&self, status: CronJobStatus) -> Self {
@@ -36,6 +47,11 @@ impl CronJobObject {
     pub(crate) fn policy(&self) -> &RunPolicy {
         static DEFAULT: LazyLock<RunPolicy> = LazyLock::new(RunPolicy::default);
         self.policy.as_deref().unwrap_or(&DEFAULT)
+    }
+
+    /// The annotation `schedules`, or else `spec.schedule`.
+    pub(crate) fn schedule_text(&self) -> &str {
+        self.policy().schedules.as_ref().map_or(&self.spec.schedule, |expressions| expressions.text())
     }
 
     /// The requests that the stored history does not show as done.

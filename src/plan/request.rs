@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::annotations::{LONGEST_VALUE_BYTES, end_moment, is_name, start_moment};
 use super::{Moment, quoted, stable_hash};
-use crate::model::{Environment, WallTime, unix_minutes};
+use crate::model::Environment;
 
 const LONGEST_ID: usize = 40;
 
@@ -57,13 +57,4 @@ fn environment(json: &str) -> Result<Environment, String> {
         Some(name) => Err(format!("{} is not a valid name for an environment variable", quoted(name))),
         None => Ok(env),
     }
-}
-
-/// The name of the Job of a requested run, which keeps it from starting twice. `at` is `None` for a manual run. The
-/// suffix has 10 characters, because a CronJob name may have 52 and a Job name 63.
-pub(crate) fn requested_job_name(cronjob: &str, id: &str, at: Option<WallTime>) -> String {
-    let minute = at.map(|at| unix_minutes(at).to_string()).unwrap_or_default();
-    let hash = u64::from(stable_hash([&minute, "/", id])) << 32 | u64::from(stable_hash([id, "/", &minute]));
-    let digits = (0..9).filter_map(|index| char::from_digit((hash >> (5 * index) & 31) as u32, 32));
-    format!("{cronjob}-{}{}", if at.is_some() { 'b' } else { 'm' }, digits.collect::<String>())
 }

@@ -53,6 +53,11 @@ impl Times {
         }
     }
 
+    /// The number of expressions that [`Self::next`] evaluates.
+    pub(crate) fn cost(&self) -> u32 {
+        if let Self::Matching { expressions, .. } = self { expressions.0.0.len() as u32 } else { 1 }
+    }
+
     /// The interval of an `@every`.
     pub(crate) fn interval_s(&self) -> Option<i64> {
         let Self::Upstream(schedule) = self else { return None };

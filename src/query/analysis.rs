@@ -5,8 +5,7 @@ use std::sync::Arc;
 use super::{Controller, CronJobRecord, Evidence, JobRecord, Run, recorded};
 use crate::client::Leader;
 use crate::model::{Adoption, History, WallTime};
-use crate::plan::{Calendar, CronJobObject, Problem};
-use crate::reconcile::Agenda;
+use crate::plan::{Agenda, Budget, Calendar, CronJobObject, InvalidSchedule, Plan};
 use crate::schedule::Zone;
 
 #[derive(Clone, Copy, Debug)]
@@ -38,34 +37,15 @@ impl Subject {
         self.leader == Some(Leader::NoLease) && self.cronjob.adoption == Adoption::Marked
     }
 
-    /// The CronJob without the policies that its controller ignores.
-    pub(super) fn effective(&self) -> CronJobObject {
+    /// The plan without the policies that the controller in charge ignores.
+    pub(crate) fn plan(&self, as_of: AsOf) -> Plan {
         let policy = self.cronjob.policy.clone().filter(|_| self.cronjob.controller != Controller::Other);
-        CronJobObject { policy, ..CronJobObject::clone(&self.cronjob) }
-    }
-
-    /// The error names the invalid field.
-    pub(crate) fn agenda(&self, as_of: AsOf) -> Result<Agenda, String> {
-        let cronjob = self.effective();
-        if let Some(name) = &cronjob.spec.time_zone {
-            Zone::load(name, as_of.local).map_err(|error| format!("spec.timeZone: {error}"))?;
-        }
-        let agenda = Agenda::of(&cronjob, as_of.local, as_of.now).map_err(|error| format!("spec.schedule: {error}"))?;
-        let history = cronjob.history.get();
-        Ok(agenda
-            .with_calendar(self.calendar.as_ref().and_then(|calendar| calendar.exclusions.clone().ok()))
-            .with_cutoff(history.cutoff.map(|(cutoff, _)| cutoff))
-            .closed(history.closed_through))
+        let cronjob = Arc::new(CronJobObject { policy, ..CronJobObject::clone(&self.cronjob) });
+        Plan::of(cronjob, self.calendar.clone(), as_of.local, as_of.now)
     }
 
     pub(crate) fn zone(&self, as_of: AsOf) -> Zone {
-        self.agenda(as_of).map_or(as_of.local, |agenda| agenda.zone())
-    }
-
-    /// The invalid annotation or calendar that holds all runs.
-    pub(crate) fn annotation_error(&self) -> Option<&Problem> {
-        let calendar = self.calendar.as_ref().and_then(|calendar| calendar.exclusions.as_ref().err());
-        self.cronjob.policy().errors.first().or(calendar).filter(|_| self.cronjob.controller != Controller::Other)
+        self.plan(as_of).timetable().map_or(as_of.local, Agenda::zone)
     }
 
     /// The built-in controller finds no run within a deadline of 0.
@@ -82,12 +62,15 @@ impl Subject {
 pub(super) struct Analysis<'a> {
     pub(super) subject: &'a Subject,
     pub(super) evidence: &'a Evidence,
-    /// See [`Subject::effective`].
+    pub(super) plan: Plan,
+    /// That of the plan.
     pub(super) cronjob: CronJobObject,
     pub(super) now: WallTime,
     pub(super) zone: Zone,
     /// Only the times after the `recorded` ones are pending in it.
-    pub(super) agenda: Result<Agenda, String>,
+    pub(super) agenda: Result<Agenda, InvalidSchedule>,
+    /// The run that would start now.
+    pub(super) candidate: Option<WallTime>,
     /// Newest first.
     pub(super) recorded: Vec<Run>,
 }
@@ -96,10 +79,21 @@ impl<'a> Analysis<'a> {
     pub(super) fn new(subject: &'a Subject, as_of: AsOf, evidence: &'a Evidence) -> Self {
         let recorded = recorded::runs(subject, as_of.now, evidence);
         let newest = recorded.iter().filter(|run| run.request.is_none()).map(Run::last_time).max();
-        let agenda =
-            subject.agenda(as_of).map(|it| it.after_run(newest).closed(subject.cronjob.history.get().trimmed_through));
+        let (plan, trimmed) = (subject.plan(as_of), subject.cronjob.history.get().trimmed_through);
+        let agenda = plan.agenda().map(|it| it.after_run(newest).closed(trimmed)).map_err(Clone::clone);
+        let candidate = agenda.as_ref().ok().and_then(|agenda| agenda.candidate(&mut Budget::full()));
         let zone = agenda.as_ref().map_or(as_of.local, Agenda::zone);
-        Self { subject, evidence, cronjob: subject.effective(), now: as_of.now, zone, agenda, recorded }
+        Self {
+            subject,
+            evidence,
+            cronjob: plan.cronjob().clone(),
+            plan,
+            now: as_of.now,
+            zone,
+            agenda,
+            candidate,
+            recorded,
+        }
     }
 
     pub(super) fn history(&self) -> &History {

@@ -73,7 +73,7 @@ impl Subject {
         notes.extend(
             cronjob.open_requests().map(|request| format!("The request run.{} has runs left to start.", request.id)),
         );
-        notes.extend(policy.warnings.iter().map(ToString::to_string).chain(evidence.failures.iter().cloned()));
+        notes.extend(self.plan(as_of).warnings().map(|it| it.to_string()).chain(evidence.failures.iter().cloned()));
         notes
     }
 }
@@ -146,7 +146,7 @@ impl Analysis<'_> {
         let gap = change.filter(|change| self.zone.offset_s(*change) > self.zone.offset_s(*change - day));
         let gap = gap.map(|at| {
             format!(
-                " The clocks go forward to {}; a time that they skip runs only with the annotation dst: once.",
+                " The clocks go forward to {}; a time that they skip runs only with the annotation dst: auto.",
                 time(at)
             )
         });

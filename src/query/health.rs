@@ -28,7 +28,6 @@ impl Analysis<'_> {
     pub(super) fn summary(&self, next_run: Option<WallTime>) -> Summary {
         let (cronjob, unrecorded) = (&self.cronjob, self.newest_unrecorded());
         let (health, message) = self.health(unrecorded.as_ref()).unzip();
-        let schedule = cronjob.policy().schedules.as_ref().map_or(&*cronjob.spec.schedule, |it| it.text());
         // A pause does not hide the last result.
         let runs = || unrecorded.iter().chain(&self.recorded);
         let last_run = runs().filter(|run| !run.is_deliberate()).rev().max_by_key(|run| run.last_time());
@@ -36,7 +35,7 @@ impl Analysis<'_> {
             api_version: wire(self.subject.cronjob.flavor).api_version,
             namespace: cronjob.key.namespace.clone(),
             name: cronjob.key.name.clone(),
-            schedule: schedule.to_owned(),
+            schedule: cronjob.schedule_text().to_owned(),
             time_zone: cronjob
                 .spec
                 .time_zone
@@ -81,7 +80,7 @@ impl Analysis<'_> {
     fn invalid(&self) -> Option<String> {
         let agenda = match &self.agenda {
             Ok(agenda) => agenda,
-            Err(error) => return Some(error.to_string()),
+            Err(error) => return Some(error.in_field()),
         };
         if matches!(agenda.times(), Times::Upstream(_)) && agenda.times_after(self.now).next().is_none() {
             return Some("spec.schedule matches no date".to_owned());
@@ -92,7 +91,7 @@ impl Analysis<'_> {
         if self.cronjob.status.last_schedule_time > Some(self.now + AHEAD) {
             return Some("status.lastScheduleTime is in the future; no run starts before it".to_owned());
         }
-        self.subject.annotation_error().map(ToString::to_string)
+        self.plan.errors().next().map(ToString::to_string)
     }
 
     fn paused(&self) -> Option<(Health, String)> {

@@ -1,14 +1,13 @@
 //! Conclusions about the scheduled times that have left no trace.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
 
 use chrono::{DateTime, TimeDelta};
 
 use super::analysis::Analysis;
 use super::{AsOf, Evidence, Outcome, Run, Source, Subject, text};
-use crate::model::{Cause, Policy, Reason, WallTime};
-use crate::reconcile::Agenda;
+use crate::model::{Cause, Reason, WallTime};
+use crate::plan::{Agenda, Hold};
 
 /// The scheduled times that are examined between two recorded runs.
 const LONGEST_GAP: usize = 1500;
@@ -85,7 +84,7 @@ impl Analysis<'_> {
             let obstacle = self.concurrent(agenda, at).or_else(|| self.reported_miss(at));
             (if obstacle.is_some() || !started_later { Outcome::Skipped } else { Outcome::Unknown }, obstacle)
         } else {
-            let can_start = agenda.candidate().is_some_and(|oldest| oldest <= at)
+            let can_start = self.candidate.is_some_and(|oldest| oldest <= at)
                 && agenda.exclusion(at).is_none()
                 && !self.cronjob.is_paused_after_failures();
             let obstacle = (self.configured(agenda, at))
@@ -117,16 +116,14 @@ impl Analysis<'_> {
 
     /// What in the current spec and annotations keeps `at` from starting.
     fn configured(&self, agenda: &Agenda, at: WallTime) -> Option<Obstacle> {
-        let (reason, detail) = if self.cronjob.spec.suspend {
-            (Reason::Suspended, None)
-        } else if let Some(error) = self.subject.annotation_error() {
-            (Reason::InvalidAnnotation, Some(error.to_string()))
-        } else if self.subject.has_zero_deadline() {
-            (Reason::Deadline, Some("spec.startingDeadlineSeconds is 0".to_owned()))
-        } else if self.cronjob.is_paused_after_failures() {
-            (Reason::Failures, None)
-        } else {
-            (agenda.exclusion(at)?.0, None)
+        let (reason, detail) = match self.plan.hold() {
+            Some(Hold::Suspended) => (Reason::Suspended, None),
+            Some(Hold::Problem(error)) => (Reason::InvalidAnnotation, Some(error.to_string())),
+            _ if self.subject.has_zero_deadline() => {
+                (Reason::Deadline, Some("spec.startingDeadlineSeconds is 0".to_owned()))
+            }
+            Some(Hold::Failures) => (Reason::Failures, None),
+            _ => (agenda.exclusion(at)?.0, None),
         };
         let is_stored = self.history().blocked.as_ref().is_some_and(|it| it.cause.reason == reason && it.since <= at);
         Some(Obstacle::new(reason, detail.as_ref(), if is_stored { Source::History } else { Source::Inferred }))
@@ -142,8 +139,7 @@ impl Analysis<'_> {
 
     /// The time up to which the run could have started.
     fn last_chance(&self, agenda: &Agenda, at: WallTime) -> WallTime {
-        let deadline = self.cronjob.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
-        let deadline = deadline.and_then(|deadline| agenda.start_time(at).checked_add_signed(deadline));
+        let deadline = agenda.deadline_of(at);
         agenda.times_after(at).take(1).map(|next| agenda.start_time(next)).chain(deadline).fold(self.now, WallTime::min)
     }
 
@@ -154,10 +150,6 @@ impl Analysis<'_> {
 
     /// The concurrency limit, if the same Jobs exhausted it all the time from `from` to `to`.
     pub(super) fn at_capacity(&self, from: WallTime, to: WallTime) -> Option<Cause> {
-        let (reason, limit) = match self.cronjob.spec.policy {
-            Policy::Forbid => (Reason::Forbid, 1),
-            _ => (Reason::MaxActive, self.cronjob.policy().max_active?),
-        };
         let is_listed = |run: &Run| self.cronjob.status.active.iter().any(|job| Some(&*job.name) == run.job.as_deref());
         let blocks = |run: &&Run| match run.outcome {
             // A Job that timed out stays listed until its Pods have ended.
@@ -170,8 +162,7 @@ impl Analysis<'_> {
                 counted && run.created() <= from && end >= Some(to)
             }
         };
-        let jobs: Vec<Arc<str>> = self.recorded.iter().filter(blocks).filter_map(|run| run.job.clone()).collect();
-        (jobs.len() >= limit as usize).then(|| Cause::with_job(reason, jobs.last().cloned()))
+        self.plan.blocker(self.recorded.iter().rev().filter(blocks).filter_map(|run| run.job.as_deref()))
     }
 
     /// A failed attempt to create the Job.

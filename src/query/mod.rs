@@ -1,7 +1,7 @@
 //! What happened to a CronJob's runs, why, and what comes next. The commands and the dashboard both use it.
 //!
 //! Only `read`, `evidence` and `logs` send requests. The rest is a function of a [`Subject`] and a time, and uses the
-//! controller's own `Agenda`. Every [`Run`] names its [`Source`], because most of this also works without a run history.
+//! controller's own `Plan`. Every [`Run`] names its [`Source`], because most of this also works without a run history.
 
 mod advice;
 mod analysis;

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{CronJobRecord, Evidence, JobRecord, Outcome, Run, Source, Subject, text};
-use crate::model::{FinishedRun, History, JobResult, Reason, SkippedRuns, WallTime, job_name};
-use crate::plan::requested_job_name;
+use crate::model::{FinishedRun, History, JobResult, Reason, SkippedRuns, WallTime, job_name, unix_minutes};
+use crate::plan::RunId;
 
 /// Stands for the request id of a Job that was created by hand.
 const MANUAL: &str = "manual";
 
 /// A minute of 2017. A smaller suffix, such as the date 20261224, was chosen by a user.
-const FIRST_MINUTE: u32 = 25_000_000;
+const FIRST_MINUTE: i64 = 25_000_000;
 
 /// Newest first.
 pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec<Run> {
@@ -22,9 +22,9 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
     // From the most reliable trace to the least. A Job that is being deleted looks unfinished or failed, and the history
     // knows why.
     let stopped = history.finished().filter(|run| matches!(run.result, JobResult::TimedOut | JobResult::Replaced));
-    let traces = (stopped.map(|run| of_entry(cronjob, run)))
+    let traces = (stopped.map(|run| of_entry(subject, run)))
         .chain(finished.into_iter().map(of_job))
-        .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(cronjob, run)))
+        .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(subject, run)))
         .chain(unfinished.into_iter().map(of_job))
         .chain(of_events(cronjob, evidence))
         .chain(of_status(subject));
@@ -42,9 +42,8 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
 
 /// The scheduled time in the name of a Job.
 fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
-    let minutes: u32 = job.strip_prefix(&*cronjob.key.name)?.strip_prefix('-')?.parse().ok()?;
-    let at = WallTime::from_timestamp(i64::from(minutes) * 60, 0);
-    at.filter(|_| minutes >= FIRST_MINUTE && at <= cronjob.status.last_schedule_time)
+    RunId::minute_in(cronjob, job)
+        .filter(|at| unix_minutes(*at) >= FIRST_MINUTE && Some(*at) <= cronjob.status.last_schedule_time)
 }
 
 fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {
@@ -82,15 +81,14 @@ fn outcome(result: JobResult) -> Outcome {
     }
 }
 
-fn of_entry(cronjob: &CronJobRecord, run: &FinishedRun) -> Run {
-    let name = match &run.request {
-        None => job_name(&cronjob.key.name, run.at),
-        Some(id) => {
-            // A manual run is scheduled for the creation of its Job.
-            let is_backfill = cronjob.history.get().progress(id).map_or(run.delay_s > Some(0), |it| it.is_backfill);
-            requested_job_name(&cronjob.key.name, id, is_backfill.then_some(run.at))
-        }
-    };
+/// The name that its Job has, or else the one that it would get.
+fn name_of(subject: &Subject, run: &RunId) -> String {
+    let existing = run.names(&subject.cronjob).into_iter().find(|name| subject.job(name).is_some());
+    existing.unwrap_or_else(|| run.job_name(&subject.cronjob))
+}
+
+fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
+    let name = name_of(subject, &RunId::of_finished(run, subject.cronjob.history.get()));
     let message = match run.result {
         JobResult::Succeeded => None,
         JobResult::Failed => Some("The Job failed; the run history does not store why"),
@@ -150,11 +148,9 @@ fn of_status(subject: &Subject) -> impl Iterator<Item = Run> {
         message: Some(message.to_owned()),
         ..Run::new(at, outcome, Source::Inferred)
     };
-    let requested = cronjob.history.get().requests.iter().flat_map(move |progress| {
-        progress.active.iter().map(move |at| {
-            let name = requested_job_name(&cronjob.key.name, &progress.id, progress.is_backfill.then_some(*at));
-            Run { request: Some(progress.id.clone()), ..run(*at, &name, Outcome::Running, "Its end is not recorded") }
-        })
+    let requested = RunId::open_in(cronjob.history.get()).map(move |(id, at)| Run {
+        request: id.request().cloned(),
+        ..run(at, &name_of(subject, &id), Outcome::Running, "Its end is not recorded")
     });
     let active = status.active.iter().filter_map(move |job| {
         Some(run(time_in_name(cronjob, &job.name)?, &job.name, Outcome::Running, "status.active lists the Job"))

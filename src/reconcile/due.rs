@@ -2,10 +2,8 @@
 
 use chrono::TimeDelta;
 
-use super::agenda::Agenda;
-use super::zones::effective_schedule;
 use crate::model::{CronJob, WallTime};
-use crate::plan::Times;
+use crate::plan::{Agenda, Times, effective_schedule};
 use crate::schedule::{Missed, NeverTwice, ParseError, Schedule, Zone};
 
 /// Added to every wake-up for a due instant, so that a timer that fires a little early still finds it due.

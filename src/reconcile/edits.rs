@@ -2,10 +2,8 @@
 
 use chrono::TimeDelta;
 
-use super::agenda::Agenda;
-use super::zones::{times_of, zone_of};
 use crate::model::{CronJob, Cutoff, Uid, WallTime};
-use crate::plan::{CronJobObject, Times, stable_hash};
+use crate::plan::{Agenda, CronJobObject, Jitter, Times, fingerprint, source, times_of};
 use crate::schedule::Zone;
 
 /// An edit as the watch showed it. Standby replicas keep the last one, in case the leader fails before storing it.
@@ -26,7 +24,7 @@ impl Edit {
         if source(old) == source(new) || !old.policy().errors.is_empty() || !new.policy().errors.is_empty() {
             return None;
         }
-        let (before, after) = (valid_times(old, local), valid_times(new, local));
+        let (before, after) = (times_of(old, local).ok(), times_of(new, local).ok());
         (!are_alike(before.as_ref(), after.as_ref(), local)).then(|| Self {
             uid: new.uid.clone(),
             before,
@@ -50,6 +48,14 @@ enum Previous {
 pub(crate) struct ScheduleState {
     previous: Previous,
     edited: Option<Box<Edited>>,
+    jitter: Option<Box<Jitters>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Jitters {
+    current: Option<Jitter>,
+    /// The value before the last edit, and when that edit was seen.
+    former: Option<(Jitter, WallTime)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +67,20 @@ struct Edited {
 
 impl ScheduleState {
     pub(crate) fn with_cutoff(cutoff: Option<Cutoff>) -> Self {
-        Self { previous: Previous::Unknown, edited: cutoff.map(|cutoff| Box::new(Edited { cutoff, replaced: None })) }
+        Self { edited: cutoff.map(|cutoff| Box::new(Edited { cutoff, replaced: None })), ..Self::default() }
+    }
+
+    pub(super) fn former_jitter(&self) -> Option<(Jitter, WallTime)> {
+        self.jitter.as_ref()?.former
+    }
+
+    fn follow_jitter(&mut self, cronjob: &CronJobObject, now: WallTime) {
+        let (old, current) = (self.jitter.as_deref().cloned().unwrap_or_default(), cronjob.policy().jitter);
+        let former = old.current.filter(|old| Some(*old) != current).map(|old| (old, now)).or(old.former);
+        let former = former.filter(|(_, until)| cronjob.status.last_schedule_time < Some(*until) && *until <= now);
+        if (old.current, old.former) != (current, former) {
+            self.jitter = (current.is_some() || former.is_some()).then(|| Box::new(Jitters { current, former }));
+        }
     }
 
     pub(crate) fn cutoff(&self) -> Option<Cutoff> {
@@ -76,8 +95,8 @@ impl ScheduleState {
     pub(super) fn restore(&mut self, cronjob: &CronJobObject, stored: Option<(Cutoff, u32)>, local: Zone) {
         let stored = stored.filter(|(_, schedule)| self.edited.is_none() && *schedule == fingerprint(cronjob));
         if let Some((cutoff, _)) = stored {
-            *self = Self::with_cutoff(Some(cutoff));
-            self.switch(cronjob, valid_times(cronjob, local), local, cutoff.at);
+            *self = Self { jitter: self.jitter.take(), ..Self::with_cutoff(Some(cutoff)) };
+            self.switch(cronjob, times_of(cronjob, local).ok(), local, cutoff.at);
         }
     }
 
@@ -95,7 +114,8 @@ impl ScheduleState {
             self.switch(cronjob, edit.before.clone(), local, edit.at);
             self.switch(cronjob, edit.after.clone(), local, edit.at);
         }
-        let schedule = valid_times(cronjob, local);
+        self.follow_jitter(cronjob, now);
+        let schedule = times_of(cronjob, local).ok();
         let is_latest = |edit: &&Edit| edit.after == schedule && self.cutoff().is_none_or(|old| old.at <= edit.at);
         let at = edit.filter(is_latest).map_or(now, |edit| edit.at);
         self.switch(cronjob, schedule, local, at);
@@ -130,22 +150,6 @@ impl ScheduleState {
     }
 }
 
-fn valid_times(cronjob: &CronJobObject, local: Zone) -> Option<Times> {
-    zone_of(&cronjob.spec, local).ok().and_then(|_| times_of(cronjob, local).ok())
-}
-
 fn are_alike(one: Option<&Times>, other: Option<&Times>, local: Zone) -> bool {
     one == other || one.zip(other).is_some_and(|(one, other)| one.is_like(other, local))
-}
-
-/// The texts that the scheduled times follow from.
-fn source(cronjob: &CronJobObject) -> [&str; 3] {
-    let (spec, policy) = (&cronjob.spec, cronjob.policy());
-    let schedule = policy.schedules.as_ref().map_or(&*spec.schedule, |expressions| expressions.text());
-    [schedule, spec.time_zone.as_deref().unwrap_or("\n"), if policy.dst_once { "once" } else { "" }]
-}
-
-/// Identifies the schedule in the stored cutoff, so it must not change between releases.
-pub(super) fn fingerprint(cronjob: &CronJobObject) -> u32 {
-    stable_hash(source(cronjob))
 }

@@ -43,6 +43,11 @@ impl Journal {
         self.stored.is_some()
     }
 
+    /// Whether it has neither loaded nor recorded anything.
+    pub(super) fn is_blank(&self) -> bool {
+        self.working.is_none()
+    }
+
     pub(super) fn is_rejected(&self) -> bool {
         self.rejected
     }

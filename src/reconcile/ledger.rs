@@ -11,12 +11,12 @@ use crate::plan::RunRequest;
 /// not have sent it. The event has the same name, so it is stored once.
 const REPORTED_WITHIN_MIN: i64 = 30;
 
-/// Identifies a run, as the name of its Job does.
+/// Identifies a scheduled run, as the name of its Job does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct RunId(i64);
+struct Minute(i64);
 
-impl RunId {
-    fn scheduled(at: WallTime) -> Self {
+impl Minute {
+    fn of(at: WallTime) -> Self {
         Self(unix_minutes(at))
     }
 }
@@ -85,7 +85,7 @@ pub(super) enum Observation {
         is_last: bool,
     },
     /// The request starts no further run.
-    RequestRejected(RunRequest),
+    RequestClosed(RunRequest),
     /// It is the newest pending run, and its starting deadline has passed.
     Expired,
     /// `status.lastScheduleTime` on the API server covers it.
@@ -110,15 +110,15 @@ pub(super) struct RunLedger {
     /// The last started run and those that are not settled, oldest first.
     open: Vec<Run>,
     /// The previous leader counted the missed runs up to this one.
-    counted_through: RunId,
+    counted_through: Minute,
     /// Runs up to this one need no `MissSchedule`.
-    reported_through: RunId,
+    reported_through: Minute,
     pub(super) journal: Journal,
 }
 
 impl Run {
-    fn id(&self) -> RunId {
-        RunId::scheduled(self.at)
+    fn id(&self) -> Minute {
+        Minute::of(self.at)
     }
 
     fn has_started(&self) -> bool {
@@ -136,7 +136,7 @@ impl Run {
 impl RunLedger {
     /// Applies an observation about the run that is scheduled at `at`.
     pub(super) fn apply(&mut self, at: WallTime, observation: Observation) -> Option<Transition> {
-        let id = RunId::scheduled(at);
+        let id = Minute::of(at);
         let mut transition = None;
         match observation {
             Observation::Unconfirmed => self.entry(at).needs_lookup = true,
@@ -167,7 +167,7 @@ impl RunLedger {
                 (progress.through, progress.done) = (Some(at), is_last);
                 progress.active.push(at);
             }
-            Observation::RequestRejected(request) => {
+            Observation::RequestClosed(request) => {
                 let progress = self.journal.change().progress_mut(&request.id);
                 (progress.hash, progress.done) = (request.hash, true);
             }
@@ -189,7 +189,7 @@ impl RunLedger {
     fn block(&mut self, at: WallTime, cause: Cause) -> Option<Transition> {
         let reason = cause.reason;
         if reason.is_concurrency() {
-            self.reported_through = RunId::scheduled(at);
+            self.reported_through = Minute::of(at);
         }
         let earlier = self.journal.history().blocked.as_ref().filter(|blocked| blocked.cause.reason == reason);
         let since = earlier.map_or(at, |blocked| blocked.since.min(at));
@@ -215,7 +215,7 @@ impl RunLedger {
     }
 
     fn entry(&mut self, at: WallTime) -> &mut Run {
-        let index = self.open.binary_search_by_key(&RunId::scheduled(at), Run::id).unwrap_or_else(|index| {
+        let index = self.open.binary_search_by_key(&Minute::of(at), Run::id).unwrap_or_else(|index| {
             let run = Run { at, state: RunState::Pending, needs_lookup: false, persisted: false, emitted: 0 };
             self.open.reserve_exact(1);
             self.open.insert(index, run);
@@ -239,22 +239,22 @@ impl RunLedger {
 
     /// The deadline of the runs up to `at` passed under the previous leader.
     pub(super) fn on_failover(&mut self, at: WallTime) {
-        self.counted_through = RunId::scheduled(at);
-        self.reported_through = self.reported_through.max(RunId(unix_minutes(at) - REPORTED_WITHIN_MIN));
+        self.counted_through = Minute::of(at);
+        self.reported_through = self.reported_through.max(Minute(unix_minutes(at) - REPORTED_WITHIN_MIN));
     }
 
     /// Forgets what was reported under a clock that was ahead: those scheduled times are still to come.
     pub(super) fn forget_future(&mut self, now: WallTime, last_schedule_time: Option<WallTime>) {
         for through in [&mut self.counted_through, &mut self.reported_through] {
-            if *through > RunId::scheduled(now) {
-                *through = RunId::default();
+            if *through > Minute::of(now) {
+                *through = Minute::default();
             }
         }
         self.journal.forget_future(now, last_schedule_time.max(self.last_started()));
     }
 
     fn get(&self, at: WallTime) -> Option<&Run> {
-        self.open.iter().find(|run| run.id() == RunId::scheduled(at))
+        self.open.iter().find(|run| run.id() == Minute::of(at))
     }
 
     fn last(&self) -> Option<&Run> {
@@ -304,6 +304,6 @@ impl RunLedger {
     }
 
     pub(super) fn was_counted_before(&self, at: WallTime) -> bool {
-        RunId::scheduled(at) <= self.counted_through
+        Minute::of(at) <= self.counted_through
     }
 }

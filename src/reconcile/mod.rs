@@ -8,7 +8,6 @@
 //! - Every deviation from the peers is a [`Rule`].
 
 mod adapter;
-mod agenda;
 mod cache;
 mod call;
 mod cleanup;
@@ -22,7 +21,6 @@ mod guard_tests;
 mod health;
 mod journal;
 mod ledger;
-mod load;
 mod memory;
 mod profile;
 #[cfg(test)]
@@ -35,15 +33,12 @@ mod step;
 pub(crate) mod triggers;
 mod watch;
 mod writes;
-mod zones;
 
 pub use adapter::Step;
-pub(crate) use agenda::Agenda;
 pub use cache::JobCache;
 pub use call::{Answer, Call, Next, Outcome, Retry, StepError};
 pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
-pub(crate) use load::starts_per_minute;
 pub use memory::Memory;
 pub(crate) use request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
 pub use rules::Rule;
@@ -54,4 +49,5 @@ pub use watch::{
     on_name_freed,
 };
 pub use writes::BELIEVED_FOR;
-pub use zones::{can_run, effective_schedule};
+
+pub use crate::plan::{can_run, effective_schedule};

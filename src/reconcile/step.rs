@@ -3,6 +3,7 @@
 //! - It does no I/O and reads no clock. All decisions use the same `now`.
 //! - Nothing is in flight between two requests, so a test can interrupt it at each gap.
 //! - One copy of the CronJob (`base`) is decided on and written (rule `consistent-live-copy`).
+//! - Searches for the one run that it starts have a [`Budget`] of their own. All other searches share one.
 //! - It sends at most three requests for each Job and active entry, and a few more.
 
 mod active;
@@ -30,7 +31,6 @@ use self::active::ActiveList;
 pub use self::portion::PORTION;
 use self::portion::Portion;
 use self::tasks::Task;
-use super::agenda::Agenda;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
 use super::due::WAKE_DELAY;
@@ -40,13 +40,12 @@ use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
-use super::zones::zone_of;
 use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
     RunResult, Uid, WallTime, unix_minutes,
 };
-use crate::plan::{Calendar, CronJobObject, MissedRuns};
-use crate::schedule::{ParseError, Zone};
+use crate::plan::{Agenda, Budget, Calendar, CronJobObject, Mistake, Plan, RunId};
+use crate::schedule::Zone;
 
 /// How long a request that can be repeated later may keep a run waiting in the client's queue.
 const PATIENCE: TimeDelta = TimeDelta::seconds(1);
@@ -68,7 +67,11 @@ pub(crate) struct Reconcile<'a> {
     /// The latest time that the driver has passed in. Only retry delays use it.
     time: WallTime,
     edit: Option<Arc<Edit>>,
-    calendar: Option<Arc<Calendar>>,
+    /// Of `base`.
+    plan: Box<Plan>,
+    budget: Budget,
+    /// The next run of each open request of `base`.
+    requested: Box<[RunId]>,
     failover: Option<Failover>,
     ended_jobs: Box<[Uid]>,
     beside_built_in: bool,
@@ -140,7 +143,9 @@ impl<'a> Reconcile<'a> {
             now,
             time: now,
             edit,
-            calendar,
+            plan: Box::new(plan_of(&base, calendar, settings.local_zone, now)),
+            budget: Budget::full(),
+            requested: Box::default(),
             failover,
             ended_jobs,
             beside_built_in,
@@ -164,10 +169,10 @@ impl<'a> Reconcile<'a> {
             notices: Vec::new(),
             validity: Validity::Unknown,
             cached,
-            base: base.clone(),
+            base,
             memory,
         };
-        reconcile.set_base(base);
+        reconcile.load_base();
         reconcile
     }
 
@@ -179,6 +184,7 @@ impl<'a> Reconcile<'a> {
         if self.base.deleting && !self.profile.upkeep_while_deleting {
             return;
         }
+        let lacks_history = self.memory.runs.journal.is_blank();
         // Add what earlier reconciles could not write.
         let (started, success) = (self.memory.started(), self.memory.writes.unwritten_success());
         self.changed = self.status.last_schedule_time < started || self.status.last_successful_time < success;
@@ -195,8 +201,11 @@ impl<'a> Reconcile<'a> {
         // Before any of them is deleted for the history limits.
         self.children.clone().iter().for_each(|job| self.observe_end(job));
         self.drop_ended_jobs();
+        if lacks_history {
+            self.report_lost_pause();
+        }
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
-        self.todo.extend(self.memory.runs.lookups().map(Task::Lookup));
+        self.todo.extend(self.memory.runs.lookups().map(RunId::Scheduled).map(Task::Lookup));
         self.todo.extend([Task::FindOverdue, Task::Requests, Task::Gates, Task::Write]);
     }
 
@@ -230,7 +239,7 @@ impl<'a> Reconcile<'a> {
 
     /// When the run scheduled at `at` is meant to start.
     pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
-        self.base.policy().jitter.and_then(|_| self.timetable().ok()).map_or(at, |timetable| timetable.start_time(at))
+        self.plan.timetable().map_or(at, |timetable| timetable.start_time(at))
     }
 
     pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
@@ -245,15 +254,15 @@ impl<'a> Reconcile<'a> {
         self.memory.started()
     }
 
-    /// The scheduled time for which this reconcile may still create a Job.
+    /// The scheduled time for which this reconcile may still create a Job. Until it has chosen among several, the newest.
     pub(crate) fn pending_run(&self) -> Option<WallTime> {
         // Search from the end: thousands of Jobs may come first.
         for task in self.awaiting.iter().chain(self.todo.iter().rev()) {
             match task {
-                Task::Create(at) => return Some(*at),
+                Task::Create(RunId::Scheduled(at)) => return Some(*at),
                 Task::Prepare | Task::Gates if self.base.deleting || self.base.spec.suspend => return None,
                 Task::Prepare | Task::Gates => {
-                    return self.timetable().ok()?.candidate().filter(|at| Some(*at) > self.started());
+                    return self.timetable()?.newest_due().filter(|at| Some(*at) > self.started());
                 }
                 _ => {}
             }
@@ -284,10 +293,10 @@ impl<'a> Reconcile<'a> {
             let wake = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
             outcome.requeue = wake.map(|wake| wake.signed_duration_since(self.now).to_std().unwrap_or_default());
         }
-        let expiry = timetable
-            .as_ref()
-            .filter(|_| !self.base.spec.suspend)
-            .and_then(|timetable| timetable.expiry()?.checked_add_signed(WAKE_DELAY));
+        let waiting = timetable.as_ref().filter(|timetable| !self.base.spec.suspend && timetable.window().is_some());
+        let expiry = waiting.and_then(|timetable| {
+            timetable.deadline_of(timetable.candidate(&mut self.budget)?)?.checked_add_signed(WAKE_DELAY)
+        });
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
         let journal = &self.memory.runs.journal;
         Report {
@@ -295,28 +304,32 @@ impl<'a> Reconcile<'a> {
             validity: self.validity,
             requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
             health: self.is_ours().then(|| CronJobHealth {
-                invalid_annotations: self.annotation_errors().next().is_some(),
-                ..health(&self.base, journal.history(), timetable.as_ref())
+                invalid_annotations: self.plan.errors().next().is_some(),
+                ..health(&self.base, journal.history(), timetable.as_ref(), &mut self.budget)
             }),
         }
     }
 
     fn valid_timetable(&self) -> Option<Agenda> {
-        self.timetable()
-            .ok()
-            .filter(|_| self.is_ours() && !self.base.deleting && zone_of(&self.base.spec, self.local).is_ok())
+        self.timetable().filter(|_| self.is_ours() && !self.base.deleting)
     }
 
-    fn timetable(&self) -> Result<Agenda, ParseError> {
-        let policy = self.base.policy();
-        // Catching up must not revive runs that already have an outcome.
-        let skipped = matches!(policy.missed_runs, MissedRuns::All { .. }).then(|| self.skipped_through()).flatten();
-        let calendar = self.calendar.as_ref().filter(|_| policy.calendar.is_some());
-        Ok(Agenda::of(&self.base, self.local, self.now)?
-            .after_run(self.status.last_schedule_time)
-            .with_cutoff(self.memory.schedule.cutoff())
-            .closed(self.memory.runs.journal.history().closed_through.max(skipped))
-            .with_calendar(calendar.and_then(|calendar| calendar.exclusions.clone().ok())))
+    fn timetable(&self) -> Option<Agenda> {
+        let (cutoff, history) = (self.memory.schedule.cutoff(), self.memory.runs.journal.history());
+        self.plan.agenda_after(self.status.last_schedule_time, cutoff, history).ok()
+    }
+
+    /// Goes on with another copy of the CronJob.
+    fn replan(&mut self, base: Arc<CronJobObject>) {
+        *self.plan = plan_of(&base, self.plan.calendar().cloned(), self.local, self.now);
+        (self.base, self.requested) = (base, Box::default());
+        self.keep_jitter();
+    }
+
+    fn keep_jitter(&mut self) {
+        if let Some((former, until)) = self.memory.schedule.former_jitter() {
+            self.plan.keep_jitter(former, until);
+        }
     }
 
     /// Whether a Job names this CronJob as its controller. Whether its kind and group are right as well is for [`is_child`] to say.
@@ -407,13 +420,20 @@ impl<'a> Reconcile<'a> {
         if self.status.last_schedule_time < Some(at) {
             let timetable = self.timetable();
             self.status.last_schedule_time = Some(at);
-            if let Ok(timetable) = timetable {
+            if let Some(timetable) = timetable {
                 self.skip_before(&timetable, at);
             }
         }
         self.changed = true;
         self.observe(at, Observation::Started { running: false });
     }
+}
+
+/// A GET can show a new calendar annotation before the watch does. The runs wait for that calendar.
+fn plan_of(cronjob: &Arc<CronJobObject>, loaded: Option<Arc<Calendar>>, local: Zone, now: WallTime) -> Plan {
+    let unloaded = |key| Arc::new(Calendar::unusable(key, None, Mistake::new("is not loaded yet", "wait a moment")));
+    let calendar = cronjob.calendar().map(|key| loaded.filter(|it| it.key == key).unwrap_or_else(|| unloaded(key)));
+    Plan::of(cronjob.clone(), calendar, local, now)
 }
 
 /// Whether a Job belongs to the CronJob (rule `owner-by-uid`).

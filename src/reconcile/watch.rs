@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::due::{Timetable, WAKE_DELAY};
 use super::profile::profile;
 use super::step::Settings;
-use super::zones::are_due_alike;
 use crate::model::{CronJob, EventContent, EventType, Flavor, Job, ObjectKey, OwnerReference, Uid, WallTime};
+use crate::plan::are_due_alike;
 
 /// Something for the work queue.
 #[derive(Clone, Debug, PartialEq, Eq)]

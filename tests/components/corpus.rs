@@ -30,11 +30,6 @@ fn schedules() {
 }
 
 #[test]
-fn decisions() {
-    replay("decision", bodies::decision::run);
-}
-
-#[test]
 fn configuration_files() {
     replay("config", bodies::config::run);
 }

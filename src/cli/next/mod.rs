@@ -5,6 +5,7 @@ mod table;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, TimeDelta, Utc};
 use clap::{ArgGroup, Args, ValueEnum};
@@ -13,8 +14,9 @@ use super::terminal;
 use crate::clock::Clock;
 use crate::manifest::Manifests;
 use crate::model::WallTime;
+use crate::plan::{Plan, load_zone};
 use crate::schedule::Zone;
-use forecast::{Asked, Forecast, Invalid, load_zone};
+use forecast::Forecast;
 
 /// Years that `--from` may lie in.
 const YEARS: std::ops::RangeInclusive<i32> = 1..=9998;
@@ -140,13 +142,15 @@ struct Report {
 
 /// The text for standard output, and the report that it was rendered from.
 fn answer(args: &NextArgs, from: WallTime) -> (String, Report) {
-    let forecast = |asked: &Asked| Forecast::of(asked, from, usize::from(args.count));
     let report = match &args.schedule {
-        Some(schedule) => forecast(&Asked::bare(schedule, args.time_zone.as_deref()))
-            .map(|forecast| Report { forecasts: vec![forecast], ..Report::default() }),
-        None => report_on_files(args, forecast),
+        Some(schedule) => {
+            let plan = Plan::of(forecast::bare(schedule, args.time_zone.as_deref()).into(), None, Zone::UTC, from);
+            let forecast = Forecast::of(&plan, None, from, args.count.into());
+            forecast.map(|forecast| Report { forecasts: vec![forecast], ..Report::default() })
+        }
+        None => report_on_files(args, from),
     };
-    let mut report = report.unwrap_or_else(|error| Report { errors: vec![error.explain()], ..Report::default() });
+    let mut report = report.unwrap_or_else(|error| Report { errors: vec![error], ..Report::default() });
     let forecasts = &report.forecasts;
     let text = match args.output {
         _ if forecasts.is_empty() => Ok(String::new()),
@@ -160,11 +164,11 @@ fn answer(args: &NextArgs, from: WallTime) -> (String, Report) {
 }
 
 /// Forecasts every CronJob of `--filename`. Fails only if `--time-zone` is invalid.
-fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast, Invalid>) -> Result<Report, Invalid> {
-    let default_zone = load_zone(args.time_zone.as_deref(), Zone::UTC)?;
+fn report_on_files(args: &NextArgs, from: WallTime) -> Result<Report, String> {
+    let zone = load_zone(args.time_zone.as_deref(), Zone::UTC).map_err(|invalid| forecast::explain(&invalid))?;
     let Manifests { objects, mut errors, mut warnings } = Manifests::read(&args.filename, args.recursive);
     let mut forecasts = Vec::new();
-    let calendars: Vec<_> = objects.iter().filter_map(|object| object.calendar()).collect();
+    let calendars: Vec<_> = objects.iter().filter_map(|object| object.calendar()).map(Arc::new).collect();
     for object in objects {
         let Ok(Some(decoded)) = object.cronjob().map_err(|message| errors.push(object.problem(message))) else {
             continue;
@@ -176,19 +180,17 @@ fn report_on_files(args: &NextArgs, forecast: impl Fn(&Asked) -> Result<Forecast
                 errors.push(object.problem(format!("{reason}; a cluster rejects this")));
             }
         }
-        let policy = decoded.cronjob.policy();
         let calendar = calendars.iter().find(|calendar| decoded.cronjob.calendar().as_ref() == Some(&calendar.key));
         if let Some(key) = decoded.cronjob.calendar().filter(|_| calendar.is_none()) {
             warnings
                 .push(object.problem(format!("its calendar is not applied; add the labelled ConfigMap {key} with -f")));
         }
-        let calendar = calendar.map(|calendar| calendar.exclusions.clone()).transpose();
-        warnings.extend(policy.warnings.iter().map(|warning| object.problem(warning)));
-        errors.extend(policy.errors.iter().chain(calendar.as_ref().err()).map(|error| object.problem(error)));
-        let Some(calendar) = calendar.ok().filter(|_| policy.errors.is_empty()) else { continue };
-        match forecast(&Asked::of(decoded.flavor, &decoded.cronjob, calendar, default_zone)) {
-            Ok(forecast) => forecasts.push(forecast),
-            Err(error) => errors.push(object.problem(error.explain())),
+        let plan = Plan::of(decoded.cronjob.into(), calendar.cloned(), zone.unwrap_or(Zone::UTC), from);
+        warnings.extend(plan.warnings().map(|warning| object.problem(warning)));
+        errors.extend(plan.errors().map(|error| object.problem(error)));
+        if plan.errors().next().is_none() {
+            let forecast = Forecast::of(&plan, Some(decoded.flavor), from, args.count.into());
+            forecasts.extend(forecast.map_err(|error| errors.push(object.problem(error))));
         }
     }
     let mut errors: Vec<String> = errors.iter().map(ToString::to_string).collect();

@@ -10,10 +10,10 @@ use super::permissions::Patch;
 use super::shared::Shared;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::model::{Cutoff, Flavor, InvalidReason, Job, ObjectKey, WallTime};
-use crate::plan::CronJobObject;
+use crate::model::{Flavor, InvalidReason, Job, ObjectKey, WallTime};
+use crate::plan::{Agenda, CronJobObject, Plan};
 use crate::reconcile::{
-    self, Agenda, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
+    self, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
     WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
@@ -133,8 +133,8 @@ impl CronJobs {
 
     /// An estimate for timers, without a reconcile.
     fn timetable(&self, key: &ObjectKey, edit: Option<&Edit>, now: WallTime) -> Option<Agenda> {
-        let cutoff = edit.map(|edit| Cutoff { at: edit.at, pending: None });
-        Agenda::runnable(self.shared.cronjobs.get(key)?.as_ref(), self.shared.settings.local_zone, cutoff, now)
+        let plan = Plan::of(self.shared.cronjobs.get(key)?, None, self.shared.settings.local_zone, now);
+        Some(plan.running()?.closed(edit.map(|edit| edit.at).filter(|at| *at <= now)))
     }
 }
 

@@ -17,8 +17,8 @@ use super::view::View;
 use crate::cluster::{Phase, ReflectorHealth, Store};
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{ObjectKey, WallTime};
-use crate::plan::CronJobObject;
-use crate::reconcile::{Agenda, WAKE_DELAY};
+use crate::plan::{self, Agenda, CronJobObject};
+use crate::reconcile::WAKE_DELAY;
 
 /// An instant is opened this long before it comes, so that no act for it can be part of what is decided on.
 const LEAD: TimeDelta = TimeDelta::seconds(1);
@@ -155,18 +155,18 @@ impl Shadows {
 
     /// The next due instant after what is pending at `now`.
     fn next_due(&self, ledger: &Ledger, now: WallTime) -> Option<WallTime> {
-        let cronjob = &ledger.view.cronjob;
-        if cronjob.deleting {
-            return None;
-        }
-        let agenda = Agenda::of(cronjob, self.planner.settings.local_zone, now).ok()?;
+        let agenda = self.timetable(ledger, now).filter(|_| !ledger.view.cronjob.deleting)?;
         agenda.closed(ledger.floor()).until(now).next_scheduled()
     }
 
     /// When we would decide about the run scheduled at `due`. With jitter, that is later than the other controller.
     fn decision_time(&self, ledger: &Ledger, due: WallTime) -> WallTime {
-        Agenda::of(&ledger.view.cronjob, self.planner.settings.local_zone, due)
-            .map_or(due, |agenda| agenda.start_time(due))
+        self.timetable(ledger, due).map_or(due, |agenda| agenda.start_time(due))
+    }
+
+    fn timetable(&self, ledger: &Ledger, now: WallTime) -> Option<Agenda> {
+        let cronjob = ledger.view.cronjob.clone();
+        plan::Plan::of(cronjob, None, self.planner.settings.local_zone, now).timetable().ok().cloned()
     }
 
     /// Something changed: what would we do now?

@@ -2,8 +2,7 @@
 
 use super::{PATIENCE, Reconcile, Task};
 use crate::model::{Cause, EventType, ObjectReference, Policy, Reason, WallTime, job_name};
-use crate::plan::MissedRuns;
-use crate::reconcile::agenda::Agenda;
+use crate::plan::{Agenda, Budget, MissedRuns, RunId};
 use crate::reconcile::ledger::Observation;
 use crate::schedule::{Missed, MissedKind};
 
@@ -11,7 +10,7 @@ impl Reconcile<'_> {
     pub(super) fn on_due(&mut self, agenda: &Agenda, due: Missed) {
         match self.admit(agenda, due) {
             Some(at) => {
-                self.todo.push_front(Task::Create(at));
+                self.todo.push_front(Task::Create(RunId::Scheduled(at)));
                 self.replace_active();
             }
             None => self.stop_with_timer(),
@@ -33,7 +32,7 @@ impl Reconcile<'_> {
         if due.kind == MissedKind::Many && missed_runs == MissedRuns::Latest {
             self.observe(newest, Observation::Backlog);
         }
-        let at = agenda.oldest_owed().unwrap_or(newest);
+        let at = agenda.oldest_owed(&mut Budget::full()).unwrap_or(newest);
         if self.is_recorded(at) || agenda.is_taken(at) {
             return None;
         }
@@ -46,7 +45,7 @@ impl Reconcile<'_> {
             return None;
         }
         let replaces = self.base.spec.policy == Policy::Replace && !self.active.is_empty();
-        let can_wait = |until: &WallTime| agenda.expiry().is_none_or(|expiry| expiry > *until + PATIENCE);
+        let can_wait = |until: &WallTime| agenda.deadline_of(at).is_none_or(|expiry| expiry > *until + PATIENCE);
         if let Some(until) = self.job_status_stale_until().filter(|until| replaces && can_wait(until)) {
             self.revisit(Some(until));
             return None;
@@ -58,7 +57,7 @@ impl Reconcile<'_> {
     fn skip_on_purpose(&mut self, agenda: &Agenda) -> bool {
         let Some(newest) = agenda.newest().filter(|at| !agenda.is_taken(*at)) else { return false };
         let Some(reason) = self.policy_reason(agenda, newest) else { return false };
-        match agenda.oldest_owed().filter(|_| reason != Reason::Failures) {
+        match agenda.oldest_owed(&mut Budget::full()).filter(|_| reason != Reason::Failures) {
             // Skips are recorded in order, so this one has to wait for the older runs.
             Some(owed) => self.skip_before(agenda, owed),
             None => self.close(agenda, newest),
@@ -80,18 +79,8 @@ impl Reconcile<'_> {
             && !(self.base.spec.policy == Policy::Replace && is_recent)
     }
 
-    /// The number of Jobs that may be active. Forbid is a limit of 1.
-    pub(super) fn capacity(&self) -> Option<(usize, Reason)> {
-        match self.base.spec.policy {
-            Policy::Forbid => Some((1, Reason::Forbid)),
-            _ => Some((self.base.policy().max_active? as usize, Reason::MaxActive)),
-        }
-    }
-
     pub(super) fn at_capacity(&self) -> Option<Cause> {
-        let (limit, reason) = self.capacity()?;
-        self.active.iter().nth(limit - 1)?;
-        Some(Cause::with_job(reason, self.active.iter().next().map(|entry| (&*entry.name).into())))
+        self.plan.blocker(self.active.iter().map(|entry| &*entry.name))
     }
 
     /// Rule `miss-speaks`: all pending runs are past their deadline. The newest is reported as missed, unless active

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use super::{Reconcile, Task, is_child, job_of};
 use crate::model::{
-    Cause, EventType, Job, JobResult, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult, WallTime, job_name,
+    ApiFailure, Cause, EventType, Job, JobResult, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult,
+    WallTime,
 };
+use crate::plan::{RunId, load_zone};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Protection, Response};
-use crate::reconcile::zones::zone_of;
 
 /// How often a creation is tried again whose name a Job holds that the cache does not show.
 const UNSEEN_JOB_RETRY: Duration = Duration::from_secs(10);
@@ -57,35 +58,66 @@ impl Reconcile<'_> {
         }
     }
 
-    pub(super) fn new_job(&self, at: WallTime) -> NewJob {
+    pub(super) fn new_job(&self, run: &RunId) -> NewJob {
+        let (at, request) = (run.time().unwrap_or(self.now), self.request_of(run));
         // The annotation shows UTC where no zone is set, whatever zone the schedule runs in.
-        let zone = zone_of(&self.base.spec, self.local).ok().flatten();
-        NewJob {
+        let zone = load_zone(self.base.spec.time_zone.as_deref(), self.local).ok().flatten();
+        let job = NewJob {
             finalizer: self.protection == Protection::Finalizer,
             job_controller: self.base.job_controller,
             signed: self.beside_built_in,
             exposes_time: self.base.policy().is_set,
             ..NewJob::plain(self.base.cronjob.clone(), at, zone.map_or(0, |zone| zone.offset_s(at)))
-        }
-    }
-
-    pub(super) fn job_key(&self, at: WallTime) -> ObjectKey {
-        ObjectKey::new(self.base.key.namespace.clone(), job_name(&self.base.key.name, at))
-    }
-
-    pub(super) fn on_created(&mut self, at: WallTime, response: Response) {
-        let failure = match job_of(response) {
-            Ok(job) => return self.on_new_job(at, job),
-            Err(failure) => failure,
         };
-        if failure.is_withheld() {
-            // The run did not fail: whoever leads starts it.
-            return self.fail(StepError::of(&failure));
+        let Some(request) = request else { return job };
+        let (name, env) = (run.job_name(&self.base).into(), request.env.clone());
+        NewJob { name, request: Some(request.id.clone()), exposes_time: true, env, ..job }
+    }
+
+    pub(super) fn job_key(&self, run: &RunId) -> ObjectKey {
+        ObjectKey::new(self.base.key.namespace.clone(), run.job_name(&self.base))
+    }
+
+    pub(super) fn on_created(&mut self, run: RunId, response: Response) {
+        let failure = match (job_of(response), &run) {
+            (Ok(job), RunId::Scheduled(at)) => return self.on_new_job(*at, job),
+            (Ok(job), RunId::Manual(id) | RunId::Backfill(id, _)) => {
+                self.emit(
+                    EventType::Normal,
+                    "SuccessfulCreate",
+                    format!("Created job {} for request {id}", job.key.name),
+                );
+                self.record_requested(&run, &job);
+                return self.memory.writes.on_created(job, self.now);
+            }
+            // The run did not fail: the next leader starts it.
+            (Err(failure), _) if failure.is_withheld() => return self.fail(StepError::of(&failure)),
+            (Err(failure), _) => failure,
+        };
+        // Until a Job of that name is read, it may be the run's own: an earlier creation may have been applied late.
+        let is_unconfirmed = failure.may_have_created() || failure.is_already_exists();
+        match run {
+            RunId::Scheduled(at) if is_unconfirmed => _ = self.observe(at, Observation::Unconfirmed),
+            _ => self.memory.requests_confirmed &= !is_unconfirmed,
         }
+        match &run {
+            _ if failure.is_already_exists() => {
+                self.outcome.results.extend(run.request().is_none().then_some(RunResult::AlreadyExists));
+                self.todo.push_front(Task::GetExisting(run));
+            }
+            RunId::Scheduled(at) => self.on_create_failed(*at, &failure),
+            RunId::Manual(id) | RunId::Backfill(id, _) => {
+                let message = format!("Cannot create the Job for request {id}: {}", failure.message);
+                self.emit(EventType::Warning, "FailedCreate", message);
+                // Unless it may have a Job, the scheduled runs go on.
+                let error = StepError::of(&failure);
+                if is_unconfirmed { self.fail(error) } else { self.outcome.left_over = Some(error) }
+            }
+        }
+    }
+
+    fn on_create_failed(&mut self, at: WallTime, failure: &ApiFailure) {
         let words = &self.profile.words;
-        if failure.may_have_created() {
-            self.observe(at, Observation::Unconfirmed);
-        }
         if failure.namespace_terminating {
             if let Some(terminating) = words.namespace_terminating {
                 let (reason, message) = terminating(&self.base.key.namespace);
@@ -95,14 +127,8 @@ impl Reconcile<'_> {
             self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
             // The CronJob is about to be deleted, and the watch event of a write would trigger another attempt.
             self.writes_history = false;
-            let error = StepError { retry: Retry::NextDue, ..StepError::of(&failure) };
+            let error = StepError { retry: Retry::NextDue, ..StepError::of(failure) };
             return self.fail(error);
-        }
-        if failure.is_already_exists() {
-            self.note(RunResult::AlreadyExists);
-            // Until it is read, it may be the run's own: an earlier creation may have been applied late.
-            self.observe(at, Observation::Unconfirmed);
-            return self.todo.push_front(Task::GetExisting(at));
         }
         self.note(RunResult::Failed);
         let message = (words.failed_create)(&failure.message);
@@ -117,7 +143,7 @@ impl Reconcile<'_> {
         } else {
             self.emit(EventType::Warning, "FailedCreate", message);
         }
-        self.fail(StepError::of(&failure));
+        self.fail(StepError::of(failure));
     }
 
     fn on_new_job(&mut self, at: WallTime, job: Arc<Job>) {

@@ -5,11 +5,10 @@ use chrono::TimeDelta;
 use super::Reconcile;
 use super::outcomes::RFC_3339;
 use crate::model::{EventType, InvalidReason, Reason};
-use crate::reconcile::agenda::Agenda;
+use crate::plan::{Agenda, Hold, InvalidSchedule};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::Validity;
-use crate::reconcile::zones::zone_of;
 use crate::schedule::quote;
 
 /// A clock that has run ahead by no more than this is nobody's concern.
@@ -28,20 +27,18 @@ impl Reconcile<'_> {
         self.memory.runs.journal.confirm_ping(self.base.policy().ping);
         self.update_pause();
         self.report_problems();
-        let zone_first = self.profile.zone_before_suspend;
-        if zone_first && !self.zone_is_usable() {
-            return;
+        let invalid = self.plan.timetable().err();
+        let bad_zone =
+            invalid.filter(|it| matches!(it, InvalidSchedule::Zone { .. }) && self.profile.zone_before_suspend);
+        match bad_zone.map(Hold::Schedule).or(self.plan.hold()) {
+            Some(Hold::Suspended) => return self.hold(Reason::Suspended),
+            Some(Hold::Problem(_)) => return self.hold(Reason::InvalidAnnotation),
+            Some(Hold::Schedule(invalid)) => return self.report_invalid(invalid.clone()),
+            // The admission skips the runs of a pause one by one, and knows of one that is not stored yet.
+            Some(Hold::Deleting | Hold::Failures) | None => {}
         }
-        if self.base.spec.suspend {
-            return self.hold(Reason::Suspended);
-        }
-        if self.annotation_errors().next().is_some() {
-            return self.hold(Reason::InvalidAnnotation);
-        }
-        if !zone_first && !self.zone_is_usable() {
-            return;
-        }
-        let Some(timetable) = self.usable_timetable() else { return };
+        let Some(timetable) = self.timetable() else { return };
+        self.report_zone_in_schedule();
         self.report_status_ahead();
         self.report_taken_minutes(&timetable);
         match timetable.due() {
@@ -64,32 +61,27 @@ impl Reconcile<'_> {
         }
     }
 
-    fn zone_is_usable(&mut self) -> bool {
-        let Err(error) = zone_of(&self.base.spec, self.local) else { return true };
-        let error = error.to_string();
-        let zone = self.base.spec.time_zone.as_deref().unwrap_or_default();
-        let (reason, message) = (self.profile.words.bad_zone)(zone, &error);
-        self.emit(EventType::Warning, reason, message);
-        self.on_bad_input(InvalidReason::TimeZone, error);
-        false
+    /// Rules `bad-schedule-speaks` and `no-parser-panic`.
+    fn report_invalid(&mut self, invalid: InvalidSchedule) {
+        match invalid {
+            InvalidSchedule::Zone { name, source } => {
+                let (reason, message) = (self.profile.words.bad_zone)(&name, &source.to_string());
+                self.emit(EventType::Warning, reason, message);
+                self.on_bad_input(InvalidReason::TimeZone, source.to_string());
+            }
+            InvalidSchedule::Schedule { text, source } => {
+                self.report_zone_in_schedule();
+                let message = format!("unparseable schedule: {} : {source}", quote(&text));
+                self.emit(EventType::Warning, "UnparseableSchedule", message);
+                self.on_bad_input(InvalidReason::Schedule, source.to_string());
+            }
+        }
     }
 
-    /// Both controllers say what is wrong with a schedule (rule `bad-schedule-speaks`); what a parser could panic on is such an
-    /// error too (rule `no-parser-panic`).
-    fn usable_timetable(&mut self) -> Option<Agenda> {
+    fn report_zone_in_schedule(&mut self) {
         if self.base.spec.schedule.contains("TZ") {
             let message = (self.profile.words.unsupported_schedule)(&self.base.spec.schedule);
             self.emit(EventType::Warning, "UnsupportedSchedule", message);
-        }
-        match self.timetable() {
-            Ok(timetable) => Some(timetable),
-            Err(error) => {
-                let error = error.to_string();
-                let message = format!("unparseable schedule: {} : {error}", quote(&self.base.spec.schedule));
-                self.emit(EventType::Warning, "UnparseableSchedule", message);
-                self.on_bad_input(InvalidReason::Schedule, error);
-                None
-            }
         }
     }
 

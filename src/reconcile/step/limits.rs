@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::{SubsecRound, TimeDelta};
 
 use super::{Reconcile, Task, job_of};
-use crate::model::{Job, JobResult, Uid, unix_minutes};
+use crate::model::{Job, JobResult, StoredHistory, Uid, unix_minutes};
 use crate::plan::PREFIX;
 use crate::reconcile::call::StepError;
 use crate::reconcile::request::Response;
@@ -39,7 +39,7 @@ impl Reconcile<'_> {
                 Some(at) <= history.trimmed_through
                     || history.scheduled().any(|run| unix_minutes(run.at) == unix_minutes(at))
             }
-            None => self.open_requested().iter().all(|(_, _, name)| *name != *job.key.name),
+            None => self.requested_run(&job.key.name).is_none(),
         };
         job.deleting && has_outcome()
     }
@@ -62,6 +62,28 @@ impl Reconcile<'_> {
         }
         self.observe_deleted(job, JobResult::TimedOut);
         self.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
+    }
+
+    /// This actor has found no history, and has rebuilt what the Jobs show. Warns if that may have ended a pause.
+    pub(super) fn report_lost_pause(&mut self) {
+        let status = &self.base.status;
+        let may_have_failed = match self.base.history {
+            StoredHistory::Missing => {
+                status.last_schedule_time > status.last_successful_time && status.active.is_empty()
+            }
+            _ => true,
+        };
+        if self.base.policy().pause_after_failures.is_none() || !may_have_failed {
+            return;
+        }
+        self.update_pause();
+        if self.memory.runs.journal.change().paused.is_none() {
+            let message = format!(
+                "The run history is missing, copied or unreadable. If {PREFIX}pause-after-failures had paused this \
+                 CronJob, that pause has ended. Set spec.suspend to stop its runs"
+            );
+            self.warn("PauseStateLost", message, None);
+        }
     }
 
     /// Begins or ends the pause after failures.

@@ -5,7 +5,7 @@ use crate::model::{
     EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, RunRecord, RunResult, SkippedRuns,
     WallTime, unix_minutes,
 };
-use crate::plan::PREFIX;
+use crate::plan::{PREFIX, RunId};
 use crate::reconcile::ledger::{Observation, Transition};
 use crate::reconcile::request::Notice;
 use crate::schedule::{COUNTED, MissedCount};
@@ -114,25 +114,35 @@ impl Reconcile<'_> {
 
     /// Records that this reconcile deleted an active Job.
     pub(super) fn observe_deleted(&mut self, job: &Job, result: JobResult) {
-        let requested = self.open_requested().into_iter().find(|(_, _, name)| *name == *job.key.name);
-        let (request, at) = requested.map(|(id, at, _)| (id, at)).unzip();
-        if let Some(at) = at.or(job.scheduled_time) {
-            let deleted = || FinishedRun::new(at, result, job.creation_time, Some(self.now));
-            let run = FinishedRun { request, ..FinishedRun::of(at, job).unwrap_or_else(deleted) };
-            self.observe(at, Observation::Ended { run, is_news: true });
+        let scheduled = job.scheduled_time.map(|at| (RunId::Scheduled(at), at));
+        let Some((run, at)) = self.requested_run(&job.key.name).or(scheduled) else { return };
+        if let (RunId::Backfill(id, _), JobResult::Replaced, None) = (&run, result, job.finish) {
+            let (name, at) = (&job.key.name, at.format(RFC_3339));
+            let message =
+                format!("concurrencyPolicy Replace deleted Job {name} of request {id}; {at} is not run again");
+            self.warn("BackfillReplaced", message, None);
         }
+        self.end_run(&run, at, Some(job), Some(result));
+    }
+
+    /// Records the outcome of a run: that of its `job` if it has finished. `deleted_as`: this reconcile has deleted it.
+    pub(super) fn end_run(&mut self, id: &RunId, at: WallTime, job: Option<&Job>, deleted_as: Option<JobResult>) {
+        let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
+        let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
+        let run = job.and_then(|job| FinishedRun::of(at, job)).unwrap_or_else(unfinished);
+        let run = FinishedRun { request: id.request().cloned(), ..run };
+        self.observe(at, Observation::Ended { run, is_news: true });
     }
 
     /// Records that the Job of a run is gone. If the watch showed it finish, that counts (rule `deleted-job-counts`).
     /// Returns whether it did.
     pub(super) fn observe_gone(&mut self, at: WallTime) -> bool {
-        let last = self.cache.last_state(&self.job_key(at)).filter(|job| self.controls(job));
+        let last = self.cache.last_state(&self.job_key(&RunId::Scheduled(at))).filter(|job| self.controls(job));
         if let Some((job, finish)) = last.as_ref().and_then(|job| Some((job, job.finish?))) {
             self.note_finished(job, finish);
             return true;
         }
-        let run = FinishedRun::new(at, JobResult::Unknown, last.and_then(|job| job.creation_time), None);
-        self.observe(at, Observation::Ended { run, is_news: true });
+        self.end_run(&RunId::Scheduled(at), at, last.as_deref(), None);
         false
     }
 
@@ -145,7 +155,9 @@ impl Reconcile<'_> {
         }
         // The built-in controller may have removed both the Job and its entry before this actor saw either.
         let last = self.status.last_schedule_time.filter(|_| self.beside_built_in);
-        if let Some(job) = last.and_then(|at| self.cache.last_state(&self.job_key(at))).filter(|job| self.controls(job))
+        if let Some(job) = last
+            .and_then(|at| self.cache.last_state(&self.job_key(&RunId::Scheduled(at))))
+            .filter(|job| self.controls(job))
         {
             self.observe_end(&job);
         }
@@ -153,10 +165,9 @@ impl Reconcile<'_> {
 
     /// The scheduled time in the name of an active Job. The name has only the minute; the ledger may know the second.
     pub(super) fn scheduled_time(&self, entry: &ObjectReference) -> Option<WallTime> {
-        let minutes: u32 = entry.name.strip_prefix(&*self.base.key.name)?.strip_prefix('-')?.parse().ok()?;
+        let minute = RunId::minute_in(&self.base, &entry.name)?;
         let mut known = self.memory.runs.active().chain(self.status.last_schedule_time);
-        let at = known.find(|at| unix_minutes(*at) == i64::from(minutes));
-        let at = at.or(WallTime::from_timestamp(i64::from(minutes) * 60, 0));
-        at.filter(|_| at <= self.status.last_schedule_time)
+        let at = known.find(|at| unix_minutes(*at) == unix_minutes(minute)).unwrap_or(minute);
+        Some(at).filter(|at| Some(*at) <= self.status.last_schedule_time)
     }
 }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use super::{Reconcile, Task, cronjob_of};
 use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, StoredHistory};
-use crate::plan::CronJobObject;
+use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
-use crate::reconcile::edits::fingerprint;
 use crate::reconcile::request::{Request, Response};
 
 impl Reconcile<'_> {
@@ -18,7 +17,9 @@ impl Reconcile<'_> {
         if self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some()) {
             self.memory.runs.journal.set_cutoff(cutoff);
         }
-        if !self.requests_are_stored() {
+        // The commands know of a pause only from the stored history.
+        let is_pause_stored = self.memory.runs.journal.history().paused == self.base.history.get().paused;
+        if !self.requests_are_stored() || !is_pause_stored {
             self.memory.runs.journal.change();
         }
         let runs = &self.memory.runs;
@@ -80,8 +81,10 @@ impl Reconcile<'_> {
         if !self.writes_history || self.base.deleting || self.base.history == StoredHistory::Newer {
             return None;
         }
-        let next =
-            self.valid_timetable().filter(|_| !self.base.spec.suspend).and_then(|timetable| timetable.next_run());
+        let next = self
+            .valid_timetable()
+            .filter(|_| !self.base.spec.suspend)
+            .and_then(|timetable| timetable.next_run(&mut self.budget));
         self.memory.runs.journal.snapshot(next, self.beside_built_in)
     }
 
@@ -95,7 +98,8 @@ impl Reconcile<'_> {
                 None,
             );
         }
-        self.base = self.memory.on_written(&self.base, cronjob, self.now);
+        let newer = self.memory.on_written(&self.base, cronjob, self.now);
+        self.replan(newer);
     }
 
     fn on_patch_failed(&mut self, failure: &ApiFailure) {

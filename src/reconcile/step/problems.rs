@@ -7,13 +7,14 @@ use rustc_hash::FxBuildHasher;
 
 use super::Reconcile;
 use crate::model::Adoption;
-use crate::plan::PREFIX;
+use crate::plan::{PREFIX, ProblemKind};
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
 use crate::reconcile::request::Validity;
 
 /// Events expire after an hour, so a problem that lasts is reported again.
 const REPEAT: TimeDelta = TimeDelta::minutes(50);
+const MOST_WARNINGS: usize = 5;
 
 impl Reconcile<'_> {
     pub(super) fn is_ours(&self) -> bool {
@@ -52,10 +53,19 @@ impl Reconcile<'_> {
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
         let errors = self
-            .annotation_errors()
+            .plan
+            .errors()
             .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
-        let mut problems: Vec<_> =
-            errors.chain(policy.warnings.iter().map(|text| ("IgnoredAnnotation", text.to_string()))).collect();
+        let warnings = self.plan.warnings().take(MOST_WARNINGS).map(|warning| {
+            let reason = match warning.kind {
+                ProblemKind::Doubtful => "AmbiguousAnnotation",
+                ProblemKind::IncompleteCalendar(_) => "IncompleteCalendar",
+                ProblemKind::EndingCalendar(_) => "CalendarEnds",
+                _ => "IgnoredAnnotation",
+            };
+            (reason, warning.to_string())
+        });
+        let mut problems: Vec<_> = errors.chain(warnings).collect();
         if history.paused.is_some() {
             let message = format!(
                 "Paused by {PREFIX}pause-after-failures. To resume, set the annotation {PREFIX}resume to a new value"
@@ -77,18 +87,5 @@ impl Reconcile<'_> {
             |id| Some(("RequestWaiting", format!("{PREFIX}run.{id} has not started: {}", obstacle.as_ref()?)));
         problems.extend(waiting.filter_map(|request| message(&request.id)));
         problems
-    }
-
-    /// What holds all runs.
-    pub(super) fn annotation_errors(&self) -> impl Iterator<Item = String> {
-        let calendar = match (&self.base.policy().calendar, &self.calendar) {
-            (None, _) => None,
-            (Some(name), Some(calendar)) if calendar.key.name == *name => {
-                calendar.exclusions.as_ref().err().map(ToString::to_string)
-            }
-            // A GET has shown the annotation before the watch did.
-            (Some(_), _) => Some("the calendar is not loaded yet".to_owned()),
-        };
-        self.base.policy().errors.iter().map(ToString::to_string).chain(calendar)
     }
 }

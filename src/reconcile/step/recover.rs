@@ -7,8 +7,7 @@ use chrono::TimeDelta;
 
 use super::{Reconcile, cronjob_of};
 use crate::model::{Policy, Reason, WallTime, unix_minutes};
-use crate::plan::{CronJobObject, stable_hash};
-use crate::reconcile::agenda::Agenda;
+use crate::plan::{Agenda, Budget, CronJobObject, stable_hash};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Failover, Request, Response};
@@ -61,7 +60,10 @@ impl Reconcile<'_> {
         let newest = |until| self.timetable_until(until)?.newest();
         let minute_before = |at: &WallTime| WallTime::from_timestamp(unix_minutes(*at).saturating_mul(60) - 1, 0);
         let recent = std::iter::successors(newest(until), |at| newest(minute_before(at)?)).take(RECENT_LOOKUPS);
-        recent.chain(first).chain(self.timetable_until(until).and_then(|timetable| timetable.oldest_owed())).collect()
+        recent
+            .chain(first)
+            .chain(self.timetable_until(until).and_then(|timetable| timetable.oldest_owed(&mut Budget::full())))
+            .collect()
     }
 
     fn first_unrecorded(&self, until: WallTime) -> Option<WallTime> {
@@ -104,8 +106,14 @@ impl Reconcile<'_> {
         false
     }
 
-    /// Continues with this copy of the CronJob: its status times, its stored history and its schedule.
     pub(super) fn set_base(&mut self, base: Arc<CronJobObject>) {
+        self.replan(base);
+        self.load_base();
+    }
+
+    /// Takes in the status times, the stored history and the schedule of `base`.
+    pub(super) fn load_base(&mut self) {
+        let base = self.base.clone();
         if self.memory.runs.journal.is_contested(&base.history, self.now) {
             self.on_history_rejected("another client, such as an operator, keeps removing or replacing it");
         }
@@ -120,6 +128,6 @@ impl Reconcile<'_> {
         schedule.follow(&base, self.edit.as_deref(), self.local, self.now);
         self.status.last_schedule_time = base.status.last_schedule_time;
         self.status.last_successful_time = base.status.last_successful_time;
-        self.base = base;
+        self.keep_jitter();
     }
 }

@@ -8,90 +8,92 @@ use std::sync::Arc;
 use chrono::SubsecRound;
 
 use super::{Reconcile, Task, cronjob_of, job_of};
-use crate::model::{
-    EventType, FinishedRun, Job, JobResult, NewJob, ObjectKey, Policy, Progress, StoredHistory, WallTime,
-};
-use crate::plan::{PREFIX, RunRequest, requested_job_name};
+use crate::model::{Job, Policy, Progress, StoredHistory, WallTime};
+use crate::plan::{Budget, PREFIX, Rejection, RunId, RunRequest};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::{Request, Response};
+use crate::reconcile::request::Response;
 
 /// The runs of one backfill that may be active at once.
 const MOST_ACTIVE: usize = 10;
 
-/// The next run of a request.
-#[derive(Clone, Debug)]
-pub(super) struct RequestedRun {
-    request: RunRequest,
-    /// `None` for a manual run.
-    at: Option<WallTime>,
-    is_last: bool,
-    pub(super) key: ObjectKey,
-}
-
 impl Reconcile<'_> {
     /// Lists the unfinished Jobs of requests as active, and plans lookups for those that may exist unrecorded.
     pub(super) fn recover_requests(&mut self) {
-        for (_, _, name) in self.open_requested() {
-            let job = self.children.iter().find(|job| *job.key.name == name && job.finish.is_none() && !job.deleting);
-            if let Some(job) = job.filter(|job| !self.is_active(&job.uid)).cloned() {
+        for (run, _) in self.open_requested() {
+            let job = self.child_of(&run).filter(|job| job.finish.is_none() && !job.deleting);
+            if let Some(job) = job.filter(|job| !self.is_active(&job.uid)) {
                 self.list(&job);
             }
         }
-        for run in self.next_requested() {
-            match self.children.iter().find(|job| job.key == run.key).cloned() {
-                Some(job) => self.on_requested_job(&run, &job),
-                None if !self.memory.requests_confirmed => self.todo.push_back(Task::LookupRequested(Box::new(run))),
+        self.requested = self.next_requested().into();
+        for run in self.requested.clone() {
+            match self.child_of(&run) {
+                Some(job) => self.record_requested(&run, &job),
+                None if !self.memory.requests_confirmed => self.todo.push_back(Task::Lookup(run)),
                 None => {}
             }
         }
     }
 
-    pub(super) fn on_requested_lookup(&mut self, run: &RequestedRun, response: Response) {
+    pub(super) fn on_requested_lookup(&mut self, run: &RunId, response: Response) {
         match job_of(response) {
             Ok(job) if self.controls(&job) => {
-                self.on_requested_job(run, &job);
+                self.record_requested(run, &job);
                 self.children.push(job.clone());
                 self.memory.writes.on_created(job, self.now);
             }
-            Ok(job) => self.reject(&run.request, &format!("Job {} belongs to another owner", job.key.name)),
+            Ok(job) => self.reject(run, &format!("Job {} belongs to another owner", job.key.name)),
             Err(failure) if failure.is_not_found() => {}
-            Err(failure) if failure.is_unreadable() => self.reject(&run.request, &failure.message),
+            Err(failure) if failure.is_unreadable() => self.reject(run, &failure.message),
             Err(failure) => self.fail(StepError::of(&failure)),
         }
     }
 
-    fn on_requested_job(&mut self, run: &RequestedRun, job: &Job) {
-        let at = run.at.or(job.creation_time).unwrap_or(self.now.trunc_subsecs(0));
-        self.observe(at, Observation::RequestStarted { request: run.request.clone(), is_last: run.is_last });
+    /// The requested run has its Job.
+    pub(super) fn record_requested(&mut self, run: &RunId, job: &Job) {
+        let Some(request) = self.request_of(run).cloned() else { return };
+        let at = run.time().or(job.creation_time).unwrap_or(self.now.trunc_subsecs(0));
+        let backfill = request.range.zip(self.plan.timetable().ok());
+        let is_last =
+            backfill.is_none_or(|(range, it)| it.next_backfill(range, Some(at), &mut self.budget) == Ok(None));
+        self.observe(at, Observation::RequestStarted { request, is_last });
         if job.finish.is_none() && !self.is_active(&job.uid) {
             self.list(job);
         }
     }
 
-    /// The requested runs without an outcome: request id, scheduled time and Job name.
-    pub(super) fn open_requested(&self) -> Vec<(Arc<str>, WallTime, String)> {
-        let name = |progress: &Progress, at| {
-            requested_job_name(&self.base.key.name, &progress.id, progress.is_backfill.then_some(at))
-        };
-        let requests = self.memory.runs.journal.history().requests.iter();
-        requests
-            .flat_map(|progress| progress.active.iter().map(move |at| (progress.id.clone(), *at, name(progress, *at))))
-            .collect()
+    pub(super) fn request_of(&self, run: &RunId) -> Option<&RunRequest> {
+        self.base.policy().requests.iter().find(|request| Some(&request.id) == run.request())
+    }
+
+    fn progress_of(&self, run: &RunId) -> Option<&Progress> {
+        self.memory.runs.journal.history().progress(run.request()?)
+    }
+
+    fn child_of(&self, run: &RunId) -> Option<Arc<Job>> {
+        let names = run.names(&self.base);
+        self.children.iter().find(|job| names.iter().any(|name| **name == *job.key.name)).cloned()
+    }
+
+    fn open_requested(&self) -> Vec<(RunId, WallTime)> {
+        RunId::open_in(self.memory.runs.journal.history()).collect()
+    }
+
+    /// The requested run without an outcome whose Job has this name.
+    pub(super) fn requested_run(&self, job: &str) -> Option<(RunId, WallTime)> {
+        RunId::open_in(self.memory.runs.journal.history())
+            .find(|(run, _)| run.names(&self.base).iter().any(|it| it == job))
     }
 
     /// Records the requested runs whose Jobs have finished or are gone.
     pub(super) fn end_requested(&mut self) {
-        for (id, at, name) in self.open_requested() {
-            if self.active.iter().any(|entry| *entry.name == name) {
-                continue;
+        for (run, at) in self.open_requested() {
+            let names = run.names(&self.base);
+            if self.active.iter().all(|entry| names.iter().all(|name| **name != *entry.name)) {
+                let job = self.child_of(&run).or_else(|| self.cache.last_state(&self.job_key(&run)));
+                self.end_run(&run, at, job.as_deref(), None);
             }
-            let key = ObjectKey::new(self.base.key.namespace.clone(), name);
-            let job = self.children.iter().find(|job| job.key == key).cloned().or_else(|| self.cache.last_state(&key));
-            let unknown = FinishedRun::new(at, JobResult::Unknown, None, None);
-            let run =
-                FinishedRun { request: Some(id), ..job.and_then(|job| FinishedRun::of(at, &job)).unwrap_or(unknown) };
-            self.observe(at, Observation::Ended { run, is_news: true });
         }
     }
 
@@ -108,33 +110,46 @@ impl Reconcile<'_> {
 
     /// Plans the start of one requested run. Manual runs go before the scheduled run, and backfills after it.
     pub(super) fn admit_requested(&mut self) {
-        let runs = self.next_requested();
+        let mut runs = std::mem::take(&mut self.requested).into_vec();
         // The lookups, if any, have succeeded.
         self.memory.requests_confirmed = !runs.is_empty();
+        runs.retain(|run| self.progress_of(run).is_none_or(|progress| !progress.done));
         if runs.is_empty() || !self.requests_are_stored() || !self.can_store_requests() {
             return;
         }
         let (is_due, replaces) = (self.pending_run().is_some(), self.base.spec.policy == Policy::Replace);
-        let history = self.memory.runs.journal.history();
-        let may_start = |run: &RequestedRun| {
-            let must_wait = match run.at {
+        let may_start = |run: &RunId| {
+            let must_wait = match run.time() {
                 None => replaces && is_due,
                 Some(_) => is_due || replaces && !self.active.is_empty(),
             };
-            history.progress(&run.request.id).is_none_or(|progress| progress.active.len() < MOST_ACTIVE)
-                && (run.request.force || !must_wait && self.at_capacity().is_none())
+            self.progress_of(run).is_none_or(|progress| progress.active.len() < MOST_ACTIVE)
+                && (self.is_forced(run) || !must_wait && self.at_capacity().is_none())
         };
-        if let Some(run) = runs.into_iter().filter(may_start).min_by_key(|run| run.at) {
-            self.todo.push_front(Task::ConfirmRequest(Box::new(run)));
+        let Some(run) = runs.into_iter().filter(may_start).min_by_key(RunId::time) else { return };
+        // An edit of the schedule or the calendar can add times to a backfill under way.
+        match self.check_backfill(&run, &mut Budget::full()) {
+            Ok(()) => self.todo.push_front(Task::ConfirmRequest(run)),
+            Err(why) => self.reject(&run, &why.to_string()),
         }
     }
 
+    fn is_forced(&self, run: &RunId) -> bool {
+        self.request_of(run).is_some_and(|request| request.force)
+    }
+
+    fn check_backfill(&self, run: &RunId, budget: &mut Budget) -> Result<(), Rejection> {
+        let backfill = self.request_of(run).and_then(|request| request.range).zip(self.plan.timetable().ok());
+        let through = self.progress_of(run).and_then(|progress| progress.through);
+        backfill.map_or(Ok(()), |(range, timetable)| timetable.backfill_times(range, through, budget).map(drop))
+    }
+
     /// A stale cache could show a request as open whose Job has come and gone, so the CronJob was read first.
-    pub(super) fn on_request_confirmed(&mut self, run: Box<RequestedRun>, response: Response) {
+    pub(super) fn on_request_confirmed(&mut self, run: RunId, response: Response) {
         match cronjob_of(response) {
             Ok(live) if live.resource_version == self.base.resource_version => {
-                let force = run.request.force;
-                self.todo.push_front(Task::CreateRequested(run));
+                let force = self.is_forced(&run);
+                self.todo.push_front(Task::Create(run));
                 if !force {
                     self.replace_active();
                 }
@@ -145,85 +160,70 @@ impl Reconcile<'_> {
         }
     }
 
-    pub(super) fn create_requested(&self, run: &RequestedRun) -> Request {
-        let (name, request) = ((&*run.key.name).into(), Some(run.request.id.clone()));
-        Request::CreateJob(Box::new(NewJob {
-            name,
-            request,
-            exposes_time: true,
-            env: run.request.env.clone(),
-            ..self.new_job(run.at.unwrap_or(self.now))
-        }))
-    }
-
-    pub(super) fn on_requested_created(&mut self, run: &RequestedRun, response: Response) {
-        let failure = match job_of(response) {
-            Ok(job) => {
-                let message = format!("Created job {} for request {}", job.key.name, run.request.id);
-                self.emit(EventType::Normal, "SuccessfulCreate", message);
-                self.on_requested_job(run, &job);
-                return self.memory.writes.on_created(job, self.now);
-            }
-            Err(failure) => failure,
-        };
-        if !failure.is_withheld() && !failure.is_already_exists() {
-            let message = format!("Cannot create the Job for request {}: {}", run.request.id, failure.message);
-            self.emit(EventType::Warning, "FailedCreate", message);
-        }
-        if failure.may_have_created() || failure.is_already_exists() {
-            self.memory.requests_confirmed = false;
-            return self.fail(StepError::of(&failure));
-        }
-        // The scheduled runs go on.
-        self.outcome.left_over = Some(StepError::of(&failure));
-    }
-
-    /// The next run of each open request. Requests that cannot be carried out are closed.
-    fn next_requested(&mut self) -> Vec<RequestedRun> {
+    /// The next run of each open request, as far as the budget lasts. The others get their turn as these end.
+    fn next_requested(&mut self) -> Vec<RunId> {
         let (base, mut runs) = (self.base.clone(), Vec::new());
         let requests = &base.policy().requests;
         self.memory.runs.journal.forget_requests(|id| requests.iter().any(|request| *request.id == *id));
-        if base.deleting || !self.writes_history || self.annotation_errors().next().is_some() {
+        if base.deleting || !self.writes_history || self.plan.errors().next().is_some() {
             return runs;
         }
-        for request in requests {
-            match self.next_of(request) {
-                Ok(run) => runs.extend(run),
-                Err(why) => self.reject(request, &why),
-            }
-        }
+        runs.extend(requests.iter().filter_map(|request| self.next_of(request)));
+        // A new backfill is rejected at once, even if it has to wait.
+        runs.retain(|run| {
+            self.progress_of(run).is_some()
+                || self.with_budget(run, |it, budget| it.check_backfill(run, budget)).is_ok()
+        });
+        runs.retain(|run| run.time() <= Some(self.now));
         runs
     }
 
-    fn next_of(&self, request: &RunRequest) -> Result<Option<RequestedRun>, String> {
-        let journal = &self.memory.runs.journal;
+    /// Closes the request if it cannot be carried out.
+    fn next_of(&mut self, request: &RunRequest) -> Option<RunId> {
+        let (journal, id) = (&self.memory.runs.journal, RunId::Manual(request.id.clone()));
         let progress = journal.history().progress(&request.id);
-        if progress.is_some_and(|progress| progress.done) {
-            return Ok(None);
-        }
-        if !journal.is_stored() && matches!(self.base.history, StoredHistory::Copied | StoredHistory::Corrupt(_)) {
-            return Err("the history annotation was copied or is unreadable, so it may have run already".to_owned());
-        }
-        let run = |at, is_last| {
-            let name = requested_job_name(&self.base.key.name, &request.id, at);
-            Some(RequestedRun {
-                request: request.clone(),
-                at,
-                is_last,
-                key: ObjectKey::new(self.base.key.namespace.clone(), name),
-            })
+        let is_lost =
+            !journal.is_stored() && matches!(self.base.history, StoredHistory::Copied | StoredHistory::Corrupt(_));
+        let why = match (request.range, progress) {
+            (_, Some(Progress { done: true, .. })) => return None,
+            _ if is_lost => "the history annotation was copied or is unreadable, so it may have run already".to_owned(),
+            (None, None) => return Some(id),
+            (None, Some(_)) => "it began as a backfill".to_owned(),
+            (Some(range), _) => {
+                let (through, timetable) = (progress.and_then(|it| it.through), self.plan.timetable().ok()?.clone());
+                match self.with_budget(&id, |_, budget| timetable.next_backfill(range, through, budget)).ok()?? {
+                    Some(at) => return Some(RunId::Backfill(request.id.clone(), at)),
+                    None if through.is_none() => Rejection::Empty.to_string(),
+                    None => {
+                        self.observe(self.now, Observation::RequestClosed(request.clone()));
+                        return None;
+                    }
+                }
+            }
         };
-        let Some(range) = request.range else {
-            return if progress.is_none() { Ok(run(None, true)) } else { Err("it began as a backfill".to_owned()) };
-        };
-        let Some(agenda) = self.valid_timetable() else { return Ok(None) };
-        let (first, is_last) = agenda.next_backfill(range, progress.and_then(|progress| progress.through), self.now)?;
-        Ok(run(Some(first), is_last).filter(|_| first <= self.now))
+        self.reject(&id, &why);
+        None
     }
 
-    fn reject(&mut self, request: &RunRequest, why: &str) {
-        self.observe(self.now, Observation::RequestRejected(request.clone()));
+    /// Searches for the request of `run`, and rejects it on an error. `Ok(None)`: other searches have used up the budget.
+    fn with_budget<T>(
+        &mut self,
+        run: &RunId,
+        search: impl FnOnce(&Self, &mut Budget) -> Result<T, Rejection>,
+    ) -> Result<Option<T>, Rejection> {
+        let mut budget = self.budget.clone();
+        let result = search(self, &mut budget);
+        let was_full = std::mem::replace(&mut self.budget, budget) == Budget::full();
+        match result {
+            Err(Rejection::TooCostly) if !was_full => Ok(None),
+            result => result.map(Some).inspect_err(|why| self.reject(run, &why.to_string())),
+        }
+    }
+
+    fn reject(&mut self, run: &RunId, why: &str) {
+        let Some(request) = self.request_of(run).cloned() else { return };
         let message = format!("{PREFIX}run.{} is not carried out: {why}. Use a new id to request it again", request.id);
+        self.observe(self.now, Observation::RequestClosed(request));
         self.warn("RequestRejected", message, None);
     }
 }

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use super::Reconcile;
 use crate::model::{Cause, Policy, Reason, SkippedRuns, WallTime, job_name, unix_minutes};
-use crate::plan::MissedRuns;
-use crate::reconcile::agenda::Agenda;
+use crate::plan::{Agenda, MissedRuns};
 use crate::reconcile::ledger::Observation;
 
 /// The number of scheduled times that one reconcile examines. The rest of a longer outage joins the last range.
@@ -72,7 +71,7 @@ impl Reconcile<'_> {
     pub(super) fn unskip(&mut self, at: WallTime) {
         let Some(range) = self.memory.runs.journal.history().skipped_at(at) else { return };
         let mut times = vec![range.first];
-        if let Ok(timetable) = self.timetable() {
+        if let Some(timetable) = self.timetable() {
             times.extend(timetable.times_after(range.first).take(EXAMINED).take_while(|time| *time <= range.last));
         }
         let part = |times: &[WallTime]| {
@@ -91,8 +90,7 @@ impl Reconcile<'_> {
 
     /// Skips up to this scheduled time are recorded.
     pub(super) fn skipped_through(&self) -> Option<WallTime> {
-        let history = self.memory.runs.journal.history();
-        history.skipped().map(|runs| runs.last).max().max(history.trimmed_through.filter(|at| *at <= self.now))
+        self.memory.runs.journal.history().skipped_through(self.now)
     }
 
     fn started_minutes(&self) -> BTreeSet<i64> {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::Reconcile;
-use super::requested::RequestedRun;
 use crate::model::{History, Job, ObjectReference, WallTime};
+use crate::plan::RunId;
 use crate::reconcile::profile::Stage;
 use crate::reconcile::request::{Failover, Request, Response};
 
@@ -30,27 +30,23 @@ pub(super) enum Task {
     /// Check an entry of `active` that is no child.
     Reference(Box<ObjectReference>),
     /// Look up the Job of an unconfirmed run.
-    Lookup(WallTime),
-    /// Look up the Job that a request may have without a record.
-    LookupRequested(Box<RequestedRun>),
+    Lookup(RunId),
     /// Enforce `max-duration`.
     FindOverdue,
     CheckOverdue(Arc<Job>),
     DeleteOverdue(Arc<Job>),
     /// Decide whether a requested run starts.
     Requests,
-    ConfirmRequest(Box<RequestedRun>),
-    CreateRequested(Box<RequestedRun>),
+    ConfirmRequest(RunId),
     /// Decide whether a scheduled run starts.
     Gates,
     /// Fetch an active Job that the due run replaces.
     Replace(Box<ObjectReference>),
     /// Delete it.
     DeleteReplaced(Arc<Job>),
-    /// Start the run of this instant.
-    Create(WallTime),
+    Create(RunId),
     /// Fetch the Job that has its name already.
-    GetExisting(WallTime),
+    GetExisting(RunId),
     /// Delete the Job that came back without our owner reference.
     Disown(Arc<Job>),
     /// Decide what to write.
@@ -62,7 +58,7 @@ pub(super) enum Task {
 impl Reconcile<'_> {
     /// Whether a child is, or has the name of, the run of `at`.
     fn shows_run(&self, at: WallTime) -> bool {
-        let key = self.job_key(at);
+        let key = self.job_key(&RunId::Scheduled(at));
         self.children.iter().any(|job| job.key == key || self.run_of(job) == Some(at))
     }
 
@@ -76,14 +72,12 @@ impl Reconcile<'_> {
             Task::Child { job, finished, unknown } => return self.look_at_child(job, *finished, *unknown),
             Task::Forgotten(job) | Task::CheckOverdue(job) => return Some(Request::GetJob { key: job.key.clone() }),
             Task::Reference(reference) => return self.check_reference(reference),
-            Task::LookupRequested(run) => return Some(Request::GetJob { key: run.key.clone() }),
             Task::FindOverdue => self.find_overdue(),
             Task::Requests => {
                 self.end_requested();
                 self.admit_requested();
             }
             Task::ConfirmRequest(_) => return Some(Request::GetCronJob { key: self.base.key.clone() }),
-            Task::CreateRequested(run) => return Some(self.create_requested(run)),
             Task::Gates => self.pass_gates(),
             Task::DeleteOld(_) if !self.portion.take_one() => {}
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::DeleteOverdue(job) | Task::Disown(job) => {
@@ -91,12 +85,12 @@ impl Reconcile<'_> {
                 return Some(Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone(), foreground });
             }
             Task::Replace(reference) => return Some(Request::GetJob { key: self.key_of(reference) }),
-            Task::Create(at) => return Some(Request::CreateJob(Box::new(self.new_job(*at)))),
+            Task::Create(run) => return Some(Request::CreateJob(Box::new(self.new_job(run)))),
             // An earlier answer settled it.
-            Task::Lookup(at) if !self.memory.runs.needs_lookup(*at) => {}
+            Task::Lookup(RunId::Scheduled(at)) if !self.memory.runs.needs_lookup(*at) => {}
             // The cache shows it, and it was looked at as a child.
-            Task::Lookup(at) if self.shows_run(*at) => self.on_found(*at),
-            Task::Lookup(at) | Task::GetExisting(at) => return Some(Request::GetJob { key: self.job_key(*at) }),
+            Task::Lookup(RunId::Scheduled(at)) if self.shows_run(*at) => self.on_found(*at),
+            Task::Lookup(run) | Task::GetExisting(run) => return Some(Request::GetJob { key: self.job_key(run) }),
             Task::Write => self.plan_writes(),
             Task::WriteStatus(history) => return Some(self.write_status(history.clone())),
             Task::WriteHistory => return self.write_history(),
@@ -118,15 +112,14 @@ impl Reconcile<'_> {
             Task::Reference(reference) => self.on_referenced_job(&reference, response),
             Task::Replace(reference) => self.on_replaced_job(&reference, response),
             Task::DeleteReplaced(job) => self.on_replaced_deleted(&job, response),
-            Task::Create(at) => self.on_created(at, response),
-            Task::Lookup(at) => self.on_lookup(at, response),
-            Task::GetExisting(at) => self.on_existing(at, response),
+            Task::Create(run) => self.on_created(run, response),
+            Task::Lookup(RunId::Scheduled(at)) => self.on_lookup(at, response),
+            Task::GetExisting(RunId::Scheduled(at)) => self.on_existing(at, response),
+            Task::Lookup(run) | Task::GetExisting(run) => self.on_requested_lookup(&run, response),
             Task::Disown(_) => self.on_disowned(),
             Task::WriteStatus(history) => self.on_status_written(history.is_some(), response),
             Task::WriteHistory => self.on_history_written(response),
-            Task::LookupRequested(run) => self.on_requested_lookup(&run, response),
             Task::ConfirmRequest(run) => self.on_request_confirmed(run, response),
-            Task::CreateRequested(run) => self.on_requested_created(&run, response),
             Task::CheckOverdue(job) => self.on_overdue_checked(&job.uid, response),
             Task::DeleteOverdue(job) => self.on_overdue_deleted(&job, response),
             Task::Prepare | Task::FindOverdue | Task::Requests | Task::Stage(_) | Task::Gates | Task::Write => {}

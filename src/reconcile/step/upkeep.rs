@@ -86,7 +86,7 @@ impl Reconcile<'_> {
         if self.base.deleting || self.base.spec.suspend {
             return None;
         }
-        self.timetable().ok()?.first_due()
+        self.timetable()?.first_due()
     }
 
     /// Jobs without the time that orders history are the newest; ties are settled by name.

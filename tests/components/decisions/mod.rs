@@ -1,5 +1,4 @@
-//! Steps against a model of the server: cut at every gap, and on inputs that nobody would write.
+//! The public `Step` on arbitrary objects and responses.
 
-mod cuts;
 mod model;
 mod properties;

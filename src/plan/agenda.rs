@@ -1,23 +1,23 @@
-//! The runs of one CronJob as of one time: which are pending, which one starts, and when the next is due. The
-//! controller, shadow mode and the commands all use it.
+//! The scheduled runs of one CronJob as of one time: which are pending, which one starts, and when the next is due.
 //!
 //! Jitter shifts the clock and not the runs: a run keeps its scheduled time, and becomes pending at its start time.
 
-use std::collections::VecDeque;
+mod requests;
+mod search;
+
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::zones::{times_of, zone_of};
+pub(crate) use self::requests::Rejection;
+pub(crate) use self::search::Budget;
+use super::{CronJobObject, Exclusions, Jitter, MissedRuns, RunPolicy, Times};
 use crate::model::{CronJob, Cutoff, Reason, WallTime, unix_minutes};
-use crate::plan::{CronJobObject, Exclusions, MissedRuns, Moment, RunPolicy, Times};
-use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, ParseError, Zone};
+use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, Zone};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 /// How late a run may start under `missed-runs: skip` without a starting deadline. It covers a failover.
 const ON_TIME_S: i64 = 60;
-/// The number of consecutive exclusions after which the search for a run gives up.
-const MOST_EXCLUSIONS: usize = 1000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Agenda {
@@ -34,46 +34,83 @@ pub(crate) struct Agenda {
     kept: Option<WallTime>,
     policy: Option<Arc<RunPolicy>>,
     calendar: Option<Arc<Exclusions>>,
+    /// The jitter before its last edit, and the time of that edit.
+    former_jitter: Option<Box<(Jitter, WallTime)>>,
     now: WallTime,
     /// The runs scheduled up to this time have reached their start time.
     horizon: WallTime,
+    /// Runs scheduled up to this time are past their deadline. `None`: there is no deadline.
+    window: Option<WallTime>,
 }
 
 impl Agenda {
-    /// The agenda of `cronjob` with its policy, as its status shows it.
-    pub(crate) fn of(cronjob: &CronJobObject, local: Zone, now: WallTime) -> Result<Self, ParseError> {
-        let mut agenda = Self::without_policy(times_of(cronjob, local)?, cronjob, local, now);
-        agenda.policy.clone_from(&cronjob.policy);
-        agenda.deadline_s = agenda.deadline_s.or((agenda.missed_runs() == MissedRuns::Skip).then_some(ON_TIME_S));
-        agenda.horizon = agenda.scheduled_by(now);
-        Ok(agenda)
-    }
-
-    /// Like [`Self::of`], if the CronJob can start runs.
-    pub(crate) fn runnable(
+    pub(super) fn of(
+        times: Times,
         cronjob: &CronJobObject,
+        calendar: Option<Arc<Exclusions>>,
         local: Zone,
-        cutoff: Option<Cutoff>,
         now: WallTime,
-    ) -> Option<Self> {
-        zone_of(&cronjob.spec, local).ok().filter(|_| !cronjob.spec.suspend && !cronjob.deleting)?;
-        Some(Self::of(cronjob, local, now).ok()?.with_cutoff(cutoff))
+    ) -> Self {
+        let mut agenda =
+            Self { policy: cronjob.policy.clone(), calendar, ..Self::without_policy(times, cronjob, local, now) };
+        agenda.deadline_s = agenda.deadline_s.or((agenda.missed_runs() == MissedRuns::Skip).then_some(ON_TIME_S));
+        agenda.set_bounds();
+        agenda
     }
 
-    pub(super) fn without_policy(times: Times, cronjob: &CronJob, local: Zone, now: WallTime) -> Self {
+    pub(crate) fn without_policy(times: Times, cronjob: &CronJob, local: Zone, now: WallTime) -> Self {
         Self::new(times, cronjob.creation_time, cronjob.spec.starting_deadline_s, local, now)
             .after_run(cronjob.status.last_schedule_time)
     }
 
-    pub(super) fn new(
+    pub(crate) fn new(
         times: Times,
         created: Option<WallTime>,
         deadline_s: Option<i64>,
         local: Zone,
         now: WallTime,
     ) -> Self {
-        let (last_run, floor, kept, policy, calendar) = Default::default();
-        Self { times, local, last_run, created, deadline_s, floor, kept, policy, calendar, now, horizon: now }
+        let (last_run, floor, kept, policy, calendar, former_jitter, window) = Default::default();
+        let mut agenda = Self {
+            times,
+            local,
+            last_run,
+            created,
+            deadline_s,
+            floor,
+            kept,
+            policy,
+            calendar,
+            former_jitter,
+            now,
+            horizon: now,
+            window,
+        };
+        agenda.set_bounds();
+        agenda
+    }
+
+    fn set_bounds(&mut self) {
+        self.horizon = self.scheduled_by(self.now);
+        self.window = self.deadline_s.and_then(|deadline_s| {
+            let back_s = match deadline_s {
+                // Rule `deadline-zero`.
+                0 => 1,
+                // Rule `deadline-saturates`. A negative deadline puts the window in the future, and nothing is due.
+                s if s > GO_DURATION_MAX_S => return None,
+                s => s.max(-GO_DURATION_MAX_S),
+            };
+            let start = TimeDelta::try_seconds(back_s).and_then(|back| self.now.checked_sub_signed(back));
+            let start = start.map(|start| self.scheduled_by(start));
+            Some(start.unwrap_or(if back_s > 0 { WallTime::MIN_UTC } else { WallTime::MAX_UTC }))
+        });
+    }
+
+    /// The jitter was `former` until it was edited. A run that was waiting for that offset starts at the edit at the
+    /// earliest, so that its deadline has not passed in the meantime.
+    pub(super) fn keep_jitter(&mut self, former: Jitter, until: WallTime) {
+        self.former_jitter = Some(Box::new((former, until)));
+        self.set_bounds();
     }
 
     pub(crate) fn after_run(self, last_run: Option<WallTime>) -> Self {
@@ -93,10 +130,6 @@ impl Agenda {
         Self { floor: self.floor.max(through), kept: self.kept.filter(|kept| Some(*kept) > through), ..self }
     }
 
-    pub(crate) fn with_calendar(self, calendar: Option<Arc<Exclusions>>) -> Self {
-        Self { calendar, ..self }
-    }
-
     /// With exactly the runs up to the scheduled time `horizon` pending.
     pub(crate) fn until(&self, horizon: WallTime) -> Self {
         Self { horizon, ..self.clone() }
@@ -110,7 +143,11 @@ impl Agenda {
         self.times.zone(self.local)
     }
 
-    pub(super) fn last_run(&self) -> Option<WallTime> {
+    pub(super) fn now(&self) -> WallTime {
+        self.now
+    }
+
+    pub(crate) fn last_run(&self) -> Option<WallTime> {
         self.last_run
     }
 
@@ -118,17 +155,25 @@ impl Agenda {
         self.policy.as_ref().map_or(MissedRuns::Latest, |policy| policy.missed_runs)
     }
 
+    fn jitter(&self) -> Option<Jitter> {
+        self.policy.as_ref()?.jitter
+    }
+
     /// When the run scheduled at `at` starts.
     pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
-        let Some(jitter) = self.policy.as_ref().and_then(|policy| policy.jitter) else { return at };
-        let gap = self.times.next(at, self.local).map(|next| next - at);
-        at.checked_add_signed(jitter.offset(gap)).unwrap_or(at)
+        let delayed = |jitter: Jitter| {
+            let gap = self.times.next(at, self.local).map(|next| next - at);
+            at.checked_add_signed(jitter.offset(gap)).unwrap_or(at)
+        };
+        let former = self.former_jitter.as_deref().map(|(jitter, until)| delayed(*jitter).min(*until));
+        self.jitter().map(delayed).into_iter().chain(former).fold(at, WallTime::max)
     }
 
     /// The latest time such that all runs scheduled up to it have a start time up to `time`.
     pub(crate) fn scheduled_by(&self, time: WallTime) -> WallTime {
         let waiting = || {
-            let earliest = time.checked_sub_signed(self.policy.as_ref()?.jitter?.max)?;
+            let jitters = self.jitter().into_iter().chain(self.former_jitter.as_ref().map(|former| former.0));
+            let earliest = time.checked_sub_signed(jitters.map(|jitter| jitter.max).max()?)?;
             let newest = self.times.missed(self.align(earliest), time, self.local).ok()?.newest?;
             (self.start_time(newest) > time).then(|| newest - SECOND)
         };
@@ -158,96 +203,29 @@ impl Agenda {
         own == others
     }
 
-    /// The run to start now. Nothing starts while the newest pending run is excluded.
-    pub(crate) fn candidate(&self) -> Option<WallTime> {
-        let newest = self.due().ok()?.newest.filter(|newest| self.exclusion(*newest).is_none())?;
-        self.oldest_owed().or(Some(newest))
+    /// The newest pending run within the deadline. Nothing starts while it is excluded.
+    pub(crate) fn newest_due(&self) -> Option<WallTime> {
+        self.due().ok()?.newest.filter(|newest| self.exclusion(*newest).is_none())
     }
 
-    /// Under `missed-runs: all`, the oldest run within the limit and the deadline.
-    pub(super) fn oldest_owed(&self) -> Option<WallTime> {
-        let MissedRuns::All { limit } = self.missed_runs() else { return None };
-        let (window, limit) = (self.window(), limit as usize);
-        let earliest = self.since(window);
-        // Look back further and further, so that the cost depends on the limit and not on the length of the outage.
-        let mut back = TimeDelta::hours(1);
-        loop {
-            let from = self.horizon.checked_sub_signed(back).filter(|from| *from > earliest);
-            let kept = self.kept_after(window).filter(|at| from.is_none() && self.exclusion(*at).is_none());
-            let mut newest = VecDeque::from_iter(kept);
-            for at in self.runs_after(from.unwrap_or(earliest)).take_while(|at| *at <= self.horizon) {
-                newest.push_back(at);
-                if newest.len() > limit {
-                    newest.pop_front();
-                }
-            }
-            if from.is_none() || newest.len() == limit {
-                return newest.front().copied();
-            }
-            back = back * 2;
-        }
+    /// The run to start now.
+    pub(crate) fn candidate(&self, budget: &mut Budget) -> Option<WallTime> {
+        let newest = self.newest_due()?;
+        self.oldest_owed(budget).or(Some(newest))
     }
 
-    /// The scheduled times after `start` that the policy allows, one in a minute.
-    pub(crate) fn runs_after(&self, start: WallTime) -> impl Iterator<Item = WallTime> {
-        let mut minute = self.last_run.map(unix_minutes);
-        let runs = std::iter::successors(self.next_allowed(self.align(start)), |at| self.next_allowed(*at));
-        runs.filter(move |at| minute.replace(unix_minutes(*at)) != Some(unix_minutes(*at)))
-    }
-
-    fn next_allowed(&self, mut after: WallTime) -> Option<WallTime> {
-        for _ in 0..MOST_EXCLUSIONS {
-            let at = self.times.next(after, self.local)?;
-            match self.exclusion(at) {
-                None => return Some(at),
-                Some((Reason::NotAfter, _)) => return None,
-                Some((_, until)) => after = self.align(until - SECOND).max(at),
-            }
-        }
-        None
-    }
-
-    /// The run of a backfill that follows `through` and whether it is the last, or why the backfill is rejected.
-    pub(crate) fn next_backfill(
-        &self,
-        range: (Moment, Moment),
-        through: Option<WallTime>,
-        now: WallTime,
-    ) -> Result<(WallTime, bool), String> {
-        let times = self.backfill_times(range, through)?;
-        if times.last() > Some(&now) && through.is_none() {
-            return Err("its range includes the future".to_owned());
-        }
-        Ok((times[0], times.len() == 1))
-    }
-
-    /// The scheduled times of a backfill after `through`; at least one. Of the policy, only `exclude` and `calendar` apply.
-    pub(crate) fn backfill_times(
-        &self,
-        (from, to): (Moment, Moment),
-        through: Option<WallTime>,
-    ) -> Result<Vec<WallTime>, String> {
-        const LONGEST: usize = 1000;
-        let (from, to) = (from.resolve(self.zone()), to.resolve(self.zone()));
-        let exclude = self.policy.as_ref().map(|policy| policy.exclude.clone()).unwrap_or_default();
-        let policy = Some(Arc::new(RunPolicy { exclude, ..RunPolicy::default() }));
-        let agenda = Self { policy, last_run: None, created: Some(from), ..self.clone() }.after_run(through);
-        let after = through.into_iter().fold(from - TimeDelta::seconds(1), WallTime::max);
-        let times: Vec<_> = agenda.runs_after(after).take_while(|at| *at <= to).take(LONGEST + 1).collect();
-        match times[..] {
-            [] => Err("its range has no scheduled time left".to_owned()),
-            _ if times.len() > LONGEST => Err(format!("its range has more than {LONGEST} scheduled times")),
-            _ => Ok(times),
-        }
+    /// The runs scheduled after this time are still to come.
+    pub(crate) fn passed(&self) -> WallTime {
+        self.since(Some(self.horizon))
     }
 
     /// What is pending within the deadline.
-    pub(super) fn due(&self) -> Result<Missed, NeverTwice> {
+    pub(crate) fn due(&self) -> Result<Missed, NeverTwice> {
         self.pending(self.window())
     }
 
     /// What is pending after `since`, whatever the deadline.
-    pub(super) fn pending(&self, since: Option<WallTime>) -> Result<Missed, NeverTwice> {
+    pub(crate) fn pending(&self, since: Option<WallTime>) -> Result<Missed, NeverTwice> {
         let missed = self.times.missed(self.since(since), self.horizon, self.local)?;
         Ok(match self.kept_after(since).filter(|_| missed.newest.is_none()) {
             Some(kept) => Missed { newest: Some(kept), count: MissedCount::Exactly(1), ..missed },
@@ -265,7 +243,7 @@ impl Agenda {
     }
 
     /// The pending runs after `since`, excluded ones included.
-    pub(super) fn pending_times(&self, since: Option<WallTime>) -> impl Iterator<Item = WallTime> {
+    pub(crate) fn pending_times(&self, since: Option<WallTime>) -> impl Iterator<Item = WallTime> {
         let times = self.kept_after(since).into_iter().chain(self.times_after(self.since(since)));
         times.take_while(|at| *at <= self.horizon).filter(|at| !self.is_taken(*at))
     }
@@ -274,24 +252,13 @@ impl Agenda {
         self.times.after(start, self.local)
     }
 
-    /// Runs scheduled up to this time are past their deadline. `None`: there is no deadline.
     pub(crate) fn window(&self) -> Option<WallTime> {
-        let back_s = match self.deadline_s? {
-            // Rule `deadline-zero`.
-            0 => 1,
-            // Rule `deadline-saturates`. A negative deadline puts the window in the future, and nothing is due.
-            s if s > GO_DURATION_MAX_S => return None,
-            s => s.max(-GO_DURATION_MAX_S),
-        };
-        let start = TimeDelta::try_seconds(back_s).and_then(|back| self.now.checked_sub_signed(back));
-        let start = start.map(|start| self.scheduled_by(start));
-        Some(start.unwrap_or(if back_s > 0 { WallTime::MIN_UTC } else { WallTime::MAX_UTC }))
+        self.window
     }
 
-    /// When the run that is waiting to start reaches its deadline.
-    pub(super) fn expiry(&self) -> Option<WallTime> {
-        let deadline = TimeDelta::try_seconds(self.deadline_s?.max(1))?;
-        self.start_time(self.candidate()?).checked_add_signed(deadline)
+    /// When the run scheduled at `at` reaches its deadline.
+    pub(crate) fn deadline_of(&self, at: WallTime) -> Option<WallTime> {
+        self.start_time(at).checked_add_signed(TimeDelta::try_seconds(self.deadline_s?.max(1))?)
     }
 
     /// The first scheduled time that is not pending yet, even if it is excluded.
@@ -310,19 +277,13 @@ impl Agenda {
         Some(self.start_time(self.next_scheduled()?))
     }
 
-    /// The scheduled time of the next run that the policy allows.
-    pub(crate) fn next_run(&self) -> Option<WallTime> {
-        let next = self.next_scheduled()?;
-        if self.exclusion(next).is_some() { self.next_allowed(next) } else { Some(next) }
-    }
-
     /// The start time of the first run within its deadline, which may have passed.
     pub(crate) fn first_due(&self) -> Option<WallTime> {
         Some(self.start_time(self.first_after(self.window())?))
     }
 
     /// The first scheduled time that the status does not cover.
-    pub(super) fn first_unrecorded(&self) -> Option<WallTime> {
+    pub(crate) fn first_unrecorded(&self) -> Option<WallTime> {
         self.first_after(None)
     }
 
@@ -331,12 +292,12 @@ impl Agenda {
     }
 
     /// Whether the Job for `at` would have the name of the last run's Job (rule `minute-taken`).
-    pub(super) fn is_taken(&self, at: WallTime) -> bool {
+    pub(crate) fn is_taken(&self, at: WallTime) -> bool {
         self.last_run.map(unix_minutes) == Some(unix_minutes(at))
     }
 
     /// The interval of an `@every` that is due more than once a minute.
-    pub(super) fn within_a_minute_s(&self) -> Option<u8> {
+    pub(crate) fn within_a_minute_s(&self) -> Option<u8> {
         u8::try_from(self.times.interval_s()?).ok().filter(|interval_s| *interval_s < 60)
     }
 

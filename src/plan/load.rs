@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use chrono::TimeDelta;
+
 use super::Agenda;
 use crate::model::{WallTime, unix_minutes};
 
@@ -17,9 +19,10 @@ pub(crate) fn starts_per_minute<'a>(
     from: WallTime,
     minutes: usize,
 ) -> Vec<u32> {
+    let until = from + TimeDelta::minutes(minutes as i64);
     let mut by_first_runs = BTreeMap::<_, Vec<(WallTime, Vec<&Agenda>)>>::new();
     for (agenda, after) in agendas {
-        let mut runs = agenda.runs_after(after);
+        let mut runs = agenda.runs_between(after, until);
         let groups = by_first_runs.entry((runs.next(), runs.next())).or_default();
         match groups.iter_mut().take(MOST_COMPARISONS).find(|(_, group)| group[0].has_rules_of(agenda)) {
             Some((_, group)) => group.push(agenda),
@@ -29,7 +32,7 @@ pub(crate) fn starts_per_minute<'a>(
     let (mut counts, index_of) = (vec![0; minutes], |at| unix_minutes(at) - unix_minutes(from));
     for (after, group) in by_first_runs.into_values().flatten() {
         let (agenda, mut known_offsets) = (group[0], BTreeMap::new());
-        for at in agenda.runs_after(after).take_while(|at| index_of(*at) < minutes as i64) {
+        for at in agenda.runs_between(after, until).take_while(|at| index_of(*at) < minutes as i64) {
             // The offsets in minutes depend only on the interval to the next scheduled time, and on the second.
             let key = (agenda.times_after(at).next().map(|next| next - at), at.timestamp() % 60);
             for (offset, starts) in known_offsets.entry(key).or_insert_with(|| offsets(&group, at)) {

@@ -1,0 +1,224 @@
+//! Reconciles that are interrupted at each request, under caches that lag: the process crashes before or after the
+//! request arrives, or the response is lost. [`Server`] asserts that no run starts twice or beyond the concurrency limit.
+
+use std::time::Duration;
+
+use chrono::TimeDelta;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::server::{Cache, Server};
+use super::{failed, failure};
+use crate::model::{Adoption, Flavor, MANAGED_LABEL, Policy, WallTime};
+use crate::plan::PREFIX;
+use crate::reconcile::{Context, Failover, Memory, Protection, Reconcile, Settings};
+use crate::schedule::Zone;
+
+const FLAVORS: [Flavor; 2] = [Flavor::Kubernetes, Flavor::Volcano];
+const POLICIES: [&str; 3] = ["Allow", "Forbid", "Replace"];
+/// Each with the number of runs that it requests. `managed` stands for the marks of an adopted CronJob.
+const ANNOTATIONS: [(&[(&str, &str)], usize); 7] = [
+    (&[], 0),
+    (&[("managed", ""), ("jitter", "20s")], 0),
+    (&[("missed-runs", "all"), ("max-active", "2")], 0),
+    (&[("max-duration", "90s"), ("pause-after-failures", "99")], 0),
+    (&[("run.a", "now")], 1),
+    (&[("run.b", "2024-03-01T08:00..2024-03-01T08:03"), ("exclude", "08:01..08:02")], 3),
+    (&[("managed", ""), ("run.a", "now"), ("run.b", "2024-03-01T08:00..2024-03-01T08:01"), ("max-active", "2")], 3),
+];
+
+/// `minutes` after 2024-03-01 10:00 UTC.
+fn at(minutes: i64) -> WallTime {
+    WallTime::from_timestamp(1_709_287_200, 0).unwrap() + TimeDelta::minutes(minutes)
+}
+
+fn cronjob(policy: &str, history_limit: Option<i32>, annotations: &[(&str, &str)]) -> Value {
+    let mut cronjob = json!({
+        "metadata": {"namespace": "ns", "name": "cj", "uid": "u", "resourceVersion": "1", "creationTimestamp": at(0)},
+        "spec": {"schedule": "* * * * *", "concurrencyPolicy": policy, "successfulJobsHistoryLimit": history_limit},
+    });
+    for (key, value) in annotations {
+        if *key == "managed" {
+            cronjob["metadata"]["labels"][MANAGED_LABEL] = "true".into();
+            cronjob["spec"]["startingDeadlineSeconds"] = 0.into();
+        } else {
+            cronjob["metadata"]["annotations"][format!("{PREFIX}{key}")] = (*value).into();
+        }
+    }
+    cronjob
+}
+
+/// What becomes of one call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fate {
+    Answered,
+    /// The process dies; the call was never sent.
+    CrashBefore,
+    /// The process dies; the call was carried out.
+    CrashAfter,
+    /// The call was not carried out, and the process learns only that no answer came.
+    LostBefore,
+    /// The call was carried out, and the process learns only that no answer came.
+    LostAfter,
+    /// The server refuses.
+    Refused,
+}
+
+const FATES: [Fate; 6] =
+    [Fate::Answered, Fate::CrashBefore, Fate::CrashAfter, Fate::LostBefore, Fate::LostAfter, Fate::Refused];
+
+struct World {
+    server: Server,
+    memory: Memory,
+    cache: Cache,
+    failover: Option<Failover>,
+    fates: std::vec::IntoIter<Fate>,
+}
+
+impl World {
+    fn new(flavor: Flavor, cronjob: Value, fates: Vec<Fate>) -> Self {
+        let server = Server::new(flavor, cronjob);
+        Self { cache: server.cache(), server, memory: Memory::default(), failover: None, fates: fates.into_iter() }
+    }
+
+    /// Reconciles half a minute after `minute`, and returns the number of requests. A crash leaves an empty memory and
+    /// synced caches.
+    fn reconcile(&mut self, minute: i64) -> usize {
+        let (now, cronjob) = (at(minute) + TimeDelta::seconds(30), self.cache.cronjob.clone());
+        let beside_built_in = cronjob.adoption == Adoption::Marked;
+        let is_protected = Protection::is_needed(&cronjob, Duration::from_secs(3600), beside_built_in);
+        let context = Context {
+            failover: self.failover,
+            beside_built_in,
+            reads_history: true,
+            writes_history: true,
+            protection: if is_protected { Protection::Finalizer } else { Protection::None },
+            ended_jobs: self.cache.jobs.iter().filter(|job| job.deleting).map(|job| job.uid.clone()).collect(),
+            ..Context::default()
+        };
+        let settings = Settings { flavor: self.server.flavor, local_zone: Zone::UTC };
+        let mut reconcile = Reconcile::begin(settings, context, cronjob, &self.cache, &mut self.memory, now);
+        let (mut response, mut requests) = (None, 0);
+        while let Some(request) = reconcile.advance(response.take()) {
+            requests += 1;
+            let fate = self.fates.next().unwrap_or(Fate::Answered);
+            let arrives = matches!(fate, Fate::Answered | Fate::CrashAfter | Fate::LostAfter);
+            let given = arrives.then(|| self.server.apply(&request, now));
+            response = match fate {
+                Fate::Answered => given,
+                Fate::LostBefore | Fate::LostAfter => Some(failed(&request, failure(0, ""))),
+                Fate::Refused => Some(failed(&request, failure(500, "InternalError"))),
+                Fate::CrashBefore | Fate::CrashAfter => {
+                    drop(reconcile);
+                    let failover =
+                        Failover { at: now, previous_renewal: Some(now), cache_is_current: true, includes_jobs: false };
+                    (self.memory, self.cache, self.failover) = (Memory::default(), self.server.cache(), Some(failover));
+                    return requests;
+                }
+            };
+        }
+        reconcile.finish();
+        requests
+    }
+
+    fn sync_caches(&mut self) {
+        self.cache = self.server.cache();
+    }
+
+    /// Reconciles until no request is left. Then `status.active` must list what runs.
+    fn settle(&mut self, minute: i64) {
+        for _ in 0..60 {
+            self.sync_caches();
+            if self.reconcile(minute) == 0 {
+                let mut active: Vec<_> = self.server.cronjob.status.active.iter().map(|entry| &entry.uid).collect();
+                active.sort();
+                return assert_eq!(active, self.server.running().map(|job| &job.uid).collect::<Vec<_>>());
+            }
+        }
+        panic!("the reconciles do not end");
+    }
+
+    /// Without further faults, the newest scheduled run and each requested run start.
+    fn heal(&mut self, minute: i64, requested: usize) {
+        self.fates = Vec::new().into_iter();
+        self.settle(minute);
+        let cronjob = self.server.cronjob.clone();
+        if cronjob.spec.policy != Policy::Forbid && cronjob.policy().max_active.is_none() {
+            assert_eq!(cronjob.status.last_schedule_time, Some(at(minute)));
+        }
+        while self.server.running().next().is_some() {
+            self.server.finish_one(at(minute) + TimeDelta::seconds(30));
+            self.settle(minute);
+        }
+        assert_eq!(self.server.cronjob.status.last_schedule_time, Some(at(minute)));
+        assert_eq!(self.server.created.iter().filter(|name| name.contains(['m', 'b'])).count(), requested);
+    }
+}
+
+#[test]
+fn any_single_interruption_in_three_runs_heals() {
+    for (flavor, policy) in FLAVORS.into_iter().flat_map(|flavor| POLICIES.map(|policy| (flavor, policy))) {
+        for ((annotations, requested), fate) in ANNOTATIONS.into_iter().flat_map(|it| FATES.map(|fate| (it, fate))) {
+            for cut in 0..20 {
+                let fates = [vec![Fate::Answered; cut], vec![fate]].concat();
+                let mut world = World::new(flavor, cronjob(policy, Some(0), annotations), fates);
+                for minute in 1..=3 {
+                    world.reconcile(minute);
+                    world.reconcile(minute);
+                    world.sync_caches();
+                    if minute == 2 {
+                        world.server.finish_one(at(2) + TimeDelta::seconds(30));
+                    }
+                }
+                world.heal(3, requested);
+            }
+        }
+    }
+}
+
+/// One thing that happens.
+#[derive(Clone, Debug)]
+enum Move {
+    Step,
+    /// The watch catches up; until then the caches stand still.
+    Sync,
+    Minute,
+    Finish,
+}
+
+fn moves() -> impl Strategy<Value = Vec<Move>> {
+    let one =
+        prop_oneof![5 => Just(Move::Step), 2 => Just(Move::Sync), 2 => Just(Move::Minute), 1 => Just(Move::Finish)];
+    prop::collection::vec(one, 1..40)
+}
+
+fn fates() -> impl Strategy<Value = Vec<Fate>> {
+    let one = prop_oneof![6 => Just(Fate::Answered), 4 => prop::sample::select(&FATES[1..])];
+    prop::collection::vec(one, 0..60)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4_000))]
+
+    #[test]
+    fn any_number_of_interruptions_under_lagging_caches_heals(
+        flavor in prop::sample::select(&FLAVORS[..]),
+        policy in prop::sample::select(&POLICIES[..]),
+        (annotations, requested) in prop::sample::select(&ANNOTATIONS[..]),
+        moves in moves(),
+        history_limit in prop::sample::select(&[None, Some(0), Some(1)][..]),
+        fates in fates(),
+    ) {
+        let mut world = World::new(flavor, cronjob(policy, history_limit, annotations), fates);
+        let mut minute = 1;
+        for one in moves {
+            match one {
+                Move::Step => { world.reconcile(minute); }
+                Move::Sync => world.sync_caches(),
+                Move::Minute => minute += 1,
+                Move::Finish => world.server.finish_one(at(minute) + TimeDelta::seconds(30)),
+            }
+        }
+        world.heal(minute, requested);
+    }
+}

@@ -1,0 +1,221 @@
+//! The fuzz target `decision`: decodes stored objects of either API, reconciles them twice and applies the patches.
+//!
+//! Input, by lines: a head (`k` or `v` for the API, the time in UTC seconds, and digits that choose the response to each
+//! request, the last one first), the CronJob, the CronJob before an edit, and any number of Jobs and calendars.
+
+use std::sync::Arc;
+
+use chrono::{DateTime, Datelike, Utc};
+use serde_json::Value;
+
+use super::{failed, failure, patch};
+use crate::api::{DecodeError, decode_calendar, decode_cronjob_object, decode_job, new_job_body, wire};
+use crate::model::{Adoption, ApiFailure, CronJob, Flavor, Job, NewJob, ObjectKey, Policy, StoredHistory, Uid};
+use crate::plan::{CronJobObject, Plan, RunId};
+use crate::reconcile::{
+    Context, Edit, JobCache, Memory, Reconcile, Request, Response, Settings, on_cronjob_added, on_cronjob_updated,
+    on_job_added, on_job_updated,
+};
+use crate::schedule::Zone;
+
+/// Runs one input.
+pub fn run(input: &[u8]) {
+    let Ok(text) = str::from_utf8(input) else { return };
+    let mut lines = text.split('\n');
+    let Some((settings, now, fates)) = lines.next().and_then(head) else { return };
+    let (flavor, line) = (settings.flavor, lines.next().unwrap_or_default());
+    let Some(cronjob) = sound(decode_cronjob_object(line)) else { return };
+    // serde also reads a struct from an array, and skips values that it could not parse.
+    let Ok(json @ Value::Object(_)) = serde_json::from_str(line) else { return };
+    if ["metadata", "status"].iter().any(|field| json[field].is_array()) {
+        return;
+    }
+    let before = lines.next().and_then(|line| sound(decode_cronjob_object(line)));
+    let (calendars, jobs): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains("ConfigMap"));
+    let jobs = jobs.into_iter().filter_map(|line| sound(decode_job(flavor, line))).map(Arc::new).collect();
+    let context = Context {
+        edit: before.as_ref().and_then(|old| Edit::between(old, &cronjob, Zone::UTC, now)).map(Arc::new),
+        calendar: calendars.into_iter().find_map(|line| sound(decode_calendar(line))).map(Arc::new),
+        beside_built_in: cronjob.adoption == Adoption::Marked,
+        reads_history: true,
+        writes_history: true,
+        ..Context::default()
+    };
+    let mut scene = Scene { flavor, cronjob: Arc::new(cronjob), json, jobs, fates: fates.bytes().collect() };
+    scene.announce(settings, before.as_deref(), now);
+    let mut memory = Memory::default();
+    for _ in 0..2 {
+        scene.reconcile(settings, &context, &mut memory, now);
+    }
+}
+
+fn head(line: &str) -> Option<(Settings, DateTime<Utc>, &str)> {
+    let mut words = line.split(' ');
+    let flavor = match words.next()? {
+        "k" => Flavor::Kubernetes,
+        "v" => Flavor::Volcano,
+        _ => return None,
+    };
+    // Beyond it the API has no times to write.
+    let now = DateTime::from_timestamp(words.next()?.parse().ok()?, 0).filter(|now| now.year() < 9990)?;
+    Some((Settings { flavor, local_zone: Zone::UTC }, now, words.next().unwrap_or_default()))
+}
+
+/// What could be read. What could not says which object and which field.
+fn sound<T>(decoded: Result<T, DecodeError>) -> Option<T> {
+    decoded.map_err(|error| assert!(error.to_string().contains(": field ") && !error.field.is_empty(), "{error}")).ok()
+}
+
+struct Scene {
+    flavor: Flavor,
+    cronjob: Arc<CronJobObject>,
+    json: Value,
+    jobs: Vec<Arc<Job>>,
+    /// How each call is answered, the next one last.
+    fates: Vec<u8>,
+}
+
+impl JobCache for Scene {
+    fn children(&self, owner: &Uid) -> Vec<Arc<Job>> {
+        let owned = |job: &&Arc<Job>| job.controller.as_ref().is_some_and(|controller| controller.uid == *owner);
+        self.jobs.iter().filter(owned).cloned().collect()
+    }
+
+    fn get(&self, key: &ObjectKey) -> Option<Arc<Job>> {
+        self.jobs.iter().find(|job| job.key == *key).cloned()
+    }
+}
+
+impl Scene {
+    /// The watch brings everything.
+    fn announce(&self, settings: Settings, before: Option<&CronJob>, now: DateTime<Utc>) {
+        let _added = on_cronjob_added(&self.cronjob);
+        if let Some(before) = before {
+            let _updated = on_cronjob_updated(settings, before, &self.cronjob, now);
+        }
+        let owners = |key: &ObjectKey| (*key == self.cronjob.key).then(|| self.cronjob.uid.clone());
+        for pair in self.jobs.windows(2) {
+            if let [old, new] = pair {
+                let _job = (on_job_added(self.flavor, old, &owners), on_job_updated(self.flavor, old, new, &owners));
+            }
+        }
+    }
+
+    fn reconcile(&mut self, settings: Settings, context: &Context, memory: &mut Memory, now: DateTime<Utc>) {
+        let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
+        let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
+        let mut reconcile = Reconcile::begin(settings, context.clone(), live.clone(), &*self, memory, now);
+        while let Some(request) = reconcile.advance(response.take()) {
+            requests += 1;
+            assert!(requests <= self.most_requests(), "{requests} requests");
+            if let Request::CreateJob(job) = &request {
+                let plan = Plan::of(reconcile.base().clone().into(), context.calendar.clone(), Zone::UTC, now);
+                self.check_creation(job, &plan, now);
+            }
+            let fate = fates.pop().unwrap_or(b'0');
+            if fate <= b'4' {
+                patch(&mut json, &request);
+                live = stored(&json, &request).unwrap_or(live);
+            }
+            response = Some(self.respond(&request, fate, &live));
+        }
+        reconcile.finish();
+        drop(reconcile);
+        (self.fates, self.json, self.cronjob) = (fates, json, live);
+    }
+
+    /// Three for each Job and active entry, one for each request, and a few more.
+    fn most_requests(&self) -> usize {
+        3 * (self.jobs.len() + self.cronjob.status.active.len() + 1) + self.cronjob.policy().requests.len() + 12
+    }
+
+    fn check_creation(&self, job: &NewJob, plan: &Plan, now: DateTime<Utc>) {
+        let base = plan.cronjob();
+        let request = base.policy().requests.iter().find(|request| Some(&request.id) == job.request.as_ref());
+        let overlaps = base.spec.policy == Policy::Forbid && self.runs_as_recorded(base);
+        assert!(!overlaps || request.is_some_and(|request| request.force), "Forbid, and a run starts beside another");
+        assert!(!base.deleting && plan.errors().next().is_none() && job.at <= now, "nothing starts here");
+        if request.is_none() {
+            let is_allowed =
+                plan.timetable().is_ok_and(|it| it.exclusion(job.at).is_none() && it.start_time(job.at) <= now);
+            assert!(is_allowed && !base.spec.suspend && *job.name == RunId::Scheduled(job.at).job_name(base));
+        }
+        assert!(self.created(job).is_some_and(|job| self.is_own(&job)), "a Job without its owner");
+    }
+
+    fn created(&self, job: &NewJob) -> Option<Arc<Job>> {
+        let body = new_job_body(self.flavor, job, None);
+        sound(decode_job(self.flavor, str::from_utf8(&body).ok()?)).map(Arc::new)
+    }
+
+    /// Whether a Job runs that is ours in every respect, and that the status names.
+    fn runs_as_recorded(&self, base: &CronJob) -> bool {
+        let group = wire(self.flavor).group;
+        let is_child = |job: &Job| {
+            let owner = job.controller.clone().unwrap_or_default();
+            job.key.namespace == base.key.namespace
+                && owner.uid == base.uid
+                && *owner.name == *base.key.name
+                && &*owner.kind == "CronJob"
+                && owner.api_version.rsplit_once('/').is_some_and(|(owning, _)| owning == group)
+        };
+        let named = |job: &Job| base.status.active.iter().any(|reference| reference.uid == job.uid);
+        let mut uids = std::collections::BTreeSet::new();
+        let told_apart = self.jobs.iter().all(|job| uids.insert(&job.uid));
+        told_apart && self.jobs.iter().any(|job| job.finish.is_none() && is_child(job) && named(job))
+    }
+
+    fn is_own(&self, job: &Job) -> bool {
+        job.controller.as_ref().is_some_and(|owner| owner.uid == self.cronjob.uid)
+    }
+
+    fn respond(&self, request: &Request, fate: u8, live: &Arc<CronJobObject>) -> Response {
+        let (code, reason) = match fate {
+            ..=b'4' => {
+                let job = |found: Option<Arc<Job>>| Response::Job(found.ok_or_else(|| failure(404, "NotFound")));
+                return match request {
+                    Request::DeleteJob { .. } => Response::Deleted(Ok(())),
+                    Request::GetJob { key } => job(self.get(key)),
+                    // A webhook may return anything.
+                    Request::CreateJob(_) if fate == b'4' => job(self.jobs.first().cloned()),
+                    Request::CreateJob(new) => job(self.created(new)),
+                    _ => Response::CronJob(Ok(live.clone())),
+                };
+            }
+            b'5' => (0, ""),
+            b'6' => (404, "NotFound"),
+            b'7' => (409, "AlreadyExists"),
+            b'8' => (409, "Conflict"),
+            _ => (500, "InternalError"),
+        };
+        failed(request, ApiFailure { namespace_terminating: fate == b'9', ..failure(code, reason) })
+    }
+}
+
+/// The CronJob after a patch. It must hold what was to be written, as far as whole seconds go.
+fn stored(json: &Value, request: &Request) -> Option<Arc<CronJobObject>> {
+    let (base, status, has_history) = match request {
+        Request::PatchStatus { base, status, history } => (base, status, history.is_some()),
+        Request::PatchHistory { base, .. } => (base, &base.status, true),
+        _ => return None,
+    };
+    assert!(status.last_schedule_time >= base.status.last_schedule_time, "lastScheduleTime moved back");
+    let read = decode_cronjob_object(&json.to_string()).unwrap_or_else(|error| panic!("after our own patch: {error}"));
+    if status.active != base.status.active {
+        assert_eq!(read.status.active, status.active);
+    }
+    let seconds = |at: Option<DateTime<Utc>>| at.map(|at| at.timestamp());
+    for (old, new, read) in [
+        (base.status.last_schedule_time, status.last_schedule_time, read.status.last_schedule_time),
+        (base.status.last_successful_time, status.last_successful_time, read.status.last_successful_time),
+    ] {
+        assert!(old == new || seconds(read) == seconds(new), "{new:?} was stored as {read:?}");
+    }
+    assert!(!has_history || matches!(read.history, StoredHistory::Valid(_)), "{:?}", read.history);
+    Some(Arc::new(read))
+}
+
+#[test]
+fn the_seeds_pass() {
+    super::replay("decision", run);
+}

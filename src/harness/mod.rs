@@ -1,0 +1,45 @@
+//! Tests and fuzz targets that need private items. Only `cargo test` and `cargo fuzz` compile it.
+
+#[cfg(test)]
+mod cuts;
+pub mod decision;
+#[cfg(test)]
+mod server;
+
+use serde_json::Value;
+
+use crate::api::{history_patch, status_and_history_patch};
+use crate::model::ApiFailure;
+use crate::reconcile::{Request, Response};
+
+fn failure(code: u16, reason: &str) -> ApiFailure {
+    ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
+}
+
+fn failed(request: &Request, failure: ApiFailure) -> Response {
+    match request {
+        Request::GetJob { .. } | Request::CreateJob(_) => Response::Job(Err(failure)),
+        Request::DeleteJob { .. } => Response::Deleted(Err(failure)),
+        _ => Response::CronJob(Err(failure)),
+    }
+}
+
+/// Applies the merge patch that the controller sends for `request`, if it sends one.
+fn patch(cronjob: &mut Value, request: &Request) {
+    let body = match request {
+        Request::PatchStatus { base, status, history } => status_and_history_patch(base, status, history.as_deref()),
+        Request::PatchHistory { base, history } => history_patch(base, history),
+        _ => return,
+    };
+    json_patch::merge(cronjob, &serde_json::from_slice(&body).unwrap_or_default());
+}
+
+/// Runs each seed of a fuzz target.
+#[cfg(test)]
+pub(crate) fn replay(target: &str, run: fn(&[u8])) {
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds").join(target);
+    let mut seeds: Vec<_> = folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
+    assert!(seeds.len() >= 10, "few seeds of {target}");
+    seeds.retain(|seed| std::panic::catch_unwind(|| run(&std::fs::read(seed).unwrap())).is_err());
+    assert!(seeds.is_empty(), "{seeds:#?}");
+}

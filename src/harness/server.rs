@@ -1,0 +1,123 @@
+//! A model of the API server with one CronJob. It asserts what must hold for every request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::{failed, failure, patch};
+use crate::api::{decode_cronjob_object, decode_job_object, new_job_body};
+use crate::model::{Finish, Flavor, Job, JobObject, NewJob, ObjectKey, Policy, Uid, WallTime};
+use crate::plan::CronJobObject;
+use crate::reconcile::finalizer::can_release_run;
+use crate::reconcile::{JobCache, Request, Response};
+
+pub(super) struct Server {
+    pub(super) flavor: Flavor,
+    json: Value,
+    pub(super) cronjob: Arc<CronJobObject>,
+    jobs: BTreeMap<Arc<str>, JobObject>,
+    /// The names of all Jobs that ever existed.
+    pub(super) created: BTreeSet<Box<str>>,
+    version: u64,
+}
+
+/// What the watches have shown.
+pub(super) struct Cache {
+    pub(super) cronjob: Arc<CronJobObject>,
+    pub(super) jobs: Vec<Arc<Job>>,
+    version: u64,
+}
+
+impl Server {
+    pub(super) fn new(flavor: Flavor, json: Value) -> Self {
+        let cronjob = Arc::new(decode_cronjob_object(&json.to_string()).unwrap());
+        Self { flavor, json, cronjob, jobs: BTreeMap::new(), created: BTreeSet::new(), version: 1 }
+    }
+
+    pub(super) fn running(&self) -> impl Iterator<Item = &JobObject> {
+        self.jobs.values().filter(|job| job.finish.is_none() && !job.deleting)
+    }
+
+    pub(super) fn finish_one(&mut self, now: WallTime) {
+        let Some(name) = self.running().next().map(|job| job.key.name.clone()) else { return };
+        let job = self.change(&name).unwrap();
+        (job.finish, job.succeeded, job.completion_time) = (Some(Finish::Complete), true, Some(now));
+    }
+
+    fn change(&mut self, name: &str) -> Option<&mut Job> {
+        let job = Arc::make_mut(&mut self.jobs.get_mut(name)?.job);
+        self.version += 1;
+        job.resource_version = self.version.to_string().into();
+        Some(job)
+    }
+
+    pub(super) fn apply(&mut self, request: &Request, now: WallTime) -> Response {
+        let missing = || failure(404, "NotFound");
+        let response = match request {
+            Request::GetCronJob { .. } => Response::CronJob(Ok(self.cronjob.clone())),
+            Request::GetJob { key } => {
+                Response::Job(self.jobs.get(&key.name).map(|it| it.job.clone()).ok_or_else(missing))
+            }
+            Request::DeleteJob { key, .. } => {
+                Response::Deleted(self.change(&key.name).map(|job| job.deleting = true).ok_or_else(missing))
+            }
+            Request::CreateJob(job) if self.jobs.contains_key(&*job.name) => {
+                failed(request, failure(409, "AlreadyExists"))
+            }
+            Request::CreateJob(job) => Response::Job(Ok(self.create(job, now))),
+            Request::PatchStatus { base, .. } | Request::PatchHistory { base, .. } => {
+                if base.resource_version != self.cronjob.resource_version {
+                    return failed(request, failure(409, "Conflict"));
+                }
+                Response::CronJob(Ok(self.patch(request)))
+            }
+        };
+        self.jobs
+            .retain(|_, job| !job.deleting || job.finalizer.is_some() && !can_release_run(job, Some(&self.cronjob)));
+        response
+    }
+
+    fn create(&mut self, new: &NewJob, now: WallTime) -> Arc<Job> {
+        assert!(self.created.insert(new.name.clone()), "{} was created twice", new.name);
+        let limit = if self.cronjob.spec.policy == Policy::Forbid { Some(1) } else { self.cronjob.policy().max_active };
+        assert!(limit.is_none_or(|limit| self.running().count() < limit as usize), "{} exceeds the limit", new.name);
+        let body = String::from_utf8(new_job_body(self.flavor, new, None)).unwrap();
+        self.jobs.insert((*new.name).into(), decode_job_object(self.flavor, &body).unwrap());
+        let job = self.change(&new.name).unwrap();
+        (job.uid, job.creation_time) =
+            (format!("uid-of-{}", new.name).into(), WallTime::from_timestamp(now.timestamp(), 0));
+        Arc::new(job.clone())
+    }
+
+    fn patch(&mut self, request: &Request) -> Arc<CronJobObject> {
+        let (before, last) = (self.json.clone(), self.cronjob.status.last_schedule_time);
+        patch(&mut self.json, request);
+        if self.json != before {
+            self.version += 1;
+            self.json["metadata"]["resourceVersion"] = self.version.to_string().into();
+            self.cronjob = Arc::new(decode_cronjob_object(&self.json.to_string()).unwrap());
+        }
+        assert!(self.cronjob.status.last_schedule_time >= last, "lastScheduleTime moved back");
+        self.cronjob.clone()
+    }
+
+    pub(super) fn cache(&self) -> Cache {
+        let jobs = self.jobs.values().map(|job| job.job.clone()).collect();
+        Cache { cronjob: self.cronjob.clone(), jobs, version: self.version }
+    }
+}
+
+impl JobCache for Cache {
+    fn children(&self, _: &Uid) -> Vec<Arc<Job>> {
+        self.jobs.clone()
+    }
+
+    fn get(&self, key: &ObjectKey) -> Option<Arc<Job>> {
+        self.jobs.iter().find(|job| job.key == *key).cloned()
+    }
+
+    fn version(&self) -> Option<Box<str>> {
+        Some(self.version.to_string().into())
+    }
+}

@@ -1,0 +1,128 @@
+//! Searches for runs among the excluded times. Their cost depends on the user's input, so each draws on a [`Budget`].
+
+use chrono::TimeDelta;
+
+use super::{Agenda, SECOND};
+use crate::model::{WallTime, unix_minutes};
+use crate::plan::MissedRuns;
+
+/// A step looks up the exclusions, which costs about as much as this many cron expressions.
+const LOOKUP_COST: u32 = 3;
+const HOUR_MIN: i64 = 60;
+
+/// The work that is left, in evaluations of one cron expression. It counts no time, so all replicas get the same result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Budget(u32);
+
+/// The budget ran out before the search ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Exhausted;
+
+impl Budget {
+    /// 15,000 steps with one expression, and 2,600 with 20.
+    pub(crate) fn full() -> Self {
+        Self(60_000)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0 == 0
+    }
+
+    fn spend(&mut self, cost: u32) -> Result<(), Exhausted> {
+        self.0 = self.0.saturating_sub(cost);
+        if self.is_empty() { Err(Exhausted) } else { Ok(()) }
+    }
+}
+
+impl Agenda {
+    /// The scheduled times after `start` that the policy allows, one in a minute. Each may take a full budget.
+    pub(crate) fn runs_after(&self, start: WallTime) -> impl Iterator<Item = WallTime> + use<> {
+        self.runs_between(start, WallTime::MAX_UTC)
+    }
+
+    /// The same, up to and including `until`.
+    pub(crate) fn runs_between(&self, start: WallTime, until: WallTime) -> impl Iterator<Item = WallTime> + use<> {
+        let agenda = self.clone();
+        let next = move |after, taken| agenda.find(after, taken, until, &mut Budget::full()).ok().flatten();
+        let mut position = Some((self.align(start), self.last_run));
+        std::iter::from_fn(move || {
+            position = position.and_then(|(after, taken)| next(after, taken)).map(|at| (at, Some(at)));
+            position.map(|(at, _)| at)
+        })
+    }
+
+    /// The run after the next `skipped` ones that follow `start`, if the budget lasts.
+    pub(crate) fn nth_run_after(&self, start: WallTime, skipped: usize, budget: &mut Budget) -> Option<WallTime> {
+        self.search(start, WallTime::MAX_UTC, skipped + 1, budget).ok()?.get(skipped).copied()
+    }
+
+    /// The scheduled time of the next run that the policy allows, if the budget lasts.
+    pub(crate) fn next_run(&self, budget: &mut Budget) -> Option<WallTime> {
+        let next = self.next_scheduled()?;
+        if self.exclusion(next).is_some() { self.nth_run_after(next, 0, budget) } else { Some(next) }
+    }
+
+    /// Under `missed-runs: all`, the oldest run within the limit and the deadline, as far back as the budget lasts.
+    pub(crate) fn oldest_owed(&self, budget: &mut Budget) -> Option<WallTime> {
+        let MissedRuns::All { limit } = self.missed_runs() else { return None };
+        let (earliest, mut missing) = (self.since(self.window), limit as usize);
+        // Go back period by period, so that the cost depends on the limit and not on the length of the outage.
+        let (mut until, mut minutes, mut oldest) = (self.horizon, HOUR_MIN, None);
+        while until > earliest {
+            let from = WallTime::from_timestamp((unix_minutes(until) - minutes) * 60 - 1, 0);
+            let from = from.map_or(earliest, |from| from.max(earliest));
+            // A period of an hour always fits.
+            let most = missing + 2 * HOUR_MIN as usize;
+            let Ok(runs) = self.search(from, until, most, budget) else { return oldest };
+            if runs.len() == most {
+                minutes /= 2;
+            } else if runs.len() >= missing {
+                return Some(runs[runs.len() - missing]);
+            } else {
+                (oldest, missing) = (runs.first().copied().or(oldest), missing - runs.len());
+                (until, minutes) = (from, minutes * 2);
+            }
+        }
+        self.kept_after(self.window).filter(|at| self.exclusion(*at).is_none()).or(oldest)
+    }
+
+    /// The first `most` runs after `start` up to `until`.
+    pub(super) fn search(
+        &self,
+        start: WallTime,
+        until: WallTime,
+        most: usize,
+        budget: &mut Budget,
+    ) -> Result<Vec<WallTime>, Exhausted> {
+        let mut runs = Vec::new();
+        while runs.len() < most {
+            let last = runs.last().copied();
+            let after = last.unwrap_or_else(|| self.align(start));
+            let Some(at) = self.find(after, last.or(self.last_run), until, budget)? else { break };
+            runs.push(at);
+        }
+        Ok(runs)
+    }
+
+    /// The first allowed time after `after` up to `until` that is not in the minute of `taken`.
+    fn find(
+        &self,
+        mut after: WallTime,
+        taken: Option<WallTime>,
+        until: WallTime,
+        budget: &mut Budget,
+    ) -> Result<Option<WallTime>, Exhausted> {
+        loop {
+            budget.spend(LOOKUP_COST + self.times.cost())?;
+            let Some(at) = self.times.next(after, self.local).filter(|at| *at <= until) else { return Ok(None) };
+            let is_taken = taken.map(unix_minutes) == Some(unix_minutes(at));
+            let end = match self.exclusion(at) {
+                Some((_, end)) => Some(end),
+                None if is_taken => at.checked_add_signed(TimeDelta::seconds(60 - at.timestamp().rem_euclid(60))),
+                None => return Ok(Some(at)),
+            };
+            let Some(end) = end.filter(|end| *end <= until && *end < WallTime::MAX_UTC) else { return Ok(None) };
+            after = self.align(end - SECOND).max(at);
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Compiles the schedule of a CronJob in its time zone.
+
+use std::borrow::Cow;
+
+use super::{CronJobObject, Times, stable_hash};
+use crate::model::{CronJobSpec, WallTime};
+use crate::schedule::{ParseError, Schedule, Zone, ZoneError, next_start};
+
+/// Why a CronJob has no scheduled times. The sources have the texts of the upstream controllers.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum InvalidSchedule {
+    #[error("schedule {text:?} is not valid")]
+    Schedule { text: Box<str>, source: ParseError },
+    #[error("time zone {name:?} is not valid")]
+    Zone { name: Box<str>, source: ZoneError },
+}
+
+impl InvalidSchedule {
+    /// The field and what is wrong with it.
+    pub(crate) fn in_field(&self) -> String {
+        match self {
+            Self::Schedule { source, .. } => format!("spec.schedule: {source}"),
+            Self::Zone { source, .. } => format!("spec.timeZone: {source}"),
+        }
+    }
+}
+
+/// The zone called `name`, if there is a name. `local` is the zone called `Local`.
+pub(crate) fn load_zone(name: Option<&str>, local: Zone) -> Result<Option<Zone>, InvalidSchedule> {
+    let load = |name| Zone::load(name, local).map_err(|source| InvalidSchedule::Zone { name: name.into(), source });
+    name.map(load).transpose()
+}
+
+/// The schedule text as it is parsed: with the zone of `spec.timeZone` in front, unless the text brings its own (then
+/// `spec.timeZone` is ignored) or the zone does not exist.
+pub fn effective_schedule(spec: &CronJobSpec, local: Zone) -> Cow<'_, str> {
+    match &spec.time_zone {
+        Some(zone) if !spec.schedule.contains("TZ") && Zone::load(zone, local).is_ok() => {
+            Cow::Owned(format!("TZ={zone} {}", spec.schedule))
+        }
+        _ => Cow::Borrowed(&spec.schedule),
+    }
+}
+
+/// Whether both are due at the same instants, however that is written. What cannot run is due like nothing else.
+pub(crate) fn are_due_alike(one: &CronJobSpec, other: &CronJobSpec, local: Zone) -> bool {
+    let (one, other) = (schedule_of(one, local), schedule_of(other, local));
+    one.zip(other).is_some_and(|(one, other)| one.is_due_like(&other, local))
+}
+
+/// The compiled schedule; `None`: it cannot run.
+fn schedule_of(spec: &CronJobSpec, local: Zone) -> Option<Schedule> {
+    load_zone(spec.time_zone.as_deref(), local).ok()?;
+    Schedule::parse(&effective_schedule(spec, local)).ok()
+}
+
+/// Whether anything is due by this spec after `now`.
+pub fn can_run(spec: &CronJobSpec, local: Zone, now: WallTime) -> bool {
+    schedule_of(spec, local).is_some_and(|schedule| next_start(&schedule, local, now).is_some())
+}
+
+/// The scheduled times, with the annotations `schedules` and `dst`.
+pub(crate) fn times_of(cronjob: &CronJobObject, local: Zone) -> Result<Times, InvalidSchedule> {
+    let (spec, dst_once) = (&cronjob.spec, cronjob.policy().dst_once);
+    let zone = load_zone(spec.time_zone.as_deref(), local)?;
+    if let Some(expressions) = cronjob.policy().schedules.clone() {
+        return Ok(Times::Matching { expressions, zone: zone.unwrap_or(local), dst_once });
+    }
+    let schedule = Schedule::parse(&effective_schedule(spec, local))
+        .map_err(|source| InvalidSchedule::Schedule { text: spec.schedule.clone(), source })?;
+    Ok(if dst_once { Times::once(schedule, local) } else { Times::Upstream(schedule) })
+}
+
+/// The texts that the scheduled times follow from.
+pub(crate) fn source(cronjob: &CronJobObject) -> [&str; 3] {
+    let dst = if cronjob.policy().dst_once { "once" } else { "" };
+    [cronjob.schedule_text(), cronjob.spec.time_zone.as_deref().unwrap_or("\n"), dst]
+}
+
+/// Identifies the schedule in the stored cutoff, so it must not change between releases.
+pub(crate) fn fingerprint(cronjob: &CronJobObject) -> u32 {
+    stable_hash(source(cronjob))
+}
