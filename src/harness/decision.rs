@@ -145,7 +145,8 @@ impl Scene {
 
     fn created(&self, job: &NewJob) -> Option<Arc<Job>> {
         let body = new_job_body(self.flavor, job, None);
-        sound(decode_job(self.flavor, str::from_utf8(&body).ok()?)).map(Arc::new)
+        let created = sound(decode_job(self.flavor, str::from_utf8(&body).ok()?))?;
+        Some(Arc::new(Job { key: ObjectKey::new(job.cronjob.key.namespace.clone(), created.key.name), ..created }))
     }
 
     /// Whether a Job runs that is ours in every respect, and that the status names.

@@ -85,6 +85,7 @@ impl Server {
         let body = String::from_utf8(new_job_body(self.flavor, new, None)).unwrap();
         self.jobs.insert((*new.name).into(), decode_job_object(self.flavor, &body).unwrap());
         let job = self.change(&new.name).unwrap();
+        job.key.namespace = new.cronjob.key.namespace.clone();
         (job.uid, job.creation_time) =
             (format!("uid-of-{}", new.name).into(), WallTime::from_timestamp(now.timestamp(), 0));
         Arc::new(job.clone())

@@ -15,7 +15,7 @@ mod policies;
 use std::fmt::Write;
 use std::time::Duration;
 
-use cronjob_controller::controllers::{Options, Registration};
+use cronjob_controller::controllers::{CronJobScope, Options, Registration, RunOptions};
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::Value;
@@ -42,8 +42,11 @@ impl Subject for CronJobs {
         [("due", "runs due"), ("started", "started"), ("skipped", "rightly skipped")];
     const COMMAND: &'static str = "cargo test --release --test simulation -- --nocapture";
 
-    fn setting() -> Setting {
+    fn setting(seed: u64) -> Setting {
+        let mut run_options = RunOptions::default();
+        run_options.scope = if policies::is_marked(seed) { CronJobScope::Marked } else { CronJobScope::All };
         Setting {
+            run_options,
             controllers: Registration::by_default(),
             options: Options::default(),
             runner: RunnerOptions { spread: Duration::from_secs(2), failure_percent: 10, ..RunnerOptions::default() },

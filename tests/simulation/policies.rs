@@ -17,6 +17,12 @@ use crate::people::CronSpec;
 pub(crate) const NAMESPACE: &str = "policies";
 pub(crate) const MAX_DURATION: Ms = 20 * MINUTE;
 pub(crate) const FAILURES: usize = 3;
+const EDITS: u64 = 3;
+
+/// Whether the controllers run in marked mode.
+pub(crate) fn is_marked(seed: u64) -> bool {
+    seed % 5 == 4
+}
 
 /// What a CronJob has besides its [`PolicyCase`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +43,8 @@ pub(crate) struct PolicyCron {
     pub(crate) named: Named,
     pub(crate) kind: Kind,
     pub(crate) case: PolicyCase,
+    /// When its policies are edited, in order, and to what.
+    pub(crate) edits: Vec<(Ms, PolicyCase)>,
     /// When each request is made. The first is the backfill.
     pub(crate) requests: Vec<Ms>,
 }
@@ -51,11 +59,19 @@ pub(crate) fn crons(plan: &Plan<CronJobs>) -> Vec<PolicyCron> {
         // Just as a fault begins, if there is one.
         let mut when =
             || if plan.troubles.is_empty() { MINUTE } else { dice.pick(&plan.troubles).at + dice.between(1, 2000) };
+        let requests = (0..count).map(|_| when().min(plan.chaos - 1)).collect();
+        let draw =
+            |edit: u64| PolicyCase::draw((plan.seed.wrapping_mul(8) + kind as u64) ^ edit << 48, plan.start, zone);
+        // The first edit comes with a fault. The number of runs of a backfill must not change.
+        let mut times: Vec<Ms> = vec![when().min(plan.chaos - 1)];
+        times.extend((1..EDITS).map(|_| dice.between(1, plan.chaos - 1)));
+        times.sort_unstable();
         PolicyCron {
+            edits: times.into_iter().zip(1..).map(|(at, edit)| (at, draw(0).edited(&draw(edit), count > 0))).collect(),
             named: Named { api, namespace: NAMESPACE.to_owned(), name: format!("p{}", kind as u8) },
             kind,
-            case: PolicyCase::draw(plan.seed.wrapping_mul(8) + kind as u64, plan.start, zone),
-            requests: (0..count).map(|_| when().min(plan.chaos - 1)).collect(),
+            case: draw(0),
+            requests,
         }
     };
     kinds.map(cron).into()
@@ -73,7 +89,15 @@ pub(crate) fn deeds(plan: &Plan<CronJobs>) -> Vec<(Ms, Deed)> {
     let range = backfill_range(plan).map(|at| at.to_rfc3339()).join("..");
     for cron in crons(plan) {
         let mut object = cron.manifest();
+        if is_marked(plan.seed) {
+            object["metadata"]["labels"]["cronjob-controller.dev/managed"] = "true".into();
+            object["spec"]["startingDeadlineSeconds"] = 0.into();
+        }
         objects.extend([cron.case.apply(&mut object), object]);
+        for (at, case) in &cron.edits {
+            let patch = json!({"metadata": {"annotations": case.annotations(&json!(cron.named.name))}});
+            deeds.push((*at, Deed::Edit { cron: cron.named.clone(), patch }));
+        }
         for (number, at) in cron.requests.iter().enumerate() {
             let annotations =
                 json!({format!("cronjob-controller.dev/run.r{number}"): if number == 0 { &range } else { "now" }});

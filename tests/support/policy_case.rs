@@ -6,7 +6,7 @@ use chrono_tz::Tz;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 pub(crate) type Time = DateTime<Utc>;
 type Pattern = (&'static str, fn(NaiveDateTime) -> bool);
@@ -87,11 +87,31 @@ impl PolicyCase {
         }
     }
 
+    /// The same schedule and calendar with the other policies of `other`.
+    #[allow(dead_code, reason = "only the simulation edits policies")]
+    pub(crate) fn edited(&self, other: &Self, keeps_exclusions: bool) -> Self {
+        let Self { jitter_s, exclude, bounds, .. } = *other;
+        // So that some CronJobs catch up in all their versions.
+        let Self { missed_runs, limit, .. } = *if self.limit > 2 { self } else { other };
+        let exclude = if keeps_exclusions { self.exclude } else { exclude };
+        Self { jitter_s, missed_runs, limit, exclude, bounds, ..self.clone() }
+    }
+
     /// Sets schedule and annotations of a manifest, and returns its calendar ConfigMap.
     pub(crate) fn apply(&self, cronjob: &mut Value) -> Value {
         (cronjob["spec"]["schedule"], cronjob["spec"]["timeZone"]) =
             (self.schedules[0].0.into(), self.zone.name().into());
         let metadata = &mut cronjob["metadata"];
+        for (key, value) in self.annotations(&metadata["name"]).into_iter().filter(|(_, value)| !value.is_null()) {
+            metadata["annotations"][key] = value;
+        }
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"days": self.calendar.map_or("", |(text, _)| text)},
+            "metadata": {"name": metadata["name"], "namespace": metadata["namespace"],
+                "labels": {"cronjob-controller.dev/calendar": "true"}}})
+    }
+
+    /// As in a merge patch: those that are not set are null.
+    pub(crate) fn annotations(&self, name: &Value) -> Map<String, Value> {
         let expressions: Vec<_> = self.schedules.iter().map(|(text, _)| *text).collect();
         let [pause, not_before, not_after] = self.bounds.map(|at| at.map(|at| at.to_rfc3339()));
         let values = json!({
@@ -101,15 +121,11 @@ impl PolicyCase {
             "missed-runs": self.missed_runs,
             "missed-runs-limit": (self.missed_runs == "all").then(|| self.limit.to_string()),
             "exclude": self.exclude.map(|(text, _)| text),
-            "calendar": self.calendar.map(|_| &metadata["name"]),
+            "calendar": self.calendar.map(|_| name),
             "pause-until": pause, "not-before": not_before, "not-after": not_after,
         });
-        for (key, value) in values.as_object().unwrap().iter().filter(|(_, value)| !value.is_null()) {
-            metadata["annotations"][format!("cronjob-controller.dev/{key}")] = value.clone();
-        }
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"days": self.calendar.map_or("", |(text, _)| text)},
-            "metadata": {"name": metadata["name"], "namespace": metadata["namespace"],
-                "labels": {"cronjob-controller.dev/calendar": "true"}}})
+        let values = values.as_object().unwrap().iter();
+        values.map(|(key, value)| (format!("cronjob-controller.dev/{key}"), value.clone())).collect()
     }
 
     /// The scheduled times of the CronJob `namespace/name` after `from`, up to `to`.

@@ -17,6 +17,7 @@ mod marked;
 mod missed;
 mod policies;
 mod policy_oracle;
+mod policy_state;
 mod replicas;
 mod scale;
 mod server;

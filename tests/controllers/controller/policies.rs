@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 use crate::controller::apis::{APIS, Api, HISTORY, today};
 use crate::controller::world::World;
 
-async fn set(api: Api, world: &World, policy: Value) {
+pub(crate) async fn set(api: Api, world: &World, policy: Value) {
     let entries = policy.as_object().unwrap().iter();
     api.annotate(world, entries.map(|(key, value)| (format!("cronjob-controller.dev/{key}"), value.clone())).collect())
         .await;
 }
 
 /// An hourly CronJob, just before 08:00, whose Jobs run for `duration`.
-async fn start(api: Api, duration: &str, spec: Value, policy: Value) -> World {
+pub(crate) async fn start(api: Api, duration: &str, spec: Value, policy: Value) -> World {
     let mut world = World::new(&today("07:59:30"));
     world.run_jobs();
     world.create(&api.cronjob("0 * * * *", duration, spec)).await;
@@ -27,7 +27,7 @@ async fn start(api: Api, duration: &str, spec: Value, policy: Value) -> World {
     world
 }
 
-async fn restart(world: &mut World) {
+pub(crate) async fn restart(world: &mut World) {
     world.kill().await;
     world.start();
 }

@@ -41,11 +41,12 @@ impl Subject for Jobs {
         [("ended", "Pods ended"), ("counted", "counted"), ("uncounted", "rightly not counted")];
     const COMMAND: &'static str = "cargo test --release --test controllers job_simulation -- --nocapture";
 
-    fn setting() -> Setting {
+    fn setting(_seed: u64) -> Setting {
         let about_jobs = |serves: Serves| matches!(serves, Serves::Jobs | Serves::ExpiredJobs);
         Setting {
             controllers: REGISTRY.iter().filter(|it| about_jobs(it.serves)).collect(),
             options: Options { mandate: Mandate::all(OURS), ..Options::default() },
+            run_options: RunOptions::default(),
             runner: RunnerOptions {
                 job_controller: true,
                 duration: Duration::from_secs(5),

@@ -22,7 +22,7 @@ mod world;
 
 use std::fmt::Debug;
 
-use cronjob_controller::controllers::{Options, Registration};
+use cronjob_controller::controllers::{Options, Registration, RunOptions};
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::Value;
@@ -55,7 +55,7 @@ pub(crate) trait Subject: Clone + Debug {
     const COMMAND: &'static str;
 
     /// What runs.
-    fn setting() -> Setting;
+    fn setting(seed: u64) -> Setting;
 
     /// What users do in a run, of which all but this has been drawn. In the order in which it happens where two times are the same.
     fn draw(dice: &mut Dice, plan: &Plan<Self>) -> Vec<(Ms, Self::Deed)>;
@@ -83,6 +83,7 @@ pub(crate) trait Subject: Clone + Debug {
 pub(crate) struct Setting {
     pub(crate) controllers: Vec<&'static Registration>,
     pub(crate) options: Options,
+    pub(crate) run_options: RunOptions,
     /// The stand-in for what runs Jobs or Pods.
     pub(crate) runner: RunnerOptions,
 }

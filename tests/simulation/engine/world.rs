@@ -73,7 +73,7 @@ impl World {
         let (server, cancel) = (sandbox.clone(), background.clone());
         tasks.spawn(async move { server.run_background(cancel).await });
         let (server, cancel, seed) = (sandbox.clone(), background.clone(), plan.seed);
-        let setting = S::setting();
+        let setting = S::setting(plan.seed);
         let running = setting.runner;
         tasks.spawn(async move { server.run_jobs(running, seed, cancel).await });
         let replica = |_| Replica { clock: Clock::starting_at(plan.start), off_ms: 0, processes: 0, running: None };
@@ -130,7 +130,8 @@ impl World {
             election,
         };
         let options = Options { shards: 2, concurrent_syncs: 32, ..self.setting.options.clone() };
-        let manager = Manager::new(setup, options, &self.setting.controllers);
+        let manager =
+            Manager::with_run_options(setup, options, self.setting.run_options.clone(), &self.setting.controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();
         let task = self.tasks.spawn(manager.run(stop.clone()));

@@ -75,7 +75,12 @@ pub(crate) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> (Vec<Violation>
         speech: Speech::default(),
         blamed_idle: None,
     };
+    let is_marked = crate::policies::is_marked(plan.seed);
     for entry in entries.iter().filter(|entry| is_judged_here(&entry.what)) {
+        if is_marked {
+            oracle.leave_unmarked_alone(entry);
+            continue;
+        }
         oracle.pass_until(entry.at);
         oracle.take_in(entry);
     }
@@ -90,6 +95,18 @@ impl Oracle {
     fn blame(&mut self, invariant: u8, at: Ms, about: &Key, what: String) {
         let about = format!("{}/{} ({:?})", about.1, about.2, about.0);
         self.violations.push(Violation { invariant, at, about, what });
+    }
+
+    /// In marked mode, only the CronJobs with policies have the marks.
+    fn leave_unmarked_alone(&mut self, entry: &Entry) {
+        self.scene.times.take_in(entry);
+        if let What::Served { request: Asked { verb, resource, namespace, name, .. }, .. } = &entry.what
+            && verb.writes()
+            && ["cronjobs", "jobs"].contains(&resource.plural)
+        {
+            let key = (api_of(resource), namespace.clone(), name.clone());
+            self.blame(16, entry.at, &key, format!("{verb:?} of {} without the marks", resource.plural));
+        }
     }
 
     /// Looks at everything that was to be looked at before `at`.

@@ -1,6 +1,7 @@
 //! Invariant 15: CronJobs follow their policy annotations, and each request is carried out once.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use chrono::TimeDelta;
 use cronjob_controller::sandbox::store::Change;
@@ -13,7 +14,8 @@ use crate::policies::{FAILURES, Kind, MAX_DURATION, NAMESPACE, PolicyCron, backf
 
 struct Watched {
     cron: PolicyCron,
-    slots: Vec<Slot>,
+    /// The versions of its policies. All have the same scheduled times.
+    versions: Vec<Policies>,
     /// How many slots were checked for their Job.
     checked: usize,
     requested: usize,
@@ -21,6 +23,12 @@ struct Watched {
     started: BTreeSet<Wall>,
     /// The creation time of each unfinished Job, by the server's clock and by the fastest replica's.
     running: BTreeMap<String, (Wall, Wall)>,
+}
+
+struct Policies {
+    current: Range<Ms>,
+    slots: Vec<Slot>,
+    catches_up: bool,
 }
 
 pub(super) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> Vec<Violation> {
@@ -44,7 +52,7 @@ pub(super) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> Vec<Violation> 
                     invariant: 15,
                     at: entry.at,
                     about,
-                    what: format!("{error}: {:?}", watched.cron.case),
+                    what: format!("{error}: {:?}", (&watched.cron.case, &watched.cron.edits)),
                 });
             }
         }
@@ -69,7 +77,13 @@ impl Watched {
             cron.case.slots(&key, from, to).iter().filter(|slot| !cron.case.is_excluded(slot.scheduled)).count();
         let requested = cron.requests.len().checked_sub(1).map_or(0, |manual| manual + backfill);
         let (checked, names, started, running) = Default::default();
-        Self { slots: cron.case.slots(&key, plan.start, end), cron, checked, requested, names, started, running }
+        let begins = std::iter::once((0, &cron.case)).chain(cron.edits.iter().map(|(at, case)| (*at, case)));
+        let ends = cron.edits.iter().map(|(at, _)| *at).chain([Ms::from(u32::MAX)]);
+        let versions = begins.zip(ends).map(|((from, case), until)| {
+            let slots = case.slots(&key, plan.start, end);
+            Policies { current: from..until, catches_up: case.missed_runs == "all" && case.limit > slots.len(), slots }
+        });
+        Self { versions: versions.collect(), cron, checked, requested, names, started, running }
     }
 
     fn on_changed(&mut self, times: &Times, at: Ms, changed: &Changed) -> Result<(), String> {
@@ -84,7 +98,7 @@ impl Watched {
         }
         let (job, name) = (Job::read(self.cron.named.api, &changed.object), changed.object.name());
         if changed.change == Change::Added {
-            return self.on_start(times.latest_wall(at), name, &job);
+            return self.on_start(times, at, name, &job);
         }
         let is_over = job.end.is_some() || job.deleting || changed.change == Change::Deleted;
         let Some((created, _)) = is_over.then(|| self.running.remove(name)).flatten() else { return Ok(()) };
@@ -92,7 +106,8 @@ impl Watched {
         check(job.end.is_some() || timed_out, || format!("{name} was deleted early"))
     }
 
-    fn on_start(&mut self, now: Wall, name: &str, job: &Job) -> Result<(), String> {
+    fn on_start(&mut self, times: &Times, at: Ms, name: &str, job: &Job) -> Result<(), String> {
+        let now = times.latest_wall(at);
         check(self.names.insert(name.to_owned()), || format!("{name} started twice"))?;
         self.running.insert(name.to_owned(), (job.created.unwrap(), now));
         let is_within = match self.cron.kind {
@@ -104,8 +119,11 @@ impl Watched {
         check(is_within, || format!("{name} exceeds the limit of {:?}", self.cron.kind))?;
         let Some(run) = job.run else { return Ok(()) };
         self.started.insert(run);
-        let slot = self.slots.iter().find(|slot| slot.scheduled.timestamp_millis() == run);
-        check(slot.is_some_and(|slot| slot.is_allowed && slot.start.timestamp_millis() <= now), || {
+        // During a fault, the leader may still see any version since it began.
+        let seen = times.window(at).saturating_sub(SECOND);
+        let versions = self.versions.iter().filter(|it| it.current.start <= at && seen <= it.current.end);
+        let mut slots = versions.flat_map(|it| &it.slots).filter(|slot| slot.scheduled.timestamp_millis() == run);
+        check(slots.any(|slot| slot.is_allowed && slot.start.timestamp_millis() <= now), || {
             format!("{} is not due", text(run))
         })
     }
@@ -119,12 +137,23 @@ impl Watched {
             return Ok(());
         };
         let (from, now) = (times.wall(leader, from), times.wall(leader, at));
-        while let Some(slot) = self.slots.get(self.checked).filter(|slot| slot.start.timestamp_millis() + 1000 < now) {
+        while let Some(scheduled) = self.versions[0].slots.get(self.checked).map(|it| it.scheduled.timestamp_millis()) {
+            // The versions that apply while the run waits. Whichever it follows, it starts by the latest of their times.
+            let (mut slots, mut latest) = (Vec::new(), scheduled);
+            for Policies { current, slots: own, .. } in &self.versions {
+                if times.wall(leader, current.start) <= latest + 1000
+                    && scheduled - 1000 <= times.wall(leader, current.end)
+                {
+                    latest = latest.max(own[self.checked].start.timestamp_millis());
+                    slots.push(own[self.checked]);
+                }
+            }
+            if now <= latest + 1000 {
+                break;
+            }
             self.checked += 1;
-            let is_owed = slot.is_allowed && slot.start.timestamp_millis() > from;
-            check(!is_owed || self.started.last() >= Some(&slot.scheduled.timestamp_millis()), || {
-                format!("{slot:?} did not start")
-            })?;
+            let is_owed = slots.iter().all(|slot| slot.is_allowed && slot.start.timestamp_millis() > from);
+            check(!is_owed || self.started.last() >= Some(&scheduled), || format!("{slots:?} did not start"))?;
         }
         let is_overdue =
             |(created, seen): &(Wall, Wall)| (from..now - 2000).contains(&(created + MAX_DURATION as Wall).max(*seen));
@@ -136,9 +165,10 @@ impl Watched {
     fn check_totals(&self) -> Result<(), String> {
         let requested = self.names.len() - self.started.len();
         check(requested == self.requested, || format!("{requested} requested runs, not {}", self.requested))?;
-        let owes_all = self.cron.case.missed_runs == "all" && self.cron.case.limit > self.slots.len();
-        let mut allowed =
-            self.slots.iter().filter(|slot| slot.is_allowed).map(|slot| slot.scheduled.timestamp_millis());
+        let owes_all = self.versions.iter().all(|it| it.catches_up);
+        let slots = self.versions[0].slots.iter().enumerate();
+        let allowed = slots.filter(|(index, _)| self.versions.iter().all(|it| it.slots[*index].is_allowed));
+        let mut allowed = allowed.map(|(_, slot)| slot.scheduled.timestamp_millis());
         let gap = allowed.find(|at| Some(at) < self.started.last() && !self.started.contains(at)).filter(|_| owes_all);
         gap.map_or(Ok(()), |at| Err(format!("{} was not caught up", text(at))))
     }

@@ -1,0 +1,135 @@
+//! What the costliest policies within the stated limits cost the controller.
+//!
+//! The controller and the sandbox share one thread, in virtual time. Each case resumes a CronJob after an outage and then
+//! passes ten minutes in steps of a second. The real time of a step bounds every reconcile in it, and the delay of every
+//! other CronJob and of the Lease on one CPU.
+
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, ensure};
+use cronjob_controller::clock::Clock;
+use cronjob_controller::cluster::{ApiClientOptions, Clients};
+use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
+use cronjob_controller::sandbox::resources::find;
+use cronjob_controller::sandbox::runner::RunnerOptions;
+use cronjob_controller::sandbox::{self, Sandbox};
+use cronjob_controller::telemetry::{Health, Registry};
+use http::{Method, Request};
+use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
+
+const CRONJOB: &str = "/apis/batch/v1/namespaces/default/cronjobs";
+const TARGET: Duration = Duration::from_millis(50);
+
+struct Case {
+    name: &'static str,
+    calendar: String,
+    annotations: Value,
+}
+
+fn cases() -> Vec<Case> {
+    let window = |at: usize| format!("{:02}:{:02}..{:02}:{:02}\n", at / 60, at % 60, (at + 1) / 60, (at + 1) % 60);
+    // No two of them merge, and they leave one even minute a day.
+    let separate = || (2..1440).step_by(2).map(window).collect::<String>();
+    let dense = vec!["*/2 * * * * 2000-2199"; 20].join(";");
+    let sparse = format!("*/2 * * * *;{}", vec!["0 0 LW 12 * 2199"; 19].join(";"));
+    let catch_up = |schedules: &str| json!({"schedules": schedules, "dst": "once", "jitter": "168h", "missed-runs": "all", "missed-runs-limit": "1000", "starting-deadline-seconds": "999999999"});
+    let backfills = |mut annotations: Value, range: &str| {
+        (0..10).for_each(|id| annotations[format!("run.b{id}")] = range.into());
+        annotations
+    };
+    let adjacent = "2001-01-01\n".repeat(1040) + &(1..960).map(window).collect::<String>();
+    let years = "2024-03-07..2026-12-01";
+    let case = |name, calendar, annotations| Case { name, calendar, annotations };
+    vec![
+        case("no policy", String::new(), json!({})),
+        case(
+            "1,000 backfilled days, 959 adjacent windows",
+            adjacent,
+            json!({"schedules": "* 0-15 * * *", "run.b": years}),
+        ),
+        case("catch-up of 1,000, 20 dense expressions", String::new(), catch_up(&dense)),
+        case("catch-up, 719 separate windows", separate(), catch_up("*/2 * * * *")),
+        case(
+            "10 backfills, 719 separate windows",
+            separate(),
+            backfills(json!({"schedules": "*/2 * * * *"}), "2026-11-12..2026-12-01"),
+        ),
+        case("all at once, 20 dense expressions", separate(), backfills(catch_up(&dense), years)),
+        case("all at once, 19 expressions for 2199", separate(), backfills(catch_up(&sparse), years)),
+    ]
+}
+
+async fn send(client: &kube::Client, method: Method, path: &str, body: &Value) -> anyhow::Result<()> {
+    let kind = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
+    let request = Request::builder().method(method).uri(path).header("content-type", kind);
+    client.request_text(request.body(serde_json::to_vec(body)?)?).await?;
+    Ok(())
+}
+
+/// The longest step.
+async fn measure(case: &Case) -> anyhow::Result<Duration> {
+    let clock = Clock::starting_at("2026-12-25T00:00:30Z".parse()?);
+    let (sandbox, stop) = (Sandbox::new(clock.clone(), 1, sandbox::Options::default()), CancellationToken::new());
+    let client = kube::Client::new(sandbox.service(), "default");
+    let calendar = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"days": case.calendar},
+        "metadata": {"name": "days", "labels": {"cronjob-controller.dev/calendar": "true"}}});
+    send(&client, Method::POST, "/api/v1/namespaces/default/configmaps", &calendar).await?;
+    let annotations = case.annotations.as_object().context("annotations")?;
+    let annotations = annotations.iter().map(|(key, value)| (key.as_str(), value.clone()));
+    let annotations = annotations.chain((!case.calendar.is_empty()).then(|| ("calendar", "days".into())));
+    let (requests, policies): (Vec<_>, Vec<_>) = annotations.partition(|(key, _)| key.starts_with("run."));
+    let [requests, policies]: [Value; 2] = [requests, policies]
+        .map(|it| it.into_iter().map(|(key, value)| (format!("cronjob-controller.dev/{key}"), value)).collect());
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "busybox"}]});
+    let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "c", "annotations": policies},
+        "spec": {"schedule": "*/2 * * * *", "timeZone": "Europe/Berlin", "suspend": true, "concurrencyPolicy": "Forbid",
+            "jobTemplate": {"spec": {"template": {"spec": pod}}}}});
+    send(&client, Method::POST, CRONJOB, &cronjob).await?;
+    let status = json!({"status": {"lastScheduleTime": "2020-01-01T00:00:00Z"}});
+    send(&client, Method::PATCH, &format!("{CRONJOB}/c/status"), &status).await?;
+
+    let clients =
+        Clients { requests: client.clone(), watches: client.clone(), leases: client.clone(), host: "sandbox".into() };
+    let (client_options, registry, health) = (ApiClientOptions::default(), Registry::new(), Health::default());
+    let setup = Setup { clients, client_options, clock, seed: 1, registry, health, observer: None, election: None };
+    tokio::spawn(Manager::new(setup, Options::default(), &Registration::by_default()).run(stop.clone()));
+    let (server, cancel) = (sandbox.clone(), stop.clone());
+    tokio::spawn(async move { server.run_jobs(RunnerOptions::default(), 1, cancel).await });
+    tokio::time::sleep(Duration::from_secs(5)).await;
+
+    let (resume, mut longest) =
+        (json!({"metadata": {"annotations": requests}, "spec": {"suspend": false}}), Duration::ZERO);
+    for second in 0..600 {
+        let began = Instant::now();
+        if second == 0 {
+            send(&client, Method::PATCH, &format!("{CRONJOB}/c"), &resume).await?;
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        longest = longest.max(began.elapsed());
+    }
+    stop.cancel();
+    let stored =
+        sandbox.get(find("batch", "v1", "cronjobs").context("cronjobs")?, "default", "c").context("the CronJob")?;
+    let history = stored["metadata"]["annotations"]["cronjob-controller.dev/history"].as_str().unwrap_or_default();
+    ensure!(history.contains(r#""runs":[{"#) && !history.contains("InvalidAnnotation"), "{}: {history}", case.name);
+    Ok(longest)
+}
+
+fn main() -> anyhow::Result<()> {
+    let mut plain = None;
+    for case in cases() {
+        let mut runs = Vec::new();
+        for _ in 0..5 {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
+            runs.push(runtime.block_on(measure(&case))?);
+        }
+        runs.sort();
+        let (median, verdict) = (runs[2], if runs[2] < TARGET { "" } else { "  over the target" });
+        let ratio = median.div_duration_f64(*plain.get_or_insert(median));
+        println!("{:<48}{:>8.1} ms{ratio:>7.1} x{verdict}", case.name, median.as_secs_f64() * 1000.0);
+    }
+    Ok(())
+}
