@@ -109,7 +109,7 @@ impl RunPolicy {
             "pause-until" => self.pause_until = Some(start_moment(value)?),
             "not-before" => self.not_before = Some(start_moment(value)?),
             "not-after" => self.not_after = Some(end_moment(value)?),
-            "exclude" => self.exclude = Exclusions::parse(value)?,
+            "exclude" => self.exclude = Exclusions::parse(value).map_err(|mistake| mistake.to_string())?.0,
             "calendar" if is_name(value, 253) => self.calendar = Some(value.into()),
             "calendar" => return Err(expected("the name of one ConfigMap in the namespace of the CronJob")),
             "dst" if value.eq_ignore_ascii_case("once") => self.dst_once = true,

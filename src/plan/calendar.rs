@@ -45,7 +45,11 @@ impl Calendar {
         for (name, text) in data {
             let text = text.trim_start_matches('\u{feff}').trim();
             let is_icalendar = text.get(..15).is_some_and(|start| start.eq_ignore_ascii_case("BEGIN:VCALENDAR"));
-            match if is_icalendar { parse_icalendar(text) } else { Exclusions::parse(text) } {
+            match if is_icalendar {
+                parse_icalendar(text)
+            } else {
+                Exclusions::parse(text).map(|(list, _)| list).map_err(|mistake| mistake.to_string())
+            } {
                 Ok(exclusions) => rules.extend(exclusions.0),
                 Err(error) => {
                     return Self::unusable(

@@ -3,7 +3,7 @@
 use chrono::{Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Weekday};
 
 use super::annotations::{date, local_time};
-use super::{entries, offset, quoted};
+use super::{Mistake, entries, offset};
 use crate::model::WallTime;
 use crate::schedule::Zone;
 
@@ -31,18 +31,15 @@ pub(super) enum Days {
 }
 
 impl Exclusions {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    /// The exclusions, and warnings about entries that may not mean what their author meant.
+    pub(crate) fn parse(text: &str) -> Result<(Self, Vec<Mistake>), Mistake> {
         let mut rules = Vec::new();
         for entry in entries(text) {
             rules.extend(parse_entry(entry).ok_or_else(|| {
-                format!(
-                    "{} is not valid; write entries such as 2026-12-25; 2026-12-24..2027-01-02; 12-25; Sat,Sun; \
-                     Mon..Fri 22:00..06:00",
-                    quoted(entry)
-                )
+                Mistake::expected(entry, "entries such as 2026-12-25; 12-24..01-02; Sat,Sun; Mon..Fri 22:00..06:00")
             })?);
         }
-        Ok(Self(rules))
+        Ok((Self(rules), Vec::new()))
     }
 
     /// If `at` is excluded, a later time before which everything is excluded too.

@@ -21,7 +21,7 @@ fn each_form_of_exclusion_has_its_bounds() {
         ("Wed, Fri 22:00 - 6:00", "2026-12-25T22:00", "2026-12-26T06:00"),
         ("# nights\r\n23:00..24:00", "2026-12-25T23:00", "2026-12-26T00:00"),
     ] {
-        assert_excludes(&Exclusions::parse(text).unwrap(), first, end);
+        assert_excludes(&Exclusions::parse(text).unwrap().0, first, end);
     }
 }
 
