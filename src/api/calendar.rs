@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Deserialize;
 
 use super::decode::{DecodeError, Meta, decode};
-use crate::plan::{Calendar, Mistake};
+use crate::plan::Calendar;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -18,14 +19,42 @@ struct ConfigMap {
 /// Invalid contents are not an error here; the calendar carries the message.
 pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
     let ConfigMap { mut metadata, data, binary_data } = decode("ConfigMap", text)?;
-    // kubectl puts a file that is not UTF-8 there.
-    let calendar = match binary_data.iter().flatten().next() {
-        Some((name, _)) => Calendar::unusable(
-            metadata.key(),
-            Some(format!("binaryData.{name}")),
-            Mistake::new("the file is not UTF-8", "save it as UTF-8"),
-        ),
-        None => Calendar::parse(metadata.key(), data.iter().flatten().map(|(name, text)| (&**name, &**text))),
-    };
+    // kubectl puts a file that is not UTF-8 into `binaryData`.
+    let binary = binary_data.into_iter().flatten().map(|(name, data)| (format!("binaryData.{name}"), text_of(data)));
+    let texts = data.into_iter().flatten().map(|(name, text)| (format!("data.{name}"), text));
+    let (paths, texts): (Vec<_>, Vec<_>) = texts.chain(binary).unzip();
+    let calendar = Calendar::parse_fields(metadata.key(), paths.into_iter().zip(texts.iter().map(String::as_str)));
     Ok(Calendar { uid: metadata.uid(), resource_version: metadata.take_resource_version(), ..calendar })
+}
+
+/// Reads UTF-16 by its byte order mark. In the legacy encodings, dates and keywords are ASCII.
+fn text_of(base64: String) -> String {
+    let Ok(bytes) = BASE64_STANDARD.decode(&base64) else { return base64 };
+    let unit = match bytes[..] {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return String::from_utf8_lossy(&bytes).into_owned(),
+    };
+    String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Exclusions;
+
+    #[test]
+    fn files_in_utf_16_and_latin_1_are_read() {
+        let utf_16 =
+            |unit: fn(u16) -> [u8; 2]| "\u{feff}12-25 # Noël".encode_utf16().flat_map(unit).collect::<Vec<_>>();
+        let decode = |bytes: &[u8]| {
+            let json =
+                serde_json::json!({"metadata": {"name": "a"}, "binaryData": {"b": BASE64_STANDARD.encode(bytes)}});
+            decode_calendar(&json.to_string()).unwrap().exclusions
+        };
+        for bytes in [utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes), b"12-25 # No\xebl".to_vec()] {
+            assert_eq!(*decode(&bytes).unwrap(), Exclusions::parse("12-25").unwrap().0);
+        }
+        assert_eq!(decode(b"PK\x03\x04\xff").unwrap_err().calendar_path(), Some("binaryData.b"));
+    }
 }

@@ -1,122 +1,148 @@
-//! Dates, ranges and recurring windows in which runs are skipped. All are in the time zone of the CronJob.
+//! Dates, periods and recurring windows in which runs are skipped, merged so that a look-up is a few binary searches.
 
-use chrono::{Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Weekday};
+mod recurring;
+mod rule;
+mod spans;
+mod syntax;
 
-use super::annotations::{date, local_time};
-use super::{Mistake, entries, offset};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use chrono::{NaiveDate, NaiveTime};
+
+use self::recurring::Recurring;
+use self::rule::{DAY_S, date_of, day_of};
+pub(super) use self::rule::{Days, Rule, midnight_s};
+use self::spans::Spans;
+pub(super) use self::syntax::{ListReader, MOST_WARNINGS};
+use super::{Mistake, Moment};
 use crate::model::WallTime;
 use crate::schedule::Zone;
 
-pub(super) const MOST_RULES: usize = 2000;
-const WHOLE_DAY: (TimeDelta, TimeDelta) = (TimeDelta::zero(), TimeDelta::days(1));
+/// How often one look-up passes from one kind of rule, or one day of a recurring rule, to the next.
+const MOST_STEPS: usize = 64;
+const MOST_COUNTED_DAYS: usize = 3 * 366;
+const LOOK_UPS_PER_DAY: usize = 8;
+const FOREVER: i64 = i64::MAX / 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Exclusions(pub(super) Vec<Rule>);
+pub(crate) struct Exclusions(Option<Arc<Merged>>);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rule {
-    /// The end is not included.
-    Span(NaiveDateTime, NaiveDateTime),
-    /// A window on each of some days, counted from midnight. It may end on the following day.
-    Window(Days, (TimeDelta, TimeDelta)),
+#[derive(Debug, PartialEq, Eq)]
+struct Merged {
+    exact: Spans,
+    local: Spans,
+    recurring: Recurring,
 }
 
-/// Both ends are included. Recurring ranges may wrap around.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Days {
-    Dates(NaiveDate, NaiveDate),
-    /// The same days of every year, from the first date on.
-    Yearly(NaiveDate, NaiveDate),
-    Weekly(Weekday, Weekday),
+/// How many days are excluded from midnight to midnight, and how many others in part.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ExcludedDays {
+    pub(crate) whole: u32,
+    pub(crate) partly: u32,
 }
 
 impl Exclusions {
     /// The exclusions, and warnings about entries that may not mean what their author meant.
     pub(crate) fn parse(text: &str) -> Result<(Self, Vec<Mistake>), Mistake> {
-        let mut rules = Vec::new();
-        for entry in entries(text) {
-            rules.extend(parse_entry(entry).ok_or_else(|| {
-                Mistake::expected(entry, "entries such as 2026-12-25; 12-24..01-02; Sat,Sun; Mon..Fri 22:00..06:00")
-            })?);
-        }
-        Ok((Self(rules), Vec::new()))
+        let mut reader = ListReader::default();
+        let warnings = reader.read(text)?;
+        Ok((Self::merge(reader.rules), warnings))
     }
 
-    /// If `at` is excluded, a later time before which everything is excluded too.
+    pub(super) fn merge(rules: Vec<Rule>) -> Self {
+        let (mut exact, mut local, mut recurring) = (Vec::new(), Vec::new(), Vec::new());
+        for rule in &rules {
+            match *rule {
+                Rule::Exact(from, to) => exact.push((from, to)),
+                Rule::Local(from, to) => local.push((from, to)),
+                Rule::Recurring(days, part) => recurring.push((days, part)),
+            }
+        }
+        let merged =
+            Merged { exact: Spans::new(exact), local: Spans::new(local), recurring: Recurring::new(recurring) };
+        Self((!rules.is_empty()).then(|| Arc::new(merged)))
+    }
+
+    /// If `at` is excluded, the end of the excluded stretch, or [`WallTime::MAX_UTC`] if it has none. For a stretch
+    /// that takes more than [`MOST_STEPS`] steps, the time reached; it may be excluded too.
     pub(crate) fn excluded_until(&self, at: WallTime, zone: Zone) -> Option<WallTime> {
-        let local = at.checked_add_signed(offset(zone, at))?.naive_utc();
-        let end = self.0.iter().find_map(|rule| rule.end_after(local))?;
-        zone.next_change(at).into_iter().chain(at.checked_add_signed(end - local)).min()
-    }
-}
-
-impl Rule {
-    pub(super) fn whole(days: Days) -> Self {
-        Self::Window(days, WHOLE_DAY)
-    }
-
-    /// The end of the interval that contains `local`.
-    fn end_after(self, local: NaiveDateTime) -> Option<NaiveDateTime> {
-        match self {
-            Self::Span(from, to) => (from..to).contains(&local).then_some(to),
-            Self::Window(days, (from, to)) => {
-                let midnight = local.checked_sub_signed(from)?.date().and_time(NaiveTime::MIN);
-                midnight.checked_add_signed(to).filter(|end| local < *end && days.contains(midnight.date()))
+        let merged = self.0.as_deref()?;
+        let (mut end, mut steps) = (at.timestamp(), MOST_STEPS);
+        while steps > 0 {
+            steps -= 1;
+            let Some(time) = WallTime::from_timestamp(end, 0) else { break };
+            match merged.exact.end_after(end).or_else(|| merged.end_in_zone(time, zone, &mut steps)) {
+                Some(later) => end = later,
+                None => break,
             }
         }
+        (end > at.timestamp()).then(|| WallTime::from_timestamp(end, 0).unwrap_or(WallTime::MAX_UTC))
     }
-}
 
-impl Days {
-    fn contains(self, day: NaiveDate) -> bool {
-        match self {
-            Self::Dates(from, to) => (from..=to).contains(&day),
-            Self::Weekly(from, to) => day.weekday().days_since(from) <= to.days_since(from),
-            Self::Yearly(first, _) if day < first => false,
-            Self::Yearly(from, to) => {
-                let [from, day, to] = [from, day, to].map(|date| (date.month(), date.day()));
-                if from <= to { from <= day && day <= to } else { from <= day || day <= to }
+    /// Counts what `lists` exclude together from `from` to `to`, both included, over at most three years.
+    pub(crate) fn days_within(lists: &[&Self], from: NaiveDate, to: NaiveDate, zone: Zone) -> ExcludedDays {
+        let start = |date: NaiveDate| Moment::Local(date.and_time(NaiveTime::MIN)).resolve(zone);
+        let (mut count, mut reached) = (ExcludedDays::default(), WallTime::MIN_UTC);
+        let dates = from.iter_days().zip(from.iter_days().skip(1));
+        for (date, next) in dates.take(MOST_COUNTED_DAYS).take_while(|(date, _)| *date <= to) {
+            let (begin, end) = (start(date), start(next));
+            reached = reached.max(begin);
+            for _ in 0..LOOK_UPS_PER_DAY {
+                match lists.iter().filter(|_| reached < end).find_map(|list| list.excluded_until(reached, zone)) {
+                    Some(later) => reached = later,
+                    None => break,
+                }
+            }
+            let touches = |merged: &Merged| {
+                merged.exact.overlaps(begin.timestamp(), end.timestamp())
+                    || merged.local.overlaps(midnight_s(date), midnight_s(next))
+                    || merged.recurring.touches(date)
+            };
+            if reached >= end {
+                count.whole += 1;
+            } else if lists.iter().filter_map(|list| list.0.as_deref()).any(touches) {
+                count.partly += 1;
             }
         }
+        count
+    }
+
+    pub(super) fn is_endless(&self) -> bool {
+        self.0.as_ref().is_some_and(|merged| merged.recurring.is_endless())
+    }
+
+    /// The first and the last day of the entries that have dates.
+    pub(super) fn dates(&self, zone: Zone) -> Option<RangeInclusive<NaiveDate>> {
+        let merged = self.0.as_deref()?;
+        let local = |at| at + WallTime::from_timestamp(at, 0).map_or(0, |at| i64::from(zone.offset_s(at)));
+        let exact = merged.exact.bounds().map(|(first, last)| (local(first), local(last)));
+        let bounds = [exact, merged.local.bounds(), merged.recurring.bounds()].into_iter().flatten();
+        let (first, last) = bounds.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))?;
+        Some(date_of(day_of(first))?..=date_of(day_of(last))?)
     }
 }
 
-/// `DAYS[,DAYS...] [WINDOW]`, `WINDOW` or `TIME..TIME`.
-fn parse_entry(entry: &str) -> Option<Vec<Rule>> {
-    if let Some((from, to)) = range(entry, local_time) {
-        return (from < to).then(|| vec![Rule::Span(from, to)]);
+impl Merged {
+    /// If a rule in local time excludes `at`, a later time up to which such rules exclude everything.
+    fn end_in_zone(&self, at: WallTime, zone: Zone, steps: &mut usize) -> Option<i64> {
+        let (at_s, offset_s) = (at.timestamp(), i64::from(zone.offset_s(at)));
+        let mut end = self.local_end(at_s + offset_s, steps)?;
+        while *steps > 0
+            && let Some(later) = self.local_end(end, steps)
+        {
+            (end, *steps) = (later, steps.saturating_sub(1));
+        }
+        let change = zone.next_change(at).map_or(FOREVER, |change| change.timestamp());
+        // An offset is less than a day, so no clock change that is two days from both ends leads out of the stretch.
+        let inside = if change - at_s > 2 * DAY_S { end - DAY_S } else { at_s };
+        Some((end - offset_s).min(change).max(inside))
     }
-    if let Some(window) = parse_window(entry) {
-        return Some(vec![Rule::Window(Days::Weekly(Weekday::Mon, Weekday::Sun), window)]);
+
+    fn local_end(&self, local: i64, steps: &mut usize) -> Option<i64> {
+        self.local.end_after(local).or_else(|| self.recurring.end_after(local, steps))
     }
-    let mut splits = entry.match_indices(char::is_whitespace).map(|(index, _)| entry.split_at(index));
-    let (days, window) =
-        splits.find_map(|(days, rest)| Some((days, parse_window(rest)?))).unwrap_or((entry, WHOLE_DAY));
-    days.split(',').map(|days| Some(Rule::Window(parse_days(days)?, window))).collect()
 }
 
-fn parse_days(text: &str) -> Option<Days> {
-    if let Some((from, to)) = range(text, date) {
-        return (from <= to).then_some(Days::Dates(from, to));
-    }
-    // 1972 was a leap year. Two digits each, so that a range of days such as 1-5 is not read as 5 January.
-    let yearly = range(text, |text| date(&format!("1972-{text}")).filter(|_| text.len() == 5));
-    let weekly = || range(&text.replace('-', ".."), |text| text.parse().ok());
-    yearly.map(|(from, to)| Days::Yearly(from, to)).or_else(|| weekly().map(|(from, to)| Days::Weekly(from, to)))
-}
-
-fn parse_window(text: &str) -> Option<(TimeDelta, TimeDelta)> {
-    let time = |text: &str| match text {
-        "24:00" => Some(WHOLE_DAY.1),
-        _ => Some(text.parse::<NaiveTime>().ok()? - NaiveTime::MIN),
-    };
-    let (from, to) =
-        range(&text.get(..text.len().min(40))?.replace('-', ".."), time).filter(|(from, to)| from != to)?;
-    Some((from, if to < from { to + WHOLE_DAY.1 } else { to }))
-}
-
-/// `FROM..TO`, or one value for both.
-fn range<T>(text: &str, parse: impl Fn(&str) -> Option<T>) -> Option<(T, T)> {
-    let (from, to) = text.split_once("..").unwrap_or((text, text));
-    Some((parse(from.trim())?, parse(to.trim())?))
-}
+#[cfg(test)]
+mod tests;

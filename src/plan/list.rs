@@ -2,7 +2,20 @@
 
 /// The entries of a list: separated by line breaks or semicolons. A line or a word that starts with `#` is a comment.
 pub(super) fn entries(text: &str) -> impl Iterator<Item = &str> {
-    let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).map(str::trim);
-    let lines = lines.filter(|line| !line.starts_with('#')).filter_map(|line| line.split(" #").next());
-    lines.flat_map(|line| line.split(';')).map(str::trim).filter(|entry| !entry.is_empty())
+    lines(text).flat_map(|line| {
+        let starts_word = |index: &usize| line[..*index].chars().last().is_none_or(|c| c.is_whitespace() || c == ';');
+        let comment = line.match_indices('#').map(|(index, _)| index).find(starts_word);
+        split(&line[..comment.unwrap_or(line.len())], ';')
+    })
+}
+
+/// The lines that are not blank, trimmed. Files that were joined may each bring a byte order mark.
+pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
+    let lines = text.split(['\n', '\r']).map(|line| line.trim_start_matches('\u{feff}').trim());
+    lines.filter(|line| !line.is_empty())
+}
+
+/// The parts that are not blank, trimmed.
+pub(super) fn split(text: &str, separator: char) -> impl Iterator<Item = &str> {
+    text.split(separator).map(str::trim).filter(|part| !part.is_empty())
 }

@@ -1,55 +1,188 @@
-use std::sync::Arc;
-
-use chrono::TimeDelta;
+use chrono::{NaiveDate, TimeDelta};
 
 use crate::model::{ObjectKey, WallTime};
-use crate::plan::{Calendar, Exclusions, Problem};
+use crate::plan::{Calendar, Exclusions};
 use crate::schedule::Zone;
 
-fn at(text: &str) -> WallTime {
-    format!("{text}:00Z").parse().unwrap()
+/// Events whose lines are separated by `|`.
+fn file(events: &[&str]) -> String {
+    let events = events.iter().map(|event| format!("BEGIN:VEVENT|{event}|END:VEVENT|"));
+    format!("BEGIN:VCALENDAR|{}END:VCALENDAR|", events.collect::<String>()).replace('|', "\r\n")
 }
 
-#[test]
-fn each_form_of_exclusion_has_its_bounds() {
-    for (text, first, end) in [
-        ("2026-12-25 # Christmas", "2026-12-25T00:00", "2026-12-26T00:00"),
-        ("2026-12-25, 2026-12-26", "2026-12-25T00:00", "2026-12-27T00:00"),
-        ("12-30 .. 01-02", "2030-12-30T00:00", "2031-01-03T00:00"),
-        ("2026-12-24 18:00..2026-12-25T06:00", "2026-12-24T18:00", "2026-12-25T06:00"),
-        ("saturday-MON", "2026-12-26T00:00", "2026-12-29T00:00"),
-        ("Wed, Fri 22:00 - 6:00", "2026-12-25T22:00", "2026-12-26T06:00"),
-        ("# nights\r\n23:00..24:00", "2026-12-25T23:00", "2026-12-26T00:00"),
-    ] {
-        assert_excludes(&Exclusions::parse(text).unwrap().0, first, end);
+fn calendar(text: &str) -> Calendar {
+    Calendar::parse(ObjectKey::new("ns", "holidays"), [("a.ics", text)].into_iter())
+}
+
+fn noon(date: &str) -> WallTime {
+    format!("{date}T12:00:00Z").parse().unwrap()
+}
+
+fn excludes(calendar: &Calendar, date: &str) -> bool {
+    calendar.exclusions.as_ref().unwrap().excluded_until(noon(date), Zone::UTC).is_some()
+}
+
+/// The days from 2027 to 2029 that are wholly excluded in Berlin, as `YYMMDD`.
+fn days(calendar: &Calendar) -> String {
+    let (exclusions, zone) = (calendar.exclusions.as_ref().unwrap(), Zone::load("Europe/Berlin", Zone::UTC).unwrap());
+    let dates = NaiveDate::from_ymd_opt(2027, 1, 1).unwrap().iter_days().take(1096);
+    let dates = dates.filter(|date| Exclusions::days_within(&[exclusions], *date, *date, zone).whole == 1);
+    dates.map(|date| date.format("%y%m%d").to_string()).collect::<Vec<_>>().join(" ")
+}
+
+fn assert_days(cases: &[(&str, &str)]) {
+    for (events, expected) in cases {
+        let calendar = calendar(&file(&events.split(" + ").collect::<Vec<_>>()));
+        assert_eq!((&*days(&calendar), &calendar.warnings[..]), (*expected, &[][..]), "{events}");
     }
 }
 
-fn assert_excludes(exclusions: &Exclusions, first: &str, end: &str) {
-    let minute = TimeDelta::minutes(1);
-    let excluded = [at(first) - minute, at(first), at(end) - minute, at(end)]
-        .map(|at| exclusions.excluded_until(at, Zone::UTC).is_some());
-    assert_eq!(excluded, [false, true, true, false], "{exclusions:?}");
-}
-
-fn calendar(event: &str) -> Result<Arc<Exclusions>, Problem> {
-    let text = format!(
-        "\u{feff}BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nSUMMARY:A\r\n  day\r\n{event}\r\nEND:VEVENT\r\nEND:VCALENDAR"
-    );
-    Calendar::parse(ObjectKey::new("ns", "holidays"), [("a.ics", &*text)].into_iter()).exclusions
+#[test]
+fn events_that_last_whole_days_count() {
+    assert_days(&[
+        ("DTSTART;VALUE=DATE:20270302|DTEND;VALUE=DATE:20270304", "270302 270303"),
+        ("dtstart:2027-03-02|DTEND:20270302|RRULE:|EXDATE:", "270302"),
+        ("DTSTART:20270302|DURATION:P2D|BEGIN:VALARM|DURATION:P9D|END:VALARM", "270302 270303"),
+        ("DTSTART:20270302|DTEND:20270303T235959", "270302 270303"),
+        ("DTSTART;TZID=Asia/Tokyo:20270302T000000|DTEND;TZID=Asia/Tokyo:20270303T000000", "270302"),
+        ("DTSTART;TZID=W. Europe Standard Time:20270302T000000|DTEND:20270302T235900", "270302"),
+        ("DTSTART;TZID=\"(UTC+01:00) Bern\":20270302T000000|DTEND;TZID=(UTC+01:00) Bern:20270303T000000", "270302"),
+        ("DTSTART:20270302T000000Z|DURATION:PT24H", "270302"),
+        ("DTSTART:20270301T230000Z|DTEND:20270302T225959Z", "270302"),
+        ("DTSTART:20270327T230000Z|DTEND:20270328T220000Z", "270328"),
+        ("DTSTART:20270301T150000Z|DTEND:20270302T150000Z|X-MICROSOFT-CDO-ALLDAYEVENT:TRUE", "270302"),
+        ("DTSTART:20270302|STATUS:CANCELLED", ""),
+    ]);
 }
 
 #[test]
-fn all_day_events_are_read_and_what_would_be_misread_is_an_error() {
-    for (rest, first, end) in [
-        ("", "2026-12-25T00:00", "2026-12-26T00:00"),
-        ("DTEND;VALUE=DATE:20261227", "2026-12-25T00:00", "2026-12-27T00:00"),
-        ("DURATION:P1W\nRRULE:FREQ=YEARLY;BYMONTH=12", "2029-12-25T00:00", "2030-01-01T00:00"),
+fn recurrence_is_expanded() {
+    assert_days(&[
+        ("DTSTART:20270505|RRULE:FREQ=YEARLY;COUNT=2", "270505 280505"),
+        ("DTSTART:20280505|RRULE:FREQ=YEARLY", "280505 290505"),
+        ("DTSTART:20240229|RRULE:FREQ=YEARLY", "280229"),
+        ("DTSTART:20240229|RRULE:FREQ=YEARLY;COUNT=3", "280229"),
+        ("DTSTART:19700101|RRULE:FREQ=YEARLY;BYMONTH=11;BYDAY=4TH", "271125 281123 291122"),
+        ("DTSTART:20260525|RRULE:FREQ=YEARLY;BYMONTH=5;BYDAY=MO;BYSETPOS=-1;BYHOUR=1,2", "270531 280529 290528"),
+        ("DTSTART:20261103|RRULE:FREQ=YEARLY;INTERVAL=2;BYMONTH=11;BYDAY=TU;BYMONTHDAY=2,3,4,5,6,7,8", "281107"),
+        ("DTSTART:20281225|RRULE:FREQ=YEARLY;BYMONTHDAY=25;COUNT=2;", "281225 291225"),
+        ("DTSTART:20270131|RRULE:FREQ=MONTHLY;BYMONTHDAY=-1;COUNT=3", "270131 270228 270331"),
+        ("DTSTART:20291031|RRULE:FREQ=MONTHLY;BYMONTHDAY=-1", "291031 291130 291231"),
+        ("DTSTART:20291231|RRULE:FREQ=YEARLY;BYMONTHDAY=-1", "291231"),
+        ("DTSTART:20270104|RRULE:FREQ=WEEKLY;INTERVAL=2;UNTIL=20270117T230000Z", "270104 270118"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270106T045959Z", "270104 270105"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270105T235959Z", "270104 270105"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20200101", "270104"),
+        ("DTSTART:20291215|DURATION:P2D|RRULE:FREQ=WEEKLY|EXDATE:20291222", "291215 291216 291229 291230"),
+        ("DTSTART:20260610|RRULE:FREQ=YEARLY|EXDATE;VALUE=DATE:20280610", "270610 290610"),
+        ("DTSTART:20270610|RDATE:20270701,20270801T000000/P2D|EXDATE:20270610", "270701 270801 270802"),
+        (
+            "UID:a|RECURRENCE-ID:20280610|DTSTART:20280612 + UID:a|DTSTART:20270610|RRULE:FREQ=YEARLY",
+            "270610 280612 290610",
+        ),
+        ("UID:a|DTSTART:20280610|RRULE:FREQ=YEARLY + UID:a|RECURRENCE-ID:20280610|STATUS:CANCELLED", "290610"),
+        ("UID:a|DTSTART:20270610 + UID:b|RECURRENCE-ID:20270610|DTSTART:20270612", "270610 270612"),
+    ]);
+}
+
+#[test]
+fn weekly_and_same_date_rules_outlast_the_horizon() {
+    for (rule, last, beyond, is_endless) in [
+        ("FREQ=YEARLY|EXDATE:20280104", "2099-01-04", "2500-01-04", true),
+        ("FREQ=WEEKLY;BYDAY=MO,TU", "2099-01-05", "2500-01-04", true),
+        ("FREQ=YEARLY;BYMONTH=1;BYDAY=1MO", "2099-01-05", "2100-01-04", false),
     ] {
-        assert_excludes(&calendar(&format!("DTSTART;VALUE=DATE:20261225\n{rest}")).unwrap(), first, end);
+        let calendar = calendar(&file(&[&format!("DTSTART:20270104|RRULE:{rule}")]));
+        assert_eq!([excludes(&calendar, last), excludes(&calendar, beyond)], [true, is_endless], "{rule}");
     }
-    let nested = "BEGIN:X\n".repeat(50_000);
-    for event in ["DTSTART:20261126\nRRULE:FREQ=YEARLY;BYDAY=4TH", "DTSTART:20261225T100000Z", "DTSTART:x", &nested] {
-        assert!(calendar(event).unwrap_err().to_string().contains("ns/holidays has an error in data.a.ics"));
+}
+
+#[test]
+fn what_is_left_out_gets_one_warning_with_a_count() {
+    for (event, expected, words) in [
+        ("DTSTART:20270302T100000Z|DTEND:20270302T110000Z", "", "of 2027-03-02 is left out because it does not last"),
+        ("SUMMARY:Audit|DTSTART:soon", "", "\"Audit\" is left out because it has no valid DTSTART"),
+        ("DTSTART:20270302|X-APPLE-SPECIAL-DAY:ALTERNATE-WORKDAY", "", "working day"),
+        ("DTSTART:20270302|SUMMARY;LANGUAGE=zh_CN:春节（班）", "", "working day"),
+        ("DTSTART:20270302|SUMMARY:\u{fffd}", " 270302", "not UTF-8"),
+        ("DTSTART:20270302|DTEND:20270301", " 270302", "DTEND"),
+        ("DTSTART:20270302|EXDATE:x", " 270302", "EXDATE"),
+        ("DTSTART:20270302|RRULE:FREQ=SECONDLY", " 270302", "RRULE"),
+        ("DTSTART:20270302|RRULE:RSCALE=CHINESE;FREQ=YEARLY", " 270302", "RRULE"),
+        ("DTSTART:20270302|RRULE:FREQ=YEARLY;BYMONTH=2;BYMONTHDAY=30", " 270302", "RRULE"),
+    ] {
+        let calendar = calendar(&file(&["DTSTART:20270101", event, event, event]));
+        assert_eq!(days(&calendar), format!("270101{expected}"), "{event}");
+        let [warning] = &calendar.warnings[..] else { panic!("{event}: {:?}", calendar.warnings) };
+        assert!(warning.to_string().contains(words) && warning.to_string().contains("2 more"), "{warning}");
+    }
+}
+
+#[test]
+fn rules_share_one_budget_and_keep_their_nearest_years() {
+    let mut events = vec!["DTSTART:20270101|RRULE:FREQ=DAILY;INTERVAL=2;BYMONTH=1"; 200];
+    events.extend(["DTSTART:20271125|RRULE:FREQ=YEARLY;BYMONTH=11;BYDAY=4TH", "DTSTART:20270601|RRULE:FREQ=YEARLY"]);
+    let calendar = calendar(&file(&events));
+    assert_eq!(["2029-11-22", "2099-11-26", "2500-06-01"].map(|date| excludes(&calendar, date)), [true, false, true]);
+    assert!(calendar.warnings[0].to_string().contains("lacks occurrences after"), "{:?}", calendar.warnings);
+}
+
+#[test]
+fn decades_of_holidays_fit() {
+    let dates = (0..8000).map(|index| noon("1990-01-01") + TimeDelta::days(2 * index));
+    let events: Vec<_> = dates.map(|date| date.format("DTSTART:%Y%m%d").to_string()).collect();
+    let calendar = calendar(&file(&events.iter().map(String::as_str).collect::<Vec<_>>()));
+    assert_eq!((days(&calendar).split(' ').count(), calendar.warnings), (548, vec![]));
+}
+
+#[test]
+fn files_are_read_however_they_were_saved() {
+    let plain = file(&["SUMMARY:A| day|DTSTART:2027| 0402"]);
+    for text in [
+        format!("\u{feff}\n{plain}"),
+        plain.replace("\r\n", "\r"),
+        plain.replace("\r\n", "\r\r\n"),
+        plain.replace("\r\n ", "\n\t"),
+        plain.replace("\r\n", "\n    "),
+        plain.to_lowercase(),
+    ] {
+        assert_eq!(days(&calendar(&text)), "270402", "{text:?}");
+    }
+    for between in ["", "\n", "\u{feff}"] {
+        assert_eq!(days(&calendar(&[plain.trim(), between, &file(&["DTSTART:20270403"])].concat())), "270402 270403");
+    }
+}
+
+#[test]
+fn a_file_of_which_nothing_can_be_trusted_is_an_error() {
+    let whole = file(&["DTSTART:20270402"]);
+    for (text, words) in [
+        ("<!DOCTYPE html>\n<html>", "web page"),
+        (whole.trim_end_matches("END:VCALENDAR\r\n"), "incomplete"),
+        (&whole.replace("END:VEVENT", ""), "malformed"),
+        (&file(&[&"BEGIN:X|".repeat(50_000)]), "malformed"),
+        (&file(&["DTSTART:20261225T100000Z", "DTSTART:x"]), "no event can be used"),
+    ] {
+        let error = calendar(text).exclusions.unwrap_err().to_string();
+        assert!(error.contains("ns/holidays has an error in data.a.ics") && error.contains(words), "{error}");
+    }
+}
+
+#[test]
+fn a_calendar_warns_before_and_after_its_last_day() {
+    let feed = file(&["DTSTART:20271225"]);
+    for (text, today, expected) in [
+        (&*feed, "2027-11-24", None),
+        (&feed, "2027-11-25", Some("excludes no day after 2027-12-25")),
+        (&feed, "2027-12-25", Some("excludes no day after 2027-12-25")),
+        (&feed, "2027-12-26", Some("has no day left: the last one that it excluded was 2027-12-25")),
+        ("2027-01-01; 2027-12-20..2027-12-24 22:00..06:00", "2027-12-20", Some("excludes no day after 2027-12-25")),
+        ("2027-12-20..2027-12-25", "2027-12-20", None),
+        ("2027-12-20..2027-12-25", "2028-01-01", Some("has no day left: the last one that it excluded was 2027-12-25")),
+        ("2020-01-01; 12-25", "2027-12-26", None),
+        ("", "2027-12-26", Some("excludes no day")),
+    ] {
+        let message = calendar(text).ending(noon(today), Zone::UTC).map(|problem| problem.mistake.message);
+        assert_eq!(message.as_deref(), expected, "{text} on {today}");
     }
 }

@@ -1,0 +1,71 @@
+//! What is left out of an iCalendar file: one warning for each cause, with a count and an example.
+
+use std::collections::BTreeMap;
+
+use crate::plan::Mistake;
+
+/// The most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Omission {
+    NoStart,
+    PartOfDay,
+    End,
+    Rule,
+    Budget,
+    Exception,
+    Title,
+    WorkingDay,
+}
+
+#[derive(Default)]
+pub(super) struct Omissions(BTreeMap<Omission, (usize, String)>);
+
+impl Omissions {
+    pub(super) fn add(&mut self, omission: Omission, example: impl FnOnce() -> String) {
+        self.0.entry(omission).or_insert_with(|| (0, example())).0 += 1;
+    }
+
+    pub(super) fn mistakes(&self) -> impl Iterator<Item = Mistake> {
+        self.0.iter().map(|(omission, (count, example))| {
+            let (problem, fix) = omission.words();
+            let others = if *count > 1 { format!(" (and {} more like it)", count - 1) } else { String::new() };
+            Mistake::new(format!("the event {example} {problem}{others}"), fix)
+        })
+    }
+}
+
+impl Omission {
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::NoStart => ("is left out because it has no valid DTSTART", "write a date as in DTSTART:20261225"),
+            Self::PartOfDay => (
+                "is left out because it does not last whole days",
+                "make it an all-day event, or remove it and list a period such as 2026-12-24T18:00..2026-12-25T06:00",
+            ),
+            Self::End => (
+                "counts for one day because its DTEND or DURATION is not valid",
+                "set DTEND to the day after its last day",
+            ),
+            Self::Rule => (
+                "does not recur because its RRULE is invalid or not supported",
+                "write a daily, weekly, monthly or yearly rule of the Gregorian calendar, or list the dates",
+            ),
+            Self::Budget => (
+                "because the calendar has too many recurrences",
+                "end the rules with UNTIL or COUNT, start them later, or remove events",
+            ),
+            Self::Exception => (
+                "is read without an invalid RDATE, EXDATE or RECURRENCE-ID, an EXRULE or a RANGE",
+                "list single dates as in EXDATE:20261225",
+            ),
+            Self::Title => (
+                "has a title that is not UTF-8, so it counts even if the title marks a working day",
+                "save the file as UTF-8",
+            ),
+            Self::WorkingDay => (
+                "is left out because it marks a working day",
+                "remove it, and list its date if runs should be skipped on it",
+            ),
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! `RRULE`s. Those that repeat each week or on one date of the year stay endless. The `rrule` crate expands the others
+//! up to a fixed horizon, since parsing has no clock, and all rules of a calendar share one budget.
+
+use chrono::{Datelike, NaiveDate, NaiveTime, TimeDelta, Weekday};
+use rrule::{Frequency, NWeekday, RRule, RRuleSet, Tz, Unvalidated};
+
+use super::event::{Event, Extent, name};
+use super::omission::{Omission, Omissions};
+use super::stamp::Stamp;
+use crate::plan::exclusions::{Days, Rule};
+use crate::plan::list;
+
+const HORIZON: NaiveDate = NaiveDate::from_ymd_opt(2099, 12, 31).unwrap();
+/// `rrule` searches for a next occurrence up to the year 10000, whatever `UNTIL` says. The calendar repeats every 400
+/// years, so moving all dates ahead shortens a search that finds nothing.
+const SHIFT_YEARS: i32 = 7600;
+const LAST_SEARCHED: NaiveDate = NaiveDate::from_ymd_opt(10_000 - SHIFT_YEARS, 12, 31).unwrap();
+/// The unit of work is one day that `rrule` tests.
+const BUDGET: i64 = 2_500_000;
+const RULE_COST: i64 = 400;
+const OCCURRENCE_COST: i64 = 40;
+const LONGEST_RULE_BYTES: usize = 400;
+
+pub(super) struct Recurrence {
+    /// Without `COUNT`, `UNTIL` and times of day.
+    rule: RRule<Unvalidated>,
+    count: Option<usize>,
+    until: Option<NaiveDate>,
+}
+
+enum Stop {
+    /// The rule is invalid or matches no day.
+    Invalid,
+    /// The budget ended on this day.
+    After(NaiveDate),
+}
+
+impl Recurrence {
+    /// `last_day` reads `UNTIL`.
+    pub(super) fn parse(text: &str, first: NaiveDate, last_day: impl Fn(Stamp) -> NaiveDate) -> Option<Self> {
+        let text =
+            Some(text).filter(|text| text.len() <= LONGEST_RULE_BYTES)?.to_ascii_uppercase().replace([' ', '\\'], "");
+        let (mut kept, mut count, mut until) = (Vec::new(), None, None);
+        for part in list::split(&text, ';') {
+            match part.split_once('=')? {
+                (_, "") | ("BYHOUR" | "BYMINUTE" | "BYSECOND", _) | ("RSCALE", "GREGORIAN") | ("SKIP", "OMIT") => {}
+                ("COUNT", value) => count = Some(value.parse().ok().filter(|count| *count > 0)?),
+                ("UNTIL", value) => until = Some(last_day(Stamp::parse(value)?)),
+                ("FREQ", "YEARLY" | "MONTHLY" | "WEEKLY" | "DAILY") | ("INTERVAL" | "WKST" | "BYSETPOS", _) => {
+                    kept.push(part)
+                }
+                ("BYMONTH" | "BYWEEKNO" | "BYYEARDAY" | "BYMONTHDAY" | "BYDAY", _) => kept.push(part),
+                (name, _) if name.starts_with("X-") => {}
+                _ => return None,
+            }
+        }
+        let has = |name: &str| kept.iter().any(|part| part.starts_with(name));
+        // Without a month, a yearly day of the month is in the month of DTSTART. `rrule` would take every month.
+        let lacks_month = has("FREQ=YEARLY") && has("BYMONTHDAY=") && !has("BYMONTH=") && !has("BYDAY=");
+        let month = lacks_month.then(|| format!("BYMONTH={}", first.month()));
+        kept.extend(month.as_deref());
+        kept.sort_unstable();
+        kept.dedup();
+        let rule: RRule<Unvalidated> = Some(kept.join(";")).filter(|text| text.is_ascii())?.parse().ok()?;
+        // `rrule` finds only the days that both kinds have in common.
+        let weekdays = rule.get_by_weekday();
+        let plain = weekdays.iter().filter(|day| matches!(day, NWeekday::Every(_))).count();
+        let has_positions = !rule.get_by_set_pos().is_empty();
+        let is_valid = rule.get_interval() > 0
+            && (plain == 0 || plain == weekdays.len())
+            && !(has_positions && rule.get_freq() == Frequency::Daily);
+        is_valid.then_some(Self { rule, count, until })
+    }
+
+    /// The days that the rule excludes for ever, if [`Days`] can express them.
+    fn endless(&self, event: &Event) -> Option<(Vec<Days>, TimeDelta)> {
+        let (rule, first) = (&self.rule, event.first);
+        let Extent::Days(length) = event.extent else { return None };
+        let is_plain =
+            rule.get_by_set_pos().is_empty() && rule.get_by_year_day().is_empty() && rule.get_by_week_no().is_empty();
+        if !is_plain || self.count.is_some() || self.until.is_some() || rule.get_interval() != 1 {
+            return None;
+        }
+        let weekly = |day: Weekday| Days::Weekly(day, (1..length.num_days().min(7)).fold(day, |day, _| day.succ()));
+        let days = match (rule.get_freq(), rule.get_by_month(), rule.get_by_month_day(), rule.get_by_weekday()) {
+            (Frequency::Yearly, months, days, [])
+                if months.iter().all(|month| u32::from(*month) == first.month())
+                    && days.iter().all(|day| u32::try_from(*day) == Ok(first.day())) =>
+            {
+                let all_year = Days::Yearly(HORIZON.with_ordinal(1)?, HORIZON);
+                vec![if length.num_days() > 365 {
+                    all_year
+                } else {
+                    Days::Yearly(first, first + length - TimeDelta::days(1))
+                }]
+            }
+            (Frequency::Daily, [], [], []) => vec![Days::Weekly(Weekday::Mon, Weekday::Sun)],
+            (Frequency::Weekly, [], [], []) => vec![weekly(first.weekday())],
+            (Frequency::Daily | Frequency::Weekly, [], [], weekdays) => {
+                let every = |day: &NWeekday| if let NWeekday::Every(day) = day { Some(weekly(*day)) } else { None };
+                weekdays.iter().map(every).collect::<Option<_>>()?
+            }
+            _ => return None,
+        };
+        Some((days, length))
+    }
+
+    /// The work of searching `days` days.
+    fn cost(&self, days: i64) -> i64 {
+        let rule = &self.rule;
+        let period_days = match rule.get_freq() {
+            Frequency::Yearly => 365,
+            Frequency::Monthly => 30,
+            Frequency::Weekly => 7,
+            _ => 1,
+        };
+        let values = rule.get_by_weekday().len() + rule.get_by_month_day().len() + rule.get_by_year_day().len();
+        let positions = rule.get_by_set_pos().len() as i64;
+        let period_cost = 20 + period_days + period_days * values as i64 / 8 + 20 * positions;
+        // Long intervals are skipped month by month.
+        days * period_cost / period_days / i64::from(rule.get_interval()) + days / 30
+    }
+
+    fn build(&self, first: NaiveDate) -> Option<RRuleSet> {
+        let start = first.with_year(first.year() + SHIFT_YEARS)?.and_time(NaiveTime::MIN);
+        Some(self.rule.clone().build(start.and_local_timezone(Tz::UTC).single()?).ok()?.limit())
+    }
+
+    /// Adds the occurrences after the first, and takes their cost from `share`. One search may overdraw it.
+    fn expand(&self, event: &Event, share: &mut i64, rules: &mut Vec<Rule>) -> Result<(), Stop> {
+        let (first, mut last) = (event.first, self.until.map_or(HORIZON, |until| until.min(HORIZON)));
+        if let Some((days, length)) = self.endless(event) {
+            // Up to the last exception, the occurrences are listed.
+            let exception = event.exceptions().filter_map(|days| days.range(..=HORIZON).next_back()).max();
+            let since = exception.filter(|day| **day >= first).map_or(first, |day| *day + length);
+            rules.extend(days.into_iter().map(|days| Rule::whole(days, since)));
+            last = last.min(since - TimeDelta::days(1));
+        }
+        if last <= first || self.count == Some(1) {
+            return Ok(());
+        } else if *share <= 0 {
+            return Err(Stop::After(first));
+        }
+        *share -= RULE_COST;
+        let (set, mut reached) = (self.build(first).ok_or(Stop::Invalid)?, first);
+        let days = set.into_iter().filter_map(|at| at.date_naive().with_year(at.year() - SHIFT_YEARS));
+        // DTSTART is the first occurrence, whether the rule matches it or not.
+        for (count, day) in (2..).zip(days.filter(|day| *day > first)) {
+            *share -= OCCURRENCE_COST + self.cost((day - reached).num_days());
+            reached = day;
+            rules.extend(event.on(day, event.extent).filter(|_| day <= last));
+            if day >= last || self.count == Some(count) {
+                return Ok(());
+            } else if *share <= 0 {
+                return Err(Stop::After(day));
+            }
+        }
+        *share -= self.cost((LAST_SEARCHED - reached).num_days());
+        if reached == first { Err(Stop::Invalid) } else { Ok(()) }
+    }
+}
+
+/// Adds the occurrences of all events to `rules`.
+pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule>) {
+    let mut pending = Vec::new();
+    for (file, (events, _)) in files.iter().enumerate() {
+        for (index, event) in events.iter().enumerate() {
+            let listed = [(event.first, event.extent)].into_iter().chain(event.added.iter().copied());
+            rules.extend(listed.filter_map(|(day, extent)| event.on(day, extent)));
+            pending.extend(event.rules.iter().enumerate().map(|(number, rule)| {
+                let last = rule.until.map_or(HORIZON, |until| until.min(HORIZON));
+                let days = rule.count.map_or((last - event.first).num_days(), |count| count.min(1000) as i64 * 366);
+                (if rule.endless(event).is_some() { 0 } else { days }, file, index, number)
+            }));
+        }
+    }
+    // Short rules go first. What they leave is shared equally, so that no rule loses its nearest years to another.
+    pending.sort_unstable();
+    let mut budget = BUDGET;
+    for (left, (_, file, index, number)) in (1..=pending.len() as i64).rev().zip(pending) {
+        let (events, omissions) = &mut files[file];
+        let event = &events[index];
+        let named = || name(&event.title, Some(Stamp::Date(event.first)));
+        let share = (budget / left).max(budget.min(10 * RULE_COST));
+        let mut unspent = share;
+        match event.rules[number].expand(event, &mut unspent, rules) {
+            Ok(()) => {}
+            Err(Stop::Invalid) => omissions.add(Omission::Rule, named),
+            Err(Stop::After(day)) => {
+                omissions.add(Omission::Budget, || format!("{} lacks occurrences after {day}", named()))
+            }
+        }
+        budget -= share - unspent;
+    }
+}

@@ -1,0 +1,38 @@
+//! A set of seconds.
+
+/// Sorted periods that neither overlap nor touch. Their ends are not included.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Spans(Box<[(i64, i64)]>);
+
+impl Spans {
+    pub(super) fn new(mut spans: Vec<(i64, i64)>) -> Self {
+        spans.retain(|(from, to)| from < to);
+        spans.sort_unstable();
+        spans.dedup_by(|next, kept| {
+            let joins = next.0 <= kept.1;
+            if joins {
+                kept.1 = kept.1.max(next.1);
+            }
+            joins
+        });
+        Self(spans.into())
+    }
+
+    /// The end of the period that contains `at`.
+    pub(super) fn end_after(&self, at: i64) -> Option<i64> {
+        self.first_after(at).filter(|(from, _)| *from <= at).map(|(_, to)| to)
+    }
+
+    pub(super) fn overlaps(&self, from: i64, to: i64) -> bool {
+        self.first_after(from).is_some_and(|(start, _)| start < to)
+    }
+
+    /// The first and the last second.
+    pub(super) fn bounds(&self) -> Option<(i64, i64)> {
+        Some((self.0.first()?.0, self.0.last()?.1 - 1))
+    }
+
+    fn first_after(&self, at: i64) -> Option<(i64, i64)> {
+        self.0.get(self.0.partition_point(|(_, to)| *to <= at)).copied()
+    }
+}

@@ -1,0 +1,217 @@
+//! The entries of an `exclude` list. A spelling is accepted if it has only one meaning.
+
+use std::mem::discriminant;
+
+use chrono::{NaiveDate, NaiveTime, TimeDelta, Weekday};
+
+use super::rule::{DAY_S, Days, Part, Rule};
+use crate::model::WallTime;
+use crate::plan::list::{lines, split};
+use crate::plan::{Mistake, Moment, moment, quoted};
+
+const MOST_ENTRIES: usize = 10_000;
+/// The size of the merged tables grows with the square of this number.
+const MOST_WINDOWS: usize = 2000;
+/// How many words of comments are checked for entries.
+const MOST_SUSPECTS: usize = 500;
+pub(in crate::plan) const MOST_WARNINGS: usize = 5;
+const EXAMPLES: &str = "entries such as 2026-12-25; 2026-12-24..2027-01-02; 12-25; Sat,Sun; Mon..Fri 22:00..06:00";
+
+/// Collects the rules of several lists within one set of limits.
+#[derive(Default)]
+pub(in crate::plan) struct ListReader {
+    pub(in crate::plan) rules: Vec<Rule>,
+    windows: usize,
+    suspects: usize,
+}
+
+/// What stands between two commas.
+#[derive(Clone, Copy)]
+enum Item {
+    Period(Rule),
+    Days(Days),
+    Window((i64, i64)),
+    Both(Days, (i64, i64)),
+}
+
+impl ListReader {
+    /// Returns the warnings.
+    pub(in crate::plan) fn read(&mut self, text: &str) -> Result<Vec<Mistake>, Mistake> {
+        let lines = || lines(text).map(|line| line.split_once('#').unwrap_or((line, "")));
+        let mut warnings = Vec::new();
+        for (entries, comment) in lines() {
+            for entry in split(entries, ';') {
+                let is_doubtful = self.read_entry(entry)?;
+                warnings.extend((is_doubtful && warnings.len() < MOST_WARNINGS).then(|| joined(entry)));
+            }
+            if !entries.is_empty() {
+                warnings.extend(self.swallowed(comment));
+            }
+        }
+        // A line that is only a comment is deliberate, unless YAML has folded the whole list into it.
+        if let (Some(("", comment)), None) = (lines().next(), lines().nth(1))
+            && let Some((_, rest)) = comment.trim().split_once(' ')
+        {
+            warnings.extend(self.swallowed(rest));
+        }
+        warnings.truncate(MOST_WARNINGS);
+        Ok(warnings)
+    }
+
+    /// Returns whether the entry may be meant as several.
+    fn read_entry(&mut self, entry: &str) -> Result<bool, Mistake> {
+        if self.rules.len() + split(entry, ',').count() > MOST_ENTRIES {
+            let message = format!("the lists have more than {MOST_ENTRIES} entries");
+            return Err(Mistake::new(message, "remove those in the past, or join days into ranges"));
+        }
+        let items = items(entry).ok_or_else(|| Mistake::expected(entry, EXAMPLES))?;
+        let shared = match items.split_last() {
+            Some((Item::Both(_, window), rest)) if rest.iter().all(|item| matches!(item, Item::Days(_))) => {
+                Some(*window)
+            }
+            _ => None,
+        };
+        let shape = |item: &Item| (matches!(item, Item::Window(_)), matches!(item, Item::Both(..)));
+        if shared.is_none() && items.windows(2).any(|pair| shape(&pair[0]) != shape(&pair[1])) {
+            let message = format!("{} does not say on which days each window applies", quoted(entry));
+            return Err(Mistake::new(message, "separate entries by semicolons, as in Sat,Sun; Mon..Fri 22:00..06:00"));
+        }
+        for item in &items {
+            let rule = match (*item, shared) {
+                (Item::Period(rule), _) => rule,
+                (Item::Days(days), None) => Rule::whole(days, NaiveDate::MIN),
+                (Item::Days(days), Some(window)) | (Item::Both(days, window), _) => Rule::window(days, window),
+                (Item::Window(window), _) => Rule::window(Days::Weekly(Weekday::Mon, Weekday::Sun), window),
+            };
+            self.windows += usize::from(matches!(rule, Rule::Recurring(_, Part::Window(..))));
+            self.rules.push(rule);
+        }
+        if self.windows > MOST_WINDOWS {
+            let message = format!("the lists have more than {MOST_WINDOWS} recurring windows");
+            return Err(Mistake::new(message, "join windows that touch, or remove those in the past"));
+        }
+        Ok(shared.is_some() && looks_joined(entry, &items))
+    }
+
+    /// A warning if `comment` contains an entry, as it does after YAML has folded two lines into one.
+    fn swallowed(&mut self, comment: &str) -> Option<Mistake> {
+        let words = comment.split_whitespace().map(|word| word.trim_end_matches([',', ';']));
+        let words = words.filter(|word| word.len() >= 5 && (word.contains(['-', ',']) || word.contains("..")));
+        let suspects = comment.split(';').skip(1).map(str::trim).chain(words).filter(|text| text.len() <= 80);
+        let mut suspects = suspects.take(MOST_SUSPECTS - self.suspects).inspect(|_| self.suspects += 1);
+        let entry = suspects.find(|text| items(text).is_some_and(|items| !items.is_empty()))?;
+        Some(Mistake::new(
+            format!("{} is inside a comment, so it is not excluded", quoted(entry)),
+            "put it on a line of its own (in YAML, use | and not >), or reword the comment",
+        ))
+    }
+}
+
+/// `Fri, Sat 22:00..06:00` and `12-24,12-31 12:00..24:00` read as one list. `Sat,Sun, Mon..Fri 22:00..06:00` does not.
+fn looks_joined(entry: &str, items: &[Item]) -> bool {
+    let days = || {
+        items
+            .iter()
+            .filter_map(|item| if let Item::Days(days) | Item::Both(days, _) = item { Some(days) } else { None })
+    };
+    let spaced = entry.split(',').skip(1).filter(|item| item.starts_with(char::is_whitespace)).count();
+    let are_weekdays = days().all(|days| matches!(days, Days::Weekly(first, last) if first == last));
+    let is_mixed = days().zip(days().skip(1)).any(|(one, other)| discriminant(one) != discriminant(other));
+    is_mixed || (spaced > 0 && items.len() > 1 && !(are_weekdays && spaced + 1 >= items.len()))
+}
+
+fn joined(entry: &str) -> Mistake {
+    Mistake::new(
+        format!("in {}, the window applies to every listed day, so none is excluded as a whole", quoted(entry)),
+        "separate the entries by semicolons, and repeat the window wherever it should apply",
+    )
+}
+
+fn items(entry: &str) -> Option<Vec<Item>> {
+    let entry = entry.replace(['\u{2010}', '\u{2011}', '\u{2013}', '\u{2014}', '\u{2212}'], "-");
+    split(moment::unquoted(&entry.replace('\u{2026}', "..")), ',').map(moment::unquoted).map(item).collect()
+}
+
+/// `DAYS`, `WINDOW`, `DAYS WINDOW` or `TIME..TIME`.
+fn item(text: &str) -> Option<Item> {
+    if !text.contains(':') && !text.ends_with(['m', 'M']) {
+        return days(text).map(Item::Days);
+    }
+    let both = || {
+        let splits = text.rmatch_indices(|c: char| c.is_whitespace() || c == 'T');
+        let splits = splits.map(|(index, separator)| (&text[..index], &text[index + separator.len()..]));
+        let mut splits = splits.filter(|(_, rest)| rest.starts_with(|c: char| c.is_ascii_digit())).take(4);
+        splits.find_map(|(before, rest)| window(rest).and_then(|window| Some(Item::Both(days(before.trim())?, window))))
+    };
+    window(text).map(Item::Window).or_else(both).or_else(|| period(text).map(Item::Period))
+}
+
+fn days(text: &str) -> Option<Days> {
+    fn one_or_range<T: Copy>(text: &str, parse: impl Fn(&str) -> Option<T>) -> Option<(T, T)> {
+        let one = || parse(text).map(|day| (day, day));
+        if text.contains("..") { range(text, &parse) } else { one().or_else(|| range(text, &parse)) }
+    }
+    let yearly = || one_or_range(text, month_and_day).map(|(first, last)| Days::Yearly(first, last));
+    let dates = || one_or_range(text, moment::date).filter(|(first, last)| first <= last);
+    let weekly = one_or_range(text, weekday).map(|(first, last)| Days::Weekly(first, last));
+    weekly.or_else(yearly).or_else(|| dates().map(|(first, last)| Days::Dates(first, last)))
+}
+
+/// Two digits each, so that a range of days such as 1-5 is not read as 5 January.
+fn month_and_day(text: &str) -> Option<NaiveDate> {
+    let (month, day) = Some(text).filter(|text| text.len() == 5)?.split_once('-')?;
+    // 1972 was a leap year.
+    NaiveDate::from_ymd_opt(1972, month.parse().ok()?, day.trim().parse().ok()?)
+}
+
+/// At least three letters of a name, or its plural.
+fn weekday(text: &str) -> Option<Weekday> {
+    const NAMES: [&str; 7] = ["mondays", "tuesdays", "wednesdays", "thursdays", "fridays", "saturdays", "sundays"];
+    let is_start = |name: &&str| name.get(..text.len()).is_some_and(|start| start.eq_ignore_ascii_case(text));
+    NAMES.iter().any(is_start).then(|| text.get(..3)?.parse().ok())?
+}
+
+fn window(text: &str) -> Option<(i64, i64)> {
+    let time = |text: &str| match text {
+        "24:00" | "24:00:00" => Some(TimeDelta::days(1)),
+        _ if !text.starts_with(|c: char| c.is_ascii_digit()) || text.contains('-') => None,
+        _ => Some(moment::time_of_day(text)? - NaiveTime::MIN),
+    };
+    let (from, to) = range(text, time).filter(|(from, to)| from != to)?;
+    let [from_s, to_s] = [from, to].map(|time| seconds(WallTime::UNIX_EPOCH + time).min(DAY_S));
+    Some((from_s, if to < from { to_s + DAY_S } else { to_s }))
+}
+
+/// Both ends have a UTC offset, or neither. The end has a time, since a date alone may or may not be included.
+fn period(text: &str) -> Option<Rule> {
+    splits(text).filter(|(_, to)| to.contains(':')).find_map(|(from, to)| {
+        match (Moment::parse(to).ok()?, Moment::parse(from).ok()?) {
+            (Moment::Exact(to), Moment::Exact(from)) if from < to => Some(Rule::Exact(seconds(from), seconds(to))),
+            (Moment::Local(to), Moment::Local(from)) if from < to => {
+                Some(Rule::Local(seconds(from.and_utc()), seconds(to.and_utc())))
+            }
+            _ => None,
+        }
+    })
+}
+
+/// Rounded up, which changes nothing for scheduled times: they are whole seconds.
+fn seconds(at: WallTime) -> i64 {
+    at.timestamp() + i64::from(at.timestamp_subsec_nanos() > 0)
+}
+
+fn range<T>(text: &str, parse: impl Fn(&str) -> Option<T>) -> Option<(T, T)> {
+    splits(text).find_map(|(from, to)| Some((parse(from)?, parse(to)?)))
+}
+
+/// The ways to read `text` as two values. Dates contain dashes, so only the one in the middle can separate them.
+fn splits(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let middle = |separator: char| {
+        let count = text.matches(separator).count();
+        let (index, _) = text.match_indices(separator).nth(count / 2).filter(|_| count % 2 == 1)?;
+        Some((&text[..index], &text[index + 1..]))
+    };
+    let plain = text.split_once("..").or_else(|| text.split_once(" - ")).or_else(|| text.split_once(" to "));
+    let others = ['-', '/'].into_iter().filter(move |_| plain.is_none()).filter_map(middle);
+    plain.into_iter().chain(others).map(|(from, to)| (from.trim(), to.trim()))
+}
