@@ -75,6 +75,9 @@ impl Calendar {
                 icalendar::read(text, &mut omissions).map(|events| files.push((events, omissions)))
             } else if text.trim_start_matches('\u{feff}').trim_start().starts_with('<') {
                 Err(Mistake::new("it is a web page, not a calendar", "download the .ics file itself, after signing in"))
+            } else if path.ends_with(".ics") && text.trim().is_empty() {
+                warn(&path, Mistake::new("the file is empty", "export or download it again"));
+                Ok(())
             } else {
                 lists.read(text).map(|mistakes| mistakes.into_iter().for_each(|mistake| warn(&path, mistake)))
             };

@@ -18,6 +18,8 @@ const ALL_DAY_FLAGS: [&str; 3] =
     ["X-MICROSOFT-CDO-ALLDAYEVENT", "X-MICROSOFT-MSNCALENDAR-ALLDAYEVENT", "X-FUNAMBOL-ALLDAY"];
 /// How the titles in Chinese calendars mark a weekend day that is worked to make up for a holiday.
 const WORKING_DAY_TITLES: [&str; 8] = ["补班", "補班", "(班)", "（班）", "上班(补", "上班（补", "调休上班", "補行上班"];
+/// RFC 5545 advises against more than one.
+const MOST_RULES: usize = 2;
 const DAY: TimeDelta = TimeDelta::days(1);
 const LONGEST: TimeDelta = TimeDelta::days(10_000 * 366);
 
@@ -128,7 +130,8 @@ impl<'a, 'b> Reader<'a, 'b> {
             removed: BTreeSet::new(),
             replaced: None,
         };
-        for rule in self.all("RRULE") {
+        self.omitted.extend(self.all("RRULE").nth(MOST_RULES).map(|_| Omission::Rule));
+        for rule in self.all("RRULE").take(MOST_RULES) {
             let last_day = |until: Stamp| match extent {
                 Extent::Utc(time, _) if matches!(until, Stamp::Utc(_)) => {
                     (until.as_written() - (time - NaiveTime::MIN)).date()
@@ -203,9 +206,8 @@ impl<'a, 'b> Reader<'a, 'b> {
         }
     }
 
-    /// Empty values count as absent.
     fn all<'n>(&self, name: &'n str) -> impl Iterator<Item = &'b Property<'a>> + use<'a, 'b, 'n> {
-        self.properties.iter().filter(move |property| property.is(name) && !property.value.is_empty())
+        self.properties.iter().filter(move |property| property.is(name))
     }
 
     fn value(&self, name: &str) -> Option<&'a str> {

@@ -98,7 +98,7 @@ pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, 
                 (first, zone, replaced) = (events.len(), None, BTreeMap::new());
             }
         } else if is_in_event {
-            properties.push(line);
+            properties.extend(Some(line).filter(|line| !line.value.is_empty()));
         } else if line.is("X-WR-TIMEZONE") {
             zone = Zone::load(line.value, Zone::UTC).ok();
         }

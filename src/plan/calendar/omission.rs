@@ -48,7 +48,7 @@ impl Omission {
             ),
             Self::Rule => (
                 "does not recur because its RRULE is invalid or not supported",
-                "write a daily, weekly, monthly or yearly rule of the Gregorian calendar, or list the dates",
+                "write a daily, weekly, monthly or yearly Gregorian rule that starts in 1900 or later, or list the dates",
             ),
             Self::Budget => (
                 "because the calendar has too many recurrences",

@@ -16,10 +16,11 @@ const HORIZON: NaiveDate = NaiveDate::from_ymd_opt(2099, 12, 31).unwrap();
 const SHIFT_YEARS: i32 = 7600;
 const LAST_SEARCHED: NaiveDate = NaiveDate::from_ymd_opt(10_000 - SHIFT_YEARS, 12, 31).unwrap();
 /// The unit of work is one day that `rrule` tests.
-const BUDGET: i64 = 2_500_000;
+const BUDGET: i64 = 4_000_000;
 const RULE_COST: i64 = 400;
 const OCCURRENCE_COST: i64 = 40;
 const LONGEST_RULE_BYTES: usize = 400;
+const FIRST_YEAR: i32 = 1900;
 
 pub(super) struct Recurrence {
     /// Without `COUNT`, `UNTIL` and times of day.
@@ -58,7 +59,8 @@ impl Recurrence {
         // Without a month, a yearly day of the month is in the month of DTSTART. `rrule` would take every month.
         let lacks_month = has("FREQ=YEARLY") && has("BYMONTHDAY=") && !has("BYMONTH=") && !has("BYDAY=");
         let month = lacks_month.then(|| format!("BYMONTH={}", first.month()));
-        kept.extend(month.as_deref());
+        let is_bare_date = !has("FREQ=") && has("BYMONTH=") && !has("BYDAY=");
+        kept.extend(month.as_deref().into_iter().chain(is_bare_date.then_some("FREQ=YEARLY")));
         kept.sort_unstable();
         kept.dedup();
         let rule: RRule<Unvalidated> = Some(kept.join(";")).filter(|text| text.is_ascii())?.parse().ok()?;
@@ -121,7 +123,21 @@ impl Recurrence {
         days * period_cost / period_days / i64::from(rule.get_interval()) + days / 30
     }
 
+    /// The work of starting. `rrule` lists a whole month or year at once, even if only one occurrence is taken.
+    fn fixed_cost(&self) -> i64 {
+        let rule = &self.rule;
+        let months = match (rule.get_freq(), rule.get_by_month().len()) {
+            (Frequency::Yearly, 0) => 12,
+            (Frequency::Yearly, months) => months,
+            _ => 1,
+        };
+        let monthly = rule.get_by_month_day().len() + 5 * rule.get_by_weekday().len();
+        let days = months * monthly + rule.get_by_year_day().len() + 7 * rule.get_by_week_no().len();
+        RULE_COST + 2 * OCCURRENCE_COST * days.min(366) as i64
+    }
+
     fn build(&self, first: NaiveDate) -> Option<RRuleSet> {
+        let first = Some(first).filter(|first| first.year() >= FIRST_YEAR)?;
         let start = first.with_year(first.year() + SHIFT_YEARS)?.and_time(NaiveTime::MIN);
         Some(self.rule.clone().build(start.and_local_timezone(Tz::UTC).single()?).ok()?.limit())
     }
@@ -141,7 +157,7 @@ impl Recurrence {
         } else if *share <= 0 {
             return Err(Stop::After(first));
         }
-        *share -= RULE_COST;
+        *share -= self.fixed_cost();
         let (set, mut reached) = (self.build(first).ok_or(Stop::Invalid)?, first);
         let days = set.into_iter().filter_map(|at| at.date_naive().with_year(at.year() - SHIFT_YEARS));
         // DTSTART is the first occurrence, whether the rule matches it or not.
@@ -176,12 +192,13 @@ pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule
     }
     // Short rules go first. What they leave is shared equally, so that no rule loses its nearest years to another.
     pending.sort_unstable();
-    let mut budget = BUDGET;
+    // Parsing the rules was work too.
+    let mut budget = (BUDGET - 2 * RULE_COST * pending.len() as i64).max(BUDGET / 8);
     for (left, (_, file, index, number)) in (1..=pending.len() as i64).rev().zip(pending) {
         let (events, omissions) = &mut files[file];
         let event = &events[index];
         let named = || name(&event.title, Some(Stamp::Date(event.first)));
-        let share = (budget / left).max(budget.min(10 * RULE_COST));
+        let share = (budget / left).max(budget.min(25 * RULE_COST));
         let mut unspent = share;
         match event.rules[number].expand(event, &mut unspent, rules) {
             Ok(()) => {}

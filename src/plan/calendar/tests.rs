@@ -60,6 +60,7 @@ fn recurrence_is_expanded() {
     assert_days(&[
         ("DTSTART:20270505|RRULE:FREQ=YEARLY;COUNT=2", "270505 280505"),
         ("DTSTART:20280505|RRULE:FREQ=YEARLY", "280505 290505"),
+        ("DTSTART:20280505|RRULE:BYMONTH=5;BYMONTHDAY=5", "280505 290505"),
         ("DTSTART:20240229|RRULE:FREQ=YEARLY", "280229"),
         ("DTSTART:20240229|RRULE:FREQ=YEARLY;COUNT=3", "280229"),
         ("DTSTART:19700101|RRULE:FREQ=YEARLY;BYMONTH=11;BYDAY=4TH", "271125 281123 291122"),
@@ -115,6 +116,13 @@ fn what_is_left_out_gets_one_warning_with_a_count() {
         assert_eq!(days(&calendar), format!("270101{expected}"), "{event}");
         let [warning] = &calendar.warnings[..] else { panic!("{event}: {:?}", calendar.warnings) };
         assert!(warning.to_string().contains(words) && warning.to_string().contains("2 more"), "{warning}");
+    }
+}
+
+#[test]
+fn an_empty_file_and_a_doubtful_list_get_a_warning() {
+    for (text, words) in [("\n", "data.a.ics: the file is empty"), ("12-24 # or 12-25", "inside a comment")] {
+        assert!(calendar(text).warnings[0].to_string().contains(words), "{text}");
     }
 }
 
