@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 
 use crate::jobs::names::MANAGED_BY_BUILT_IN;
 use crate::model::ObjectKey;
+use crate::plan::duration;
 use crate::schedule::Zone;
 
 /// Flags that are each sound by themselves, but not together.
@@ -28,28 +29,15 @@ impl Contradiction {
     }
 }
 
-/// Parses a duration: one or more numbers with a unit (`ms`, `s`, `m`, `h`, `d`), as in `1h30m`, `500ms`, `1.5s`; `0` alone.
+/// Parses a duration as the annotations do: `1h30m`, `500ms`, `1.5s`, `2 days`, `PT30M`; `0` alone.
 ///
 /// # Errors
 /// A sentence that says what is expected.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is not a duration such as 90s, 1h30m or 500ms");
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let mut total = Duration::ZERO;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let unit_at = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(wrong)?;
-        let (number, behind) = rest.split_at(unit_at);
-        let next_at = behind.find(|c: char| c.is_ascii_digit()).unwrap_or(behind.len());
-        let (unit, behind) = behind.split_at(next_at);
-        let seconds = number.parse::<f64>().map_err(|_| wrong())? * unit_seconds(unit).ok_or_else(wrong)?;
-        let part = Duration::try_from_secs_f64(seconds).map_err(|_| wrong())?;
-        total = total.checked_add(part).ok_or_else(wrong)?;
-        rest = behind;
-    }
-    if text.is_empty() { Err(wrong()) } else { Ok(total) }
+    duration::parse(text).map_err(|error| {
+        let fix = error.fix().map(|fix| format!("; {fix}")).unwrap_or_default();
+        format!("{text:?} is not a duration such as 90s, 1h30m or 500ms{fix}")
+    })
 }
 
 /// Parses a name of a controller in `spec.managedBy` of Jobs: a path behind a domain.
@@ -88,17 +76,6 @@ pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
         Duration::ZERO => Err("must be longer than 0".to_owned()),
         duration => Ok(duration),
     }
-}
-
-fn unit_seconds(unit: &str) -> Option<f64> {
-    Some(match unit {
-        "ms" => 1e-3,
-        "s" => 1.0,
-        "m" => 60.0,
-        "h" => 3600.0,
-        "d" => 86_400.0,
-        _ => return None,
-    })
 }
 
 /// Where to listen, in the forms that Kubernetes' components take: `0` for nowhere, `:8080` for every address,
@@ -201,13 +178,14 @@ mod tests {
 
     #[test]
     fn what_is_no_duration_is_refused_with_an_example() {
-        for text in ["", "10", "s", "1x", "-1s", "1..5s", "1h30", "99999999999999999999d"] {
+        for text in ["", "s", "1x", "-1s", "1..5s", "1h30", "99999999999999999999d"] {
             assert_eq!(
                 parse_duration(text),
                 Err(format!("{text:?} is not a duration such as 90s, 1h30m or 500ms")),
                 "{text}"
             );
         }
+        assert!(parse_duration("10").unwrap_err().ends_with("500ms; add a unit, as in 10s or 10m"));
         assert!(parse_positive_duration("0s").is_err());
     }
 

@@ -6,7 +6,7 @@ use super::finding::{Check, annotation_field};
 use super::suggest::nearest;
 use super::{Finding, Rule, Severity};
 use crate::plan::{CronJobObject, Expressions, PREFIX};
-use crate::schedule::{STAR, Schedule, Timing, Zone};
+use crate::schedule::{Hint, STAR, Schedule, Zone};
 
 const SCHEDULE: &str = "spec.schedule";
 
@@ -42,11 +42,11 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
     let parsed = Schedule::parse(schedule);
     if let Some(error) = parsed.as_ref().err().filter(|_| !cronjob.spec.schedule.is_empty()) {
         let fix = match error.hint() {
-            Some(hint) if hint.starts_with("`H`") => {
+            Some(hint @ Hint::Hash) => {
                 format!("{hint}; write a number and set the annotation {PREFIX}jitter")
             }
-            Some(hint) if hint.starts_with('`') => format!("{hint} here; use the annotation {PREFIX}schedules"),
-            Some(hint) => hint.to_owned(),
+            Some(hint @ Hint::Extension(_)) => format!("{hint} here; use the annotation {PREFIX}schedules"),
+            Some(hint) => hint.to_string(),
             None if schedule.starts_with('@') => {
                 "write @hourly, @daily, @weekly, @monthly, @yearly, or @every with h, m or s, as in `@every 24h`"
                     .to_owned()
@@ -104,12 +104,7 @@ struct Expression<'a> {
 impl<'a> Expression<'a> {
     fn parse(text: &'a str) -> Option<Self> {
         let words: [&str; 5] = text.split_whitespace().take(5).collect::<Vec<_>>().try_into().ok()?;
-        let sets = std::array::from_fn(|index| {
-            let mut alone = ["*"; 5];
-            alone[index] = words[index];
-            let Timing::Fields(fields) = Schedule::parse(&alone.join(" ")).ok()?.timing() else { return None };
-            Some([fields.minute, fields.hour, fields.day_of_month, fields.month, fields.day_of_week][index])
-        });
+        let sets = std::array::from_fn(|index| Expressions::field_set(index, words[index]));
         Some(Self { text, words, sets })
     }
 
@@ -129,7 +124,8 @@ impl<'a> Expression<'a> {
     }
 
     fn both_days(&self) -> Option<Finding> {
-        if self.is_star(DAY) || self.is_star(WEEKDAY) || self.values(DAY).len() + self.values(WEEKDAY).len() == 31 + 7 {
+        let is_and = self.is_star(DAY) || self.is_star(WEEKDAY) || Expressions::requires_both_days(self.words[WEEKDAY]);
+        if is_and || self.values(DAY).len() + self.values(WEEKDAY).len() == 31 + 7 {
             return None;
         }
         let (text, day, weekday) = (self.text, self.words[DAY], self.words[WEEKDAY]);
@@ -137,6 +133,9 @@ impl<'a> Expression<'a> {
             format!("{text:?} runs when the day of the month is {day} and also when the day of the week is {weekday}");
         let week = ["1-7", "8-14", "15-21", "22-28"].iter().position(|week| *week == day);
         let fix = match (week, &self.values(WEEKDAY)[..]) {
+            _ if weekday.starts_with('+') => {
+                format!("to require both, write + before a name in the annotation {PREFIX}schedules, as in +MON")
+            }
             (Some(week), [weekday]) => {
                 let both = self.with(&[(DAY, "*"), (WEEKDAY, &format!("{weekday}#{}", week + 1))]);
                 format!("to require both, set the annotation {PREFIX}schedules: {both}")

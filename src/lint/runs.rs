@@ -9,7 +9,7 @@ use super::finding::{Check, annotation_field};
 use super::structure::{JOB_SPEC, pod_templates};
 use super::{Options, Rule};
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, Policy, WallTime};
-use crate::plan::{Agenda, CronJobObject, PREFIX, Plan};
+use crate::plan::{Agenda, CronJobObject, Dst, PREFIX, Plan};
 use crate::schedule::{Zone, clock_change};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
@@ -31,7 +31,7 @@ pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, agenda: &Agenda, o
             "change not-after, exclude, calendar or schedules, or delete the CronJob",
         );
     }
-    if cronjob.policy().dst_once || agenda.times().interval_s().is_some() {
+    if cronjob.policy().dst != Dst::Upstream || agenda.times().interval_s().is_some() {
         return;
     }
     let (zone, mut reported) = (agenda.zone(), Vec::new());

@@ -1,44 +1,48 @@
-//! From annotations to a [`RunPolicy`]. Each message names the annotation and says what to write.
+//! From annotations to a [`RunPolicy`]. Each problem names the annotation and says what to write.
 
-use std::ops::RangeInclusive;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzz;
 
-use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
+use chrono::TimeDelta;
 
+use super::moment::unquoted;
 use super::{
-    Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, ProblemKind, RunPolicy, RunRequest, quoted,
+    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, ProblemKind, RunPolicy, RunRequest, duration,
     stable_hash,
 };
 use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
-use crate::schedule::{Zone, parse_duration_ns};
+use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
-const KEYS: [&str; 18] = [
-    "jitter",
-    "missed-runs",
-    "missed-runs-limit",
-    "pause-until",
-    "not-before",
-    "not-after",
-    "exclude",
-    "calendar",
-    "dst",
-    "schedules",
-    "max-active",
-    "max-duration",
-    "pause-after-failures",
-    "resume",
-    "run.ID",
-    "lint-ignore",
-    "starting-deadline-seconds",
-    "job-controller",
+/// The annotations that users write, without [`PREFIX`], and what each does. The first [`POLICIES`] are policies.
+pub(crate) const ANNOTATIONS: [(&str, &str); 19] = [
+    ("jitter", "Delays each run by a stable offset below this duration."),
+    ("missed-runs", "Which missed runs start: `latest`, `skip` or `all`."),
+    ("missed-runs-limit", "The most runs that `missed-runs: all` catches up."),
+    ("pause-until", "Skips the runs before this time."),
+    ("not-before", "The start of the period in which the CronJob runs."),
+    ("not-after", "The end of the period in which the CronJob runs."),
+    ("exclude", "Dates, weekdays and windows in which runs are skipped."),
+    ("calendar", "The name of a ConfigMap with days on which runs are skipped."),
+    ("dst", "What happens to times that a clock change skips or repeats: `auto` or `once`."),
+    ("schedules", "Up to 20 cron expressions, with `L`, `W`, `#` and years, that replace `spec.schedule`."),
+    ("max-active", "The most Jobs that are active at once under `concurrencyPolicy: Allow`."),
+    ("max-duration", "Deletes a Job that is unfinished after this duration."),
+    ("pause-after-failures", "Pauses the CronJob after this many consecutive failed runs."),
+    ("resume", "A new value ends a pause after failures."),
+    ("run.ID", "Requests a manual run (`now`) or a backfill (`FROM..TO`)."),
+    ("lint-ignore", "The rules that `lint` does not report for this object."),
+    ("starting-deadline-seconds", "The starting deadline of an adopted CronJob, whose own field is 0."),
+    ("job-controller", "Which controller creates the Pods of its Jobs: `built-in` or `cronjob-controller`."),
+    ("ping", "The controller copies a hash of the value into the history, which shows that it manages the CronJob."),
 ];
+const POLICIES: usize = 13;
 /// Our annotations that users do not write.
 const RECORDS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
 pub(super) const LONGEST_VALUE_BYTES: usize = 4096;
 pub(crate) const MOST_REQUESTS: usize = 10;
-const MOST_WARNINGS: usize = 5;
+const MOST_WARNINGS: usize = 100;
 const DEFAULT_MISSED_RUNS: u32 = 100;
-const YEARS: RangeInclusive<i32> = 1970..=9998;
 
 impl RunPolicy {
     /// `None` if `cronjob` has no policy annotation.
@@ -58,100 +62,117 @@ impl RunPolicy {
         let (mut policy, mut limit) = (Self::default(), None);
         for (full, key, value) in ours {
             if !full.starts_with(PREFIX) {
-                policy.warn(
-                    Mistake::new("the prefix is misspelled", format!("rename it to {PREFIX}{key}"))
-                        .of(full, ProblemKind::Ignored),
-                );
-                continue;
-            }
-            if !is_trusted(full) {
+                let misspelled = || Mistake::new("the prefix is misspelled", format!("rename it to {PREFIX}{key}"));
+                policy.warn(full, ProblemKind::Ignored, misspelled);
+            } else if !is_trusted(full) {
                 let why = "metadata.managedFields does not show that it was set on the CronJob itself, rather than \
-                           through its status subresource. If you want it, remove it and set it again";
-                policy.ignore(key, why);
-                continue;
-            }
-            let result = match key.strip_prefix("run.") {
-                Some(id) => {
-                    policy.add_request(id, value).unwrap_or_else(|error| policy.ignore(key, &error));
-                    Ok(())
+                           through its status subresource";
+                policy.warn(full, ProblemKind::Ignored, || {
+                    Mistake::new(why, "if you want it, remove it and set it again")
+                });
+            } else if let Some(id) = key.strip_prefix("run.") {
+                policy
+                    .add_request(id, value)
+                    .unwrap_or_else(|mistake| policy.warn(full, ProblemKind::Ignored, || mistake));
+            } else if ANNOTATIONS.iter().all(|(known, _)| *known != key) {
+                policy.warn(full, ProblemKind::Ignored, || unknown(key));
+            } else {
+                match policy.set(cronjob, key, value, &mut limit) {
+                    Ok(doubts) => {
+                        doubts.into_iter().for_each(|doubt| policy.warn(full, ProblemKind::Doubtful, || doubt))
+                    }
+                    Err(mistake) => policy.errors.push(mistake.of(full, ProblemKind::Invalid)),
                 }
-                None if key == "missed-runs-limit" => number(value).map(|value| limit = Some(value)),
-                None => policy.set(cronjob, key, value),
-            };
-            policy
-                .errors
-                .extend(result.err().map(|error| Mistake::new(error, "correct it").of(full, ProblemKind::Invalid)));
+            }
         }
         policy.check_combinations(cronjob, limit);
         Some(policy)
     }
 
-    fn set(&mut self, cronjob: &CronJob, key: &str, value: &str) -> Result<(), String> {
-        let expected = |what: &str| format!("{} is not valid; write {what}", quoted(value));
+    /// The value of `starting-deadline-seconds`: a number of seconds, or a duration.
+    pub(crate) fn parse_deadline_s(value: &str) -> Result<i64, Mistake> {
+        let seconds = unquoted(value).parse().ok().filter(|seconds| *seconds >= 0);
+        let is_whole = |length: TimeDelta| length.subsec_nanos() == 0;
+        let expected = "a number of seconds, or a duration such as 5m";
+        seconds.map_or_else(|| length(value, expected, is_whole).map(|length| length.num_seconds()), Ok)
+    }
+
+    /// Applies an annotation of [`ANNOTATIONS`], and returns what is doubtful about its value.
+    fn set(
+        &mut self,
+        cronjob: &CronJob,
+        key: &str,
+        value: &str,
+        limit: &mut Option<u32>,
+    ) -> Result<Vec<Mistake>, Mistake> {
+        let (word, mut doubts) = (unquoted(value), Vec::new());
         match key {
-            _ if value.len() > LONGEST_VALUE_BYTES && KEYS.contains(&key) => {
-                return Err(format!("longer than {LONGEST_VALUE_BYTES} bytes; put long lists of dates in a calendar"));
+            "ping" => self.ping = Some(stable_hash([value])),
+            _ if value.len() > LONGEST_VALUE_BYTES => {
+                return Err(too_long(if key == "exclude" {
+                    "put long lists of dates in a calendar"
+                } else {
+                    "shorten it"
+                }));
             }
             "jitter" => {
-                let max = duration(value).filter(|max| *max <= TimeDelta::days(7));
-                let max = max.ok_or_else(|| expected("a duration such as 90s or 10m, at most 168h"))?;
+                let max =
+                    length(value, "a duration such as 90s or 10m, at most 168h", |max| max <= TimeDelta::days(7))?;
                 self.jitter =
                     Some(Jitter { max, hash: stable_hash([&*cronjob.key.namespace, "/", &cronjob.key.name]) });
             }
             "missed-runs" => {
-                self.missed_runs = match &*value.to_ascii_lowercase() {
+                self.missed_runs = match &*word.to_ascii_lowercase() {
                     "latest" => MissedRuns::Latest,
                     "skip" => MissedRuns::Skip,
                     "all" => MissedRuns::All { limit: DEFAULT_MISSED_RUNS },
-                    _ => return Err(expected("latest, skip or all")),
+                    _ => return Err(Mistake::expected(value, "latest, skip or all")),
                 }
             }
-            "pause-until" => self.pause_until = Some(start_moment(value)?),
-            "not-before" => self.not_before = Some(start_moment(value)?),
-            "not-after" => self.not_after = Some(end_moment(value)?),
-            "exclude" => self.exclude = Exclusions::parse(value).map_err(|mistake| mistake.to_string())?.0,
-            "calendar" if is_name(value, 253) => self.calendar = Some(value.into()),
-            "calendar" => return Err(expected("the name of one ConfigMap in the namespace of the CronJob")),
-            "dst" if value.eq_ignore_ascii_case("once") => self.dst_once = true,
-            "dst" => return Err(expected("once, or remove the annotation")),
-            "schedules" => self.schedules = Some(Expressions::parse(value)?),
+            "missed-runs-limit" => *limit = Some(number(value)?),
+            "pause-until" => self.pause_until = Some(Moment::parse(value)?),
+            "not-before" => self.not_before = Some(Moment::parse(value)?),
+            "not-after" => self.not_after = Some(Moment::parse_end(value)?),
+            "exclude" => (self.exclude, doubts) = Exclusions::parse(value)?,
+            "calendar" if is_name(word, 253) => self.calendar = Some(word.into()),
+            "calendar" => {
+                return Err(Mistake::expected(value, "the name of one ConfigMap in the namespace of the CronJob"));
+            }
+            "dst" => {
+                let dst = [Dst::Auto, Dst::Once].into_iter().find(|dst| word.eq_ignore_ascii_case(dst.as_str()));
+                self.dst = dst
+                    .ok_or_else(|| Mistake::expected(value, "auto (recommended) or once, or remove the annotation"))?;
+            }
+            "schedules" => {
+                (self.schedules, doubts) = Expressions::parse(value).map(|(it, doubts)| (Some(it), doubts))?
+            }
             "max-active" => self.max_active = Some(number(value)?),
             "max-duration" => {
-                let max = duration(value).filter(|max| max.num_seconds() > 0);
-                self.max_duration = Some(max.ok_or_else(|| expected("a duration such as 30m or 48h"))?);
+                self.max_duration = Some(length(value, "a duration such as 30m or 48h", |max| max.num_seconds() > 0)?);
             }
             "pause-after-failures" => self.pause_after_failures = Some(number(value)?),
             "resume" => self.resume = Some(stable_hash([value])),
-            "ping" => {
-                self.ping = Some(stable_hash([value]));
-                return Ok(());
-            }
-            "lint-ignore" => return Ok(()),
             "job-controller" => {
-                self.job_controller = Some(match &*value.to_ascii_lowercase() {
-                    "built-in" => JobController::BuiltIn,
+                self.job_controller = Some(match &*word.to_ascii_lowercase() {
+                    "built-in" | "builtin" => JobController::BuiltIn,
                     "cronjob-controller" => JobController::Configured,
-                    _ => return Err(expected("built-in or cronjob-controller")),
+                    _ => return Err(Mistake::expected(value, "built-in or cronjob-controller")),
                 });
-                return Ok(());
             }
-            "starting-deadline-seconds" => {
-                let seconds = value.parse().ok().filter(|seconds| *seconds >= 0);
-                self.starting_deadline_s = Some(seconds.ok_or_else(|| expected("a number of seconds"))?);
-                return Ok(());
-            }
-            _ => {
-                self.ignore(key, &suggestion(key));
-                return Ok(());
-            }
+            "starting-deadline-seconds" => self.starting_deadline_s = Some(Self::parse_deadline_s(value)?),
+            // Only `lint` reads `lint-ignore`.
+            _ => {}
         }
-        self.is_set = true;
-        Ok(())
+        self.is_set |= key == "resume" || is_policy(key) && key != "missed-runs-limit";
+        Ok(doubts)
     }
 
-    fn add_request(&mut self, id: &str, value: &str) -> Result<(), String> {
+    fn add_request(&mut self, id: &str, value: &str) -> Result<(), Mistake> {
         if self.requests.len() == MOST_REQUESTS {
-            return Err(format!("a CronJob takes {MOST_REQUESTS} requests; remove those that are done"));
+            return Err(Mistake::new(
+                format!("a CronJob takes {MOST_REQUESTS} requests"),
+                "remove those that are done",
+            ));
         }
         self.requests.push(RunRequest::parse(id, value)?);
         Ok(())
@@ -160,11 +181,11 @@ impl RunPolicy {
     fn check_combinations(&mut self, cronjob: &CronJob, limit: Option<u32>) {
         match (&mut self.missed_runs, limit) {
             (MissedRuns::All { limit }, Some(given)) => *limit = given,
-            (_, Some(_)) => self.ignore("missed-runs-limit", "it needs missed-runs: all"),
+            (_, Some(_)) => self.needs("missed-runs-limit", "missed-runs: all"),
             (_, None) => {}
         }
         if cronjob.spec.policy != Policy::Allow && self.max_active.take().is_some() {
-            self.ignore("max-active", "it needs concurrencyPolicy: Allow");
+            self.needs("max-active", "concurrencyPolicy: Allow");
         }
         let zone =
             cronjob.spec.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok()).unwrap_or(Zone::UTC);
@@ -176,72 +197,69 @@ impl RunPolicy {
         }
     }
 
-    fn ignore(&mut self, key: &str, why: &str) {
-        self.warn(Mistake::new(why, "correct or remove it").of(&format!("{PREFIX}{key}"), ProblemKind::Ignored));
+    fn needs(&mut self, key: &str, setting: &str) {
+        let mistake =
+            || Mistake::new(format!("it has no effect without {setting}"), "set that, or remove the annotation");
+        self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ineffective, mistake);
     }
 
-    fn warn(&mut self, text: super::Problem) {
+    /// An object can have thousands of unknown keys, so the search for a fix stops with the warnings.
+    fn warn(&mut self, key: &str, kind: ProblemKind, mistake: impl FnOnce() -> Mistake) {
         if self.warnings.len() < MOST_WARNINGS {
-            self.warnings.push(text);
+            self.warnings.push(mistake().of(key, kind));
         }
     }
 }
 
 /// Whether the annotation sets a policy that the built-in controller lacks. Requests are not policies.
 pub(crate) fn is_policy_key(key: &str) -> bool {
-    let others = ["resume", "run.ID", "lint-ignore", "starting-deadline-seconds", "job-controller"];
-    key.strip_prefix(PREFIX).is_some_and(|key| KEYS.contains(&key) && !others.contains(&key))
+    key.strip_prefix(PREFIX).is_some_and(is_policy)
+}
+
+fn is_policy(key: &str) -> bool {
+    ANNOTATIONS[..POLICIES].iter().any(|(policy, _)| *policy == key)
 }
 
 pub(crate) fn is_request_key(key: &str) -> bool {
     key.strip_prefix(PREFIX).is_some_and(|key| key.starts_with("run."))
 }
 
-fn suggestion(key: &str) -> String {
+fn unknown(key: &str) -> Mistake {
     if matches!(key, "managed" | "metrics") {
-        return "set it as a label".to_owned();
+        return Mistake::new("it is not an annotation", "set it as a label");
     }
-    let similarity = |known: &&str| strsim::jaro_winkler(&key.to_ascii_lowercase(), known);
-    let nearest = KEYS.into_iter().max_by(|one, other| similarity(one).total_cmp(&similarity(other)));
-    format!("unknown annotation; did you mean {PREFIX}{}?", nearest.unwrap_or_default())
+    let key = key.to_ascii_lowercase();
+    let similar = ANNOTATIONS.into_iter().map(|(known, _)| (strsim::jaro_winkler(&key, known), known));
+    let fix = match similar.max_by(|one, other| one.0.total_cmp(&other.0)) {
+        Some((0.7.., nearest)) => format!("did you mean {PREFIX}{nearest}?"),
+        _ => format!("remove it, or give it another prefix than {PREFIX}"),
+    };
+    Mistake::new("unknown annotation", fix)
+}
+
+pub(super) fn too_long(fix: &str) -> Mistake {
+    Mistake::new(format!("longer than {LONGEST_VALUE_BYTES} bytes"), fix)
 }
 
 pub(super) fn is_name(text: &str, longest: usize) -> bool {
     (1..=longest).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }
 
-fn number(text: &str) -> Result<u32, String> {
-    let number = text.parse().ok().filter(|number| (1..=1000).contains(number));
-    number.ok_or_else(|| format!("{} is not valid; write a number from 1 to 1000", quoted(text)))
+fn number(text: &str) -> Result<u32, Mistake> {
+    let number = unquoted(text).parse().ok().filter(|number| (1..=1000).contains(number));
+    number.ok_or_else(|| Mistake::expected(text, "a number from 1 to 1000"))
 }
 
-fn duration(text: &str) -> Option<TimeDelta> {
-    parse_duration_ns(text).ok().filter(|ns| *ns >= 0).map(TimeDelta::nanoseconds)
-}
-
-pub(super) fn date(text: &str) -> Option<NaiveDate> {
-    NaiveDate::parse_from_str(text, "%Y-%m-%d").ok().filter(|date| YEARS.contains(&date.year()))
-}
-
-pub(super) fn local_time(text: &str) -> Option<NaiveDateTime> {
-    let (day, time) = text.split_once(['T', ' '])?;
-    Some(date(day)?.and_time(time.parse().ok()?))
-}
-
-/// A date alone means the start of that day.
-pub(super) fn start_moment(text: &str) -> Result<Moment, String> {
-    let exact = DateTime::parse_from_rfc3339(text).ok().filter(|at| YEARS.contains(&at.year()));
-    let local = || local_time(text).or(date(text).map(|date| date.and_time(NaiveTime::MIN))).map(Moment::Local);
-    exact.map(|at| Moment::Exact(at.to_utc())).or_else(local).ok_or_else(|| {
-        format!("{} is not valid; write 2026-12-24, 2026-12-24T18:00 or 2026-12-24T18:00:00Z", quoted(text))
-    })
-}
-
-/// A date alone includes that whole day.
-pub(super) fn end_moment(text: &str) -> Result<Moment, String> {
-    date(text)
-        .and_then(|date| date.and_hms_opt(23, 59, 59))
-        .map_or_else(|| start_moment(text), |at| Ok(Moment::Local(at)))
+/// A duration of up to 292 years, like Go's, so that adding it to a time cannot overflow.
+fn length(text: &str, expected: &str, is_valid: impl Fn(TimeDelta) -> bool) -> Result<TimeDelta, Mistake> {
+    let general = || Mistake::expected(text, expected);
+    let length =
+        duration::parse(text).map_err(|error| error.fix().map_or_else(general, |fix| Mistake { fix, ..general() }))?;
+    i64::try_from(length.as_nanos())
+        .map(TimeDelta::nanoseconds)
+        .ok()
+        .filter(|length| is_valid(*length))
+        .ok_or_else(general)
 }
 
 #[cfg(test)]

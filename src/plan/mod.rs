@@ -4,6 +4,7 @@
 mod agenda;
 mod annotations;
 mod calendar;
+pub(crate) mod duration;
 mod exclusions;
 mod list;
 mod load;
@@ -27,7 +28,7 @@ pub(crate) use self::load::starts_per_minute;
 pub(crate) use self::moment::Moment;
 use self::moment::offset;
 pub(crate) use self::object::CronJobObject;
-pub(crate) use self::policy::{Jitter, MissedRuns, RunPolicy};
+pub(crate) use self::policy::{Dst, Jitter, MissedRuns, RunPolicy};
 use self::problem::quoted;
 pub(crate) use self::problem::{Mistake, Problem, ProblemKind};
 pub(crate) use self::request::RunRequest;

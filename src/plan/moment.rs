@@ -88,8 +88,10 @@ pub(crate) fn time_of_day(text: &str) -> Option<NaiveTime> {
 pub(crate) fn unquoted(text: &str) -> &str {
     let text = text.trim();
     let pairs = [('"', '"'), ('\'', '\''), ('\u{201c}', '\u{201d}'), ('\u{2018}', '\u{2019}')];
-    let inner = pairs.into_iter().find_map(|(open, close)| text.strip_prefix(open)?.strip_suffix(close));
-    inner.map_or(text, str::trim)
+    let inner = |(open, close): (char, char)| {
+        text.strip_prefix(open)?.strip_suffix(close).filter(|inner| !inner.contains(close))
+    };
+    pairs.into_iter().find_map(inner).map_or(text, str::trim)
 }
 
 fn leading<'a>(text: &'a str, format: &str) -> Option<(Parsed, &'a str)> {

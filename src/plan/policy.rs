@@ -17,7 +17,7 @@ pub(crate) struct RunPolicy {
     pub(crate) exclude: Exclusions,
     /// The name of a ConfigMap.
     pub(crate) calendar: Option<Arc<str>>,
-    pub(crate) dst_once: bool,
+    pub(crate) dst: Dst,
     pub(crate) schedules: Option<Expressions>,
     pub(crate) max_active: Option<u32>,
     pub(crate) max_duration: Option<TimeDelta>,
@@ -33,7 +33,7 @@ pub(crate) struct RunPolicy {
     pub(crate) is_set: bool,
     /// Invalid values. They hold all runs.
     pub(crate) errors: Vec<Problem>,
-    /// Annotations that are ignored.
+    /// Annotations that are ignored or doubtful; at most 100.
     pub(crate) warnings: Vec<Problem>,
 }
 
@@ -47,6 +47,28 @@ pub(crate) enum MissedRuns {
     All {
         limit: u32,
     },
+}
+
+/// What happens to the times that a clock change skips or repeats.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Dst {
+    /// A skipped time does not run, and a repeated one runs twice.
+    #[default]
+    Upstream,
+    Once,
+    /// `Once` for fixed times of the day, and `Upstream` for frequent expressions.
+    Auto,
+}
+
+impl Dst {
+    /// Part of the stored fingerprint of a schedule, so it must not change.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Upstream => "",
+            Self::Once => "once",
+            Self::Auto => "auto",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -61,20 +61,16 @@ pub fn can_run(spec: &CronJobSpec, local: Zone, now: WallTime) -> bool {
 
 /// The scheduled times, with the annotations `schedules` and `dst`.
 pub(crate) fn times_of(cronjob: &CronJobObject, local: Zone) -> Result<Times, InvalidSchedule> {
-    let (spec, dst_once) = (&cronjob.spec, cronjob.policy().dst_once);
-    let zone = load_zone(spec.time_zone.as_deref(), local)?;
-    if let Some(expressions) = cronjob.policy().schedules.clone() {
-        return Ok(Times::Matching { expressions, zone: zone.unwrap_or(local), dst_once });
-    }
-    let schedule = Schedule::parse(&effective_schedule(spec, local))
-        .map_err(|source| InvalidSchedule::Schedule { text: spec.schedule.clone(), source })?;
-    Ok(if dst_once { Times::once(schedule, local) } else { Times::Upstream(schedule) })
+    let spec = &cronjob.spec;
+    let (zone, schedule) =
+        (load_zone(spec.time_zone.as_deref(), local)?, || Schedule::parse(&effective_schedule(spec, local)));
+    Times::of(cronjob.policy(), schedule, zone, local)
+        .map_err(|source| InvalidSchedule::Schedule { text: spec.schedule.clone(), source })
 }
 
 /// The texts that the scheduled times follow from.
 pub(crate) fn source(cronjob: &CronJobObject) -> [&str; 3] {
-    let dst = if cronjob.policy().dst_once { "once" } else { "" };
-    [cronjob.schedule_text(), cronjob.spec.time_zone.as_deref().unwrap_or("\n"), dst]
+    [cronjob.schedule_text(), cronjob.spec.time_zone.as_deref().unwrap_or("\n"), cronjob.policy().dst.as_str()]
 }
 
 /// Identifies the schedule in the stored cutoff, so it must not change between releases.

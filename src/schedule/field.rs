@@ -9,9 +9,9 @@ use super::error::FieldError;
 pub(crate) const STAR: u64 = 1 << 63;
 
 /// What values and names a field has.
-pub(super) struct Bounds {
-    pub(super) min: u64,
-    pub(super) max: u64,
+pub(crate) struct Bounds {
+    pub(crate) min: u64,
+    pub(crate) max: u64,
     /// Three-letter names; the first one stands for `min`.
     names: &'static [[u8; 3]],
 }
@@ -29,8 +29,18 @@ pub(super) const MONTH: Bounds = Bounds {
 pub(super) const DAY_OF_WEEK: Bounds =
     Bounds { min: 0, max: 6, names: &[*b"sun", *b"mon", *b"tue", *b"wed", *b"thu", *b"fri", *b"sat"] };
 
+pub(crate) const FIELDS: [Bounds; 5] = [MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK];
+
+/// Whether the minute or the hour field starts with a star, which is how Vixie cron tells an interval from fixed times
+/// of the day. The other spellings of a star count too: `?`, the full range, and a step from 0.
+pub(crate) fn is_frequent(minute: &str, hour: &str) -> bool {
+    let is_star =
+        |field: &str, range| field.starts_with(['*', '?', '/']) || field.starts_with("0/") || field.starts_with(range);
+    is_star(minute, "0-59") || is_star(hour, "0-23")
+}
+
 /// The set of a whole field: its pieces joined; empty pieces count for nothing, so that `,` is the empty set.
-pub(super) fn parse_field(field: &str, bounds: &Bounds) -> Result<u64, FieldError> {
+pub(crate) fn parse_field(field: &str, bounds: &Bounds) -> Result<u64, FieldError> {
     if field == "*" {
         return Ok(bounds.bits(bounds.min, bounds.max, 1) | STAR);
     }

@@ -1,26 +1,51 @@
 //! Advice for schedules written in another cron dialect. It is separate from the errors, whose texts match upstream.
 
+use std::fmt;
+
 use super::{FieldError, ParseError};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hint {
+    SundayAsSeven,
+    WrappingRange,
+    SecondsOrYear,
+    /// `L`, `W` or `#`, which only the annotation `schedules` takes.
+    Extension(char),
+    /// Jenkins' `H`.
+    Hash,
+}
 
 impl ParseError {
     /// How to correct the schedule, if the mistake is a common one.
-    pub(crate) fn hint(&self) -> Option<&'static str> {
+    pub(crate) fn hint(&self) -> Option<Hint> {
         match self {
-            Self::Field(FieldError::AboveMaximum { end: 7, max: 6, .. }) => Some("write Sunday as 0 or `sun`"),
-            Self::Field(FieldError::Reversed { .. }) => Some("a range cannot wrap around; write two, as in 22-23,0-2"),
+            Self::Field(FieldError::AboveMaximum { end: 7, max: 6, .. }) => Some(Hint::SundayAsSeven),
+            Self::Field(FieldError::Reversed { .. }) => Some(Hint::WrappingRange),
             Self::Field(FieldError::NotANumber(token)) => extension(token),
-            Self::FieldCount(fields) if matches!(fields.len(), 6 | 7) => Some("there is no field for seconds or years"),
+            Self::FieldCount(fields) if matches!(fields.len(), 6 | 7) => Some(Hint::SecondsOrYear),
             _ => None,
         }
     }
 }
 
-fn extension(token: &str) -> Option<&'static str> {
+fn extension(token: &str) -> Option<Hint> {
     match token.to_ascii_uppercase().trim_matches(|c: char| c.is_ascii_digit()) {
-        "L" | "LW" => Some("`L` is not supported"),
-        "W" => Some("`W` is not supported"),
-        "H" | "H(" => Some("`H` is not supported"),
-        rest => rest.ends_with('#').then_some("`#` is not supported"),
+        "L" | "LW" => Some(Hint::Extension('L')),
+        "W" => Some(Hint::Extension('W')),
+        "H" | "H(" => Some(Hint::Hash),
+        rest => rest.ends_with('#').then_some(Hint::Extension('#')),
+    }
+}
+
+impl fmt::Display for Hint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SundayAsSeven => f.write_str("write Sunday as 0 or `sun`"),
+            Self::WrappingRange => f.write_str("a range cannot wrap around; write two, as in 22-23,0-2"),
+            Self::SecondsOrYear => f.write_str("there is no field for seconds or years"),
+            Self::Extension(letter) => write!(f, "`{letter}` is not supported"),
+            Self::Hash => f.write_str("`H` is not supported"),
+        }
     }
 }
 
@@ -40,7 +65,7 @@ mod tests {
             ("0 22-2 * * *", "wrap"),
             ("0 0 0 * * ?", "seconds"),
         ] {
-            assert!(hint(text).unwrap().contains(expected), "{text}");
+            assert!(hint(text).unwrap().to_string().contains(expected), "{text}");
         }
         assert_eq!(["0 0 * * 8", "0 0 * april *"].map(hint), [None; 2]);
     }

@@ -20,6 +20,7 @@ pub mod missed;
 #[cfg(test)]
 mod oracle;
 mod parse;
+pub(crate) mod pattern;
 mod quote;
 #[cfg(test)]
 mod tests;
@@ -31,18 +32,29 @@ use chrono::{DateTime, Utc};
 pub use describe::describe;
 pub(crate) use duration::parse_duration_ns;
 pub use error::{DurationError, FieldError, ParseError, ZoneError};
-pub(crate) use field::STAR;
+pub(crate) use field::{FIELDS, STAR, is_frequent, parse_field};
 pub use fields::Fields;
+pub(crate) use hint::Hint;
 pub use missed::{COUNTED, GO_DURATION_MAX_S, Missed, MissedCount, MissedKind, NeverTwice, missed_since, next_start};
+pub(crate) use parse::descriptor_fields;
 pub use quote::quote;
 pub use zone::{TZDB_VERSION, Zone};
 
 /// A compiled schedule.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Eq)]
 pub struct Schedule {
     timing: Timing,
     /// `None`: the caller's local zone.
     zone: Option<Zone>,
+    /// See [`is_frequent`]. Only `dst: auto` reads it.
+    is_frequent: bool,
+}
+
+/// Spellings that upstream compiles alike, such as `*/30` and `0,30`, are equal.
+impl PartialEq for Schedule {
+    fn eq(&self, other: &Self) -> bool {
+        (self.timing, self.zone) == (other.timing, other.zone)
+    }
 }
 
 /// When a schedule fires.
@@ -100,10 +112,6 @@ impl Schedule {
     /// When it fires.
     pub fn timing(&self) -> Timing {
         self.timing
-    }
-
-    pub(crate) fn without_zone(self) -> Self {
-        Self { zone: None, ..self }
     }
 
     fn zone_or(&self, local: Zone) -> Zone {

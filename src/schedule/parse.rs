@@ -2,7 +2,7 @@
 
 use super::duration::parse_duration_ns;
 use super::error::ParseError;
-use super::field::{DAY_OF_MONTH, DAY_OF_WEEK, HOUR, MINUTE, MONTH, parse_field};
+use super::field::{DAY_OF_MONTH, DAY_OF_WEEK, HOUR, MINUTE, MONTH, is_frequent, parse_field};
 use super::{Fields, Schedule, Timing, Zone};
 
 const NS_PER_S: i64 = 1_000_000_000;
@@ -12,8 +12,9 @@ pub(super) fn parse(text: &str) -> Result<Schedule, ParseError> {
         return Err(ParseError::Empty);
     }
     let (zone, rest) = split_zone(text)?;
-    let timing = if rest.starts_with('@') { descriptor(rest)? } else { Timing::Fields(fields(rest)?) };
-    Ok(Schedule { timing, zone })
+    let rest = descriptor_fields(rest).unwrap_or(rest);
+    let (timing, is_frequent) = if rest.starts_with('@') { (every(rest)?, true) } else { fields(rest)? };
+    Ok(Schedule { timing, zone, is_frequent })
 }
 
 /// Takes a `TZ=` or `CRON_TZ=` prefix off, up to the first blank; only then is what follows trimmed.
@@ -26,16 +27,16 @@ fn split_zone(text: &str) -> Result<(Option<Zone>, &str), ParseError> {
     Ok((zone, rest.trim()))
 }
 
-fn descriptor(text: &str) -> Result<Timing, ParseError> {
-    let equivalent = match text {
+/// The five fields that a descriptor such as `@daily` stands for.
+pub(crate) fn descriptor_fields(text: &str) -> Option<&'static str> {
+    Some(match text {
         "@yearly" | "@annually" => "0 0 1 1 *",
         "@monthly" => "0 0 1 * *",
         "@weekly" => "0 0 * * 0",
         "@daily" | "@midnight" => "0 0 * * *",
         "@hourly" => "0 * * * *",
-        _ => return every(text),
-    };
-    Ok(Timing::Fields(fields(equivalent)?))
+        _ => return None,
+    })
 }
 
 /// `@every DURATION`: at least a second, whole seconds.
@@ -47,20 +48,21 @@ fn every(text: &str) -> Result<Timing, ParseError> {
     Ok(Timing::Every { delay_s: (ns / NS_PER_S).max(1) })
 }
 
-fn fields(text: &str) -> Result<Fields, ParseError> {
+fn fields(text: &str) -> Result<(Timing, bool), ParseError> {
     let mut words = text.split_whitespace();
     let mut next = || words.next().unwrap_or_default();
     let [minute, hour, day_of_month, month, day_of_week] = [next(), next(), next(), next(), next()];
     if day_of_week.is_empty() || words.next().is_some() {
         return Err(ParseError::FieldCount(text.split_whitespace().map(str::to_owned).collect()));
     }
-    Ok(Fields {
+    let fields = Fields {
         minute: parse_field(minute, &MINUTE)?,
         hour: parse_field(hour, &HOUR)?,
         day_of_month: parse_field(day_of_month, &DAY_OF_MONTH)?,
         month: parse_field(month, &MONTH)?,
         day_of_week: parse_field(day_of_week, &DAY_OF_WEEK)?,
-    })
+    };
+    Ok((Timing::Fields(fields), is_frequent(minute, hour)))
 }
 
 #[cfg(test)]

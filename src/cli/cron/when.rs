@@ -2,11 +2,11 @@
 
 use std::str::FromStr;
 
-use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, SubsecRound, TimeDelta, Weekday};
+use chrono::{Datelike, NaiveDate, NaiveTime, SubsecRound, TimeDelta, Weekday};
 
-use crate::cli::values::parse_duration;
 use crate::model::WallTime;
-use crate::plan::Moment;
+use crate::plan::moment::{time_of_day, unquoted};
+use crate::plan::{Moment, duration};
 use crate::schedule::Zone;
 
 const FORMS: &str = "write a day (2026-12-24, monday, yesterday), a time (02:00, 2am), both, a duration (3h, 2d) or \
@@ -14,7 +14,8 @@ RFC 3339";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum When {
-    Exact(WallTime),
+    /// The first and the last second.
+    Exact(WallTime, WallTime),
     /// The direction, if the text has `ago` or `in`.
     Away(TimeDelta, Option<Direction>),
     Local(Day, Option<NaiveTime>),
@@ -36,59 +37,58 @@ pub(super) enum Direction {
 }
 
 impl FromStr for When {
-    type Err = &'static str;
+    type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let text = text.trim().to_ascii_lowercase();
-        exact(&text).or_else(|| away(&text)).or_else(|| local(&text)).ok_or(FORMS)
+        let mistake = match Moment::parse(text).and_then(|first| Ok((first, Moment::parse_end(text)?))) {
+            Ok((first, last)) => return dated(first, last).ok_or_else(|| "write a year from 1971 to 9000".to_owned()),
+            Err(mistake) => mistake,
+        };
+        let words = unquoted(text).to_ascii_lowercase();
+        near(&words).or_else(|| away(&words)).ok_or_else(|| {
+            let has_year = words.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() == 4);
+            let fix = duration::parse(&words).err().and_then(|error| error.fix()).filter(|_| !words.contains(':'));
+            fix.or(has_year.then(|| mistake.to_string())).unwrap_or_else(|| FORMS.to_owned())
+        })
     }
 }
 
-/// RFC 3339, or a time as the commands print it.
-fn exact(text: &str) -> Option<When> {
-    let text = text.replace("utc", "z");
-    let forms = ["%Ft%T%.f%#z", "%Ft%R%#z", "%F %T %#z", "%F %R %#z", "%a %F %T %#z", "%a %F %R %#z"];
-    let at = forms.into_iter().find_map(|form| DateTime::parse_from_str(&text, form).ok())?;
-    is_in_range(&at.date_naive()).then(|| When::Exact(at.to_utc()))
-}
-
-fn is_in_range(date: &NaiveDate) -> bool {
-    (1971..=9000).contains(&date.year())
+fn dated(first: Moment, last: Moment) -> Option<When> {
+    let when = match (first, last) {
+        (Moment::Local(at), _) => When::Local(Day::Date(at.date()), (first == last).then_some(at.time())),
+        (Moment::Exact(at), _) => When::Exact(at, last.resolve(Zone::UTC)),
+    };
+    // The commands write times into annotations in other zones, so the year must stay valid there.
+    let year = |at: WallTime, days| (at + TimeDelta::days(days)).year();
+    let at = first.resolve(Zone::UTC);
+    (year(at, 1) >= 1971 && year(at, -1) <= 9000).then_some(when)
 }
 
 fn away(text: &str) -> Option<When> {
     let (span, direction) = match (text.strip_suffix(" ago"), text.strip_prefix("in ")) {
         (Some(span), _) => (span, Some(Direction::Past)),
         (_, Some(span)) => (span, Some(Direction::Future)),
+        // Alone, this is a mistyped time of day.
+        _ if text.contains(':') => return None,
         _ => (if text == "now" { "0" } else { text }, None),
     };
-    let weeks = span.strip_suffix('w').and_then(|weeks| weeks.parse::<u8>().ok());
-    let span = weeks.map_or_else(|| span.to_owned(), |weeks| format!("{}d", 7 * u32::from(weeks)));
-    let span = TimeDelta::from_std(parse_duration(&span).ok()?).ok().filter(|span| span.num_days() < 50 * 365)?;
+    let span = TimeDelta::from_std(duration::parse(span).ok()?).ok().filter(|span| span.num_days() < 50 * 365)?;
     Some(When::Away(span, direction))
 }
 
-fn local(text: &str) -> Option<When> {
+/// A time of day, a day named by a word, or both.
+fn near(text: &str) -> Option<When> {
     if let Some(time) = time_of_day(text) {
         return Some(When::Local(Day::Nearest(None), Some(time)));
     }
-    let (day, time) =
-        match NaiveDate::parse_and_remainder(text, "%F").or_else(|_| NaiveDate::parse_and_remainder(text, "%a %F")) {
-            Ok((date, rest)) => (Day::Date(Some(date).filter(is_in_range)?), rest.trim_start_matches('t')),
-            Err(_) => match text.split_once(' ').unwrap_or((text, "")) {
-                ("yesterday", time) => (Day::FromToday(-1), time),
-                ("today", time) => (Day::FromToday(0), time),
-                ("tomorrow", time) => (Day::FromToday(1), time),
-                (weekday, time) => (Day::Nearest(Some(weekday.parse().ok()?)), time),
-            },
-        };
+    let (word, time) = text.split_once(' ').unwrap_or((text, ""));
+    let day = match word {
+        "yesterday" => Day::FromToday(-1),
+        "today" => Day::FromToday(0),
+        "tomorrow" => Day::FromToday(1),
+        weekday => Day::Nearest(Some(weekday.parse().ok()?)),
+    };
     Some(When::Local(day, if time.is_empty() { None } else { Some(time_of_day(time)?) }))
-}
-
-fn time_of_day(text: &str) -> Option<NaiveTime> {
-    // chrono needs the minutes.
-    let forms = [(text, "%R"), (text, "%T"), (text, "%I:%M %p"), (&format!("{text} 0"), "%I %p %M")];
-    forms.into_iter().find_map(|(text, form)| NaiveTime::parse_from_str(text.trim(), form).ok())
 }
 
 impl When {
@@ -96,7 +96,7 @@ impl When {
     pub(super) fn period(self, now: WallTime, zone: Zone, direction: Direction) -> (WallTime, WallTime) {
         let instant = |at: WallTime| (at.trunc_subsecs(0), at.trunc_subsecs(0));
         let (day, time) = match self {
-            Self::Exact(at) => return instant(at),
+            Self::Exact(first, last) => return (first.trunc_subsecs(0), last.trunc_subsecs(0)),
             Self::Away(span, own) => return instant(now + span * own.unwrap_or(direction) as i32),
             Self::Local(day, time) => (day, time),
         };
@@ -143,6 +143,8 @@ mod tests {
             ("yesterday 02:00", Future, "Thu 2026-03-26 02:00 +01:00"),
             ("90s", Future, "Fri 2026-03-27 10:01:30 +01:00"),
             ("1w", Past, "Fri 2026-03-20 10:00 +01:00"),
+            ("in 2 Days", Past, "Sun 2026-03-29 11:00 +02:00"),
+            ("2026/03/01 2am", Past, "Sun 2026-03-01 02:00 +01:00"),
             ("1d ago", Future, "Thu 2026-03-26 10:00 +01:00"),
             ("2026-03-01T02:00", Past, "Sun 2026-03-01 02:00 +01:00"),
             ("2026-03-01 02:00 UTC", Past, "Sun 2026-03-01 03:00 +01:00"),
@@ -156,10 +158,19 @@ mod tests {
 
     #[test]
     fn ambiguous_and_impossible_times_are_refused() {
-        for text in
-            ["", "5", "01/02/2026", "26-03-01", "2026-02-30", "25:00", "next monday", "Tue 2026-03-01", "9999999d"]
-        {
-            assert_eq!(text.parse::<When>(), Err(FORMS), "{text}");
+        for text in ["", "26-03-01", "25:00", "25:00:00", "next monday", "9999999d"] {
+            assert_eq!(text.parse::<When>().unwrap_err(), FORMS, "{text}");
+        }
+        for (text, fix) in [
+            ("5", "5s or 5m"),
+            ("2 months", "30d"),
+            ("01/02/2026", "2026-01-02 or 2026-02-01"),
+            ("2026-03-01 02:00 CST", "an offset"),
+            ("2026-02-30", "write 2026-12-24"),
+            ("Tue 2026-03-01", "write 2026-12-24"),
+            ("1900-01-01", "1971"),
+        ] {
+            assert!(text.parse::<When>().unwrap_err().contains(fix), "{text}");
         }
     }
 }

@@ -6,7 +6,7 @@ use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde::Serialize;
 
 use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, Reason, WallTime};
-use crate::plan::{Agenda, Budget, CronJobObject, InvalidSchedule, PREFIX, Plan, Times};
+use crate::plan::{Agenda, Budget, CronJobObject, Dst, InvalidSchedule, PREFIX, Plan, Times};
 use crate::schedule::clock_change::{self, ClockChange, Place};
 use crate::schedule::{Zone, describe};
 
@@ -128,7 +128,11 @@ impl Forecast {
 fn description(times: &Times, zone: Zone, from: WallTime) -> String {
     match times {
         Times::Upstream(schedule) => describe(schedule, zone, from),
-        Times::Matching { dst_once: false, .. } => format!("Whenever an expression matches ({}).", zone.name()),
+        Times::Matching { dst: Dst::Upstream, .. } => format!("Whenever an expression matches ({}).", zone.name()),
+        Times::Matching { dst: Dst::Auto, .. } => format!(
+            "Whenever an expression matches ({}). A fixed time that a clock change skips or repeats runs once.",
+            zone.name()
+        ),
         Times::Matching { .. } => format!(
             "Whenever an expression matches ({}). A time that a clock change skips or repeats runs once.",
             zone.name()

@@ -1,30 +1,16 @@
-use std::sync::Arc;
+use chrono::TimeDelta;
 
-use crate::model::{CronJob, CronJobSpec, CronJobStatus, ObjectKey, Policy, WallTime};
+use super::fuzz;
+use crate::model::WallTime;
 use crate::plan::*;
 
+fn parse(annotations: &[(&str, &str)]) -> RunPolicy {
+    let full: Vec<_> = annotations.iter().map(|(key, value)| (format!("{PREFIX}{key}"), *value)).collect();
+    RunPolicy::parse(&fuzz::cronjob("@hourly", None), full.iter().map(|(key, value)| (&**key, *value))).unwrap()
+}
+
 fn policy(key: &str, value: &str) -> RunPolicy {
-    let spec = CronJobSpec {
-        schedule: "@hourly".into(),
-        time_zone: None,
-        starting_deadline_s: None,
-        policy: Policy::Allow,
-        suspend: false,
-        successful_limit: None,
-        failed_limit: None,
-        template: Arc::default(),
-    };
-    let (uid, resource_version, status) = ("u".into(), "1".into(), CronJobStatus::default());
-    let cronjob = CronJob {
-        key: ObjectKey::new("ns", "cj"),
-        uid,
-        resource_version,
-        creation_time: None,
-        deleting: false,
-        spec,
-        status,
-    };
-    RunPolicy::parse(&cronjob, [(&*format!("{PREFIX}{key}"), value)].into_iter()).unwrap()
+    parse(&[(key, value)])
 }
 
 fn at(text: &str) -> WallTime {
@@ -35,7 +21,7 @@ fn at(text: &str) -> WallTime {
 fn an_invalid_value_is_an_error_that_names_the_annotation() {
     let long = "Sat;".repeat(2000);
     for (key, values) in [
-        ("jitter", &["10", "-1m", "1d", "999h", ""][..]),
+        ("jitter", &["10", "-1m", "8d", "999h", ""][..]),
         ("missed-runs", &["some"]),
         ("missed-runs-limit", &["0", "1001"]),
         ("pause-until", &["Monday", "01/02/2027", "26-12-24", "2026-02-30"]),
@@ -56,8 +42,8 @@ fn an_invalid_value_is_an_error_that_names_the_annotation() {
             ],
         ),
         ("max-active", &["0", "two"]),
-        ("max-duration", &["0s", "60"]),
-        ("starting-deadline-seconds", &["-1", "5m"]),
+        ("max-duration", &["0s", "60", "1M", "99999w"]),
+        ("starting-deadline-seconds", &["-1", "1.5s"]),
     ] {
         for value in values {
             let errors = policy(key, value).errors;
@@ -75,6 +61,7 @@ fn unknown_keys_and_invalid_requests_only_warn() {
         ("jiter", "/jitter?"),
         ("maxDuration", "/max-duration?"),
         ("managed", "label"),
+        ("owner", "remove it"),
         ("run", "/run.ID?"),
         ("run.a", "\"now\""),
     ] {
@@ -84,6 +71,60 @@ fn unknown_keys_and_invalid_requests_only_warn() {
 }
 
 #[test]
+fn other_spellings_give_the_same_policy() {
+    for (key, usual, others) in [
+        ("jitter", "90m", &["1h 30m", "PT1H30M", "'90 min'"][..]),
+        ("max-duration", "48h", &["2d", "2 Days"]),
+        ("starting-deadline-seconds", "300", &["5m", "\"300\""]),
+        ("not-after", "2027-01-02", &["2027/01/02", "2 Jan 2027"]),
+        ("pause-until", "2027-01-02T09:00:00Z", &["2027-01-02 09:00 UTC", "2027-01-02T10:00+01:00"]),
+        ("dst", "auto", &["Auto", "\"auto\""]),
+        ("max-active", "2", &["'2'"]),
+        ("calendar", "days", &["\"days\""]),
+        ("schedules", "0 9 * * *; 0 8 L * *", &["'0 9 * * *; 0 8 L * *'", "\"0 9 * * *\"\n\"0 8 L * *\""]),
+        ("run.a", "now force", &["NOW, Force", "\"now force\""]),
+    ] {
+        let expected = policy(key, usual);
+        assert!(expected.errors.is_empty() && expected.warnings.is_empty() && expected != RunPolicy::default());
+        others.iter().for_each(|other| assert_eq!(policy(key, other), expected, "{other}"));
+    }
+    assert_eq!(policy("max-duration", "2d").max_duration, Some(TimeDelta::days(2)));
+}
+
+#[test]
+fn each_problem_has_its_kind_and_a_fix() {
+    for (key, value, kind, fix) in [
+        ("jitter", "60", ProblemKind::Invalid, "add a unit, as in 60s or 60m"),
+        ("jitter", "2w", ProblemKind::Invalid, "at most 168h"),
+        ("dst", "true", ProblemKind::Invalid, "write auto"),
+        ("missed-runs-limit", "5", ProblemKind::Ineffective, "set that"),
+        ("schedules", "0 0 MON * *", ProblemKind::Doubtful, "write 1-31"),
+        ("run.a b", "now", ProblemKind::Ignored, "write an id"),
+        ("run.a", "now {\"A\":1}", ProblemKind::Ignored, "{\"NAME\":\"value\"}"),
+        ("run.a", "01/02/2027..2027-03-01", ProblemKind::Ignored, "the year first"),
+    ] {
+        let RunPolicy { errors, warnings, .. } = policy(key, value);
+        let problems = [errors, warnings].concat();
+        assert!(matches!(&problems[..], [it] if it.kind == kind && it.mistake.fix.contains(fix)), "{problems:?}");
+    }
+}
+
+#[test]
+fn warnings_are_bounded() {
+    let keys: Vec<_> = (0..500).map(|index| format!("key-{index}")).collect();
+    assert_eq!(parse(&keys.iter().map(|key| (&**key, "")).collect::<Vec<_>>()).warnings.len(), 100);
+}
+
+#[test]
+fn the_fuzz_seeds_pass() {
+    let seeds = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/fuzz/seeds/annotations")).unwrap();
+    assert!(seeds.map(|seed| fuzz::run(&std::fs::read(seed.unwrap().path()).unwrap())).count() >= 10);
+}
+
+#[test]
 fn hashes_that_users_depend_on_do_not_change() {
     assert_eq!(stable_hash(["foo", "bar"]), 0xbf9c_f968);
+    let hash = |value| RunRequest::parse("a", value).unwrap().hash;
+    assert_eq!(hash("now, force {\"A\": \"b\"}"), stable_hash(["now{\"A\": \"b\"}"]));
+    assert_eq!(hash("2026-3-1 .. 2026-03-02 force"), stable_hash(["2026-3-1 .. 2026-03-02"]));
 }

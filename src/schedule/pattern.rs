@@ -1,0 +1,162 @@
+//! Matching by the wall clock, for the annotations `schedules` and `dst`. Unlike [`Schedule::next`], the search finds
+//! the earliest match however far away it is, and its result does not depend on where it starts.
+
+use std::ops::RangeInclusive;
+
+use chrono::{DateTime, Utc};
+
+use super::civil::{DAY_S, Date, HOUR_S, MINUTE_S, date_of, day_number, days_in_month, weekday};
+use super::field::STAR;
+use super::{Fields, Schedule, Timing, Zone};
+
+pub(crate) const YEARS: RangeInclusive<i64> = 1970..=2199;
+/// More than any two UTC offsets differ.
+const REACH_S: i64 = 2 * DAY_S;
+
+/// The minutes that one cron expression matches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Pattern {
+    /// Minutes, hours and months. The day fields are empty.
+    fields: Fields,
+    /// The matching days as bits 1-31, by the length of the month and the weekday of its first day.
+    days: [[u32; 7]; 4],
+    /// The years that have a match, as bits from the first of [`YEARS`], so that the search passes over no year.
+    years: [u64; 4],
+    is_frequent: bool,
+}
+
+impl Pattern {
+    /// `days` takes the weekday of the first day of a month and its length, and replaces the day fields of `fields`.
+    pub(crate) fn new(
+        fields: Fields,
+        is_frequent: bool,
+        days: impl Fn(u32, u32) -> u64,
+        has_year: impl Fn(i64) -> bool,
+    ) -> Self {
+        let [minute, hour, month] = [fields.minute, fields.hour, fields.month].map(|set| set & !STAR);
+        let days = |first, length| (days(first, length) & ((2 << length) - 2)) as u32;
+        let mut pattern = Self {
+            fields: Fields { minute, hour, month, day_of_month: 0, day_of_week: 0 },
+            days: [28, 29, 30, 31].map(|length| std::array::from_fn(|first| days(first as u32, length))),
+            years: [0; 4],
+            is_frequent: is_frequent || hour.count_ones() == 24,
+        };
+        // Years that start on the same weekday and have the same length match alike.
+        let mut known = [[None; 7]; 2];
+        for (index, year) in YEARS.enumerate().filter(|(_, year)| minute != 0 && hour != 0 && has_year(*year)) {
+            let kind = &mut known[days_in_month(year, 2) as usize - 28][weekday(day_number(year, 1, 1)) as usize];
+            let has_day = |month| pattern.fields.has_month(month) && pattern.days_in(year, month).1 != 0;
+            if *kind.get_or_insert_with(|| (1..=12).any(has_day)) {
+                pattern.years[index / 64] |= 1 << (index % 64);
+            }
+        }
+        pattern
+    }
+
+    /// `None` for `@every`.
+    pub(crate) fn of(schedule: &Schedule) -> Option<Self> {
+        let Timing::Fields(fields) = schedule.timing else { return None };
+        // Day number 3 was a Sunday.
+        let days = |first, length| fields.days_of(i64::from(first) + 3, length);
+        Some(Self::new(fields, schedule.is_frequent, days, |_| true))
+    }
+
+    pub(crate) fn never_matches(&self) -> bool {
+        self.years == [0; 4]
+    }
+
+    /// Whether it means an interval, such as every 5 minutes, and not fixed times of the day.
+    pub(crate) fn is_frequent(&self) -> bool {
+        self.is_frequent
+    }
+
+    /// Whether it has an hour that `zone` repeats under the rule that it keeps from now on.
+    pub(crate) fn has_repeated_hour(&self, zone: Zone) -> bool {
+        let table = zone.table();
+        let one = table.stretch(day_number(*YEARS.end(), 1, 1) * DAY_S);
+        let two = table.stretch(one.end);
+        [(one, two), (two, table.stretch(two.end))].into_iter().any(|(before, after)| {
+            let repeated = || (before.end + after.offset..before.end + before.offset).step_by(MINUTE_S as usize);
+            before.offset > after.offset && repeated().any(|at| self.fields.hour & 1 << (at % DAY_S / HOUR_S) != 0)
+        })
+    }
+
+    /// The first time after `after` at which the clock of `zone` matches a pattern; `None` if it is not before `limit`.
+    /// With `once`, a time in a gap runs at the end of the gap, and a repeated time only the first time.
+    pub(crate) fn next<'a>(
+        patterns: impl Iterator<Item = &'a Self> + Clone,
+        zone: Zone,
+        once: bool,
+        after: DateTime<Utc>,
+        limit: Option<DateTime<Utc>>,
+    ) -> Option<DateTime<Utc>> {
+        // A reading is a local time in seconds, as if it were UTC. The last result holds for all starts up to itself.
+        let mut known = (i64::MAX, None);
+        let mut first_reading = |from: i64| {
+            if from < known.0 || known.1.is_some_and(|reading| reading < from) {
+                let minute = (from + MINUTE_S - 1).div_euclid(MINUTE_S);
+                let (date, minute) = (date_of(minute.div_euclid(1440)), minute.rem_euclid(1440) as u32);
+                known = (from, patterns.clone().filter_map(|pattern| pattern.first_reading(date, minute)).min());
+            }
+            known.1
+        };
+        let (table, limit) = (zone.table(), limit.map_or(i64::MAX, |limit| limit.timestamp()));
+        let mut from = after.timestamp().max(0) + 1;
+        while from < limit {
+            let stretch = table.stretch(from);
+            let mut earliest = from + stretch.offset;
+            if once && stretch.start > from - REACH_S {
+                let last_before = stretch.start + table.stretch(stretch.start - 1).offset;
+                if from == stretch.start && first_reading(last_before)? < earliest {
+                    return DateTime::from_timestamp(from, 0);
+                }
+                earliest = earliest.max(last_before);
+            }
+            from = match first_reading(earliest).map(|reading| reading - stretch.offset) {
+                Some(at) if at < stretch.end => return DateTime::from_timestamp(at, 0).filter(|_| at < limit),
+                // The clock may go back to a reading that has passed.
+                _ if stretch.end <= from + REACH_S => stretch.end,
+                at => stretch.end.max(at? - REACH_S),
+            };
+        }
+        None
+    }
+
+    /// The first match from this minute of `date` on.
+    fn first_reading(&self, date: Date, minute: u32) -> Option<i64> {
+        let reading = |day: i64, minute: u32| Some(day * DAY_S + i64::from(minute) * MINUTE_S);
+        let mut year = self.year_from(date.year)?;
+        loop {
+            let mut months = self.fields.month & u64::MAX << if year == date.year { date.month } else { 1 };
+            while months != 0 {
+                let month = months.trailing_zeros();
+                let (first, mut days) = self.days_in(year, month);
+                if (year, month) == (date.year, date.month) {
+                    if let Some(minute) = self.fields.time_from(minute).filter(|_| days & 1 << date.day != 0) {
+                        return reading(first + i64::from(date.day) - 1, minute);
+                    }
+                    days &= u32::MAX << date.day << 1;
+                }
+                if days != 0 {
+                    return reading(first + i64::from(days.trailing_zeros()) - 1, self.fields.first_time());
+                }
+                months &= months - 1;
+            }
+            year = self.year_from(year + 1)?;
+        }
+    }
+
+    /// The day number of the first day of a month, and its matching days.
+    fn days_in(&self, year: i64, month: u32) -> (i64, u32) {
+        let first = day_number(year, month, 1);
+        (first, self.days[days_in_month(year, month) as usize - 28][weekday(first) as usize])
+    }
+
+    fn year_from(&self, year: i64) -> Option<i64> {
+        let start = usize::try_from(year - YEARS.start()).unwrap_or(0);
+        (start / 64..self.years.len()).find_map(|word| {
+            let years = self.years[word] & u64::MAX << start.saturating_sub(word * 64);
+            (years != 0).then(|| YEARS.start() + word as i64 * 64 + i64::from(years.trailing_zeros()))
+        })
+    }
+}
