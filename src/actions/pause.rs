@@ -1,6 +1,6 @@
 //! Pausing and resuming. Active Jobs are left alone.
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::target::{Target, annotation};
@@ -46,9 +46,9 @@ pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_nam
     }
     let object = target.refresh().await?;
     warn_of_release(target, &object).await;
-    let object = change(target, object, &patch, "changes the pause").await?;
+    change(target, object, &patch, "changes the pause").await?;
     if cronjob.spec.suspend {
-        give_back(target, object, &[Field::SUSPEND]).await?;
+        target.give_back(&[Field::SUSPEND]).await?;
     }
     let before = before.map(|before| format!(" (was {before})")).unwrap_or_default();
     target.announce(&format!("paused until {shown}{before}{}", next_run(target)));
@@ -75,12 +75,12 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     let fields = [Field::SUSPEND, PAUSE_UNTIL, RESUME];
     if patch.is_null() {
         // An earlier command may have been interrupted, or the pause ended in another way.
-        give_back(target, object, &fields).await?;
+        target.give_back(&fields).await?;
         target.announce(&format!("is not paused{}", next_run(target)));
         return Ok(());
     }
-    let object = change(target, object, &patch, "pauses it again").await?;
-    give_back(target, object, &fields).await?;
+    change(target, object, &patch, "pauses it again").await?;
+    target.give_back(&fields).await?;
     target.announce(&format!("resumed{}", next_run(target)));
     if let Some(at) = target.startable_run() {
         target.warn(&format!("the run scheduled for {at} is still due and starts now"));
@@ -89,28 +89,13 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
 }
 
 /// Warns of the clients that would undo `patch`, sends it, and notes whose fields it takes.
-async fn change(target: &mut Target<'_>, object: Value, patch: &Value, effect: &str) -> anyhow::Result<Value> {
+async fn change(target: &mut Target<'_>, object: Value, patch: &Value, effect: &str) -> anyhow::Result<()> {
     let is_set = |field: &Field| !field.of(patch).is_null();
     let fields: Vec<_> = [Field::SUSPEND, PAUSE_UNTIL].into_iter().filter(is_set).collect();
     for &field in &fields {
         Owners(&object).rivals(field, field.of(patch)).iter().for_each(|it| target.warn(&it.describe(field, effect)));
     }
-    let plan = |object: &Value| {
-        let mut patch = patch.clone();
-        Owners(object).remember(&fields, &mut patch);
-        Some(patch)
-    };
-    target.update(object, plan).await
-}
-
-async fn give_back(target: &mut Target<'_>, object: Value, fields: &[Field]) -> anyhow::Result<()> {
-    let (manager, is_real) = (target.client.field_manager.clone(), !target.is_dry_run());
-    let plan = |object: &Value| Owners(object).give_back(&manager, fields).filter(|_| is_real);
-    target
-        .update(object, plan)
-        .await
-        .map(drop)
-        .context("cannot give its fields back to their managers; repeat the command")
+    target.update(|live| Owners(&live.json()).remember(&fields, patch.clone())).await
 }
 
 /// The built-in controller ignores `pause-until`, so the pause lasts only as long as the adoption.

@@ -3,16 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use crate::api::wire;
-use crate::client::{Client, DryRun, MERGE_PATCH, Report};
+use crate::client::{Client, DryRun, Field, Report};
 use crate::plan::PREFIX;
 use crate::query::{AsOf, CronJobRecord, Evidence, Outcome, Subject, text};
 
-const CONFLICT_RETRIES: usize = 8;
 const FIRST_POLL: Duration = Duration::from_millis(50);
 pub(super) const POLL: Duration = Duration::from_secs(1);
 
@@ -68,32 +66,20 @@ impl Target<'_> {
 
     /// Returns the live object.
     pub(super) async fn refresh(&mut self) -> anyhow::Result<Value> {
-        let object = self.client.get(&self.subject.cronjob.path()).await?;
-        self.replace(&object).map(|()| object)
+        Arc::make_mut(&mut self.subject.cronjob).refresh(self.client).await.map(|()| self.subject.cronjob.json())
     }
 
-    /// The `resourceVersion` keeps the patch off a recreated CronJob.
     pub(super) async fn patch(&mut self, patch: Value) -> anyhow::Result<()> {
-        self.update(Value::Null, |_| Some(patch.clone())).await.map(drop)
+        self.update(|_| patch.clone()).await
     }
 
-    /// Sends the merge patch that `plan` makes for `object`, and plans again after a conflict. Returns the live object.
-    pub(super) async fn update(
-        &mut self,
-        mut object: Value,
-        plan: impl Fn(&Value) -> Option<Value>,
-    ) -> anyhow::Result<Value> {
-        for _ in 0..CONFLICT_RETRIES {
-            let Some(mut patch) = plan(&object) else { return Ok(object) };
-            patch["metadata"]["resourceVersion"] = (*self.subject.cronjob.resource_version).into();
-            match self.client.patch(&self.subject.cronjob.path(), MERGE_PATCH, patch.to_string().into_bytes()).await {
-                Ok(None) => return Ok(object),
-                Ok(Some(patched)) => return self.replace(&patched).map(|()| patched),
-                Err(failure) if failure.is_conflict() => object = self.refresh().await?,
-                Err(failure) => return Err(failure.into()),
-            }
-        }
-        bail!("another client keeps changing it; repeat the command")
+    /// Sends the merge patch that `plan` makes, and plans again after a conflict.
+    pub(super) async fn update(&mut self, plan: impl Fn(&CronJobRecord) -> Value) -> anyhow::Result<()> {
+        Arc::make_mut(&mut self.subject.cronjob).update(self.client, "", |live| Ok(Some(plan(live)))).await.map(drop)
+    }
+
+    pub(super) async fn give_back(&mut self, fields: &[Field]) -> anyhow::Result<()> {
+        Arc::make_mut(&mut self.subject.cronjob).give_back(self.client, fields).await
     }
 
     /// Rereads the CronJob until `is_done`, or returns false after `patience`. This needs no `watch` permission.
@@ -113,12 +99,5 @@ impl Target<'_> {
             self.refresh().await?;
         }
         Ok(true)
-    }
-
-    fn replace(&mut self, object: &Value) -> anyhow::Result<()> {
-        let live = CronJobRecord::decode(self.subject.cronjob.flavor, &object.to_string())?;
-        ensure!(live.uid == self.subject.cronjob.uid, "it was recreated meanwhile; repeat the command");
-        self.subject.cronjob = Arc::new(live);
-        Ok(())
     }
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::{Arg, Command, FromArgMatches, ValueHint};
+use k8s_openapi::api::core::v1::Namespace;
+use serde_json::Value;
 
 use super::connection::{Connection, flag_with_value};
 use super::terminal;
-use crate::api::wire;
+use crate::client::collection;
 use crate::schedule::Zone;
 
 const FILES: &str = ":0";
@@ -57,19 +59,14 @@ async fn values(command: &Command, argument: &Arg, words: &[String]) -> BTreeSet
 async fn names(command: &Command, words: &[String], of_namespaces: bool) -> anyhow::Result<BTreeSet<String>> {
     let matches = command.clone().ignore_errors(true).try_get_matches_from(words)?;
     let (client, scope) = Connection::from_arg_matches(&matches)?.connect(None).await?;
-    let mut paths = Vec::new();
-    if of_namespaces {
-        paths.push("/api/v1/namespaces".to_owned());
-    } else {
-        for flavor in scope.flavors(&client).await? {
-            paths.extend(scope.namespaces.iter().map(|namespace| wire(flavor).cronjobs_path(namespace.as_deref())));
-        }
-    }
     let mut names = BTreeSet::new();
-    for path in paths {
+    let mut add = |object: &Value| names.extend(object["metadata"]["name"].as_str().map(str::to_owned));
+    if of_namespaces {
+        client.list(&collection::<Namespace>(None), "", add).await?;
+    } else {
+        let visit = |_, text: &str| text.parse().iter().for_each(&mut add);
         // One of the APIs may be forbidden.
-        let _failed =
-            client.list(&path, "", |it| names.extend(it["metadata"]["name"].as_str().map(str::to_owned))).await;
+        let _errors = scope.visit_cronjobs(&client, &scope.flavors(&client).await?, None, "", visit).await;
     }
     Ok(names)
 }

@@ -3,8 +3,9 @@
 use chrono::TimeDelta;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use kube::api::ListParams;
 
-use super::{Client, Scope, encoded};
+use super::{Client, Scope, collection, encoded};
 use crate::model::{ApiFailure, ObjectKey, WallTime};
 
 /// The API server derives it from the controller's User-Agent.
@@ -12,7 +13,6 @@ pub(crate) const FIELD_MANAGER: &str = "cronjob-controller";
 /// The Lease of the shipped manifests, as `NAMESPACE/NAME`.
 pub(crate) const DEFAULT_LEASE: &str = "cronjob-controller-system/cronjob-controller";
 
-const API: &str = "/apis/coordination.k8s.io/v1";
 /// How far the caller's clock may be ahead of the leader's.
 const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
 /// The most namespaces that are searched one by one.
@@ -48,7 +48,7 @@ impl Leader {
 }
 
 pub(crate) async fn read_leader(client: &Client, lease: &ObjectKey, now: WallTime) -> Result<Leader, ApiFailure> {
-    let path = format!("{API}/namespaces/{}/leases/{}", encoded(&lease.namespace), encoded(&lease.name));
+    let path = format!("{}/{}", collection::<Lease>(Some(&lease.namespace)), encoded(&lease.name));
     let Some(lease) = client.find(&path).await? else { return Ok(Leader::NoLease) };
     let lease = serde_json::from_value(lease).map_err(|error| ApiFailure::unreadable(error.to_string()))?;
     Ok(Leader::of(&lease, now))
@@ -85,13 +85,12 @@ pub(crate) async fn find_leader(
 
 /// The Leases that the controller has written, in one namespace or in all.
 pub(crate) async fn list_leases(client: &Client, namespace: Option<&str>) -> Result<Vec<Lease>, ApiFailure> {
-    let scope = namespace.map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
-    let query = format!("fieldSelector={}", encoded("metadata.namespace!=kube-node-lease"));
+    let selectors = ListParams::default().fields("metadata.namespace!=kube-node-lease");
     let is_ours = |lease: &Lease| {
         lease.metadata.managed_fields.iter().flatten().any(|entry| entry.manager.as_deref() == Some(FIELD_MANAGER))
     };
     let mut leases = Vec::new();
     let visit = |text: &str| leases.extend(serde_json::from_str(text).ok().filter(is_ours));
-    client.list_text(&format!("{API}{scope}/leases"), &query, visit).await?;
+    client.list_text(&collection::<Lease>(namespace), &selectors, visit).await?;
     Ok(leases)
 }

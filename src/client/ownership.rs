@@ -120,9 +120,9 @@ impl Owners<'_> {
     }
 
     /// Adds to a merge patch the note of the managers that it takes `fields` from.
-    pub(crate) fn remember(&self, fields: &[Field], patch: &mut Value) {
+    pub(crate) fn remember(&self, fields: &[Field], mut patch: Value) -> Value {
         let mut previous = self.previous();
-        for field in fields.iter().filter(|field| field.of(patch) != field.of(self.0)) {
+        for field in fields.iter().filter(|field| field.of(&patch) != field.of(self.0)) {
             for entry in
                 self.entries().filter(|entry| field.is_in(entry) && (is_applier(entry) || manager(entry) == HELM))
             {
@@ -132,6 +132,7 @@ impl Owners<'_> {
         if previous != self.previous() {
             patch["metadata"]["annotations"][PREVIOUS_MANAGERS_ANNOTATION] = json!(previous).to_string().into();
         }
+        patch
     }
 
     /// The merge patch that moves `fields` from the manager `own` to their noted managers, if any. `None` if there is
@@ -153,13 +154,9 @@ impl Owners<'_> {
             entries.iter_mut().for_each(|entry| _ = remove(entry, &Field::NOTE.keys().collect::<Vec<_>>()));
         }
         let note = (!previous.is_empty()).then(|| json!(previous).to_string());
-        (entries != *before || previous != self.previous()).then(|| {
-            json!({"metadata": {
-                "resourceVersion": self.0["metadata"]["resourceVersion"],
-                "managedFields": entries,
-                "annotations": {PREVIOUS_MANAGERS_ANNOTATION: note},
-            }})
-        })
+        (entries != *before || previous != self.previous()).then(
+            || json!({"metadata": {"managedFields": entries, "annotations": {PREVIOUS_MANAGERS_ANNOTATION: note}}}),
+        )
     }
 
     /// The entries for the object itself.

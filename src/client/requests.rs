@@ -7,6 +7,7 @@ use bytes::Bytes;
 use chrono::DateTime;
 use http::header::{CONTENT_TYPE, DATE};
 use http::{Method, Request};
+use kube::api::{ListMeta, ListParams, Resource};
 use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -20,7 +21,7 @@ pub(crate) const JSON_PATCH: &str = "application/json-patch+json";
 const JSON: &str = "application/json";
 const RETRIES: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(250);
-const PAGE_SIZE: usize = 500;
+const PAGE_SIZE: u32 = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DryRun {
@@ -57,6 +58,11 @@ pub(crate) enum Identity {
 
 pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, NON_ALPHANUMERIC)
+}
+
+/// The path of the objects of a built-in kind, in one namespace or in all.
+pub(crate) fn collection<K: Resource<DynamicType = ()>>(namespace: Option<&str>) -> String {
+    K::url_path(&(), namespace.map(|name| encoded(name).to_string()).as_deref())
 }
 
 impl Client {
@@ -135,33 +141,33 @@ impl Client {
 
     pub(crate) async fn list(&self, path: &str, selector: &str, mut visit: impl FnMut(&Value)) -> anyhow::Result<()> {
         let visit = |text: &str| serde_json::from_str(text).iter().for_each(&mut visit);
-        let query = format!("labelSelector={}", encoded(selector));
-        self.list_text(path, &query, visit).await.with_context(|| format!("cannot list {path}"))
+        self.list_text(path, &ListParams::default().labels(selector), visit)
+            .await
+            .with_context(|| format!("cannot list {path}"))
     }
 
-    /// Visits the JSON text of each item. `query` holds encoded selectors.
+    /// Visits the JSON text of each item.
     pub(crate) async fn list_text(
         &self,
         path: &str,
-        query: &str,
+        selectors: &ListParams,
         mut visit: impl FnMut(&str),
     ) -> Result<(), ApiFailure> {
         #[derive(Deserialize)]
         struct Page<'a> {
-            metadata: Value,
+            metadata: ListMeta,
             #[serde(borrow)]
             items: Vec<&'a RawValue>,
         }
-        let first = format!("{path}?limit={PAGE_SIZE}&{query}");
-        let mut next = Some(first.clone());
-        while let Some(query) = next {
-            let body = self.exchange(Method::GET, &query, JSON, Vec::new()).await?;
+        let mut params = selectors.clone().limit(PAGE_SIZE);
+        loop {
+            let request = kube::core::Request::new(path).list(&params).map_err(|error| failed(error.to_string()))?;
+            let body = self.exchange(Method::GET, &request.uri().to_string(), JSON, Vec::new()).await?;
             let page: Page<'_> = parse(&body)?;
             page.items.iter().for_each(|item| visit(item.get()));
-            let token = page.metadata["continue"].as_str().filter(|token| !token.is_empty());
-            next = token.map(|token| format!("{first}&continue={}", encoded(token)));
+            let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else { return Ok(()) };
+            params.continue_token = Some(token);
         }
-        Ok(())
     }
 
     async fn send(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Value, ApiFailure> {
@@ -169,7 +175,6 @@ impl Client {
     }
 
     async fn exchange(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Bytes, ApiFailure> {
-        let failed = |message: String| ApiFailure { message: message.into(), ..ApiFailure::default() };
         let mut retries = 0;
         loop {
             let mut request = Request::builder().method(&method).uri(path).header(CONTENT_TYPE, kind);
@@ -191,6 +196,10 @@ impl Client {
             }
         }
     }
+}
+
+fn failed(message: String) -> ApiFailure {
+    ApiFailure { message: message.into(), ..ApiFailure::default() }
 }
 
 fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiFailure> {

@@ -1,6 +1,7 @@
 //! `adopt`: marks CronJobs for this controller.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use futures::{StreamExt, stream};
@@ -8,13 +9,12 @@ use serde_json::Value;
 
 use super::creators::{Finding, compare_creators};
 use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
-use super::objects::CronJobEntry;
 use super::owners::warn_of_rivals;
-use super::policies::Calendars;
-use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
+use super::{CONCURRENCY, Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::wire;
-use crate::client::Leader;
-use crate::model::Adoption;
+use crate::client::{Leader, Marks, read_calendars};
+use crate::model::{Adoption, ObjectKey};
+use crate::plan::{Calendar, Problem};
 
 /// Adopts the selected CronJobs. If `installation` is given, it must be able to run them.
 pub(crate) async fn adopt(
@@ -47,7 +47,7 @@ pub(crate) async fn adopt(
     while let Some(((result, entry), count)) = results.next().await {
         match result {
             Ok(true) => {
-                let policies = entry.policies().map(|keys| format!("; now in effect: {keys}")).unwrap_or_default();
+                let policies = entry.policy_keys().map(|keys| format!("; now in effect: {keys}")).unwrap_or_default();
                 report.info(format!("[{count}/{total}] {entry} adopted{}{policies}", client.suffix()));
             }
             Ok(false) => report.info(format!("[{count}/{total}] {entry} unchanged")),
@@ -61,15 +61,15 @@ pub(crate) async fn adopt(
 async fn runnable(
     client: &Client,
     Installation { service_account: account, .. }: &Installation,
-    entries: Vec<CronJobEntry>,
+    entries: Vec<CronJobRecord>,
     report: &dyn Report,
-) -> Vec<CronJobEntry> {
-    let calendars = Calendars::read(client, &entries, report).await;
+) -> Vec<CronJobRecord> {
+    let calendars = read_calendars(client, &entries, report).await;
     let (mut reviews, mut runnable) = (BTreeMap::new(), Vec::new());
     for entry in entries {
-        let namespace = &entry.cronjob.key.namespace;
+        let namespace = &entry.key.namespace;
         let mut rules: Vec<Rule> = vec![(wire(entry.flavor).group, "jobs", &["create"])];
-        rules.extend(entry.cronjob.calendar().map(|_| CALENDAR_RULE));
+        rules.extend(entry.calendar().map(|_| CALENDAR_RULE));
         let review = (namespace.clone(), rules);
         if !reviews.contains_key(&review) {
             let missing = missing_permissions(client, account, Some(namespace), &review.1).await;
@@ -78,7 +78,7 @@ async fn runnable(
         }
         let missing = reviews.get(&review).filter(|missing| !missing.is_empty());
         let denied = missing.map(|it| format!("service account {account} (see --service-account) may not {it} there"));
-        let obstacle = denied.or_else(|| calendars.errors_of(&entry).next().map(ToString::to_string));
+        let obstacle = denied.or_else(|| policy_errors(&entry, &calendars).next().map(ToString::to_string));
         match obstacle {
             Some(why) => report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force")),
             None => runnable.push(entry),
@@ -87,13 +87,22 @@ async fn runnable(
     runnable
 }
 
+/// The errors in the annotations and the calendar of `cronjob`, which hold its runs.
+pub(super) fn policy_errors<'a>(
+    cronjob: &'a CronJobRecord,
+    calendars: &'a BTreeMap<ObjectKey, Arc<Calendar>>,
+) -> impl Iterator<Item = &'a Problem> {
+    let calendar = cronjob.calendar().and_then(|key| calendars.get(&key)?.exclusions.as_ref().err());
+    cronjob.policy().errors.iter().chain(calendar)
+}
+
 /// Warns of the CronJobs whose Jobs or Pods would change, and drops those whose Jobs or Pods would be rejected.
 async fn admitted(
     client: &Client,
     installation: &Installation,
-    mut entries: Vec<CronJobEntry>,
+    mut entries: Vec<CronJobRecord>,
     report: &dyn Report,
-) -> Vec<CronJobEntry> {
+) -> Vec<CronJobRecord> {
     let mut findings =
         compare_creators(client, installation, &entries.iter().collect::<Vec<_>>(), report).await.into_iter();
     entries.retain(|entry| {
@@ -119,14 +128,15 @@ pub(crate) async fn adoption_patches(
     selection: &Selection,
     report: &dyn Report,
 ) -> anyhow::Result<Vec<Value>> {
-    let patch = |entry: &CronJobEntry| {
-        let mut patch = entry.marks.adopted().map_err(|error| report.error(format!("{entry}: {error}"))).ok()?.patch();
+    let patch = |entry: &CronJobRecord| {
+        let mut patch =
+            entry.marks().adopted().map_err(|error| report.error(format!("{entry}: {error}"))).ok()?.patch();
         patch["apiVersion"] = wire(entry.flavor).api_version.into();
         patch["kind"] = "CronJob".into();
         let metadata = patch["metadata"].as_object_mut()?;
         metadata.retain(|_, map| map.as_object().is_some_and(|map| !map.values().all(Value::is_null)));
-        metadata.insert("name".to_owned(), (*entry.cronjob.key.name).into());
-        metadata.insert("namespace".to_owned(), (*entry.cronjob.key.namespace).into());
+        metadata.insert("name".to_owned(), (*entry.key.name).into());
+        metadata.insert("namespace".to_owned(), (*entry.key.namespace).into());
         Some(patch)
     };
     Ok(candidates(client, scope, selection, report).await?.iter().filter_map(patch).collect())
@@ -137,14 +147,14 @@ async fn candidates(
     scope: &Scope,
     selection: &Selection,
     report: &dyn Report,
-) -> anyhow::Result<Vec<CronJobEntry>> {
-    let mut entries = scope.cronjobs(client, selection, report).await?;
+) -> anyhow::Result<Vec<CronJobRecord>> {
+    let mut entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
     if !matches!(selection, Selection::Names(_)) {
         if entries.is_empty() {
             report.error(format!("no CronJobs found in {scope}"));
         }
         entries.retain(|entry| {
-            let Some(reason) = entry.marks.exclusion() else { return true };
+            let Some(reason) = entry.marks().exclusion() else { return true };
             report.warning(format!("{entry} skipped: {reason}; to adopt it, name it"));
             false
         });
@@ -152,10 +162,10 @@ async fn candidates(
     Ok(entries)
 }
 
-pub(super) async fn mark(client: &Client, entry: &mut CronJobEntry) -> anyhow::Result<bool> {
-    let changed = entry.update(client, "", |entry| Ok(entry.patch_to(&entry.marks.adopted()?))).await?;
+pub(super) async fn mark(client: &Client, entry: &mut CronJobRecord) -> anyhow::Result<bool> {
+    let changed = entry.set_marks(client, Marks::adopted).await?;
     ensure!(
-        client.dry_run == DryRun::Client || entry.marks.adoption() == Adoption::Marked,
+        client.dry_run == DryRun::Client || entry.marks().adoption() == Adoption::Marked,
         "an admission policy or webhook changed the label or spec.startingDeadlineSeconds"
     );
     entry.share_marks(client).await?;

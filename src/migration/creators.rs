@@ -13,8 +13,7 @@ use serde_json::{Value, json};
 
 use super::difference::{Change, differences};
 use super::installation::user_name;
-use super::objects::CronJobEntry;
-use super::{Client, Installation, Report};
+use super::{Client, CronJobRecord, Installation, Report};
 use crate::api::{NewPod, decode_batch_job, new_job_body, pod_body, pod_path, pods_path, wire};
 use crate::client::{MERGE_PATCH, encoded};
 use crate::jobs::PodAdditions;
@@ -51,12 +50,12 @@ struct Creators {
 pub(super) async fn compare_creators(
     client: &Client,
     installation: &Installation,
-    entries: &[&CronJobEntry],
+    entries: &[&CronJobRecord],
     report: &dyn Report,
 ) -> Vec<Vec<Finding>> {
     let (mut creators, mut unchecked) = (BTreeMap::new(), Vec::new());
     for entry in entries {
-        let namespace = &entry.cronjob.key.namespace;
+        let namespace = &entry.key.namespace;
         for kind in
             [Kind::Job(entry.flavor)].into_iter().chain((entry.flavor == Flavor::Kubernetes).then_some(Kind::Pod))
         {
@@ -129,13 +128,13 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    async fn check(&self, entry: &CronJobEntry) -> Vec<Finding> {
-        let (cronjob, kind, installation) = (&entry.cronjob, Kind::Job(entry.flavor), self.installation);
+    async fn check(&self, entry: &CronJobRecord) -> Vec<Finding> {
+        let (cronjob, kind, installation) = (entry, Kind::Job(entry.flavor), self.installation);
         let namespace = &cronjob.key.namespace;
         let creators = |kind| self.creators.get(&(namespace.clone(), kind))?.as_ref();
         let Some(jobs) = creators(kind) else { return Vec::new() };
         let default = JobController::default_for(*namespace == installation.service_account.namespace);
-        let manages_pods = entry.managed_by.as_ref().map_or_else(
+        let manages_pods = entry.marks().managed_by.as_ref().map_or_else(
             || cronjob.job_controller.unwrap_or(default) == JobController::Configured,
             |name| *name == installation.job_controller,
         );
@@ -158,9 +157,9 @@ impl Comparison<'_> {
     }
 
     /// A Job controller also patches each Pod, to remove its finalizer. That can be tried only on an existing Pod.
-    async fn check_pod_update(&self, entry: &CronJobEntry, creators: &Creators) -> Option<Finding> {
-        let (key, built_in) = (&entry.cronjob.key, creators.built_in.as_ref()?);
-        let selector = format!("job-name={}", job_name(&key.name, entry.cronjob.status.last_schedule_time?));
+    async fn check_pod_update(&self, entry: &CronJobRecord, creators: &Creators) -> Option<Finding> {
+        let (key, built_in) = (&entry.key, creators.built_in.as_ref()?);
+        let selector = format!("job-name={}", job_name(&key.name, entry.status.last_schedule_time?));
         let pods =
             built_in.get(&format!("{}?limit=1&labelSelector={}", pods_path(&key.namespace), encoded(&selector))).await;
         let path = pod_path(&key.namespace, pods.ok()?["items"][0]["metadata"]["name"].as_str()?);

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use anyhow::Context;
 use chrono::TimeDelta;
 
+use super::adopt::policy_errors;
 use super::creators::{Finding, compare_creators};
 use super::installation::{
     CALENDAR_RULE, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions, user_name,
 };
-use super::objects::{CronJobEntry, JobEntry};
+use super::jobs::JobEntry;
 use super::owners::warn_of_rivals;
-use super::policies::Calendars;
 use super::rejections::check_rejections;
-use super::{Client, DryRun, Installation, Report, Scope, Selection};
+use super::{Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::rfc3339;
-use crate::client::Leader;
+use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, Flavor, RUN_FINALIZER, StoredHistory};
 
@@ -42,7 +42,7 @@ pub(crate) async fn check_installation(
         }
         Err(failure) => report.warning(format!("cannot check the leader: {failure}")),
     }
-    let cronjobs = scope.cronjobs(client, &Selection::All, report).await?;
+    let cronjobs = scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await?;
     let jobs = scope.jobs(client, report).await?;
 
     let mut flavors: BTreeSet<Flavor> = cronjobs.iter().map(|entry| entry.flavor).collect();
@@ -51,7 +51,7 @@ pub(crate) async fn check_installation(
     if jobs.iter().any(|job| job.managed_by.as_ref() == Some(&installation.job_controller)) {
         rules.extend(JOB_CONTROLLER_RULES);
     }
-    if cronjobs.iter().any(|entry| entry.cronjob.calendar().is_some()) {
+    if cronjobs.iter().any(|entry| entry.calendar().is_some()) {
         rules.push(CALENDAR_RULE);
     }
     let account = &installation.service_account;
@@ -68,11 +68,11 @@ pub(crate) async fn check_installation(
     }
 
     check_marks(&cronjobs, report);
-    let calendars = Calendars::read(client, &cronjobs, report).await;
+    let calendars = read_calendars(client, &cronjobs, report).await;
     for entry in &cronjobs {
-        calendars.errors_of(entry).for_each(|error| report.error(format!("{entry}: {error}")));
-        entry.cronjob.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));
-        if entry.cronjob.is_paused_after_failures() {
+        policy_errors(entry, &calendars).for_each(|error| report.error(format!("{entry}: {error}")));
+        entry.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));
+        if entry.is_paused_after_failures() {
             report.warning(format!("{entry} is paused after failures"));
         }
     }
@@ -87,8 +87,8 @@ pub(crate) async fn check_installation(
 }
 
 /// Checks what admission and the other owners do to the adopted CronJobs.
-async fn check_adopted(client: &Client, installation: &Installation, cronjobs: &[CronJobEntry], report: &dyn Report) {
-    let adopted: Vec<_> = cronjobs.iter().filter(|entry| entry.marks.adoption() == Adoption::Marked).collect();
+async fn check_adopted(client: &Client, installation: &Installation, cronjobs: &[CronJobRecord], report: &dyn Report) {
+    let adopted: Vec<_> = cronjobs.iter().filter(|entry| entry.marks().adoption() == Adoption::Marked).collect();
     for (entry, findings) in adopted.iter().zip(compare_creators(client, installation, &adopted, report).await) {
         for finding in findings {
             match finding {
@@ -130,11 +130,11 @@ pub(crate) async fn check_uninstall(
     report: &dyn Report,
 ) -> anyhow::Result<()> {
     let manager = &installation.job_controller;
-    for entry in scope.cronjobs(client, &Selection::All, report).await? {
-        if entry.marks.is_parked() {
+    for entry in scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await? {
+        if entry.marks().is_parked() {
             report.error(format!("{entry} is adopted and would not run; run `cronjob-controller release`"));
         }
-        if entry.managed_by.as_ref() == Some(manager) {
+        if entry.marks().managed_by.as_ref() == Some(manager) {
             report.error(format!("{entry} gives its Jobs to {manager}; remove spec.jobTemplate.spec.managedBy"));
         }
     }
@@ -159,20 +159,20 @@ async fn check_version(client: &Client, report: &dyn Report) -> anyhow::Result<(
     Ok(())
 }
 
-fn check_marks(cronjobs: &[CronJobEntry], report: &dyn Report) {
-    let adopted = cronjobs.iter().filter(|entry| entry.marks.adoption() == Adoption::Marked).count();
+fn check_marks(cronjobs: &[CronJobRecord], report: &dyn Report) {
+    let adopted = cronjobs.iter().filter(|entry| entry.marks().adoption() == Adoption::Marked).count();
     report.info(format!("CronJobs: {adopted} of {} adopted", cronjobs.len()));
     for entry in cronjobs {
         // In `all` mode, 0 is a valid deadline.
-        let may_be_all = adopted == 0 && !entry.cronjob.history.get().marked;
-        if may_be_all && entry.marks.adoption() == Adoption::DeadlineOnly && !entry.marks.is_parked() {
+        let may_be_all = adopted == 0 && !entry.history.get().marked;
+        if may_be_all && entry.marks().adoption() == Adoption::DeadlineOnly && !entry.marks().is_parked() {
             report.warning(format!("{entry} runs only with --cronjob-controller=all: its starting deadline is 0"));
-        } else if let Some(problem) = entry.marks.adoption().problem() {
+        } else if let Some(problem) = entry.marks().adoption().problem() {
             report.error(format!("{entry} is half-adopted. {problem}"));
         }
         // In `all` mode, the controller writes a history to CronJobs that are not adopted.
-        let may_be_ours = entry.marks.is_parked() || may_be_all && entry.cronjob.history != StoredHistory::Missing;
-        if let Some(policies) = entry.policies().filter(|_| !may_be_ours) {
+        let may_be_ours = entry.marks().is_parked() || may_be_all && entry.history != StoredHistory::Missing;
+        if let Some(policies) = entry.policy_keys().filter(|_| !may_be_ours) {
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
     }

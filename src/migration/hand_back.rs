@@ -12,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
-use super::objects::{CronJobEntry, JobEntry};
-use super::{Client, DryRun, Report, adopt};
+use super::jobs::JobEntry;
+use super::{Client, CronJobRecord, DryRun, Report, adopt};
 use crate::api::{decode_pod, pods_path, wire};
 use crate::client::encoded;
 use crate::model::{Flavor, Pod, PodPhase, RUN_FINALIZER};
@@ -33,8 +33,8 @@ pub(super) struct HandBack<'a> {
 
 impl HandBack<'_> {
     /// Hands back the `jobs` of one CronJob. After an error, one of them may exist only in the folder.
-    pub(super) async fn run(&self, entry: &mut CronJobEntry, jobs: &[&JobEntry]) -> anyhow::Result<()> {
-        let folder = Path::new(FOLDER).join(encoded(entry.cronjob.uid.as_str()).to_string());
+    pub(super) async fn run(&self, entry: &mut CronJobRecord, jobs: &[&JobEntry]) -> anyhow::Result<()> {
+        let folder = Path::new(FOLDER).join(encoded(entry.uid.as_str()).to_string());
         if !jobs.is_empty() {
             // The built-in CronJob controller must start no run while the active Job is missing.
             adopt::mark(self.client, entry).await?;

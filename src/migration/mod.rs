@@ -10,10 +10,8 @@ mod difference;
 mod doctor;
 mod hand_back;
 mod installation;
-mod marks;
-mod objects;
+mod jobs;
 mod owners;
-mod policies;
 mod record;
 mod rejections;
 mod release;
@@ -23,7 +21,7 @@ pub(crate) use doctor::{check_installation, check_uninstall};
 pub(crate) use installation::Installation;
 pub(crate) use release::{UnfinishedJobs, release};
 
-use crate::client::{Client, DryRun, Report, Scope, Selection};
+use crate::client::{Client, CronJobRecord, DryRun, Purpose, Report, Scope, Selection};
 
 /// Number of CronJobs that are changed concurrently.
 const CONCURRENCY: usize = 8;

@@ -1,25 +1,24 @@
-//! The other owners of a CronJob's adoption marks.
+//! Changes a CronJob's adoption marks, with regard to their other owners.
 
-use anyhow::Context;
 use futures::{StreamExt, stream};
 
-use super::objects::CronJobEntry;
-use super::{CONCURRENCY, Client, DryRun, Report};
-use crate::client::{Field, Owners, Rival, is_readopted};
+use super::{CONCURRENCY, Client, CronJobRecord, Report};
+use crate::client::{Field, Marks, Owners, Rival, is_readopted};
+use crate::plan::PREFIX;
 
 /// Warns of the clients that would undo the adoption of `entries`.
 pub(super) async fn warn_of_rivals(
     client: &Client,
-    entries: impl IntoIterator<Item = &CronJobEntry>,
+    entries: impl IntoIterator<Item = &CronJobRecord>,
     report: &dyn Report,
 ) {
     let warnings = stream::iter(entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
     warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
 }
 
-impl CronJobEntry {
+impl CronJobRecord {
     async fn adoption_warnings(&self, client: &Client) -> Vec<String> {
-        let rivals = Owners(&self.object()).rivals(Field::DEADLINE, &0.into());
+        let rivals = Owners(&self.json()).rivals(Field::DEADLINE, &0.into());
         if rivals.is_empty() || is_readopted(client, &self.path()).await {
             return Vec::new();
         }
@@ -39,7 +38,7 @@ impl CronJobEntry {
 
     /// Warnings about the clients that would undo the release. Call it while the CronJob is adopted.
     pub(super) fn release_warnings(&self) -> Vec<String> {
-        let object = self.object();
+        let object = self.json();
         let is_adopter = |rival: &Rival| !matches!(rival, Rival::Terraform | Rival::Operator(_));
         let rivals = Owners(&object).rivals(Field::LABEL, &serde_json::Value::Null).into_iter().filter(is_adopter);
         let warning = |rival: Rival| {
@@ -59,7 +58,7 @@ impl CronJobEntry {
     /// After an adoption, lets an applying manager change the marks without a conflict. The label and the deadline are
     /// kept until it applies both: pruning only the label would leave the CronJob without a controller.
     pub(super) async fn share_marks(&mut self, client: &Client) -> anyhow::Result<()> {
-        let object = self.object();
+        let object = self.json();
         let owners = Owners(&object);
         if !owners.has_applier() {
             return Ok(());
@@ -70,14 +69,23 @@ impl CronJobEntry {
         self.give_back(client, if is_safe { &all } else { &all[..1] }).await
     }
 
-    pub(super) async fn give_back(&mut self, client: &Client, fields: &[Field]) -> anyhow::Result<()> {
-        let plan = |entry: &Self| {
-            let patch = Owners(&entry.object()).give_back(&client.field_manager, fields);
-            Ok(patch.filter(|_| client.dry_run == DryRun::None).map(|patch| patch.to_string().into_bytes()))
+    /// The keys of its policies and open requests, which only this controller acts on.
+    pub(super) fn policy_keys(&self) -> Option<String> {
+        let requests = self.open_requests().map(|request| format!("{PREFIX}run.{}", request.id));
+        let keys: Vec<_> = self.marks().policies.iter().cloned().chain(requests).collect();
+        (!keys.is_empty()).then(|| keys.join(", "))
+    }
+
+    /// Changes its marks to what `change` makes of them. Returns whether they differed.
+    pub(super) async fn set_marks(
+        &mut self,
+        client: &Client,
+        change: fn(&Marks) -> anyhow::Result<Marks>,
+    ) -> anyhow::Result<bool> {
+        let plan = |live: &Self| {
+            let target = Some(change(live.marks())?).filter(|target| target != live.marks());
+            Ok(target.map(|target| Owners(&live.json()).remember(&[Field::DEADLINE], target.patch())))
         };
-        self.update(client, "", plan)
-            .await
-            .map(drop)
-            .context("cannot give its fields back to their managers; repeat the command")
+        self.update(client, "", plan).await
     }
 }

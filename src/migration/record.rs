@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 
-use super::objects::JobEntry;
+use super::jobs::JobEntry;
 use crate::api::wire;
 use crate::model::{CronJob, CronJobStatus, ObjectReference};
 

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::Event;
+use kube::api::ListParams;
 use serde_json::Value;
 
-use super::objects::{CronJobEntry, JobEntry};
-use super::{Client, Installation, Report, Scope};
+use super::jobs::JobEntry;
+use super::{Client, CronJobRecord, Installation, Report, Scope};
 use crate::api::rfc3339;
-use crate::client::encoded;
+use crate::client::collection;
 use crate::model::CreateError;
 
 /// Reports each CronJob whose newest attempt to create a Job was rejected, and each of our Jobs that is stuck
@@ -16,15 +18,13 @@ pub(super) async fn check_rejections(
     client: &Client,
     scope: &Scope,
     installation: &Installation,
-    cronjobs: &[CronJobEntry],
+    cronjobs: &[CronJobRecord],
     jobs: &[JobEntry],
     report: &dyn Report,
 ) {
     for entry in cronjobs {
-        let error = entry.cronjob.history.get().create_error.as_deref();
-        if let Some(CreateError { at, message }) =
-            error.filter(|it| Some(it.at) > entry.cronjob.status.last_schedule_time)
-        {
+        let error = entry.history.get().create_error.as_deref();
+        if let Some(CreateError { at, message }) = error.filter(|it| Some(it.at) > entry.status.last_schedule_time) {
             report.error(format!(
                 "{entry}: the Job for {} was rejected, and no run has started since: {message}",
                 rfc3339(*at, 0)
@@ -34,12 +34,11 @@ pub(super) async fn check_rejections(
     let waiting = jobs.iter().filter(|job| job.depends_on(&installation.job_controller) && !job.has_active_pods);
     let mut waiting: BTreeMap<_, _> = waiting.map(|entry| (entry.job.uid.as_str(), entry)).collect();
     for reason in ["FailedRemoveFinalizer", "FailedCreate"] {
-        let query = format!("fieldSelector={}", encoded(&format!("involvedObject.kind=Job,reason={reason}")));
+        let selectors = ListParams::default().fields(&format!("involvedObject.kind=Job,reason={reason}"));
         for namespace in &scope.namespaces {
             if waiting.is_empty() {
                 return;
             }
-            let scope = namespace.as_ref().map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
             let visit = |text: &str| {
                 let event: Value = text.parse().unwrap_or_default();
                 if let Some(job) = event["involvedObject"]["uid"].as_str().and_then(|uid| waiting.remove(uid)) {
@@ -47,7 +46,8 @@ pub(super) async fn check_rejections(
                     report.error(format!("{job} is unfinished and has no active Pod: {message}"));
                 }
             };
-            if let Err(failure) = client.list_text(&format!("/api/v1{scope}/events"), &query, visit).await {
+            if let Err(failure) = client.list_text(&collection::<Event>(namespace.as_deref()), &selectors, visit).await
+            {
                 return report.warning(format!("cannot check for rejected Pods: {failure}"));
             }
         }

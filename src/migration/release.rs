@@ -10,11 +10,11 @@ use anyhow::{Context, bail, ensure};
 use futures::{StreamExt, stream};
 
 use super::hand_back::HandBack;
-use super::objects::{CronJobEntry, JobEntry};
+use super::jobs::JobEntry;
 use super::record::recorded_status;
-use super::{CONCURRENCY, Client, DryRun, Installation, Report, Scope, Selection};
+use super::{CONCURRENCY, Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::{status_patch, wire};
-use crate::client::{Field, Leader, find_leader};
+use crate::client::{Field, Leader, Marks, find_leader};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::reconcile::finalizer::owner_of;
 
@@ -42,15 +42,15 @@ pub(crate) async fn release(
     report: &dyn Report,
 ) -> anyhow::Result<()> {
     let this = Release { client, scope, installation, report };
-    let mut entries = scope.cronjobs(client, selection, report).await?;
+    let mut entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
     if entries.is_empty() && !matches!(selection, Selection::Names(_)) {
         report.warning("no CronJobs found".to_owned());
     }
-    let selected: BTreeSet<Uid> = entries.iter().map(|entry| entry.cronjob.uid.clone()).collect();
+    let selected: BTreeSet<Uid> = entries.iter().map(|entry| entry.uid.clone()).collect();
     if matches!(unfinished, UnfinishedJobs::HandBack) {
         entries = this.hand_back(entries).await?;
     }
-    let any_marked = entries.iter().any(|entry| entry.marks.adoption() == Adoption::Marked);
+    let any_marked = entries.iter().any(|entry| entry.marks().adoption() == Adoption::Marked);
     let released = this.unmark_all(entries).await?;
     if any_marked && client.dry_run == DryRun::None {
         tokio::time::sleep(PAUSE).await;
@@ -96,7 +96,7 @@ impl Release<'_> {
     }
 
     /// Returns the CronJobs that can be released.
-    async fn hand_back(&self, entries: Vec<CronJobEntry>) -> anyhow::Result<Vec<CronJobEntry>> {
+    async fn hand_back(&self, entries: Vec<CronJobRecord>) -> anyhow::Result<Vec<CronJobRecord>> {
         let Self { client, scope, installation, report } = *self;
         let leader = match installation.leader(client).await.context("cannot check that the controller is down")? {
             Leader::NoLease => {
@@ -112,7 +112,7 @@ impl Release<'_> {
         }
         let jobs = &self.jobs().await?;
         let results = stream::iter(entries).map(|mut entry| async move {
-            let own = jobs.get(&entry.cronjob.uid).into_iter().flatten();
+            let own = jobs.get(&entry.uid).into_iter().flatten();
             let own: Vec<_> = own.filter(|job| job.depends_on(&installation.job_controller)).collect();
             // The status must cover the runs before their Jobs are deleted.
             let result = match self.record(&mut entry, jobs).await {
@@ -125,7 +125,7 @@ impl Release<'_> {
     }
 
     /// Returns the CronJobs that are now unmarked.
-    async fn unmark_all(&self, entries: Vec<CronJobEntry>) -> anyhow::Result<Vec<CronJobEntry>> {
+    async fn unmark_all(&self, entries: Vec<CronJobRecord>) -> anyhow::Result<Vec<CronJobRecord>> {
         let (jobs, total) = (&self.jobs().await?, entries.len());
         let results = stream::iter(entries).map(|mut entry| async { (self.unmark(&mut entry, jobs).await, entry) });
         let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));
@@ -143,15 +143,15 @@ impl Release<'_> {
         Ok(released)
     }
 
-    async fn unmark(&self, entry: &mut CronJobEntry, jobs: &JobsByOwner) -> anyhow::Result<&'static str> {
+    async fn unmark(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<&'static str> {
         let recorded = self.record(entry, jobs).await?;
-        if entry.marks.adoption() == Adoption::Marked {
+        if entry.marks().adoption() == Adoption::Marked {
             entry.release_warnings().into_iter().for_each(|warning| self.report.warning(warning));
         }
-        let unmarked = entry.update(self.client, "", |entry| Ok(entry.patch_to(&entry.marks.released()?))).await?;
+        let unmarked = entry.set_marks(self.client, Marks::released).await?;
         entry.give_back(self.client, &[Field::DEADLINE]).await?;
         ensure!(
-            self.client.dry_run == DryRun::Client || !entry.marks.is_parked(),
+            self.client.dry_run == DryRun::Client || !entry.marks().is_parked(),
             "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
         );
         Ok(match (unmarked, recorded) {
@@ -161,33 +161,35 @@ impl Release<'_> {
         })
     }
 
-    async fn record(&self, entry: &mut CronJobEntry, jobs: &JobsByOwner) -> anyhow::Result<bool> {
-        let Some(jobs) = jobs.get(&entry.cronjob.uid) else { return Ok(false) };
-        let plan = |CronJobEntry { cronjob, .. }: &CronJobEntry| {
+    async fn record(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<bool> {
+        let Some(jobs) = jobs.get(&entry.uid) else { return Ok(false) };
+        let plan = |cronjob: &CronJobRecord| {
             let status = recorded_status(cronjob, jobs);
-            Ok((status != cronjob.status).then(|| status_patch(&cronjob.status, &status, &cronjob.resource_version)))
+            let patch =
+                (status != cronjob.status).then(|| status_patch(&cronjob.status, &status, &cronjob.resource_version));
+            Ok(patch.map(|patch| serde_json::from_slice(&patch)).transpose()?)
         };
         entry.update(self.client, "/status", plan).await.context("cannot record its runs")
     }
 
-    fn warn_of_consequences(&self, entry: &CronJobEntry) {
+    fn warn_of_consequences(&self, entry: &CronJobRecord) {
         let warn = |text: &str| self.report.warning(format!("{entry}: {text}"));
-        if let Some(policies) = entry.policies() {
+        if let Some(policies) = entry.policy_keys() {
             warn(&format!("the built-in controller ignores {policies}, and may start a skipped run at once"));
         }
-        if matches!(entry.marks.deadline_s(), Ok(Some(0))) {
+        if matches!(entry.marks().deadline_s(), Ok(Some(0))) {
             warn("the built-in controller will not run it, because spec.startingDeadlineSeconds is 0");
         }
-        if entry.managed_by.as_ref() == Some(&self.installation.job_controller) {
+        if entry.marks().managed_by.as_ref() == Some(&self.installation.job_controller) {
             warn("its Jobs need this installation until you remove spec.jobTemplate.spec.managedBy");
         }
     }
 
-    async fn clean_up(&self, mut entry: CronJobEntry, jobs: &JobsByOwner) {
+    async fn clean_up(&self, mut entry: CronJobRecord, jobs: &JobsByOwner) {
         if let Err(error) = self.record(&mut entry, jobs).await {
             return self.report.error(format!("{entry}: {error:#}"));
         }
-        for job in jobs.get(&entry.cronjob.uid).into_iter().flatten().filter(|entry| entry.job.finalizer.is_some()) {
+        for job in jobs.get(&entry.uid).into_iter().flatten().filter(|entry| entry.job.finalizer.is_some()) {
             if let Err(error) = self.remove_finalizer(job).await {
                 self.report.error(format!("{job}: {error:#}"));
             }

@@ -2,12 +2,13 @@
 
 use std::cmp::Reverse;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{self as core, Pod};
+use kube::api::ListParams;
 use serde_json::Value;
 
 use super::record::LONGEST_MESSAGE_BYTES;
 use super::{JobRecord, Subject, pods};
-use crate::client::{Client, encoded};
+use crate::client::{Client, collection};
 use crate::model::{ApiFailure, Uid, WallTime, shortened};
 
 /// The newest Jobs whose Pods are read.
@@ -88,10 +89,10 @@ impl Evidence {
 }
 
 async fn read_events(client: &Client, namespace: &str, selectors: Vec<&str>) -> Result<Vec<Event>, ApiFailure> {
-    let (path, mut events) = (format!("/api/v1/namespaces/{}/events", encoded(namespace)), Vec::new());
+    let (path, mut events) = (collection::<core::Event>(Some(namespace)), Vec::new());
     for selector in selectors {
         let visit = |text: &str| events.extend(serde_json::from_str(text).ok().as_ref().and_then(Event::decode));
-        client.list_text(&path, &format!("fieldSelector={}", encoded(selector)), visit).await?;
+        client.list_text(&path, &ListParams::default().fields(selector), visit).await?;
     }
     events.sort_by_key(|event| Reverse(event.last));
     Ok(events)

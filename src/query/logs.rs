@@ -4,28 +4,17 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use futures::{AsyncBufReadExt, AsyncReadExt};
-use http::Request;
 use k8s_openapi::api::core::v1::Pod;
-use serde::Serialize;
+use kube::core::Request;
+use kube::core::subresource::LogParams;
 
 use super::{CronJobRecord, JobRecord, pods};
-use crate::api::{pod_path, wire};
-use crate::client::{Client, encoded};
+use crate::api::{pods_path, wire};
+use crate::client::Client;
 
 const POLL: Duration = Duration::from_secs(1);
 /// Longer lines are split.
 const LONGEST_LINE_BYTES: u64 = 1 << 20;
-
-/// The parameters of the `log` subresource.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Options {
-    pub(crate) follow: bool,
-    pub(crate) previous: bool,
-    pub(crate) timestamps: bool,
-    pub(crate) tail_lines: Option<u64>,
-    pub(crate) since_seconds: Option<u64>,
-}
 
 pub(crate) enum Containers {
     /// The one that has failed, or else kubectl's default.
@@ -105,12 +94,11 @@ impl Log {
     pub(crate) async fn read(
         &self,
         client: &Client,
-        options: &Options,
+        options: &LogParams,
         visit: impl Fn(&[u8]) -> bool,
     ) -> anyhow::Result<()> {
-        let (path, query) = (pod_path(&self.namespace, &self.pod), serde_urlencoded::to_string(options)?);
-        let request =
-            Request::get(format!("{path}/log?container={}&{query}", encoded(&self.container))).body(Vec::new())?;
+        let options = LogParams { container: Some(self.container.clone()), ..options.clone() };
+        let request = Request::new(pods_path(&self.namespace)).logs(&self.pod, &options)?;
         let response = tokio::time::timeout(client.timeout, client.streams.request_stream(request)).await;
         let mut body = std::pin::pin!(response.context("no response")?.map_err(|error| match error {
             kube::Error::Api(status) => anyhow!("{}", status.message),

@@ -22,8 +22,10 @@ pub(crate) use analysis::{AsOf, Subject};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
 pub(crate) use read::{add_leader, read_subjects};
-pub(crate) use record::{CronJobRecord, JobRecord};
-pub(crate) use view::{Advice, Controller, Explanation, Health, Outcome, Run, Source, Summary};
+pub(crate) use record::JobRecord;
+pub(crate) use view::{Advice, Explanation, Health, Outcome, Run, Source, Summary};
+
+pub(crate) use crate::client::{Controller, CronJobRecord};
 
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,11 @@
 //! The Pods of Jobs, and what their status says is wrong.
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use kube::api::ListParams;
 
 use super::{CronJobRecord, JobRecord};
 use crate::api::pods_path;
-use crate::client::{Client, encoded};
+use crate::client::Client;
 use crate::model::{ApiFailure, Flavor};
 
 /// The Pods of `jobs`, oldest first.
@@ -22,9 +23,9 @@ pub(super) async fn read(
         Flavor::Volcano => "volcano.sh/job-name",
     };
     let names: Vec<_> = jobs.iter().map(|job| &*job.key.name).collect();
-    let query = format!("labelSelector={}", encoded(&format!("{label} in ({})", names.join(","))));
+    let selectors = ListParams::default().labels(&format!("{label} in ({})", names.join(",")));
     let visit = |text: &str| pods.extend(serde_json::from_str::<Pod>(text));
-    client.list_text(&pods_path(&cronjob.key.namespace), &query, visit).await?;
+    client.list_text(&pods_path(&cronjob.key.namespace), &selectors, visit).await?;
     pods.retain(|pod| jobs.iter().any(|job| belongs_to(pod, job)));
     pods.sort_by(|one, other| one.metadata.creation_timestamp.cmp(&other.metadata.creation_timestamp));
     Ok(pods)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 use serde::Serialize;
 
+use crate::client::Controller;
 use crate::model::{Reason, WallTime, unix_minutes};
 
 /// In the order of urgency.
@@ -49,16 +50,6 @@ pub(crate) enum Source {
     Event,
     /// Concluded from the current spec and status.
     Inferred,
-}
-
-/// Which controller starts the runs, as far as the CronJob shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum Controller {
-    #[serde(rename = "cronjob-controller")]
-    Ours,
-    Other,
-    Unknown,
 }
 
 /// One run, or consecutive scheduled times with the same outcome.

@@ -5,13 +5,14 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 use futures::{StreamExt, stream};
+use kube::core::subresource::LogParams;
 
 use super::session::{CommonArgs, Session};
 use super::when::{Direction, When};
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Report;
-use crate::query::logs::{self, Containers, Log, Options};
+use crate::query::logs::{self, Containers, Log};
 use crate::query::{Evidence, JobRecord, Subject, text};
 
 #[derive(Debug, Args)]
@@ -67,12 +68,13 @@ pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
     };
     let patience = if args.follow { args.pod_running_timeout } else { Duration::ZERO };
     let logs = &logs::find(&session.client, &subject.cronjob, job, &containers, patience).await?;
-    let options = &Options {
+    let options = &LogParams {
         follow: args.follow,
         previous: args.previous,
         timestamps: args.timestamps,
-        tail_lines: args.tail.try_into().ok(),
-        since_seconds: args.since.map(|since| since.as_secs().max(1)),
+        tail_lines: Some(args.tail).filter(|lines| *lines >= 0),
+        since_seconds: args.since.map(|since| since.as_secs().max(1).try_into().unwrap_or(i64::MAX)),
+        ..LogParams::default()
     };
     let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(&subject))));
     terminal::note(format!("Job {}{}", job.key.name, created.unwrap_or_default()));

@@ -7,16 +7,18 @@ use crate::model::{Adoption, DEADLINE_ANNOTATION, MANAGED_LABEL};
 use crate::plan::is_policy_key;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Marks {
+pub(crate) struct Marks {
     label: Option<String>,
     spec_deadline_s: Option<i64>,
     annotated_deadline: Option<String>,
     /// Keys of the annotations that only this controller applies.
-    pub(super) policies: Vec<String>,
+    pub(crate) policies: Vec<String>,
+    /// `managedBy` of the Job template.
+    pub(crate) managed_by: Option<String>,
 }
 
 impl Marks {
-    pub(super) fn of(cronjob: &Value) -> Self {
+    pub(crate) fn of(cronjob: &Value) -> Self {
         let annotations = &cronjob["metadata"]["annotations"];
         let keys = annotations.as_object().into_iter().flat_map(|map| map.keys());
         Self {
@@ -24,20 +26,21 @@ impl Marks {
             spec_deadline_s: cronjob["spec"]["startingDeadlineSeconds"].as_i64(),
             annotated_deadline: annotations[DEADLINE_ANNOTATION].as_str().map(str::to_owned),
             policies: keys.filter(|key| is_policy_key(key)).cloned().collect(),
+            managed_by: cronjob["spec"]["jobTemplate"]["spec"]["managedBy"].as_str().map(str::to_owned),
         }
     }
 
-    pub(super) fn adoption(&self) -> Adoption {
+    pub(crate) fn adoption(&self) -> Adoption {
         Adoption::of(self.label.as_deref(), self.spec_deadline_s)
     }
 
     /// Whether the spec's deadline of 0 stands in for another deadline, or for none.
-    pub(super) fn is_parked(&self) -> bool {
+    pub(crate) fn is_parked(&self) -> bool {
         self.adoption() == Adoption::Marked || self.spec_deadline_s == Some(0) && self.annotated_deadline.is_some()
     }
 
     /// Why the CronJob is adopted only by name.
-    pub(super) fn exclusion(&self) -> Option<String> {
+    pub(crate) fn exclusion(&self) -> Option<String> {
         if self.label.as_deref() == Some("false") {
             return Some(format!("it has the label {MANAGED_LABEL}=false"));
         }
@@ -46,7 +49,7 @@ impl Marks {
     }
 
     /// The real deadline. One in the spec wins: a manifest has set it, and the built-in controller applies it.
-    pub(super) fn deadline_s(&self) -> anyhow::Result<Option<i64>> {
+    pub(crate) fn deadline_s(&self) -> anyhow::Result<Option<i64>> {
         if self.spec_deadline_s.is_some() && !self.is_parked() {
             return Ok(self.spec_deadline_s);
         }
@@ -57,18 +60,18 @@ impl Marks {
         self.annotated_deadline.as_deref().map(parse).transpose()
     }
 
-    pub(super) fn adopted(&self) -> anyhow::Result<Self> {
+    pub(crate) fn adopted(&self) -> anyhow::Result<Self> {
         let annotated_deadline = self.deadline_s()?.map(|seconds| seconds.to_string());
         Ok(Self { label: Some("true".to_owned()), spec_deadline_s: Some(0), annotated_deadline, ..self.clone() })
     }
 
-    pub(super) fn released(&self) -> anyhow::Result<Self> {
+    pub(crate) fn released(&self) -> anyhow::Result<Self> {
         let label = self.label.clone().filter(|value| value != "true");
         Ok(Self { label, spec_deadline_s: self.deadline_s()?, annotated_deadline: None, ..self.clone() })
     }
 
     /// A merge patch that sets or removes each field.
-    pub(super) fn patch(&self) -> Value {
+    pub(crate) fn patch(&self) -> Value {
         json!({
             "metadata": {
                 "labels": {MANAGED_LABEL: self.label},
@@ -85,7 +88,7 @@ mod tests {
 
     fn marks(label: Option<&str>, spec_deadline_s: Option<i64>, annotation: Option<&str>) -> Marks {
         let (label, annotated_deadline) = (label.map(str::to_owned), annotation.map(str::to_owned));
-        Marks { label, spec_deadline_s, annotated_deadline, policies: Vec::new() }
+        Marks { label, spec_deadline_s, annotated_deadline, ..Marks::default() }
     }
 
     #[test]

@@ -1,0 +1,92 @@
+//! Reads the Jobs of both APIs, and removes their run finalizer.
+
+use std::fmt;
+
+use anyhow::bail;
+use serde_json::Value;
+
+use crate::api::{DecodeError, decode_job_object, finalizer_patch, wire};
+use crate::client::{Client, JSON_PATCH, Report, Scope};
+use crate::model::{Flavor, JobObject, WallTime};
+
+pub(super) struct JobEntry {
+    pub(super) flavor: Flavor,
+    pub(super) job: JobObject,
+    /// When it finished, or else when it was deleted.
+    pub(super) ended: Option<WallTime>,
+    pub(super) has_active_pods: bool,
+    /// It is being deleted in the foreground, which ends only once its Job controller has let its Pods go.
+    pub(super) awaits_pods: bool,
+    pub(super) managed_by: Option<String>,
+}
+
+impl Scope {
+    pub(super) async fn jobs(&self, client: &Client, report: &dyn Report) -> anyhow::Result<Vec<JobEntry>> {
+        let mut entries = Vec::new();
+        for flavor in self.flavors(client).await? {
+            for namespace in &self.namespaces {
+                let visit = |object: &Value| {
+                    entries.extend(JobEntry::decode(flavor, object).map_err(|error| report.error(error.told())));
+                };
+                client.list(&wire(flavor).jobs_path(namespace.as_deref()), "", visit).await?;
+            }
+        }
+        Ok(entries)
+    }
+}
+
+impl JobEntry {
+    pub(super) fn decode(flavor: Flavor, object: &Value) -> Result<Self, DecodeError> {
+        let managed_by = object["spec"]["managedBy"].as_str().map(str::to_owned);
+        let job = decode_job_object(flavor, &object.to_string())?;
+        let deleted = object["metadata"]["deletionTimestamp"].as_str().and_then(|time| time.parse().ok());
+        let has_active_pods = object["status"]["active"].as_u64() > Some(0);
+        let mut finalizers = object["metadata"]["finalizers"].as_array().into_iter().flatten();
+        let awaits_pods = job.deleting && finalizers.any(|name| name == "foregroundDeletion");
+        Ok(Self {
+            flavor,
+            ended: job.finish.and(job.completion_time).or(deleted),
+            has_active_pods,
+            awaits_pods,
+            job,
+            managed_by,
+        })
+    }
+
+    pub(super) fn path(&self) -> String {
+        wire(self.flavor).job_path(&self.job.key.namespace, &self.job.key.name)
+    }
+
+    /// `None` if the Job is gone.
+    pub(super) async fn reread(&self, client: &Client) -> anyhow::Result<Option<Self>> {
+        let live = client.find(&self.path()).await?.map(|live| Self::decode(self.flavor, &live)).transpose()?;
+        Ok(live.filter(|live| live.job.uid == self.job.uid))
+    }
+
+    pub(super) async fn remove_finalizer(&self, client: &Client) -> anyhow::Result<()> {
+        let mut job = self.job.clone();
+        // The patch names an index, so it fails if any earlier finalizer was removed meanwhile.
+        while let Err(failure) = client.patch(&self.path(), JSON_PATCH, finalizer_patch(&job)).await {
+            let live = self.reread(client).await?.filter(|live| live.job.finalizer.is_some());
+            let Some(live) = live else { return Ok(()) };
+            if live.job.finalizer >= job.finalizer {
+                bail!("cannot remove the finalizer: {}", failure.brief());
+            }
+            job = live.job;
+        }
+        Ok(())
+    }
+
+    /// Whether only the Job controller of this name can finish the Job.
+    pub(super) fn depends_on(&self, job_controller: &str) -> bool {
+        self.managed_by.as_deref() == Some(job_controller)
+            && self.job.finish.is_none()
+            && (!self.job.deleting || self.awaits_pods)
+    }
+}
+
+impl fmt::Display for JobEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "job.{} {}", wire(self.flavor).group, self.job.key)
+    }
+}
