@@ -58,10 +58,8 @@ impl Target<'_> {
     /// The command that stops a request.
     pub(super) fn stop_command(&self, id: &str) -> String {
         let (group, key) = (wire(self.subject.cronjob.flavor).group, &self.subject.cronjob.key);
-        format!(
-            "kubectl annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-{}",
-            key.name, key.namespace, self.client.kubectl_flags
-        )
+        let arguments = format!("annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-", key.name, key.namespace);
+        self.client.invocation.kubectl(&arguments)
     }
 
     /// Returns the live object.

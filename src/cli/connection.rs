@@ -10,10 +10,13 @@ use clap::{Arg, Args, Command, ValueEnum};
 use http::Uri;
 use kube::config::Kubeconfig;
 
-use super::values::{parse_key, parse_positive_duration};
-use crate::client::{Client, DryRun, Identity, Scope, Selection};
+use super::program;
+use super::values::{parse_duration, parse_key};
+use crate::client::{Client, DryRun, Identity, Invocation, Scope, Selection};
 use crate::cluster::{ConfigSource, Protocol, Timing, connect};
 use crate::model::{Flavor, ObjectKey};
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
@@ -65,6 +68,12 @@ pub(super) struct Connection {
     /// Kubeconfig context. Default: current-context.
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
+    /// Kubeconfig cluster. Default: that of the context.
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+    /// Kubeconfig user. Default: that of the context.
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
     /// Address of the API server. Overrides the kubeconfig.
     #[arg(short, long, value_name = "URL")]
     server: Option<Uri>,
@@ -74,9 +83,9 @@ pub(super) struct Connection {
     /// Group to impersonate; may be repeated.
     #[arg(long, value_name = "GROUP", requires = "impersonate")]
     as_group: Vec<String>,
-    /// Timeout of each request.
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_positive_duration)]
-    request_timeout: Duration,
+    /// Timeout of each request: a duration, a number of seconds, or 0 for no limit. Default: 30s.
+    #[arg(long, value_name = "DURATION", value_parser = parse_timeout)]
+    request_timeout: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -102,26 +111,45 @@ impl Targets {
     }
 }
 
+fn parse_timeout(text: &str) -> Result<Duration, String> {
+    text.parse().map(Duration::from_secs).or_else(|_| parse_duration(text))
+}
+
 impl Connection {
-    /// The context and the server's address, without any user or password in its URL.
+    fn source(&self) -> ConfigSource<'_> {
+        ConfigSource {
+            kubeconfig: self.kubeconfig.as_deref(),
+            context: self.context.as_deref(),
+            cluster: self.cluster.as_deref(),
+            user: self.user.as_deref(),
+            server: self.server.as_ref(),
+            prefer_service_account: false,
+        }
+    }
+
+    /// The name of the cluster or context and the server's address, without any user or password in its URL.
     pub(super) fn cluster_name(&self) -> anyhow::Result<String> {
-        let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
-        let url = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?.cluster_url;
+        let url = self.source().load()?.cluster_url;
         let address = url.authority().and_then(|it| it.as_str().rsplit('@').next()).unwrap_or_default();
-        let current = || kubeconfig.map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
-        let context = self.context.clone().or_else(current).filter(|name| !name.is_empty() && server.is_none());
+        let current =
+            || self.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
+        let name = self.cluster.clone().or_else(|| self.context.clone()).or_else(current);
+        let context = name.filter(|name| !name.is_empty() && self.server.is_none());
         Ok(context.map_or_else(|| address.to_owned(), |context| format!("{context} ({address})")))
     }
 
-    /// The given flags that select the cluster and the user. A URL with a password is not repeated.
+    /// The given connection flags. A URL with a password is not repeated.
     fn kubectl_flags(&self) -> String {
         let flags = [
             ("kubeconfig", self.kubeconfig.as_ref().map(|path| path.display().to_string())),
             ("context", self.context.clone()),
+            ("cluster", self.cluster.clone()),
+            ("user", self.user.clone()),
             (
                 "server",
                 self.server.as_ref().map(Uri::to_string).map(|url| if url.contains('@') { "URL".into() } else { url }),
             ),
+            ("request-timeout", self.request_timeout.map(|timeout| format!("{}s", timeout.as_secs_f64()))),
             ("as", self.impersonate.clone()),
         ];
         let groups = self.as_group.iter().map(|group| ("as-group", Some(group.clone())));
@@ -130,9 +158,8 @@ impl Connection {
 
     /// Without `write`, the client changes nothing.
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, Scope)> {
-        let (kubeconfig, context, server) = (self.kubeconfig.as_deref(), self.context.as_deref(), self.server.as_ref());
-        let kubectl_flags = self.kubectl_flags();
-        let mut config = ConfigSource { kubeconfig, context, server, prefer_service_account: false }.load()?;
+        let invocation = Invocation { program: program::name(), flags: self.kubectl_flags() };
+        let mut config = self.source().load()?;
         config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
         config.auth_info.impersonate_groups =
             Some(self.as_group).filter(|it| !it.is_empty()).or(config.auth_info.impersonate_groups);
@@ -147,8 +174,11 @@ impl Connection {
             kube: clients.requests,
             streams: clients.watches,
             host: clients.host,
-            kubectl_flags,
-            timeout: self.request_timeout,
+            invocation,
+            timeout: match self.request_timeout {
+                Some(Duration::ZERO) => Duration::MAX,
+                timeout => timeout.unwrap_or(DEFAULT_TIMEOUT),
+            },
             dry_run: match write.map(|write| write.dry_run) {
                 Some(DryRunMode::None) => DryRun::None,
                 Some(DryRunMode::Server) => DryRun::Server,

@@ -31,6 +31,7 @@ pub mod next;
 mod plugin;
 mod plugin_completion;
 mod process;
+mod program;
 pub mod run;
 mod run_flags;
 #[cfg(feature = "sandbox")]
@@ -95,7 +96,7 @@ pub enum Command {
 
 /// The whole command line: [`Args`] and the commands that are not variants of [`Command`].
 fn command() -> clap::Command {
-    CronCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command()))
+    program::in_examples(CronCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command())))
 }
 
 /// Reads the command line of this process and does what it says.
@@ -106,7 +107,7 @@ pub fn main() -> ExitCode {
         Err(code) => return code,
     };
     if matches.subcommand_name().is_some_and(CronCommand::has_subcommand) {
-        return on_runtime(async { cron::execute(CronCommand::from_arg_matches(&matches)?).await });
+        return CronCommand::from_arg_matches(&matches).map_or_else(|error| failed(&error.into()), cron::execute);
     }
     if matches.subcommand_name().is_some_and(MigrationCommand::has_subcommand) {
         return on_runtime(async { migration::execute(MigrationCommand::from_arg_matches(&matches)?).await });

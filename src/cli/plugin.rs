@@ -7,23 +7,27 @@ use clap::{CommandFactory, FromArgMatches, Parser};
 use clap_complete::Shell;
 
 use super::cron::{self, CronCommand};
-use super::{VERSION, completions, failed, next, on_runtime, parse, plugin_completion};
+use super::migration::{self, MigrationCommand};
+use super::{VERSION, completions, failed, next, on_runtime, parse, plugin_completion, program};
 
 /// kubectl runs a program of this name to complete the plugin's arguments.
 const COMPLETER: &str = "kubectl_complete-cron";
 
 #[derive(Debug, Parser)]
-#[command(name = "kubectl-cron", bin_name = "kubectl cron", version = VERSION.as_str(), max_term_width = 120)]
+#[command(name = "kubectl-cron", version = VERSION.as_str(), max_term_width = 120)]
 #[command(about = "Inspect and operate Kubernetes and Volcano CronJobs")]
 #[command(after_help = "\
 Examples:
-  kubectl cron explain backup                 why it did not run
-  kubectl cron list -A --within 1h            what runs in the next hour
-  kubectl cron trigger backup --wait          run it now
-  kubectl cron pause backup --until monday    pause it")]
+  cronjob-controller explain backup                 why it did not run
+  cronjob-controller list -A --within 1h            what runs in the next hour
+  cronjob-controller trigger backup --wait          run it now
+  cronjob-controller pause backup --until monday    pause it
+  cronjob-controller doctor -A                      check the installed controller")]
 enum Plugin {
     #[command(flatten)]
     Cron(Box<CronCommand>),
+    #[command(flatten)]
+    Migration(Box<MigrationCommand>),
     /// List the next scheduled times of a schedule or of CronJob manifests, with daylight saving effects.
     Next(next::NextArgs),
     /// Write a completion script for `kubectl-cron` to standard output.
@@ -39,16 +43,21 @@ For `kubectl cron`, kubectl's own completion needs only a link on the PATH:
     },
 }
 
+fn command() -> clap::Command {
+    program::in_examples(Plugin::command().bin_name(program::name()))
+}
+
 pub(super) fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
     if line.first().and_then(|program| Path::new(program).file_stem()).is_some_and(|name| name == COMPLETER) {
         let words = line[1..].iter().map(|word| word.to_string_lossy().into_owned()).collect();
-        return on_runtime(plugin_completion::execute(Plugin::command(), words));
+        return on_runtime(plugin_completion::execute(command(), words));
     }
-    match parse(Plugin::command, &line).map(|matches| Plugin::from_arg_matches(&matches)) {
-        Ok(Ok(Plugin::Cron(command))) => on_runtime(cron::execute(*command)),
+    match parse(command, &line).map(|matches| Plugin::from_arg_matches(&matches)) {
+        Ok(Ok(Plugin::Cron(command))) => cron::execute(*command),
+        Ok(Ok(Plugin::Migration(command))) => on_runtime(migration::execute(*command)),
         Ok(Ok(Plugin::Next(args))) => next::execute(&args),
-        Ok(Ok(Plugin::Completions { shell })) => completions::write(shell, Plugin::command()),
+        Ok(Ok(Plugin::Completions { shell })) => completions::write(shell, command()),
         Ok(Err(error)) => failed(&error.into()),
         Err(code) => code,
     }

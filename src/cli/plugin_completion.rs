@@ -42,14 +42,15 @@ pub(super) async fn execute(mut root: Command, mut words: Vec<String>) -> anyhow
 }
 
 async fn values(command: &Command, argument: &Arg, words: &[String]) -> BTreeSet<String> {
+    let kubeconfig = || kube::config::Kubeconfig::read().unwrap_or_default();
     match argument.get_id().as_str() {
         id @ ("name" | "names" | "namespace") => {
             let names = tokio::time::timeout(TIMEOUT, names(command, words, id == "namespace")).await;
             names.ok().and_then(Result::ok).unwrap_or_default()
         }
-        "context" => {
-            kube::config::Kubeconfig::read().into_iter().flat_map(|it| it.contexts).map(|it| it.name).collect()
-        }
+        "context" => kubeconfig().contexts.into_iter().map(|it| it.name).collect(),
+        "cluster" => kubeconfig().clusters.into_iter().map(|it| it.name).collect(),
+        "user" => kubeconfig().auth_infos.into_iter().map(|it| it.name).collect(),
         "time_zone" | "default_time_zone" => Zone::names().map(str::to_owned).collect(),
         _ => argument.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect(),
     }

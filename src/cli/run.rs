@@ -205,7 +205,7 @@ impl ClusterArgs {
     /// The configuration of the cluster, by the rule in the help of `--kubeconfig`.
     fn config(&self, context: Option<&str>) -> Result<Config, StackError> {
         let (kubeconfig, server) = (self.kubeconfig.as_deref(), self.master.as_ref());
-        ConfigSource { kubeconfig, context, server, prefer_service_account: true }.load()
+        ConfigSource { kubeconfig, context, server, prefer_service_account: true, ..ConfigSource::default() }.load()
     }
 
     fn rate(&self) -> Option<RateLimit> {

@@ -17,11 +17,12 @@ use super::connection::quoted_flag;
 use super::controller::ControllerArgs;
 use super::logging::LogArgs;
 use super::process::{any_seed, stop_on_signals};
+use super::program;
 use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
 use super::{samples, terminal};
-use crate::client::{Client, DryRun, Identity, Scope};
+use crate::client::{Client, DryRun, Identity, Invocation, Scope};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, Setup};
@@ -231,7 +232,10 @@ async fn bind_dashboard(
         kube: cluster.client(),
         streams: cluster.client(),
         host: "the sandbox".to_owned(),
-        kubectl_flags: quoted_flag("kubeconfig", &kubeconfig.to_string_lossy()),
+        invocation: Invocation {
+            program: program::name(),
+            flags: quoted_flag("kubeconfig", &kubeconfig.to_string_lossy()),
+        },
         timeout: Duration::from_secs(30),
         dry_run: DryRun::Client,
         field_manager: String::new(),

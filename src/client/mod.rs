@@ -2,6 +2,7 @@
 
 mod calendar;
 mod cronjobs;
+mod invocation;
 mod lease;
 mod marks;
 mod ownership;
@@ -11,6 +12,7 @@ mod scope;
 
 pub(crate) use calendar::{read_calendars, read_config_maps};
 pub(crate) use cronjobs::Purpose;
+pub(crate) use invocation::Invocation;
 pub(crate) use lease::{DEFAULT_LEASE, FIELD_MANAGER, Leader, find_leader, list_leases, read_leader};
 pub(crate) use marks::Marks;
 pub(crate) use ownership::{Field, Owners, Rival, is_readopted};

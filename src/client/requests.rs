@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use super::Invocation;
 use crate::cluster::exchange;
 use crate::model::{ApiFailure, Uid, WallTime};
 
@@ -39,8 +40,8 @@ pub(crate) struct Client {
     pub(crate) streams: kube::Client,
     /// The address of the API server, for messages.
     pub(crate) host: String,
-    /// What a suggested command must end with to reach the same cluster.
-    pub(crate) kubectl_flags: String,
+    pub(crate) invocation: Invocation,
+    /// [`Duration::MAX`] for no limit.
     pub(crate) timeout: Duration,
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,

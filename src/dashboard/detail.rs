@@ -44,7 +44,7 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<Wal
     let evidence = app.evidence.get(&app.options, &subject).await;
     let awaits_evidence = evidence.is_none();
     let evidence = evidence.unwrap_or_default();
-    let explanation = subject.explain(as_of, at, &evidence).with_flags(&app.options.client.kubectl_flags);
+    let explanation = subject.explain(as_of, at, &evidence).with_invocation(&app.options.client.invocation);
     let runs = subject.runs(as_of, &evidence);
     let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
     let page = Detail {

@@ -132,7 +132,8 @@ pub(crate) async fn check_uninstall(
     let manager = &installation.job_controller;
     for entry in scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await? {
         if entry.marks().is_parked() {
-            report.error(format!("{entry} is adopted and would not run; run `cronjob-controller release`"));
+            let release = client.invocation.own(&format!("release {}", entry.arguments()));
+            report.error(format!("{entry} is adopted and would not run; run `{release}`"));
         }
         if entry.marks().managed_by.as_ref() == Some(manager) {
             report.error(format!("{entry} gives its Jobs to {manager}; remove spec.jobTemplate.spec.managedBy"));
@@ -181,7 +182,8 @@ fn check_marks(cronjobs: &[CronJobRecord], report: &dyn Report) {
 async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controller: &str, report: &dyn Report) {
     for entry in jobs {
         if entry.job.finalizer.is_some() {
-            report_finalizer(client, entry, "`cronjob-controller release --all` removes it", report).await;
+            let release = client.invocation.own(&format!("release --all -n {}", entry.job.key.namespace));
+            report_finalizer(client, entry, &format!("`{release}` removes it"), report).await;
         }
         if entry.depends_on(job_controller) {
             report.error(format!("{entry} is unfinished and only {job_controller} can run it"));

@@ -3,29 +3,42 @@
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::{Advice, Controller, Health, Outcome, Run, text};
+use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
 use crate::api::wire;
+use crate::client::Invocation;
 use crate::model::{Adoption, Flavor, Reason, job_name};
 use crate::plan::PREFIX;
 
 fn say(text: impl Into<String>) -> Advice {
-    Advice { text: text.into(), command: None }
+    Advice { text: text.into(), command: None, is_own: false }
 }
 
-fn suggest(text: impl Into<String>, command: String) -> Advice {
-    Advice { command: Some(command), ..say(text) }
+fn suggest(text: impl Into<String>, arguments: String) -> Advice {
+    Advice { command: Some(arguments), is_own: true, ..say(text) }
+}
+
+fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
+    Advice { command: Some(arguments), ..say(text) }
+}
+
+impl Explanation {
+    /// Completes each suggested command with its program and the connection flags.
+    pub(crate) fn with_invocation(mut self, invocation: &Invocation) -> Self {
+        for advice in &mut self.advice {
+            let complete = if advice.is_own { Invocation::own } else { Invocation::kubectl };
+            advice.command = advice.command.as_deref().map(|arguments| complete(invocation, arguments));
+        }
+        self
+    }
 }
 
 impl Analysis<'_> {
     pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<Advice> {
         if self.subject.no_leader_since().is_some() {
             // Other advice would rest on a stale status, or need the controller.
-            let release = format!(
-                "cronjob-controller release {} -n {} --hand-back-jobs",
-                self.cronjob.key.name, self.cronjob.key.namespace
-            );
-            let pods = "kubectl get pods -A -l app.kubernetes.io/name=cronjob-controller".to_owned();
-            let mut advice = vec![suggest("Find out why the controller is down", pods)];
+            let release = self.command("release") + " --hand-back-jobs";
+            let pods = "get pods -A -l app.kubernetes.io/name=cronjob-controller".to_owned();
+            let mut advice = vec![suggest_kubectl("Find out why the controller is down", pods)];
             if self.cronjob.adoption == Adoption::Marked {
                 advice.push(suggest("To let the built-in controllers take over", release));
             }
@@ -44,7 +57,9 @@ impl Analysis<'_> {
         let policy = self.cronjob.policy();
         Some(match health {
             _ if self.cronjob.deleting => return None,
-            Health::Invalid => suggest("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name)),
+            Health::Invalid => {
+                suggest_kubectl("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name))
+            }
             Health::Paused if policy.pause_until.is_none_or(|until| until.resolve(self.zone) <= self.now) => {
                 say(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }
@@ -65,9 +80,7 @@ impl Analysis<'_> {
             self.command("trigger") + " --direct --force --dry-run=server",
         );
         let controller = match self.subject.cronjob.controller {
-            Controller::Ours => {
-                suggest("Check the controller", format!("cronjob-controller doctor -n {}", key.namespace))
-            }
+            Controller::Ours => suggest("Check the controller", format!("doctor -n {}", key.namespace)),
             _ => say("Check that the cluster's CronJob controller is running, and read its log for that time."),
         };
         match run.cause() {
@@ -76,7 +89,7 @@ impl Analysis<'_> {
                 vec![say("Fix the quota, admission policy or field that rejected the Job."), admission]
             }
             Some(Reason::NameTaken) if run.outcome == Outcome::Waiting => {
-                vec![suggest("If that Job is not needed", self.kubectl("delete job", &job))]
+                vec![suggest_kubectl("If that Job is not needed", self.kubectl("delete job", &job))]
             }
             Some(Reason::Deadline) => {
                 vec![controller, say("Raise the starting deadline if a late run is better than none.")]
@@ -104,7 +117,7 @@ impl Analysis<'_> {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
             let problem = self.evidence.problem_of(job).or_else(|| job.condition.as_deref().cloned());
             advice.extend(problem.map(|(_, message)| say(format!("Fix what holds up the active Job. {message}"))));
-            advice.push(suggest(
+            advice.push(suggest_kubectl(
                 format!("If that Job is stuck (active for {age})"),
                 self.kubectl("delete job", &job.key.name),
             ));
@@ -124,7 +137,7 @@ impl Analysis<'_> {
             (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
             (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
             (Outcome::Running, Some(job)) if run.reason.is_some() => {
-                suggest("Inspect the Job", self.kubectl("describe job", &job.key.name))
+                suggest_kubectl("Inspect the Job", self.kubectl("describe job", &job.key.name))
             }
             (Outcome::Failed | Outcome::Running, Some(job)) => {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
@@ -154,12 +167,11 @@ impl Analysis<'_> {
     }
 
     fn command(&self, verb: &str) -> String {
-        let api = if self.subject.cronjob.flavor == Flavor::Volcano { " --api volcano" } else { "" };
-        format!("kubectl cron {verb} {} -n {}{api}", self.cronjob.key.name, self.cronjob.key.namespace)
+        format!("{verb} {}", self.subject.cronjob.arguments())
     }
 
     fn kubectl(&self, verb_and_kind: &str, name: &str) -> String {
         let group = wire(self.subject.cronjob.flavor).group;
-        format!("kubectl {verb_and_kind}.{group} {name} -n {}", self.cronjob.key.namespace)
+        format!("{verb_and_kind}.{group} {name} -n {}", self.cronjob.key.namespace)
     }
 }

@@ -259,7 +259,7 @@ fn text_from_the_history_never_reaches_a_suggested_command() {
         entry["job"] = "x; reboot".into();
         let advice = Case::ours().history(json!([entry])).explain("09:30", "09:00").advice;
         let advice: String = advice.into_iter().filter_map(|it| it.command).collect();
-        assert!(advice.contains("kubectl cron trigger c -n n") && !advice.contains("reboot"), "{advice}");
+        assert!(advice.contains("trigger c -n n") && !advice.contains("reboot"), "{advice}");
     }
 }
 

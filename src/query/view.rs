@@ -122,14 +122,9 @@ pub(crate) struct Advice {
     pub(crate) text: String,
     /// It contains only names that the API server has validated, so it is safe to paste.
     pub(crate) command: Option<String>,
-}
-
-impl Explanation {
-    /// Appends `flags` to each suggested command.
-    pub(crate) fn with_flags(mut self, flags: &str) -> Self {
-        self.advice.iter_mut().filter_map(|advice| advice.command.as_mut()).for_each(|command| command.push_str(flags));
-        self
-    }
+    /// Whether `command` is one of this program, or else of kubectl. [`Explanation::with_invocation`] adds the program.
+    #[serde(skip)]
+    pub(super) is_own: bool,
 }
 
 impl Run {

@@ -47,7 +47,7 @@ struct ChangeArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubectl cron trigger backup --env MODE=full --wait")]
+#[command(after_help = "Example:\n  cronjob-controller trigger backup --env MODE=full --wait")]
 pub(in crate::cli) struct TriggerArgs {
     #[command(flatten)]
     request: RequestArgs,
@@ -59,7 +59,7 @@ pub(in crate::cli) struct TriggerArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubectl cron backfill report --from 2026-03-01 --to 2026-03-07 --dry-run")]
+#[command(after_help = "Example:\n  cronjob-controller backfill report --from 2026-03-01 --to 2026-03-07 --dry-run")]
 pub(in crate::cli) struct BackfillArgs {
     /// Start of the range: 2026-03-01, 'yesterday 02:00', 3d. Times that have already run are included.
     #[arg(long, value_name = "TIME")]
@@ -74,7 +74,9 @@ pub(in crate::cli) struct BackfillArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  kubectl cron pause backup --until monday\n  kubectl cron pause -A -l team=shop")]
+#[command(
+    after_help = "Examples:\n  cronjob-controller pause backup --until monday\n  cronjob-controller pause -A -l team=shop"
+)]
 pub(in crate::cli) struct PauseArgs {
     #[command(flatten)]
     targets: Targets,

@@ -11,7 +11,7 @@ use crate::query::{Advice, Evidence, Explanation, Outcome, Run, Source, text};
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  kubectl cron explain backup\n  kubectl cron explain backup --at 'yesterday 02:00'"
+    after_help = "Examples:\n  cronjob-controller explain backup\n  cronjob-controller explain backup --at 'yesterday 02:00'"
 )]
 pub(in crate::cli) struct ExplainArgs {
     /// Name of the CronJob.
@@ -37,7 +37,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
         (Evidence::read(&session.client, &subject).await, session.zone(&subject), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
     let explanation =
-        subject.explain_within(session.as_of, period, &evidence).with_flags(&session.client.kubectl_flags);
+        subject.explain_within(session.as_of, period, &evidence).with_invocation(&session.client.invocation);
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }
@@ -60,7 +60,8 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     fields.add("", [""]);
     fields.add("Run", [run.as_ref().map_or_else(|| "none so far".to_owned(), times)]);
     run.iter().for_each(|run| fields.add_run(run));
-    let line = |Advice { text, command }| command.into_iter().fold(text, |text, command| format!("{text}: {command}"));
+    let line =
+        |Advice { text, command, .. }| command.into_iter().fold(text, |text, command| format!("{text}: {command}"));
     fields.add("What to do", advice.into_iter().map(line));
     let problem = |run: Run| [Some(format!("{}: {}", run.outcome, times(&run))), run.message];
     fields.add("Last problem", last_problem.into_iter().flat_map(problem).flatten());

@@ -10,7 +10,7 @@ use crate::cli::terminal;
 use crate::query::{Evidence, Run, text};
 
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  kubectl cron history backup -n shop -o wide")]
+#[command(after_help = "Example:\n  cronjob-controller history backup -n shop -o wide")]
 pub(in crate::cli) struct HistoryArgs {
     /// Name of the CronJob.
     name: String,

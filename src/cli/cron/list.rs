@@ -21,7 +21,7 @@ use crate::schedule::Zone;
 const MOST_RUNS: usize = 1500;
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  kubectl cron list -A --unhealthy\n  kubectl cron list -A --within 1h")]
+#[command(after_help = "Examples:\n  cronjob-controller list -A --unhealthy\n  cronjob-controller list -A --within 1h")]
 pub(in crate::cli) struct ListArgs {
     /// Names of CronJobs. Default: all.
     #[arg(value_name = "NAME", conflicts_with = "selector")]

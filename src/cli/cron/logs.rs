@@ -16,7 +16,9 @@ use crate::query::logs::{self, Containers, Log};
 use crate::query::{Evidence, JobRecord, Subject, text};
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  kubectl cron logs backup -f\n  kubectl cron logs backup --at yesterday --tail 50")]
+#[command(
+    after_help = "Examples:\n  cronjob-controller logs backup -f\n  cronjob-controller logs backup --at yesterday --tail 50"
+)]
 pub(in crate::cli) struct LogsArgs {
     /// Name of the CronJob.
     name: String,

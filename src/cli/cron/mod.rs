@@ -14,6 +14,8 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
+use super::on_runtime;
+
 #[derive(Debug, Subcommand)]
 pub(super) enum CronCommand {
     /// List CronJobs with their health, last result and next run.
@@ -40,18 +42,17 @@ pub(super) enum CronCommand {
     Dashboard(super::dashboard::DashboardArgs),
 }
 
-pub(super) async fn execute(command: CronCommand) -> anyhow::Result<ExitCode> {
+pub(super) fn execute(command: CronCommand) -> ExitCode {
     match command {
-        CronCommand::List(args) => list::execute(args).await?,
-        CronCommand::History(args) => history::execute(args).await?,
-        CronCommand::Explain(args) => explain::execute(args).await?,
-        CronCommand::Logs(args) => logs::execute(args).await?,
-        CronCommand::Trigger(args) => change::trigger(args).await?,
-        CronCommand::Backfill(args) => change::backfill(args).await?,
-        CronCommand::Pause(args) => change::pause(args).await?,
-        CronCommand::Resume(args) => change::resume(args).await?,
-        CronCommand::Lint(args) => return super::lint::execute(args).await,
-        CronCommand::Dashboard(args) => super::dashboard::execute(args).await?,
+        CronCommand::List(args) => on_runtime(list::execute(args)),
+        CronCommand::History(args) => on_runtime(history::execute(args)),
+        CronCommand::Explain(args) => on_runtime(explain::execute(args)),
+        CronCommand::Logs(args) => on_runtime(logs::execute(args)),
+        CronCommand::Trigger(args) => on_runtime(change::trigger(args)),
+        CronCommand::Backfill(args) => on_runtime(change::backfill(args)),
+        CronCommand::Pause(args) => on_runtime(change::pause(args)),
+        CronCommand::Resume(args) => on_runtime(change::resume(args)),
+        CronCommand::Lint(args) => super::lint::execute(args),
+        CronCommand::Dashboard(args) => on_runtime(super::dashboard::execute(args)),
     }
-    Ok(ExitCode::SUCCESS)
 }

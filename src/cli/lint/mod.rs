@@ -12,7 +12,7 @@ use clap::{ArgGroup, Args, ValueEnum};
 use self::output::{Format, Outcome, Source};
 use super::connection::Connection;
 use super::next::{Moment, parse_moment};
-use super::{INVALID_INPUT, terminal};
+use super::{INVALID_INPUT, failed, on_runtime, terminal};
 use crate::clock::Clock;
 use crate::lint::{Input, Options, Report, Rule, Severity};
 use crate::manifest::Search;
@@ -20,9 +20,9 @@ use crate::schedule::Zone;
 
 const EXAMPLES: &str = "\
 Examples:
-  kubectl cron lint deploy/
-  helm template ./chart | kubectl cron lint -
-  kubectl cron lint -A
+  cronjob-controller lint deploy/
+  helm template ./chart | cronjob-controller lint -
+  cronjob-controller lint -A
 
 Exit codes: 0 passed, 1 a finding reaches --fail-on, 2 invalid arguments or unreadable input.";
 
@@ -90,19 +90,22 @@ fn long_help() -> String {
     format!("Rules:\n{}\n{EXAMPLES}", Rule::ALL.iter().map(row).collect::<String>())
 }
 
-pub(super) async fn execute(args: LintArgs) -> anyhow::Result<ExitCode> {
+pub(super) fn execute(args: LintArgs) -> ExitCode {
     let zone = args.default_time_zone;
     let now = args.from.map_or_else(|| Clock::system().wall(), |from| from.resolve(zone));
     let paths = [args.paths, args.filename].concat();
-    let (source, input) = if paths.is_empty() {
-        cluster::read(args.connection, args.selector).await
-    } else {
-        let found = Search::run(&paths);
-        let stdin = paths.iter().any(|path| path == Path::new("-"));
-        (Source::Files { files: found.files, stdin }, Input { found, ..Input::default() })
+    let options = Options { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize };
+    let check = |(source, input)| {
+        let report = Report::of(&input, &options);
+        terminal::print(Outcome { source, report: &report }.render(args.output)?.as_bytes())?;
+        let fails = report.findings.iter().any(|finding| args.fail_on.includes(finding.severity));
+        Ok(ExitCode::from(if report.is_complete() { u8::from(fails) } else { INVALID_INPUT }))
     };
-    let report = Report::of(&input, &Options { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize });
-    terminal::print(Outcome { source, report: &report }.render(args.output)?.as_bytes())?;
-    let fails = report.findings.iter().any(|finding| args.fail_on.includes(finding.severity));
-    Ok(ExitCode::from(if report.is_complete() { u8::from(fails) } else { INVALID_INPUT }))
+    if paths.is_empty() {
+        return on_runtime(async { check(cluster::read(args.connection, args.selector).await) });
+    }
+    // Files need no runtime, whose threads would each reserve memory.
+    let found = Search::run(&paths);
+    let source = Source::Files { files: found.files, stdin: paths.iter().any(|path| path == Path::new("-")) };
+    check((source, Input { found, ..Input::default() })).unwrap_or_else(|error| failed(&error))
 }

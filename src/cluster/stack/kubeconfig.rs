@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf, is_separator};
 
 use http::Uri;
 use kube::Config;
-use kube::config::{AuthInfo, Cluster, ExecAuthCluster, Kubeconfig, KubeconfigError};
+use kube::config::{AuthInfo, Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigError};
 use secrecy::ExposeSecret;
 use tower::BoxError;
 
@@ -25,6 +25,10 @@ pub(crate) struct ConfigSource<'a> {
     pub(crate) kubeconfig: Option<&'a Path>,
     /// Overrides `current-context`.
     pub(crate) context: Option<&'a str>,
+    /// Overrides the context's cluster. With it, no context is required.
+    pub(crate) cluster: Option<&'a str>,
+    /// Overrides the context's user.
+    pub(crate) user: Option<&'a str>,
     /// Overrides the server's address. With it, no kubeconfig is required.
     pub(crate) server: Option<&'a Uri>,
     /// Try the Pod's service account before the default files, as controllers do. kubectl tries it after them.
@@ -43,11 +47,14 @@ impl ConfigSource<'_> {
     }
 
     fn load_in(
-        self,
+        mut self,
         variables: Variables<'_>,
         home: Option<PathBuf>,
         pod: Option<Config>,
     ) -> Result<Config, StackError> {
+        for name in [&mut self.context, &mut self.cluster, &mut self.user] {
+            name.take_if(|name| name.is_empty());
+        }
         let mut config = match pod {
             Some(pod) if self.prefer_service_account && !self.is_explicit() => pod,
             pod => match self.read(&self.files(variables, home))? {
@@ -66,13 +73,9 @@ impl ConfigSource<'_> {
         Ok(config)
     }
 
-    fn context(&self) -> Option<&str> {
-        self.context.filter(|name| !name.is_empty())
-    }
-
-    /// A user who names a file or a context must never end up on another cluster.
+    /// A user who names a file or one of its entries must never end up with another.
     fn is_explicit(&self) -> bool {
-        self.kubeconfig.is_some() || self.context().is_some()
+        self.kubeconfig.is_some() || self.context.or(self.cluster).or(self.user).is_some()
     }
 
     fn files(&self, variables: Variables<'_>, home: Option<PathBuf>) -> Vec<PathBuf> {
@@ -98,8 +101,11 @@ impl ConfigSource<'_> {
             unset_empty([&mut next.current_context, &mut next.kind, &mut next.api_version]);
             merged = merged.merge(next).map_err(|error| unreadable(path, error))?;
         }
-        let selected = match self.context().or(merged.current_context.as_deref()) {
-            Some(context) => self.select(&merged, context),
+        let selected = match self.context.or(merged.current_context.as_deref()) {
+            Some(context) => self.select(&merged, Some(context)),
+            None if self.cluster.is_some() || self.user.is_some() && self.server.is_some() => {
+                self.select(&merged, None)
+            }
             None if self.is_explicit() => Err("current-context is not set: choose a context with --context".into()),
             None => return Ok(None),
         };
@@ -108,25 +114,35 @@ impl ConfigSource<'_> {
     }
 
     /// kube's own conversion drops the path of the CA file and applies `HTTPS_PROXY` to every server.
-    fn select(&self, all: &Kubeconfig, name: &str) -> Result<Config, BoxError> {
-        let context = all.contexts.iter().find(|entry| entry.name == name).and_then(|entry| entry.context.as_ref());
-        let context = context.ok_or_else(|| {
-            let known: Vec<_> = all.contexts.iter().map(|entry| &entry.name).collect();
-            format!("context {name:?} does not exist; the contexts are {known:?}")
-        })?;
-        let cluster = all.clusters.iter().find(|entry| entry.name == context.cluster);
-        let mut cluster = cluster
-            .and_then(|entry| entry.cluster.clone())
-            .ok_or_else(|| format!("cluster {:?} of context {name:?} does not exist", context.cluster))?;
+    fn select(&self, all: &Kubeconfig, name: Option<&str>) -> Result<Config, BoxError> {
+        let contexts = all.contexts.iter().map(|entry| (&entry.name, &entry.context));
+        let context: Context = name.map(|name| find("context", name, contexts)).transpose()?.unwrap_or_default();
+        let clusters = all.clusters.iter().map(|entry| (&entry.name, &entry.cluster));
+        let cluster_name = self.cluster.or(name.map(|_| &*context.cluster));
+        let mut cluster = cluster_name.map(|name| find("cluster", name, clusters)).transpose()?.unwrap_or_default();
         cluster.server = self.server.map(Uri::to_string).or(cluster.server);
-        let user = all.auth_infos.iter().find(|entry| Some(&entry.name) == context.user.as_ref());
-        let user = user.and_then(|entry| entry.auth_info.clone()).unwrap_or_default();
-        let mut config = config_of(cluster, user).map_err(|why| format!("cluster {:?}: {why}", context.cluster))?;
+        let users = all.auth_infos.iter().map(|entry| (&entry.name, &entry.auth_info));
+        let user = match self.user {
+            Some(name) => find("user", name, users)?,
+            None => context.user.as_ref().and_then(|name| find("user", name, users).ok()).unwrap_or_default(),
+        };
+        let mut config =
+            config_of(cluster, user).map_err(|why| format!("cluster {:?}: {why}", cluster_name.unwrap_or_default()))?;
         if let Some(namespace) = context.namespace.clone().filter(|namespace| !namespace.is_empty()) {
             config.default_namespace = namespace;
         }
         Ok(config)
     }
+}
+
+fn find<'a, T: Clone + Default + 'a>(
+    kind: &str,
+    name: &str,
+    entries: impl Iterator<Item = (&'a String, &'a Option<T>)> + Clone,
+) -> Result<T, String> {
+    let found = entries.clone().find(|(known, _)| *known == name).map(|(_, entry)| entry.clone().unwrap_or_default());
+    let known = || entries.map(|(known, _)| known).collect::<Vec<_>>();
+    found.ok_or_else(|| format!("{kind} {name:?} does not exist; the {kind}s are {:?}", known()))
 }
 
 fn default_file(home: &Path) -> PathBuf {
@@ -271,6 +287,21 @@ contexts: [{name: a, context: {cluster: a}}, {name: b, context: {cluster: b}}]";
         assert!(load(context("c"), &[]).is_err());
         let error = load(ConfigSource::default(), &[CLUSTERS, "users: ["]).unwrap_err();
         assert!(error.contains("file-2 cannot be used"), "{error}");
+    }
+
+    #[test]
+    fn cluster_and_user_override_the_context_and_must_exist() {
+        let users = "users: [{name: ada, user: {username: ada}}]";
+        let source = |cluster, user| ConfigSource { cluster, user, ..ConfigSource::default() };
+        for clusters in [CLUSTERS, &CLUSTERS.replace("current-context: a", "")] {
+            let config = load(source(Some("b"), Some("ada")), &[clusters, users]).unwrap();
+            assert_eq!(config.cluster_url, "https://b.test/");
+            assert_eq!(config.auth_info.username.unwrap(), "ada");
+        }
+        let error = |source| load(source, &[CLUSTERS, users]).unwrap_err();
+        assert!(error(source(Some("c"), None)).ends_with(r#"the clusters are ["a", "b"]"#));
+        assert!(error(source(None, Some("bo"))).ends_with(r#"user "bo" does not exist; the users are ["ada"]"#));
+        assert!(load(source(None, Some("ada")), &[users]).is_err(), "it must not use the service account");
     }
 
     #[test]
