@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Rule, Severity, suggest};
+use super::{Rule, Severity};
 use crate::manifest::{Object, Source, has_placeholder};
 use crate::model::shortened;
 use crate::plan::{Problem, ProblemKind};
@@ -51,12 +51,6 @@ impl Finding {
         };
         let effect = if problem.kind == ProblemKind::Invalid { "; this holds all runs" } else { "" };
         Self::new(rule, problem.mistake.message.clone() + effect, &*problem.mistake.fix)
-    }
-
-    /// From a message of the form `problem; advice`. `fallback` is the fix if it has no advice.
-    pub(super) fn from_advice(id: Rule, text: &str, fallback: &str) -> Self {
-        let (message, fix) = suggest::split_advice(text).unwrap_or((text, fallback));
-        Self::new(id, message, fix)
     }
 
     pub(super) fn at(self, source: Option<&Source>) -> Self {
@@ -113,7 +107,7 @@ impl<'a> Check<'a> {
         for id in lines.flat_map(|line| line.split([',', ';'])).flat_map(str::split_whitespace) {
             match Rule::to_ignore(id) {
                 Ok(rule) => check.ignored.push(rule),
-                Err(error) => check.add(&field, Finding::from_advice(Rule::UnknownId, &error, "remove it")),
+                Err(mistake) => check.report(Rule::UnknownId, &field, mistake.message, mistake.fix),
             }
         }
         check
@@ -122,6 +116,17 @@ impl<'a> Check<'a> {
     /// The value of `field` as written; `null` if it is absent.
     pub(super) fn get(&self, field: &str) -> &'a Value {
         path::get(&self.object.value, field)
+    }
+
+    /// The value of `field` if it is a string that is not empty.
+    pub(super) fn text(&self, field: &str) -> Option<&'a str> {
+        self.get(field).as_str().filter(|text| !text.is_empty())
+    }
+
+    /// The keys and values of the mapping `field`, except keys without a value, which kubectl omits.
+    pub(super) fn entries(&self, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
+        let entries = self.get(field).as_object().into_iter().flatten();
+        entries.filter(|(_, value)| !value.is_null()).map(|(key, value)| (&**key, value))
     }
 
     /// The paths of the items of the list `field`.

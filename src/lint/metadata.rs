@@ -12,7 +12,7 @@ use crate::plan::{CronJobObject, PREFIX, Problem, ProblemKind, is_policy_key};
 const LABELS: [&str; 2] = [MANAGED_LABEL, METRICS_LABEL];
 
 fn entries<'a>(check: &Check<'a>, field: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-    check.get(field).as_object().into_iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)))
+    check.entries(field).filter_map(|(key, value)| Some((key, value.as_str()?)))
 }
 
 /// Reports what the controller's policy parser reports.

@@ -10,6 +10,8 @@ mod crowding;
 mod expression;
 mod finding;
 mod metadata;
+mod pod;
+mod resources;
 mod rule;
 mod runs;
 mod structure;
@@ -124,6 +126,7 @@ fn check_present_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool) -
     structure::check_duplicates(check);
     metadata::check_labels(check);
     metadata::check_placement(check, flavor);
+    pod::check_fields(check, flavor);
     let cronjob = structure::check_fields(check, flavor, is_patch)?;
     metadata::check_annotations(check, &cronjob, is_patch);
     expression::check(check, &cronjob);
@@ -140,6 +143,7 @@ fn check_cronjob<'a>(
 ) -> Option<Scheduled<'a>> {
     structure::check_name(check);
     structure::check_required(check, flavor, patches);
+    pod::check_mounts(check, flavor, patches);
     let cronjob = check_present_fields(check, flavor, false)?;
     metadata::check_adoption(check, &cronjob);
     runs::check_time_limit(check, flavor, &cronjob);

@@ -2,6 +2,8 @@
 
 use serde::{Serialize, Serializer};
 
+use crate::plan::Mistake;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
@@ -55,6 +57,10 @@ rules! {
     MissingField "missing-field" Error "a required field is missing",
     InvalidValue "invalid-value" Error "a value has the wrong type or is not allowed",
     InvalidName "invalid-name" Error "the name has over 52 characters or is not a DNS name",
+    DuplicateName "duplicate-name" Error "two containers, volumes or variables have the same name",
+    InvalidLabel "invalid-label" Error "a label, a node selector or an annotation key has invalid syntax",
+    InvalidResources "invalid-resources" Error "a quantity or resource name is invalid, or a request exceeds its limit",
+    InvalidVolume "invalid-volume" Error "a mount has no volume, or its path or its volume is invalid",
     InvalidSchedule "invalid-schedule" Error "the schedule does not parse",
     InvalidTimeZone "invalid-time-zone" Error "the time zone is not an IANA name",
     TimeZoneInSchedule "time-zone-in-schedule" Error "the schedule has TZ= or CRON_TZ=",
@@ -63,6 +69,7 @@ rules! {
     InvalidCalendar "invalid-calendar" Error "a calendar is invalid, unlabelled or missing",
     HalfAdopted "half-adopted" Error "only one of the adoption label and the deadline of 0 is set",
     DuplicateKey "duplicate-key" Warning "a field is set twice",
+    UnlikelyQuantity "unlikely-quantity" Warning "a quantity probably has the wrong unit",
     DstGap "dst-gap" Warning "a clock change skips a run",
     DstRepeat "dst-repeat" Warning "a clock change repeats a run",
     BothDayFields "both-day-fields" Warning "day of month and day of week are both set",
@@ -86,15 +93,16 @@ rules! {
 
 impl Rule {
     /// The rule that a user wants to ignore.
-    pub(crate) fn to_ignore(id: &str) -> Result<Self, String> {
+    pub(crate) fn to_ignore(id: &str) -> Result<Self, Mistake> {
         let id = id.trim();
         match Self::ALL.iter().find(|rule| rule.id() == id) {
-            Some(Self::Unreadable) => Err(format!("rule {id:?} cannot be ignored; remove it")),
+            Some(Self::Unreadable) => Err(Mistake::new(format!("rule {id:?} cannot be ignored"), "remove it")),
             Some(rule) => Ok(*rule),
-            None => Err(match super::suggest::nearest(id, Self::ALL.iter().map(|rule| rule.id())) {
-                Some(nearest) => format!("unknown rule {id:?}; did you mean {nearest}?"),
-                None => format!("unknown rule {id:?}; use an id from `lint --help`"),
-            }),
+            None => {
+                let nearest = super::suggest::nearest(id, Self::ALL.iter().map(|rule| rule.id()));
+                let fix = nearest.map_or("use an id from `lint --help`".into(), |id| format!("did you mean {id}?"));
+                Err(Mistake::new(format!("unknown rule {id:?}"), fix))
+            }
         }
     }
 }

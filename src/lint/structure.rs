@@ -9,7 +9,7 @@ use crate::api::{decode_cronjob_object, wire};
 use crate::manifest::{Object, inspect_cronjob};
 use crate::model::Flavor;
 use crate::plan::CronJobObject;
-use crate::schema::{Inspection, path};
+use crate::schema::{Inspection, names, path};
 
 pub(super) const JOB_SPEC: &str = "spec.jobTemplate.spec";
 /// A Job's name is 11 characters longer, and may have 63.
@@ -49,7 +49,7 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool
     found.unknown.retain(|field| !(is_patch && field.contains('$')));
     report_unknown(check, flavor, &mut value, &found.unknown);
     if flavor == Flavor::Kubernetes {
-        found.invalid.extend(out_of_range(&value));
+        check_ranges(check, &value);
     }
     for (field, error) in &found.invalid {
         check.report(Rule::InvalidValue, field, error, value_fix(check.get(field), error));
@@ -84,28 +84,26 @@ fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unkn
     }
 }
 
-/// The limits that the types of `batch/v1` do not express, worded like the errors of a schema.
-fn out_of_range(cronjob: &Value) -> Vec<(String, String)> {
-    let error = |field: &str, expected: &str| {
-        (field.to_owned(), format!("invalid value: {}, expected {expected}", path::get(cronjob, field)))
-    };
-    let choices: [(&str, &[&str]); 2] = [
-        ("spec.concurrencyPolicy", &["Allow", "Forbid", "Replace"]),
-        ("spec.jobTemplate.spec.template.spec.restartPolicy", &["Never", "OnFailure"]),
-    ];
-    let mut errors = Vec::new();
-    for (field, allowed) in choices {
-        if path::get(cronjob, field).as_str().is_some_and(|text| !text.is_empty() && !allowed.contains(&text)) {
-            errors.push(error(field, &format!("one of {}", allowed.join(", "))));
-        }
-    }
+/// The limits that the types of `batch/v1` do not express. `cronjob` lacks the values of a wrong type.
+fn check_ranges(check: &mut Check<'_>, cronjob: &Value) {
+    check_choice(check, "spec.concurrencyPolicy", &["Allow", "Forbid", "Replace"]);
+    check_choice(check, &format!("{JOB_SPEC}.template.spec.restartPolicy"), &["Never", "OnFailure"]);
     // Each number directly in these two is a count or a duration.
     for parent in ["spec", JOB_SPEC] {
-        let fields = path::get(cronjob, parent).as_object().into_iter().flatten();
-        let negative = fields.filter(|(_, value)| value.as_i64().is_some_and(|number| number < 0));
-        errors.extend(negative.map(|(name, _)| error(&format!("{parent}.{name}"), "at least 0")));
+        for (name, value) in path::get(cronjob, parent).as_object().into_iter().flatten() {
+            if value.as_i64().is_some_and(|number| number < 0) {
+                let message = format!("the API server rejects the negative number {value}");
+                check.report(Rule::InvalidValue, &format!("{parent}.{name}"), message, "write at least 0");
+            }
+        }
     }
-    errors
+}
+
+pub(super) fn check_choice(check: &mut Check<'_>, field: &str, allowed: &[&str]) {
+    if let Some(text) = check.text(field).filter(|text| !allowed.contains(text)) {
+        let fix = format!("write one of {}", allowed.join(", "));
+        check.report(Rule::InvalidValue, field, format!("the API server rejects the value {text:?}"), fix);
+    }
 }
 
 pub(super) fn check_duplicates(check: &mut Check<'_>) {
@@ -123,28 +121,10 @@ pub(super) fn check_duplicates(check: &mut Check<'_>) {
     }
 }
 
-fn is_label(part: &str) -> bool {
-    !part.is_empty() && part.trim_matches('-') == part && part.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'))
-}
-
-/// The names of a Pod template's containers and volumes.
-fn check_part_names(check: &mut Check<'_>, template: &str) {
-    for list in ["containers", "initContainers", "volumes"] {
-        for field in check.items(&format!("{template}.spec.{list}")).into_iter().map(|item| item + ".name") {
-            if let Some(name) =
-                check.get(&field).as_str().filter(|it| !it.is_empty() && (!is_label(it) || it.len() > 63))
-            {
-                let fix = "use up to 63 lowercase letters and digits, with `-` between them";
-                check.report(Rule::InvalidName, &field, format!("{name:?} is not a DNS label"), fix);
-            }
-        }
-    }
-}
-
 pub(super) fn check_name(check: &mut Check<'_>) {
     const FIELD: &str = "metadata.name";
     let Some(name) = check.get(FIELD).as_str().filter(|name| !name.is_empty()) else { return };
-    if !name.split('.').all(is_label) {
+    if !names::dns_subdomain(name).is_empty() {
         let fix = "use lowercase letters and digits, with `-` or `.` between them";
         check.report(Rule::InvalidName, FIELD, format!("{name:?} is not a DNS name"), fix);
     } else if name.len() > LONGEST_NAME {
@@ -172,11 +152,13 @@ pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[O
         Flavor::Volcano => (format!("{JOB_SPEC}.tasks"), "add a task with a Pod template"),
     });
     for template in pod_templates(check, flavor) {
-        check_part_names(check, &template);
         let containers = format!("{template}.spec.containers");
-        for container in check.items(&containers) {
-            required
-                .extend([(format!("{container}.name"), "add a name"), (format!("{container}.image"), "add an image")]);
+        for container in super::pod::containers(check, &format!("{template}.spec")) {
+            required.push((format!("{container}.image"), "add an image"));
+            let mounts = check.items(&format!("{container}.volumeMounts"));
+            required.extend(mounts.iter().map(|mount| (format!("{mount}.mountPath"), "add a path")));
+            let named = mounts.into_iter().chain(check.items(&format!("{container}.env"))).chain([container]);
+            required.extend(named.map(|item| (item + ".name", "add a name")));
         }
         required.push((containers, "add a container"));
     }

@@ -21,13 +21,6 @@ pub(super) fn nearest<'a>(text: &str, candidates: impl IntoIterator<Item = &'a s
     scored.min().map(|(_, candidate)| candidate)
 }
 
-/// Splits a message of the form `problem; advice`, as the manifest reader and the policy parser write them.
-pub(super) fn split_advice(text: &str) -> Option<(&str, &str)> {
-    const VERBS: [&str; 10] = ["write", "put", "use", "remove", "replace", "correct", "save", "export", "pipe", "did"];
-    let mut splits = text.match_indices("; ").map(|(at, _)| (&text[..at], &text[at + 2..]));
-    splits.find(|(_, advice)| advice.split(' ').next().is_some_and(|word| VERBS.contains(&word)))
-}
-
 /// The fields that a CronJob may have: in its own mappings, and in the usual ones that it may lack.
 pub(super) struct AllowedFields(Vec<(String, &'static str)>);
 

@@ -1,6 +1,9 @@
-//! The fields of the kinds that this program handles, shared by the manifest reader and the sandbox.
+//! The fields of the kinds that this program handles, shared by the manifest reader, `lint` and the sandbox.
 
+pub(crate) mod names;
 pub(crate) mod path;
+#[cfg_attr(not(feature = "sandbox"), allow(dead_code, reason = "only the sandbox needs the canonical form"))]
+pub(crate) mod quantity;
 #[cfg_attr(not(feature = "sandbox"), allow(dead_code, reason = "only the sandbox applies defaults and limits"))]
 pub(crate) mod structural;
 pub(crate) mod typed;

@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::{Causes, at, metadata, text};
+use super::{Causes, at, text};
+use crate::schema::names;
 
 /// Longest `reportingInstance`, `action` and `reason`, in bytes.
 const MAX_WORD: usize = 128;
@@ -54,9 +55,7 @@ pub(super) fn validate(object: &Value, causes: &mut Causes) {
     match controller.as_str().unwrap_or_default() {
         "" => causes.required("reportingController", ""),
         text => {
-            metadata::qualified_name(text)
-                .iter()
-                .for_each(|why| causes.invalid("reportingController", controller, why));
+            names::qualified_name(text).iter().for_each(|why| causes.invalid("reportingController", controller, why));
         }
     }
     for word in ["reportingInstance", "action", "reason"] {

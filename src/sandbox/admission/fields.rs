@@ -10,9 +10,8 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, Error as _};
 use serde_json::Value;
 
-use super::quantity;
 use crate::sandbox::resources::Resource;
-use crate::schema::{self, volcano};
+use crate::schema::{self, quantity, volcano};
 
 /// What the query parameter `fieldValidation` asks for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,8 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::pod::CONTAINER_LISTS;
-use super::{Causes, at, index_set, items, metadata, text};
+use super::{Causes, at, index_set, items, text};
+use crate::schema::names;
 
 const MAX_RULES: usize = 20;
 const MAX_EXIT_CODES: usize = 255;
@@ -104,7 +105,7 @@ fn validate_conditions(patterns: &[Value], field: &str, causes: &mut Causes) {
     for (index, pattern) in patterns.iter().enumerate() {
         let field = format!("{field}[{index}]");
         let kind = Value::from(text(pattern, &["type"]));
-        metadata::qualified_name(text(pattern, &["type"]))
+        names::qualified_name(text(pattern, &["type"]))
             .iter()
             .for_each(|why| causes.invalid(format!("{field}.type"), &kind, why));
         one_of(at(pattern, &["status"]), &format!("{field}.status"), &STATUSES, causes);

@@ -3,7 +3,8 @@
 use serde_json::{Map, Value};
 
 use super::job::{NAME_LABELS, UID_LABELS};
-use super::{Causes, at, job_change, job_policies, label_selector, metadata, pod, text};
+use super::{Causes, at, job_change, job_policies, label_selector, pod, text};
+use crate::schema::names;
 
 const COUNTS: [&str; 7] = [
     "parallelism",
@@ -107,7 +108,7 @@ fn validate_manager(manager: &Value, field: &str, causes: &mut Causes) {
     match name.split_once('/') {
         _ if name.is_empty() => causes.required(field, ""),
         Some((host, path)) if !host.is_empty() && !path.is_empty() => {
-            metadata::dns_subdomain(host).iter().for_each(|why| causes.invalid(field, &host.into(), why));
+            names::dns_subdomain(host).iter().for_each(|why| causes.invalid(field, &host.into(), why));
             if !path.bytes().all(|b| b.is_ascii_alphanumeric() || PATH_SIGNS.contains(&b)) {
                 let why = format!("Invalid path (regex used for validation is '{PATH_FORM}')");
                 causes.invalid(field, &path.into(), &why);
@@ -197,7 +198,7 @@ fn validate_pod_names(object: &Value, causes: &mut Causes) {
         return;
     }
     let last = format!("{}-{}", name.as_str().unwrap_or_default(), completions - 1);
-    if !metadata::dns_label(&last).is_empty() {
+    if !names::dns_label(&last).is_empty() {
         let why = format!("will not able to create pod with invalid DNS label: {last}");
         causes.invalid("metadata.name", name, &why);
     }

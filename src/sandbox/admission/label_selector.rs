@@ -2,14 +2,15 @@
 
 use serde_json::Value;
 
-use super::{Causes, at, items, metadata, text};
+use super::{Causes, at, items, text};
+use crate::schema::names;
 
 /// Notes what is wrong with the selector at `field`.
 pub(super) fn validate(selector: &Value, field: &str, causes: &mut Causes) {
     for (key, value) in at(selector, &["matchLabels"]).as_object().into_iter().flatten() {
         let field = format!("{field}.matchLabels");
         validate_key(&Value::from(key.as_str()), &field, causes);
-        metadata::label_value(value.as_str().unwrap_or_default())
+        names::label_value(value.as_str().unwrap_or_default())
             .iter()
             .for_each(|why| causes.invalid(&*field, value, why));
     }
@@ -35,14 +36,14 @@ fn validate_expression(expression: &Value, field: &str, causes: &mut Causes) {
     validate_key(at(expression, &["key"]), &format!("{field}.key"), causes);
     for (index, value) in values.iter().enumerate() {
         let field = format!("{field}.values[{index}]");
-        metadata::label_value(value.as_str().unwrap_or_default())
+        names::label_value(value.as_str().unwrap_or_default())
             .iter()
             .for_each(|why| causes.invalid(&*field, value, why));
     }
 }
 
 fn validate_key(key: &Value, field: &str, causes: &mut Causes) {
-    metadata::qualified_name(key.as_str().unwrap_or_default()).iter().for_each(|why| causes.invalid(field, key, why));
+    names::qualified_name(key.as_str().unwrap_or_default()).iter().for_each(|why| causes.invalid(field, key, why));
 }
 
 /// Whether the selector selects what has these labels; `None` if it cannot be read. No selector selects nothing, an empty

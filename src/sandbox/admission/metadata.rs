@@ -4,14 +4,10 @@ use serde_json::Value;
 
 use super::{Causes, at, text};
 use crate::sandbox::resources::Resource;
+use crate::schema::names::{dns_label, dns_subdomain, label_value, qualified_name};
 
 /// Upstream's limit on the sum of all annotation keys and values.
 const MAX_ANNOTATIONS: usize = 256 * 1024;
-
-const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
-const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
-const NAME_PART: &str = "name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
-const LABEL_VALUE: &str = "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
 
 /// Kinds whose own rules for a change begin with all of the metadata.
 const WHOLE_ON_UPDATE: [&str; 3] = ["jobs", "pods", "configmaps"];
@@ -169,85 +165,4 @@ pub(super) fn warn_pod_name(name: &str, warnings: &mut Vec<String>) {
 
 fn entries<'a>(metadata: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> {
     at(metadata, &[field]).as_object().into_iter().flatten().map(|(key, value)| (key.as_str(), value))
-}
-
-fn edges_alphanumeric(text: &str) -> bool {
-    let edge = |b: Option<u8>| b.is_some_and(|b| b.is_ascii_alphanumeric());
-    edge(text.bytes().next()) && edge(text.bytes().last())
-}
-
-fn lower_label(text: &str) -> bool {
-    edges_alphanumeric(text) && text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-}
-
-/// What keeps `text` from being a DNS-1123 label; empty if nothing.
-pub(super) fn dns_label(text: &str) -> Vec<String> {
-    let mut why = Vec::new();
-    if text.len() > 63 {
-        why.push("must be no more than 63 characters".to_owned());
-    }
-    if !lower_label(text) {
-        let only_dots = text.split('.').all(lower_label);
-        why.push(if only_dots { "must not contain dots".to_owned() } else { LABEL.to_owned() });
-    }
-    why
-}
-
-/// What keeps `text` from being a DNS-1123 subdomain; empty if nothing.
-pub(super) fn dns_subdomain(text: &str) -> Vec<String> {
-    let mut why = Vec::new();
-    if text.len() > 253 {
-        why.push("must be no more than 253 characters".to_owned());
-    }
-    if !text.split('.').all(lower_label) {
-        why.push(SUBDOMAIN.to_owned());
-    }
-    why
-}
-
-/// What keeps `text` from being a label or annotation key (`[prefix/]name`); empty if nothing.
-pub(in crate::sandbox) fn qualified_name(text: &str) -> Vec<String> {
-    let mut why = Vec::new();
-    let name = match text.split_once('/') {
-        None => text,
-        Some((_, name)) if name.contains('/') => {
-            let rule = NAME_PART.trim_start_matches("name part ");
-            return vec![format!(
-                "a valid label key {rule} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"
-            )];
-        }
-        Some(("", name)) => {
-            why.push("prefix part must be non-empty".to_owned());
-            name
-        }
-        Some((prefix, name)) => {
-            why.extend(dns_subdomain(prefix).into_iter().map(|text| format!("prefix part {text}")));
-            name
-        }
-    };
-    if name.is_empty() {
-        why.push("name part must be non-empty".to_owned());
-    } else if name.len() > 63 {
-        why.push("name part must be no more than 63 bytes".to_owned());
-    }
-    if !label_characters(name) {
-        why.push(NAME_PART.to_owned());
-    }
-    why
-}
-
-/// What keeps `text` from being a label value; empty if nothing.
-pub(in crate::sandbox) fn label_value(text: &str) -> Vec<String> {
-    let mut why = Vec::new();
-    if text.len() > 63 {
-        why.push("must be no more than 63 bytes".to_owned());
-    }
-    if !text.is_empty() && !label_characters(text) {
-        why.push(LABEL_VALUE.to_owned());
-    }
-    why
-}
-
-fn label_characters(text: &str) -> bool {
-    edges_alphanumeric(text) && text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
 }

@@ -22,7 +22,6 @@ mod metadata;
 mod pod;
 mod pod_change;
 mod pod_status;
-mod quantity;
 mod rest;
 mod schema;
 mod time_zone;
@@ -38,9 +37,9 @@ use serde_json::Value;
 pub use duplicates::duplicate_fields;
 pub use fields::{FieldValidation, Undecodable, decode};
 pub use invalid::{Causes, Invalid};
-pub(super) use metadata::{label_value, qualified_name};
 
 use super::resources::{Resource, stored_as};
+pub(super) use crate::schema::names::{label_value, qualified_name};
 
 /// What is about to happen to the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

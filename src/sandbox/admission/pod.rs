@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::{Causes, at, child, items, items_mut, metadata, set_default, text};
+use crate::schema::names;
 
 /// Where a Pod's spec has its containers.
 pub(super) const CONTAINER_LISTS: [&str; 2] = ["containers", "initContainers"];
@@ -42,7 +43,7 @@ pub(super) fn default_pod(pod: &mut Value) {
 
 /// The warning about a name that is no name of a host.
 pub(super) fn warn(pod: &Value, warnings: &mut Vec<String>) {
-    let why = metadata::dns_label(text(pod, &["metadata", "name"]));
+    let why = names::dns_label(text(pod, &["metadata", "name"]));
     if !why.is_empty() {
         warnings.push(format!(
             "metadata.name: this is used in the Pod's hostname, which can result in surprising behavior; a DNS label is recommended: [{}]",
@@ -253,7 +254,7 @@ fn validate_container(container: &Value, field: &str, volumes: &BTreeSet<&str>, 
 fn validate_label(name: &Value, field: &str, causes: &mut Causes) {
     match name.as_str().unwrap_or_default() {
         "" => causes.required(field, ""),
-        text => metadata::dns_label(text).iter().for_each(|why| causes.invalid(field, name, why)),
+        text => names::dns_label(text).iter().for_each(|why| causes.invalid(field, name, why)),
     }
 }
 

@@ -4,7 +4,8 @@ use std::collections::HashSet;
 
 use serde_json::{Map, Value, json};
 
-use super::{Causes, at, items, items_mut, metadata, set_default, text};
+use super::{Causes, at, items, items_mut, set_default, text};
+use crate::schema::names;
 
 /// Conditions that need no look at their name.
 const SYSTEM_CONDITIONS: [&str; 3] = ["PodScheduled", "Ready", "Initialized"];
@@ -69,7 +70,7 @@ pub(super) fn validate(pod: &Value, old: Option<&Value>, causes: &mut Causes) {
         let kind = text(condition, &["type"]);
         if !SYSTEM_CONDITIONS.contains(&kind) {
             let field = format!("status.conditions[{index}].Type");
-            metadata::qualified_name(kind).iter().for_each(|why| causes.invalid(&*field, &kind.into(), why));
+            names::qualified_name(kind).iter().for_each(|why| causes.invalid(&*field, &kind.into(), why));
         }
     }
     let Some(old) = old else { return };

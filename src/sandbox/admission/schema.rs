@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use super::{Causes, metadata};
+use super::Causes;
 use crate::schema::join;
+use crate::schema::names;
 use crate::schema::structural::{Pattern, Schema};
 
 impl Schema {
@@ -118,8 +119,8 @@ impl Pattern {
     fn matches(self, text: &str) -> bool {
         match self {
             Self::Free => true,
-            Self::Subdomain => metadata::dns_subdomain(text).is_empty(),
-            Self::Label => metadata::dns_label(text).is_empty(),
+            Self::Subdomain => names::dns_subdomain(text).is_empty(),
+            Self::Label => names::dns_label(text).is_empty(),
             Self::NoColon => !text.is_empty() && !text.contains(':'),
         }
     }

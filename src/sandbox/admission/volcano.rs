@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Causes, Invalid, Operation, at, child, items, items_mut, metadata, set_default, text, time_zone};
+use super::{Causes, Invalid, Operation, at, child, items, items_mut, set_default, text, time_zone};
 use crate::sandbox::resources::Resource;
 use crate::schedule::{Schedule, Zone, quote};
+use crate::schema::names;
 
 /// Job names add `-` and the minute to the CronJob's name and must stay within 63.
 const MAX_NAME: usize = 52;
@@ -70,7 +71,7 @@ fn refuse_name(name: &str) -> String {
             "cronJob name must be no more than {MAX_NAME} characters to accommodate job name suffix (max 63 total)"
         );
     }
-    let why = metadata::qualified_name(name);
+    let why = names::qualified_name(name);
     if why.is_empty() { String::new() } else { format!("invalid cronJob name {}: {}", quote(name), why.join(" ")) }
 }
 

@@ -1,7 +1,5 @@
 //! Quantities (`500m`, `1536Mi`) in the one text that the API server keeps of each: a whole number with the largest unit that
 //! leaves it whole.
-//!
-//! Pure text; `fields` knows where quantities stand.
 
 /// The finest part that is kept of what containers, Pods and quotas may use, as a power of ten.
 pub(crate) const MILLI: i64 = -3;
@@ -34,18 +32,10 @@ enum Unit {
 /// What is wrong with a text that is no quantity, in the server's words.
 pub(crate) fn canonical(text: &str, finest: i64) -> Result<String, &'static str> {
     let text = text.trim();
-    let (whole, rest) = split_digits(text.strip_prefix(['+', '-']).unwrap_or(text));
-    let (fraction, suffix) = rest.strip_prefix('.').map_or(("", rest), split_digits);
-    if text.is_empty() || !has_form_of_unit(suffix) {
-        return Err(NO_QUANTITY);
-    }
-    let unit = unit(suffix).ok_or(NO_UNIT)?;
-    let digits = whole.bytes().chain(fraction.bytes()).map(|digit| u128::from(digit.saturating_sub(b'0')));
-    let number = digits.fold(0_u128, |number, digit| number.saturating_mul(10).saturating_add(digit));
+    let Parts { whole, number, places, unit } = parse(text)?;
     if number == 0 {
         return Ok("0".to_owned());
     }
-    let places = i64::try_from(fraction.len()).unwrap_or(i64::MAX);
     let sign = if text.starts_with('-') { "-" } else { "" };
     let told = match unit {
         Unit::Binary(size) => {
@@ -64,6 +54,38 @@ pub(crate) fn canonical(text: &str, finest: i64) -> Result<String, &'static str>
         }
     };
     Ok(format!("{sign}{told}"))
+}
+
+/// The amount in thousandths, rounded away from zero and at most what an `i128` holds. `None` if it is no quantity.
+pub(crate) fn milli(text: &str) -> Option<i128> {
+    let Parts { number, places, unit, .. } = parse(text.trim()).ok()?;
+    let (amount, exponent) = match unit {
+        Unit::Binary(size) => rounded(number.saturating_mul(size), -places, MILLI),
+        Unit::Decimal(power) | Unit::Exponent(power) => rounded(number, power.saturating_sub(places), MILLI),
+    };
+    let amount = i128::try_from(amount.saturating_mul(ten_to(exponent - MILLI))).unwrap_or(i128::MAX);
+    Some(if text.trim().starts_with('-') { -amount } else { amount })
+}
+
+struct Parts<'a> {
+    /// The digits before the point.
+    whole: &'a str,
+    /// All digits, of which `places` follow the point.
+    number: u128,
+    places: i64,
+    unit: Unit,
+}
+
+fn parse(text: &str) -> Result<Parts<'_>, &'static str> {
+    let (whole, rest) = split_digits(text.strip_prefix(['+', '-']).unwrap_or(text));
+    let (fraction, suffix) = rest.strip_prefix('.').map_or(("", rest), split_digits);
+    if text.is_empty() || !has_form_of_unit(suffix) {
+        return Err(NO_QUANTITY);
+    }
+    let unit = unit(suffix).ok_or(NO_UNIT)?;
+    let digits = whole.bytes().chain(fraction.bytes()).map(|digit| u128::from(digit.saturating_sub(b'0')));
+    let number = digits.fold(0_u128, |number, digit| number.saturating_mul(10).saturating_add(digit));
+    Ok(Parts { whole, number, places: i64::try_from(fraction.len()).unwrap_or(i64::MAX), unit })
 }
 
 /// The digits that `text` begins with, and the rest.
@@ -177,6 +199,13 @@ mod tests {
         ] {
             assert_eq!(canonical(text, MILLI).as_deref(), Ok(kept), "{text}");
         }
+    }
+
+    #[test]
+    fn amounts_are_counted_in_thousandths() {
+        let amounts = ["256m", "0.5", "-1.5Ki", "1e3", "1n", "0e99", "1e99", "1MB"].map(milli);
+        let expected = [256, 500, -1_536_000, 1_000_000, 1, 0, i128::MAX].map(Some);
+        assert_eq!((&amounts[..7], amounts[7]), (&expected[..], None));
     }
 
     #[test]

@@ -1,0 +1,200 @@
+//! Rules for Pod templates, and for the syntax of labels.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::finding::{Check, RENDER_FIRST};
+use super::structure::{check_choice, pod_templates};
+use super::{Finding, Rule, Severity, resources, suggest};
+use crate::manifest::{Object, has_placeholder};
+use crate::model::Flavor;
+use crate::schema::{names, path};
+
+const REJECTS_CRONJOB: &str = "the API server rejects the CronJob";
+const REJECTS_JOBS: &str = "the API server accepts the CronJob, but rejects its Jobs";
+const REJECTS_PODS: &str = "the API server accepts the CronJob, but rejects its Pods";
+const LABEL_SYNTAX: &str = "up to 63 letters and digits, with `-`, `_` or `.` between them";
+
+/// Checks one Pod template.
+pub(super) struct Pod<'c, 'a> {
+    pub(super) check: &'c mut Check<'a>,
+    /// The path of its `spec`.
+    pub(super) spec: String,
+    /// What an invalid Pod template leads to.
+    rejection: &'static str,
+}
+
+/// The rules that also apply to a part of a CronJob.
+pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor) {
+    check_metadata(check, "metadata", REJECTS_CRONJOB);
+    check_metadata(check, "spec.jobTemplate.metadata", REJECTS_JOBS);
+    for template in pod_templates(check, flavor) {
+        let mut pod = Pod::new(check, flavor, &template);
+        check_metadata(pod.check, &format!("{template}.metadata"), pod.rejection);
+        check_labels(pod.check, &format!("{}.nodeSelector", pod.spec), pod.rejection);
+        let (containers, volumes) = (containers(pod.check, &pod.spec), pod.volumes());
+        pod.check_names(&containers);
+        pod.check_names(&volumes);
+        resources::check(&mut pod, &containers, &volumes);
+        containers.iter().for_each(|container| pod.check_container(container));
+        volumes.iter().for_each(|volume| pod.check_volume(volume));
+    }
+}
+
+/// Each mount needs a volume. A Kustomize base may leave that to one of `patches`.
+pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[Object]) {
+    for template in pod_templates(check, flavor) {
+        let (own, mut pod) = (check.object, Pod::new(check, flavor, &template));
+        let volumes = format!("{}.volumes", pod.spec);
+        let known = volume_names(own, &volumes);
+        let patched: BTreeSet<_> =
+            patches.iter().filter(|it| it.name() == own.name()).flat_map(|it| volume_names(it, &volumes)).collect();
+        let is_unrendered = known.iter().any(|name| has_placeholder(name));
+        for container in containers(pod.check, &pod.spec) {
+            for field in pod.check.items(&format!("{container}.volumeMounts")).into_iter().map(|it| it + ".name") {
+                let Some(name) = pod.check.text(&field).filter(|name| !known.contains(name)) else { continue };
+                if is_unrendered || patched.contains(name) {
+                    let message = format!("the volume {name:?} is left to a patch or a placeholder");
+                    pod.check.report(Rule::NotChecked, &field, message, RENDER_FIRST);
+                    continue;
+                }
+                let nearest = suggest::nearest(name, known.iter().copied().take(100));
+                let fix = nearest.map_or_else(|| format!("add it to {volumes}"), |it| format!("did you mean {it}?"));
+                pod.reject(Rule::InvalidVolume, &field, &format!("there is no volume {name:?}"), &fix);
+            }
+        }
+    }
+}
+
+fn volume_names<'a>(object: &'a Object, field: &str) -> BTreeSet<&'a str> {
+    path::get(&object.value, field).as_array().into_iter().flatten().filter_map(|it| it["name"].as_str()).collect()
+}
+
+/// The paths of the init containers and containers in the Pod spec at `spec`.
+pub(super) fn containers(check: &Check<'_>, spec: &str) -> Vec<String> {
+    ["initContainers", "containers"].iter().flat_map(|list| check.items(&format!("{spec}.{list}"))).collect()
+}
+
+impl<'c, 'a> Pod<'c, 'a> {
+    fn new(check: &'c mut Check<'a>, flavor: Flavor, template: &str) -> Self {
+        // Which of Volcano's objects is rejected first depends on its schemas and webhooks.
+        let rejection = if flavor == Flavor::Volcano { "the API server rejects such a Pod" } else { REJECTS_CRONJOB };
+        Self { check, spec: format!("{template}.spec"), rejection }
+    }
+
+    pub(super) fn reject(&mut self, rule: Rule, field: &str, problem: &str, fix: &str) {
+        self.check.report(rule, field, format!("{problem}; {}", self.rejection), fix);
+    }
+
+    fn volumes(&self) -> Vec<String> {
+        self.check.items(&format!("{}.volumes", self.spec))
+    }
+
+    /// The field `key` of each of `items` that repeats the value of an earlier one.
+    fn repeated(&self, items: &[String], key: &str) -> Vec<(String, &'a str)> {
+        let mut seen = BTreeSet::new();
+        let fields = items.iter().map(|item| format!("{item}.{key}"));
+        let values = fields.filter_map(|field| self.check.text(&field).map(|value| (field, value)));
+        values.filter(|(_, value)| !seen.insert(*value)).collect()
+    }
+
+    fn check_names(&mut self, items: &[String]) {
+        for field in items.iter().map(|item| format!("{item}.name")) {
+            if let Some(name) = self.check.text(&field).filter(|name| !names::dns_label(name).is_empty()) {
+                let fix = "use up to 63 lowercase letters and digits, with `-` between them";
+                self.reject(Rule::InvalidName, &field, &format!("{name:?} is not a DNS label"), fix);
+            }
+        }
+        for (field, name) in self.repeated(items, "name") {
+            self.reject(Rule::DuplicateName, &field, &format!("the name {name:?} is used twice"), "rename one of them");
+        }
+    }
+
+    fn check_container(&mut self, container: &str) {
+        check_choice(self.check, &format!("{container}.imagePullPolicy"), &["Always", "IfNotPresent", "Never"]);
+        let image = format!("{container}.image");
+        if let Some(text) = self.check.text(&image).filter(|text| text.trim() != *text) {
+            let message = format!("{text:?} has surrounding white space; {REJECTS_PODS}");
+            self.check.report(Rule::InvalidValue, &image, message, "remove it; a block scalar needs `|-` or `>-`");
+        }
+        self.check_variables(&self.check.items(&format!("{container}.env")));
+        let mounts = self.check.items(&format!("{container}.volumeMounts"));
+        for (field, path) in self.repeated(&mounts, "mountPath") {
+            let problem = format!("{path:?} is mounted twice");
+            self.reject(Rule::InvalidVolume, &field, &problem, "use another path, or one projected volume");
+        }
+        for field in mounts.iter().map(|mount| format!("{mount}.subPath")) {
+            let leaves_volume = |path: &&str| path.starts_with('/') || path.split('/').any(|part| part == "..");
+            if let Some(path) = self.check.text(&field).filter(leaves_volume) {
+                let problem = format!("{path:?} is not a path within the volume");
+                self.reject(Rule::InvalidVolume, &field, &problem, "write a relative path without `..`");
+            }
+        }
+    }
+
+    fn check_variables(&mut self, variables: &[String]) {
+        for (field, name) in self.repeated(variables, "name") {
+            let message = format!("the variable {name:?} is set twice; the API server accepts this, and the last wins");
+            let finding = Finding::new(Rule::DuplicateName, message, "remove one of them");
+            self.check.add(&field, Finding { severity: Severity::Warning, ..finding });
+        }
+        for variable in variables {
+            let (name, source) = (format!("{variable}.name"), format!("{variable}.valueFrom"));
+            if let Some(text) = self.check.text(&name).filter(|text| text.contains('=')) {
+                self.reject(Rule::InvalidName, &name, &format!("{text:?} contains `=`"), "put the value under `value`");
+            }
+            if self.check.text(&format!("{variable}.value")).is_some() && !self.check.get(&source).is_null() {
+                self.reject(Rule::InvalidValue, &source, "both value and valueFrom are set", "remove one of them");
+            }
+        }
+    }
+
+    fn check_volume(&mut self, volume: &str) {
+        let sources: Vec<_> = self.check.entries(volume).filter(|(_, value)| value.is_object()).collect();
+        if let [(one, _), (other, _), ..] = sources[..] {
+            let problem = format!("the volume has both {one} and {other}");
+            self.reject(Rule::InvalidVolume, volume, &problem, "keep one source, or split it into two volumes");
+        }
+        for (name, source) in sources {
+            if let Some(mode) = source["defaultMode"].as_i64().filter(|mode| !(0..=0o777).contains(mode)) {
+                let (field, problem) = (format!("{volume}.{name}.defaultMode"), format!("{mode} is not a file mode"));
+                self.reject(Rule::InvalidVolume, &field, &problem, "write it in octal with a leading 0, as in 0755");
+            }
+        }
+    }
+}
+
+fn check_metadata(check: &mut Check<'_>, metadata: &str, rejection: &str) {
+    check_labels(check, &format!("{metadata}.labels"), rejection);
+    let annotations = format!("{metadata}.annotations");
+    for (key, _) in check.entries(&annotations) {
+        // Only annotations may have capitals in their prefix.
+        check_key(check, &format!("{annotations}.{key}"), &key.to_lowercase(), rejection);
+    }
+}
+
+fn check_labels(check: &mut Check<'_>, labels: &str, rejection: &str) {
+    for (key, value) in check.entries(labels) {
+        let field = format!("{labels}.{key}");
+        check_key(check, &field, key, rejection);
+        if let Value::String(text) = value
+            && !names::label_value(text).is_empty()
+        {
+            let message = format!("{text:?} is not a label value; {rejection}");
+            check.report(Rule::InvalidLabel, &field, message, format!("use {LABEL_SYNTAX}"));
+        }
+    }
+}
+
+fn check_key(check: &mut Check<'_>, field: &str, key: &str, rejection: &str) {
+    let finding = match key {
+        _ if names::qualified_name(key).is_empty() => return,
+        _ if has_placeholder(key) => Finding::new(Rule::NotChecked, "the key has a placeholder", RENDER_FIRST),
+        _ => {
+            let fix = format!("use {LABEL_SYNTAX}, after an optional prefix such as `example.com/`");
+            Finding::new(Rule::InvalidLabel, format!("the key is not valid; {rejection}"), fix)
+        }
+    };
+    check.findings.push(finding.on(check.object, field));
+}
