@@ -58,7 +58,7 @@ pub struct Manifest {
 /// # Errors
 /// A file that cannot be read or is not YAML, or a document that is no object of Kubernetes.
 pub fn read(path: &Path) -> Result<Vec<Manifest>, ManifestError> {
-    all_or_error(Manifests::read(&[path.to_owned()], false))
+    all_or_error(Manifests::read_all(&[path.to_owned()], false))
 }
 
 /// All objects of `text`; `path` is for messages.

@@ -136,7 +136,7 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
     let Manifests { objects, errors, warnings } = if args.files.is_empty() && !args.server_only {
         samples::read()
     } else {
-        Manifests::read(&args.files, recursive)
+        Manifests::read_all(&args.files, recursive)
     };
     warnings.iter().for_each(terminal::warning);
     errors.iter().for_each(terminal::error);

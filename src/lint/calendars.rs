@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::finding::{Check, annotation_field};
-use super::{Finding, Rule};
+use super::{Finding, Input, Rule};
 use crate::manifest::Object;
 use crate::model::ObjectKey;
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Mistake, PREFIX};
@@ -21,29 +21,20 @@ pub(crate) fn calendar_of(cronjob: &Object) -> Option<ObjectKey> {
     cronjob.cronjob().ok()??.cronjob.calendar()
 }
 
-enum State {
-    Unlabelled,
-    Invalid,
-    Valid(Arc<Calendar>),
-}
-
 pub(super) struct Calendars<'a> {
-    found: BTreeMap<ObjectKey, State>,
-    unavailable: &'a BTreeMap<ObjectKey, Unavailable>,
+    /// `None` for an invalid calendar.
+    found: BTreeMap<ObjectKey, Option<Arc<Calendar>>>,
+    input: &'a Input,
 }
 
 impl<'a> Calendars<'a> {
-    pub(super) fn new(unavailable: &'a BTreeMap<ObjectKey, Unavailable>) -> Self {
-        Self { found: BTreeMap::new(), unavailable }
+    pub(super) fn new(input: &'a Input) -> Self {
+        Self { found: BTreeMap::new(), input }
     }
 
-    /// Adds a ConfigMap. Returns its findings if it is a calendar.
-    pub(super) fn add<'o>(&mut self, object: &'o Object) -> Option<Check<'o>> {
-        let key = ObjectKey::new(object.namespace(), object.name().unwrap_or_default());
-        if object.value["metadata"]["labels"][CALENDAR_LABEL] != "true" {
-            self.found.entry(key).or_insert(State::Unlabelled);
-            return None;
-        }
+    /// Adds a calendar and returns its findings.
+    pub(super) fn add<'o>(&mut self, object: &'o Object) -> Check<'o> {
+        let key = object.key();
         let mut check = Check::of(object);
         super::structure::check_duplicates(&mut check);
         let calendar = object.calendar().unwrap_or_else(|| {
@@ -52,9 +43,8 @@ impl<'a> Calendars<'a> {
         for problem in calendar.exclusions.as_ref().err().into_iter().chain(&calendar.warnings) {
             check.add(problem.calendar_path().unwrap_or("data"), Finding::of(problem));
         }
-        self.found
-            .insert(key, if calendar.exclusions.is_ok() { State::Valid(calendar.into()) } else { State::Invalid });
-        Some(check)
+        self.found.insert(key, calendar.exclusions.is_ok().then(|| calendar.into()));
+        check
     }
 
     /// The calendar that `cronjob` names, if it is usable.
@@ -64,11 +54,12 @@ impl<'a> Calendars<'a> {
         let holds = |problem, fix| {
             Finding::new(Rule::InvalidCalendar, format!("ConfigMap {key} {problem}; this holds all runs"), fix)
         };
-        let finding = match (self.found.get(&key), self.unavailable.get(&key)) {
-            (Some(State::Valid(calendar)), _) => return Some(calendar.clone()),
-            // Reported once, on the ConfigMap.
-            (Some(State::Invalid), _) => return None,
-            (Some(State::Unlabelled), _) => holds("is not labelled as a calendar", format!("give it {label}")),
+        let finding = match (self.found.get(&key), self.input.unavailable_calendars.get(&key)) {
+            // An invalid calendar is reported once, on the ConfigMap.
+            (Some(calendar), _) => return calendar.clone(),
+            _ if self.input.found.other_config_maps.contains(&key) => {
+                holds("is not labelled as a calendar", format!("give it {label}"))
+            }
             (None, Some(Unavailable::NotFound)) => holds("does not exist", format!("create it with {label}")),
             (None, Some(Unavailable::Failed(error))) => Finding::new(
                 Rule::NotChecked,

@@ -70,8 +70,8 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn of(input: &Input, options: &Options) -> Self {
         let (mut report, found) = (Self::default(), &input.found);
-        let (mut calendars, mut scheduled) = (Calendars::new(&input.unavailable_calendars), Vec::new());
-        for check in found.config_maps.iter().filter_map(|object| calendars.add(object)) {
+        let (mut calendars, mut scheduled) = (Calendars::new(input), Vec::new());
+        for check in found.calendars.iter().map(|object| calendars.add(object)) {
             report.summary.calendars += 1;
             report.add(check.findings, &check.ignored, options);
         }
@@ -157,7 +157,7 @@ fn check_cronjob<'a>(
 /// The findings for input that yielded no object.
 fn input_findings(input: &Input) -> Vec<Finding> {
     let at = |problem: &Problem, rule, fallback| {
-        Finding::from_advice(rule, &problem.cause.to_string(), fallback).at(Some(&problem.source))
+        Finding::new(rule, problem.cause.to_string(), problem.cause.fix().unwrap_or(fallback)).at(Some(&problem.source))
     };
     let errors = input.found.errors.iter().map(|problem| match problem.cause {
         Cause::Unreadable(_) => at(problem, Rule::Unreadable, "check the path, its permissions and its encoding"),
@@ -165,7 +165,9 @@ fn input_findings(input: &Input) -> Vec<Finding> {
         _ => at(problem, Rule::InvalidYaml, "check the indentation and the quotes in this line and those above"),
     });
     let skipped = input.found.skipped.iter().map(|problem| match problem.cause {
-        Cause::Unreadable(_) | Cause::Syntax(_) => at(problem, Rule::NotChecked, "repair the file if it is a manifest"),
+        Cause::Unreadable(_) | Cause::Syntax { .. } => {
+            at(problem, Rule::NotChecked, "repair the file if it is a manifest")
+        }
         _ => at(problem, Rule::NotChecked, RENDER_FIRST),
     });
     let fix = "check the kubeconfig and your permission to list CronJobs, or narrow the check with -n or --api";

@@ -90,7 +90,7 @@ fn check_amount(pod: &mut Pod<'_, '_>, field: &str, resource: &str) {
             };
             return reject("is not a quantity", &format!("write a quantity such as {example}"));
         }
-        Some(..0) => return reject("is negative", "write at least 0"),
+        Some(..=-1) => return reject("is negative", "write at least 0"),
         Some(milli) if is_extended(resource) && milli % 1000 != 0 => {
             return reject("is a fraction", "write a whole number");
         }

@@ -45,10 +45,13 @@ impl Object {
         Ok(Some(flavor))
     }
 
+    pub(super) fn is_calendar(&self) -> bool {
+        self.value["metadata"]["labels"][CALENDAR_LABEL] == "true"
+    }
+
     /// The object as a calendar, if it is a ConfigMap with the label.
     pub(crate) fn calendar(&self) -> Option<Calendar> {
-        let is_calendar = self.kind() == "ConfigMap" && self.value["metadata"]["labels"][CALENDAR_LABEL] == "true";
-        is_calendar.then(|| decode_calendar(&self.with_namespace()).ok())?
+        (self.kind() == "ConfigMap" && self.is_calendar()).then(|| decode_calendar(&self.with_namespace()).ok())?
     }
 
     /// The JSON with the namespace filled in, which jitter and calendars depend on.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use walkdir::WalkDir;
 
-use super::{Cause, Manifests, Problem, Source, text, yaml};
+use super::{Cause, Keep, Manifests, Problem, Source, text, yaml};
 
 /// The extensions that kubectl reads in a directory.
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
@@ -66,7 +66,7 @@ pub(super) fn is_manifest_file(path: &Path) -> bool {
 
 /// The canonical paths of a kustomization's patch files. They look like objects but are incomplete.
 pub(super) fn patches_of(kustomization: &Path) -> Option<Vec<PathBuf>> {
-    let document = yaml::documents(&text::read(kustomization).ok()?.text).pop()?.ok()?.value;
+    let document = yaml::documents(&text::read(kustomization).ok()?.text, Keep::All).last()?.ok()?.value;
     let paths = patch_entries(&document).filter_map(|patch| patch.as_str().or(patch["path"].as_str()));
     Some(paths.filter_map(|path| kustomization.with_file_name(path).canonicalize().ok()).collect())
 }

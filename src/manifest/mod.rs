@@ -1,4 +1,4 @@
-//! Reads Kubernetes manifests as kubectl does, for every command that takes `-f` (`docs/manifests.md`).
+//! Reads Kubernetes manifests as kubectl does, for every command that takes `-f` (`docs/lint.md`).
 //!
 //! Invariants
 //! - A problem in one file or document never hides the objects of another.
@@ -10,6 +10,8 @@ mod files;
 mod lines;
 mod object;
 mod problem;
+mod relevance;
+mod repair;
 mod scalar;
 mod search;
 mod template;
@@ -39,6 +41,14 @@ pub(crate) struct Manifests {
     pub(crate) warnings: Vec<Problem>,
 }
 
+/// The objects that a reader holds in memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Keep {
+    All,
+    /// Those that may be CronJobs or calendars.
+    CronJobs,
+}
+
 /// How a file was selected.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Selection {
@@ -49,16 +59,26 @@ enum Selection {
 }
 
 impl Manifests {
-    /// Reads files, directories and standard input (`-`). `recursive` includes subdirectories.
+    /// Reads the CronJobs and calendars of files, directories and standard input (`-`). `recursive` includes
+    /// subdirectories.
     pub(crate) fn read(paths: &[PathBuf], recursive: bool) -> Self {
+        Self::read_paths(paths, recursive, Keep::CronJobs)
+    }
+
+    /// Like [`Self::read`], for objects of all kinds.
+    pub(crate) fn read_all(paths: &[PathBuf], recursive: bool) -> Self {
+        Self::read_paths(paths, recursive, Keep::All)
+    }
+
+    fn read_paths(paths: &[PathBuf], recursive: bool, keep: Keep) -> Self {
         let mut manifests = Self::default();
         for path in paths {
             if path == Path::new("-") || !path.is_dir() {
-                manifests.add_file(path, Selection::Named);
+                manifests.add_file(path, Selection::Named, keep);
                 continue;
             }
             for file in files::discover(path, recursive, &mut manifests) {
-                manifests.add_file(&file, Selection::Discovered);
+                manifests.add_file(&file, Selection::Discovered, keep);
             }
         }
         manifests
@@ -66,25 +86,25 @@ impl Manifests {
 
     /// Adds the objects of `text`; `path` is for messages.
     pub(crate) fn add_text(&mut self, path: &Path, text: &str) {
-        self.add_documents(path, text, Selection::Named);
+        self.add_documents(path, text, Selection::Named, Keep::All);
     }
 
-    fn add_file(&mut self, path: &Path, selection: Selection) {
+    fn add_file(&mut self, path: &Path, selection: Selection, keep: Keep) {
         match text::read(path) {
             Ok(decoded) => {
                 if let Some(line) = decoded.invalid_line {
                     self.warnings.push(Source::line(path, line).problem(Cause::NotUtf8));
                 }
-                self.add_documents(path, &decoded.text, selection);
+                self.add_documents(path, &decoded.text, selection, keep);
             }
             Err(error) => self.errors.push(Source::file(path).problem(Cause::Unreadable(error))),
         }
     }
 
-    fn add_documents(&mut self, path: &Path, text: &str, selection: Selection) {
-        for (index, document) in yaml::documents(text).into_iter().enumerate() {
+    fn add_documents(&mut self, path: &Path, text: &str, selection: Selection, keep: Keep) {
+        for (index, document) in yaml::documents(text, keep).enumerate() {
             match document {
-                Err(error) => self.errors.push(Source::line(path, error.line).problem(Cause::Syntax(error.message))),
+                Err(error) => self.errors.push(error.problem(path)),
                 Ok(document) if selection == Selection::Discovered && !resembles_object(&document.value) => {}
                 Ok(document) => {
                     for (line, key) in document.duplicates {
@@ -93,7 +113,7 @@ impl Manifests {
                     for object in Object::new(path, document.value, document.lines).into_items() {
                         if object.api_version().is_empty() || object.kind().is_empty() || object.is_list() {
                             self.errors.push(object.source.problem(Cause::NoObject { document: index + 1 }));
-                        } else {
+                        } else if keep == Keep::All || !relevance::is_unrelated(&object.value) {
                             self.objects.push(object);
                         }
                     }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::lines::Lines;
 use super::{Cause, Problem, Source};
+use crate::model::ObjectKey;
 use crate::schema::path;
 
 /// An object with `apiVersion` and `kind`. Displays as `Kind namespace/name`.
@@ -95,6 +96,10 @@ impl Object {
     /// `metadata.name`, or else `metadata.generateName`.
     pub(crate) fn name(&self) -> Option<&str> {
         self.text("/metadata/name").or_else(|| self.text("/metadata/generateName"))
+    }
+
+    pub(crate) fn key(&self) -> ObjectKey {
+        ObjectKey::new(self.namespace(), self.name().unwrap_or_default())
     }
 
     /// A problem that names this object and its position.

@@ -43,9 +43,10 @@ pub(crate) struct Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.cause {
-            Cause::Unreadable(error) => write!(f, "cannot read {}: {error}", self.source),
-            cause => write!(f, "{}: {cause}", self.source),
+            Cause::Unreadable(error) => write!(f, "cannot read {}: {error}", self.source)?,
+            cause => write!(f, "{}: {cause}", self.source)?,
         }
+        self.cause.fix().map_or(Ok(()), |fix| write!(f, "; {fix}"))
     }
 }
 
@@ -54,19 +55,19 @@ impl fmt::Display for Problem {
 pub(crate) enum Cause {
     #[error(transparent)]
     Unreadable(io::Error),
-    #[error("no .yaml, .yml or .json file found{}", if *.recursive { "" } else { "; -R reads subdirectories" })]
+    #[error("no .yaml, .yml or .json file found")]
     NoFiles { recursive: bool },
-    #[error("invalid YAML: {0}")]
-    Syntax(String),
+    #[error("invalid YAML: {message}")]
+    Syntax { message: String, fix: Option<&'static str> },
     #[error("not an object with apiVersion and kind")]
     NoObject { document: usize },
-    #[error("bytes that are not UTF-8 are read as U+FFFD; save the file as UTF-8")]
+    #[error("bytes that are not UTF-8 are read as U+FFFD")]
     NotUtf8,
     #[error("duplicate key {0:?}; the last value is used")]
     DuplicateKey(String),
-    #[error("skipped Helm templates; pipe `helm template` into `-f -` to read them")]
+    #[error("skipped Helm templates")]
     HelmTemplates,
-    #[error("skipped a Kustomize patch; pipe `kubectl kustomize` into `-f -` to apply it")]
+    #[error("skipped a Kustomize patch")]
     KustomizePatch,
     #[error("skipped a template that is not rendered")]
     Template,
@@ -74,4 +75,18 @@ pub(crate) enum Cause {
     Embedded,
     #[error("{object}: {message}")]
     Invalid { object: String, message: String },
+}
+
+impl Cause {
+    /// What to do about it, if the cause alone tells.
+    pub(crate) fn fix(&self) -> Option<&'static str> {
+        match self {
+            Self::NoFiles { recursive: false } => Some("-R reads subdirectories"),
+            Self::Syntax { fix, .. } => *fix,
+            Self::NotUtf8 => Some("save the file as UTF-8"),
+            Self::HelmTemplates => Some("pipe `helm template` into `-f -` to read them"),
+            Self::KustomizePatch => Some("pipe `kubectl kustomize` into `-f -` to apply it"),
+            _ => None,
+        }
+    }
 }

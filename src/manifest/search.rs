@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use walkdir::WalkDir;
 
-use super::{Cause, Object, Problem, Source, files, resembles_object, template, text, yaml};
+use super::{Cause, Keep, Object, Problem, Source, files, resembles_object, template, text, yaml};
+use crate::model::ObjectKey;
 use crate::plan::CALENDAR_LABEL;
 
 /// Directories that tools fill. Other hidden directories, such as `.k8s`, often hold manifests.
@@ -23,7 +24,9 @@ pub(crate) struct Search {
     pub(crate) cronjobs: Vec<Object>,
     /// Kustomize's strategic merge patches for CronJobs.
     pub(crate) patches: Vec<Object>,
-    pub(crate) config_maps: Vec<Object>,
+    pub(crate) calendars: Vec<Object>,
+    /// The ConfigMaps without the calendar label.
+    pub(crate) other_config_maps: BTreeSet<ObjectKey>,
     pub(crate) errors: Vec<Problem>,
     /// Input that may hold a CronJob, but is not meant for kubectl as it is.
     pub(crate) skipped: Vec<Problem>,
@@ -58,6 +61,14 @@ impl Search {
         search
     }
 
+    pub(crate) fn add_config_map(&mut self, object: Object) {
+        if object.is_calendar() {
+            self.calendars.push(object);
+        } else {
+            self.other_config_maps.insert(object.key());
+        }
+    }
+
     fn files_in(&mut self, root: &Path) -> Vec<PathBuf> {
         if root == Path::new("-") || !root.is_dir() {
             return vec![root.to_owned()];
@@ -83,7 +94,7 @@ impl Search {
         if is_json && !is_relevant && !text.contains("apiVersion") {
             return;
         }
-        for document in yaml::documents(text) {
+        for document in yaml::documents(text, Keep::CronJobs) {
             match document {
                 Ok(document) => {
                     for object in Object::new(path, document.value, document.lines).into_items() {
@@ -95,7 +106,7 @@ impl Search {
                 }
                 Err(error) => {
                     let list = if is_relevant { &mut self.errors } else { &mut self.skipped };
-                    list.push(Source::line(path, error.line).problem(Cause::Syntax(error.message)));
+                    list.push(error.problem(path));
                 }
             }
         }
@@ -110,7 +121,7 @@ impl Search {
         if is_cronjob(&object) {
             if is_patch { &mut self.patches } else { &mut self.cronjobs }.push(object);
         } else if object.kind() == "ConfigMap" && !is_patch {
-            self.config_maps.push(object);
+            self.add_config_map(object);
         } else if embeds_cronjob(&object.value) {
             self.skipped.push(object.source.problem(Cause::Embedded));
         } else if has_other_cronjob_patches(&object.value) {

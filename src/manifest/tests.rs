@@ -52,3 +52,37 @@ fn nesting_is_limited_also_through_aliases() {
     }
     assert!(parse("&a [*a]").errors[0].to_string().ends_with("alias of itself"));
 }
+
+#[test]
+fn repairs_keep_lines_and_leave_text_alone() {
+    let manifests =
+        parse("apiVersion: v1\nkind: A\nä: [-]#c\nb: |#c\n  [-]#c \\'\n---\nc: {\n\td: 1\n}\napiVersion: v1\nkind: B");
+    assert_eq!(positions(&manifests), ["f:1 A", "f:7 B"], "{:?}", manifests.errors);
+    assert_eq!(manifests.objects[0].value["b"], "[-]#c \\'\n");
+}
+
+#[test]
+fn what_kubectl_rejects_is_not_repaired() {
+    for field in ["a:\n\tb: 1", "a: \"\\.\"", "a: \"\\'\\.\"", "a: 1\n|\n b", "*a: 1", "a: [-[b]]"] {
+        let errors = parse(&format!("apiVersion: v1\nkind: A\n{field}\n")).errors;
+        assert!(matches!(errors[..], [Problem { cause: Cause::Syntax { .. }, .. }]), "{field}");
+    }
+}
+
+#[test]
+fn repairs_are_limited() {
+    let text = |count| format!("apiVersion: v1\nkind: A\na: [{}]\n#{}", "-,".repeat(count), " ".repeat(1 << 20));
+    assert_eq!([10, 30].map(|count| parse(&text(count)).errors.len()), [0, 1]);
+}
+
+#[test]
+fn unrelated_objects_are_not_kept() {
+    let (other, cronjob) = ("{apiVersion: v1, kind: Secret, data: {a: b}}", "{apiVersion: v1, kind: Cronjob}");
+    let text = format!("{other}\n---\nitems: [{other}, {cronjob}]\napiVersion: v1\nkind: List\n");
+    let mut manifests = Manifests::default();
+    manifests.add_documents(Path::new("f"), &text, Selection::Named, Keep::CronJobs);
+    assert_eq!(positions(&manifests), ["f:3 Cronjob"]);
+    let list = yaml::documents(&text, Keep::CronJobs).last().unwrap().unwrap().value;
+    assert!(list["items"][0]["data"].is_null());
+    assert_eq!(parse(&text).objects[1].value["data"]["a"], "b");
+}

@@ -5,18 +5,22 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
-use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, StrInput};
+use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, ScanError, StrInput};
 
 use super::lines::Lines;
-use super::{scalar, template};
+use super::repair::repair;
+use super::{Cause, Keep, Problem, Source, relevance, scalar, template};
 
 /// Limit on nesting, also through aliases. Values are cloned and dropped recursively.
 const MAX_DEPTH: usize = 128;
 /// The bytes that anchors and aliases of a file may copy, in addition to one node for each byte of the file.
 const COPY_BYTES: usize = 16 << 20;
+/// The bytes of a file that may be parsed again after repairs, in addition to twice its size.
+const REPAIR_BYTES: usize = 16 << 20;
 /// The bytes that a copied node counts as, without its text.
 const NODE_BYTES: usize = 32;
 
@@ -32,45 +36,73 @@ pub(super) struct Document {
 #[derive(Debug)]
 pub(super) struct SyntaxError {
     pub(super) line: usize,
-    pub(super) message: String,
+    message: String,
+    fix: Option<&'static str>,
     /// Whether template syntax explains the error.
     pub(super) is_template: bool,
 }
 
-/// The documents of `text`. Each is parsed separately, so an error affects only its own.
-pub(super) fn documents(text: &str) -> Vec<Result<Document, SyntaxError>> {
+impl SyntaxError {
+    pub(super) fn problem(self, path: &Path) -> Problem {
+        Source::line(path, self.line).problem(Cause::Syntax { message: self.message, fix: self.fix })
+    }
+}
+
+/// The documents of `text`, one at a time. Each is parsed separately, so an error affects only its own.
+pub(super) fn documents(text: &str, keep: Keep) -> impl Iterator<Item = Result<Document, SyntaxError>> {
     let text = text.trim_start_matches('\u{feff}');
     let mut copy_budget = text.len().saturating_mul(NODE_BYTES).saturating_add(COPY_BYTES);
-    let (mut documents, mut lines_before) = (Vec::new(), 0);
-    for part in split_json(text).unwrap_or_else(|| split_yaml(text)) {
-        let mut options = Options::default();
-        options.set_emit_comments(false);
-        let mut builder = Builder {
-            events: Parser::new_from_str_with_options(&part, options),
-            lines_before,
-            line: lines_before + 1,
-            anchors: BTreeMap::new(),
-            copy_budget: &mut copy_budget,
-            document: Document::default(),
-        };
-        while let Some(document) = builder.document().transpose() {
-            match document {
-                Ok(document) if document.value.is_null() => {}
-                Ok(document) => documents.push(Ok(document)),
-                Err(message) => {
-                    // The parser notices some mistakes a line or two late.
-                    let index = builder.line.saturating_sub(lines_before + 1);
-                    let nearby = (index.saturating_sub(2)..=index).rev().filter_map(|index| part.lines().nth(index));
-                    let hint = nearby.map(hint).find(|hint| !hint.is_empty()).unwrap_or_default();
-                    let is_template = template::breaks_syntax(&part, index);
-                    documents.push(Err(SyntaxError { line: builder.line, message: message + hint, is_template }));
-                    break;
+    let mut repair_budget = text.len().saturating_mul(2).saturating_add(REPAIR_BYTES);
+    let mut lines_before = 0;
+    split_json(text).unwrap_or_else(|| split_yaml(text)).into_iter().flat_map(move |mut part| {
+        loop {
+            let (documents, error) = parse(&part, lines_before, keep, &mut copy_budget);
+            match error.filter(|_| part.len() <= repair_budget).and_then(|error| repair(&part, &error)) {
+                Some(repaired) => (repair_budget, part) = (repair_budget - part.len(), repaired.into()),
+                None => {
+                    lines_before += part.matches('\n').count();
+                    return documents;
                 }
             }
         }
-        lines_before += part.matches('\n').count();
+    })
+}
+
+/// The documents of `part` up to its first error, and that error if it is the parser's.
+fn parse(
+    part: &str,
+    lines_before: usize,
+    keep: Keep,
+    copy_budget: &mut usize,
+) -> (Vec<Result<Document, SyntaxError>>, Option<ScanError>) {
+    let mut options = Options::default();
+    options.set_emit_comments(false);
+    let mut builder = Builder {
+        events: Parser::new_from_str_with_options(part, options),
+        error: None,
+        keep,
+        lines_before,
+        line: lines_before + 1,
+        anchors: BTreeMap::new(),
+        copy_budget,
+        document: Document::default(),
+    };
+    let mut documents = Vec::new();
+    while let Some(document) = builder.document().transpose() {
+        match document {
+            Ok(document) if document.value.is_null() => {}
+            Ok(document) => documents.push(Ok(document)),
+            Err(message) => {
+                // The parser notices some mistakes a line or two late.
+                let index = builder.line.saturating_sub(lines_before + 1);
+                let nearby = (index.saturating_sub(2)..=index).rev().filter_map(|index| part.lines().nth(index));
+                let (fix, is_template) = (nearby.filter_map(hint).next(), template::breaks_syntax(part, index));
+                documents.push(Err(SyntaxError { line: builder.line, message, fix, is_template }));
+                break;
+            }
+        }
     }
-    documents
+    (documents, builder.error)
 }
 
 /// Splits concatenated JSON objects, as `jq` prints them; `None` for any other text.
@@ -110,26 +142,30 @@ fn split_yaml(text: &str) -> Vec<Cow<'_, str>> {
     parts
 }
 
-/// Advice to append to a syntax error on `line`.
-fn hint(line: &str) -> &'static str {
-    if line.split_once("schedule:").is_some_and(|(_, value)| value.trim_start().starts_with(['*', '@', '?'])) {
-        "; put the schedule in quotes"
+/// The likely fix for a syntax error on `line`.
+fn hint(line: &str) -> Option<&'static str> {
+    Some(if line.split_once("schedule:").is_some_and(|(_, value)| value.trim_start().starts_with(['*', '@', '?'])) {
+        "put the schedule in quotes"
     } else if line.contains("{{") {
-        "; render the template first"
+        "render the template first"
     } else if line.contains('\u{a0}') {
-        "; replace the non-breaking space (U+00A0) with a space"
+        "replace the non-breaking space (U+00A0) with a space"
+    } else if line.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
+        "replace the Unicode line separator with a line feed"
     } else if line.starts_with("```") {
-        "; remove the Markdown fence"
+        "remove the Markdown fence"
     } else if line.trim_start().starts_with("//") {
-        "; `//` does not start a comment"
+        "`//` does not start a comment"
     } else {
-        ""
-    }
+        return None;
+    })
 }
 
 /// Builds values from events. An error refers to `line`.
 struct Builder<'a> {
     events: Parser<'a, StrInput<'a>>,
+    error: Option<ScanError>,
+    keep: Keep,
     lines_before: usize,
     /// The line of the latest event in the file.
     line: usize,
@@ -142,7 +178,10 @@ impl<'a> Builder<'a> {
     fn event(&mut self) -> Result<Event<'a>, String> {
         let (event, line) = match self.events.next_event() {
             Some(Ok((event, span))) => (Ok(event), span.start.line()),
-            Some(Err(error)) => (Err(error.info()), error.marker().line()),
+            Some(Err(error)) => {
+                let error = self.error.insert(error);
+                (Err(error.info()), error.marker().line())
+            }
             None => return Ok(Event::StreamEnd),
         };
         self.line = self.lines_before + line;
@@ -170,7 +209,7 @@ impl<'a> Builder<'a> {
         let (anchor, mut lines) = (event.anchor_id(), Lines::at(self.line));
         let value = match event {
             Event::Scalar(text, style, _, tag) => scalar::resolve(&text, style, tag.as_deref())?,
-            Event::SequenceStart(..) => self.sequence(depth, &mut lines)?,
+            Event::SequenceStart(..) => self.sequence(depth, &mut lines, |_, _| {})?,
             Event::MappingStart(..) => self.mapping(depth, &mut lines)?,
             Event::Alias(id) => {
                 let (value, anchored) = self.anchors.get(&id).ok_or("an anchor contains an alias of itself")?;
@@ -187,14 +226,20 @@ impl<'a> Builder<'a> {
         Ok((value, lines))
     }
 
-    fn sequence(&mut self, depth: usize, lines: &mut Lines) -> Result<Value, String> {
+    fn sequence(
+        &mut self,
+        depth: usize,
+        lines: &mut Lines,
+        abridge: fn(&mut Value, &mut Lines),
+    ) -> Result<Value, String> {
         let mut items = Vec::new();
         loop {
             let event = self.event()?;
             if matches!(event, Event::SequenceEnd) {
                 return Ok(items.into());
             }
-            let (item, item_lines) = self.node(event, depth + 1)?;
+            let (mut item, mut item_lines) = self.node(event, depth + 1)?;
+            abridge(&mut item, &mut item_lines);
             lines.children.push(Lines { key: items.len().to_string().into(), ..item_lines });
             items.push(item);
         }
@@ -216,7 +261,13 @@ impl<'a> Builder<'a> {
                 _ => return Err("a key must be a string, a number or a boolean".to_owned()),
             };
             let event = self.event()?;
-            let (value, value_lines) = self.node(event, depth + 1)?;
+            let is_list = depth == 0 && key == "items" && matches!(event, Event::SequenceStart(..));
+            let (value, value_lines) = if is_list && self.keep == Keep::CronJobs && event.anchor_id().is_none() {
+                let mut lines = Lines::at(self.line);
+                (self.sequence(1, &mut lines, relevance::abridge)?, lines)
+            } else {
+                self.node(event, depth + 1)?
+            };
             // Unlike the YAML specification, kubectl lets a merge override the keys above it.
             let entries = if is_merge {
                 merge(value, value_lines)?

@@ -54,7 +54,7 @@ async fn read_calendars(client: &Client, input: &mut Input) {
     while let Some((response, key)) = responses.next().await {
         let found = response.map_err(|failure| Unavailable::Failed(failure.to_string()));
         match found.and_then(|found| found.ok_or(Unavailable::NotFound)) {
-            Ok(config_map) => input.found.config_maps.push(Object::stored(config_map)),
+            Ok(config_map) => input.found.add_config_map(Object::stored(config_map)),
             Err(why) => drop(input.unavailable_calendars.insert(key, why)),
         }
     }
