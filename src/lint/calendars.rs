@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::finding::{Check, annotation_field};
-use super::{Finding, Input, Rule};
+use super::{Finding, Input, Options, Rule};
 use crate::manifest::Object;
 use crate::model::ObjectKey;
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Mistake, PREFIX};
@@ -33,7 +33,7 @@ impl<'a> Calendars<'a> {
     }
 
     /// Adds a calendar and returns its findings.
-    pub(super) fn add<'o>(&mut self, object: &'o Object) -> Check<'o> {
+    pub(super) fn add<'o>(&mut self, object: &'o Object, options: &Options) -> Check<'o> {
         let key = object.key();
         let mut check = Check::of(object);
         super::structure::check_duplicates(&mut check);
@@ -42,6 +42,10 @@ impl<'a> Calendars<'a> {
         });
         for problem in calendar.exclusions.as_ref().err().into_iter().chain(&calendar.warnings) {
             check.add(problem.calendar_path().unwrap_or("data"), Finding::of(problem));
+        }
+        if let Some(ending) = calendar.ending(options.now, options.zone) {
+            let finding = Finding::of(&ending);
+            check.add("data", Finding { message: format!("the calendar {}", finding.message), ..finding });
         }
         self.found.insert(key, calendar.exclusions.is_ok().then(|| calendar.into()));
         check

@@ -71,7 +71,7 @@ impl Report {
     pub(crate) fn of(input: &Input, options: &Options) -> Self {
         let (mut report, found) = (Self::default(), &input.found);
         let (mut calendars, mut scheduled) = (Calendars::new(input), Vec::new());
-        for check in found.calendars.iter().map(|object| calendars.add(object)) {
+        for check in found.calendars.iter().map(|object| calendars.add(object, options)) {
             report.summary.calendars += 1;
             report.add(check.findings, &check.ignored, options);
         }

@@ -18,6 +18,7 @@ use crate::api::rfc3339;
 use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, Flavor, RUN_FINALIZER, StoredHistory};
+use crate::schedule::Zone;
 
 const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
 
@@ -69,6 +70,10 @@ pub(crate) async fn check_installation(
 
     check_marks(&cronjobs, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
+    for calendar in calendars.values() {
+        let ending = calendar.ending(installation.clock.wall(), Zone::UTC);
+        calendar.warnings.iter().chain(&ending).for_each(|problem| report.warning(problem.to_string()));
+    }
     for entry in &cronjobs {
         policy_errors(entry, &calendars).for_each(|error| report.error(format!("{entry}: {error}")));
         entry.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));

@@ -100,6 +100,7 @@ const ROOMS: &[Room] = &[
             "client",
             "model",
             "clock",
+            "schedule::Zone",
             "plan",
             "api",
             "reconcile",
