@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/enforce: restricted
     pod-security.kubernetes.io/warn: restricted
@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 ---
@@ -34,7 +34,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 rules:
@@ -63,7 +63,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
 rules:
 - apiGroups:
@@ -113,7 +113,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-jobs
 rules:
 - apiGroups:
@@ -147,7 +147,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-auth
 rules:
 - apiGroups:
@@ -171,7 +171,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-reader
 rules:
 - nonResourceURLs:
@@ -187,7 +187,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-status-reader
 rules:
 - nonResourceURLs:
@@ -204,7 +204,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-volcano
 rules:
 - apiGroups:
@@ -248,7 +248,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 roleRef:
@@ -268,7 +268,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -287,7 +287,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-jobs
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -306,7 +306,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-auth
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -325,7 +325,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-volcano
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -344,7 +344,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics
   namespace: cronjob-controller-system
 spec:
@@ -367,7 +367,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
 value: 100000000
 ---
@@ -379,7 +379,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -402,7 +402,7 @@ spec:
         app.kubernetes.io/instance: cronjob-controller
         app.kubernetes.io/name: cronjob-controller
         app.kubernetes.io/part-of: cronjob-controller
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       automountServiceAccountToken: true
       containers:
@@ -412,7 +412,7 @@ spec:
         - --controllers=*,kubernetes-job
         - --cronjob-controller=marked
         - --job-managed-by=cronjob-controller.dev/job-controller
-        image: cronjob-controller:0.1.0
+        image: cronjob-controller:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -487,7 +487,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -506,7 +506,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-leader-election
 spec:
   distinguisherMethod:

@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/enforce: restricted
     pod-security.kubernetes.io/warn: restricted
@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 ---
@@ -34,7 +34,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 rules:
@@ -63,7 +63,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
 rules:
 - apiGroups:
@@ -113,7 +113,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-auth
 rules:
 - apiGroups:
@@ -137,7 +137,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-reader
 rules:
 - nonResourceURLs:
@@ -153,7 +153,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-status-reader
 rules:
 - nonResourceURLs:
@@ -170,7 +170,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-volcano
 rules:
 - apiGroups:
@@ -214,7 +214,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 roleRef:
@@ -234,7 +234,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -253,7 +253,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-auth
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -272,7 +272,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-volcano
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -291,7 +291,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics
   namespace: cronjob-controller-system
 spec:
@@ -314,7 +314,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
 value: 100000000
 ---
@@ -326,7 +326,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -349,14 +349,14 @@ spec:
         app.kubernetes.io/instance: cronjob-controller
         app.kubernetes.io/name: cronjob-controller
         app.kubernetes.io/part-of: cronjob-controller
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.3.0
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --logging-format=json
-        image: cronjob-controller:0.1.0
+        image: cronjob-controller:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -431,7 +431,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -450,7 +450,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-leader-election
 spec:
   distinguisherMethod:
