@@ -4,7 +4,7 @@ kind: CronJob
 metadata:
   name: dst
   annotations:
-    cronjob-controller.dev/dst: "once"
+    cronjob-controller.dev/dst: "auto"
 spec:
   schedule: "30 2 * * *"
   timeZone: Europe/Berlin

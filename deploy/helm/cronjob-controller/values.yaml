@@ -59,8 +59,8 @@ rbac:
   # Rights on batch.volcano.sh. Harmless where there is no Volcano. false also switches volcano-cronjob off, unless the controllers are
   # set in extraArgs, extraEnv or config.
   volcano: true
-  # Rights on Pods and on the status of Jobs. true also switches kubernetes-job and kubernetes-ttl-after-finished on, unless the
-  # controllers are set in extraArgs, extraEnv or config. They look after Jobs whose spec.managedBy names them; see docs/jobs.md.
+  # Permissions on Pods and Job status. true also enables kubernetes-job and, with cronJobs: all, kubernetes-ttl-after-finished,
+  # unless extraArgs, extraEnv or config sets the controllers. See docs/jobs.md.
   jobs: false
   # Permission to list and watch ConfigMaps, which hold calendars.
   calendars: false

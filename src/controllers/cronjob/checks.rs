@@ -2,7 +2,7 @@
 //! ours; it is counted and logged, and an alert may stand on the count. Nothing is held back and nothing panics: the decision
 //! may be right all the same, and a run that does not start is the greater harm.
 //!
-//! It asks less than `reconcile` and shares nothing with it. docs/simulation.md has the invariants in full.
+//! It asks less than `reconcile` and shares nothing with it. docs/development/simulation.md has the invariants in full.
 
 use std::sync::Arc;
 
