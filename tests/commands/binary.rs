@@ -83,7 +83,7 @@ fn a_kubeconfig_that_is_not_there_is_named_and_ends_with_code_1() {
 #[test]
 fn the_version_names_the_data_of_the_zones() {
     let shown = text(&run(&["--version"]).stdout);
-    assert!(shown.starts_with("cronjob-controller 0.1.0 (tzdb 20"), "{shown}");
+    assert!(shown.starts_with(concat!("cronjob-controller ", env!("CARGO_PKG_VERSION"), " (tzdb 20")), "{shown}");
 }
 
 #[test]

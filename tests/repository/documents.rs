@@ -38,7 +38,7 @@ fn the_samples_show_both_apis_every_policy_and_each_trap() {
 #[test]
 fn every_link_between_documents_leads_somewhere() {
     let mut broken = Vec::new();
-    for folder in [".", "docs", "docs/adr", "config", "deploy/helm/cronjob-controller"] {
+    for folder in [".", "docs", "docs/adr", "docs/development", "config", "deploy/helm/cronjob-controller"] {
         for file in files(folder, "md") {
             let text = fs::read_to_string(root().join(&file)).unwrap();
             let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());

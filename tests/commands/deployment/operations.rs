@@ -1,10 +1,9 @@
-//! The tables of docs/reference.md are generated from the binary and the manifests. To update them:
+//! The tables of docs/reference.md are generated from the source, the binary and the manifests. To update them:
 //! `UPDATE_DOCS=1 cargo test --test commands deployment::operations -- --test-threads=1`.
 
-use std::collections::BTreeMap;
+mod names;
 
-use clap::CommandFactory;
-use cronjob_controller::cli::Args;
+use std::collections::BTreeMap;
 
 use crate::deployment::objects::{installed, parse, read, rights, root};
 use crate::deployment::scrape::families;
@@ -30,25 +29,6 @@ fn section_holds(name: &str, made: &str) {
 /// Text as it may stand in a cell of a table.
 fn cell(text: &str) -> String {
     text.replace('|', "\\|").replace('\n', " ")
-}
-
-#[test]
-fn the_table_of_flags_is_that_of_help() {
-    let command = Args::command();
-    let run = command.find_subcommand("run").unwrap();
-    let mut table = String::from("| flag | default | meaning |\n|---|---|---|\n");
-    for argument in run.get_arguments() {
-        let Some(long) = argument.get_long() else { continue };
-        let defaults: Vec<&str> = argument.get_default_values().iter().filter_map(|value| value.to_str()).collect();
-        let default = match defaults.concat() {
-            none if none.is_empty() => String::new(),
-            default => format!("`{default}`"),
-        };
-        // The short form: --help has the rest.
-        let help = argument.get_help().unwrap().to_string();
-        table.push_str(&format!("| `--{long}` | {} | {} |\n", cell(&default), cell(&help)));
-    }
-    section_holds("flags", &table);
 }
 
 #[test]

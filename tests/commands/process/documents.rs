@@ -1,4 +1,4 @@
-//! `docs/configuration.md` names every field, flag and variable as the schema does.
+//! `docs/configuration.md` names every flag and field as the schema does.
 
 use std::fs;
 use std::path::Path;
@@ -18,10 +18,9 @@ fn row(field: &Field) -> String {
     let default = schema.get("default").map(|default| format!("`{default}`")).unwrap_or_default();
     let about = schema["description"].as_str().unwrap().replace("\n\n", " ").replace('\n', " ").replace('|', "\\|");
     format!(
-        "| `{}` | `--{}` | `{}` | {} | {default} | {about} |\n",
-        field.path,
+        "| `--{}` | `{}` | {} | {default} | {about} |\n",
         schema["x-flag"].as_str().unwrap(),
-        schema["x-environment"].as_str().unwrap(),
+        field.path,
         types.join(", ")
     )
 }
@@ -32,6 +31,6 @@ fn the_table_of_fields_is_that_of_the_schema() {
     let (before, rest) = text.split_once(BEGIN).expect("the mark where the table begins");
     let (_, after) = rest.split_once(END).expect("the mark where the table ends");
     let rows: String = fields().iter().map(row).collect();
-    let table = format!("| field | flag | variable | type | default | meaning |\n|---|---|---|---|---|---|\n{rows}");
+    let table = format!("| flag | field | type | default | meaning |\n|---|---|---|---|---|\n{rows}");
     must_hold(PATH, &format!("{before}{BEGIN}{table}{END}{after}"));
 }
