@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::kubelet;
+use crate::support::turns::{self, Load};
 use cronjob_controller::clock::Clock;
 use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
@@ -89,6 +90,7 @@ async fn wait(what: &str, limit: Duration, mut done: impl FnMut() -> bool) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_built_in_controller_differs_by_named_rules_alone_and_is_only_watched() {
+    turns::take(Load::Timed);
     let folder = tempfile::tempdir().unwrap();
     let (audit, report, rules) =
         (folder.path().join("audit.log"), folder.path().join("report.jsonl"), folder.path().join("policy.json"));

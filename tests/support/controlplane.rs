@@ -15,6 +15,7 @@ use serde_json::json;
 use super::binaries::find;
 use super::certificates::Authority;
 use super::guardian::Guardian;
+use super::turns::{self, Load};
 
 /// What the server does beyond the defaults.
 #[derive(Clone, Debug, Default)]
@@ -61,6 +62,8 @@ impl ControlPlane {
             apiserver: find(test, "kube-apiserver")?,
             kubectl: find(test, "kubectl")?,
         };
+        turns::take(Load::Busy);
+        let _starting = turns::starting().await;
         let folder = tempfile::Builder::new().prefix("controlplane-").tempdir().unwrap().keep();
         let guardian = Guardian::new(&folder);
         let authority = Authority::new(&folder);

@@ -11,4 +11,5 @@ pub(crate) mod pattern;
 pub(crate) mod process;
 pub(crate) mod request;
 pub(crate) mod skip;
+pub(crate) mod turns;
 pub(crate) mod web;

@@ -19,6 +19,7 @@ use rand::{RngExt, SeedableRng, TryRng};
 use tokio::time::sleep;
 
 use crate::support::controlplane::{ControlPlane, Options};
+use crate::support::turns::{self, Load};
 use audit::Audit;
 use fleet::Fleet;
 use ledger::Ledger;
@@ -60,6 +61,7 @@ impl Blow {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_run_is_lost_or_repeated_however_leaders_end() {
+    turns::take(Load::Alone);
     let handovers: usize = setting("HANDOVERS").unwrap_or(12);
     let seed = setting("HANDOVER_SEED").unwrap_or_else(|| SysRng.try_next_u64().unwrap() % 1_000_000);
     let audit = Audit::new();

@@ -18,6 +18,7 @@ use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::installed::pod_template;
 use crate::support::kubelet::{self, OUTCOME};
 use crate::support::process::{KillOnDrop, binary, text};
+use crate::support::turns::{self, Load};
 
 const TEST: &str = "managed lifecycle";
 const CHART: &str = "deploy/helm/cronjob-controller";
@@ -155,6 +156,7 @@ fn kill(pid: u32) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn no_run_is_lost_or_repeated_from_install_to_uninstall() {
+    turns::take(Load::Timed);
     let Some(_) = find(TEST, "helm") else { return };
     let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
     let built_in = "cronjob,job,garbagecollector,ttl-after-finished";

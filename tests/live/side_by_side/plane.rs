@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use crate::support::controlplane::{ControlPlane, Options};
+use crate::support::turns::{self, Load};
 
 pub(crate) const NAMESPACE: &str = "side-by-side";
 
@@ -56,6 +57,7 @@ impl Plane {
     /// Two fresh ones at work, the first with their controllers, the second with ours; `None` after the test has named itself as
     /// skipped.
     pub(crate) async fn pair(compared: &Compared) -> Option<[Self; 2]> {
+        turns::take(Load::Timed);
         let Compared { test, theirs: controllers, ours: flags } = compared;
         let mut theirs = Self::start(test).await?;
         let mut ours = Self::start(test).await?;
