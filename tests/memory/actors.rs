@@ -59,10 +59,11 @@ impl Reconciler for Herd {
     }
 }
 
-/// Resident bytes of this process, from the second field of `/proc/self/statm` in pages of 4 KiB.
+/// Resident bytes of this process, without files: how much code is paged in depends on what else the binary holds.
 fn resident_bytes() -> usize {
-    let text = std::fs::read_to_string("/proc/self/statm").unwrap();
-    text.split(' ').nth(1).unwrap().parse::<usize>().unwrap() * 4096
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let kib = status.lines().find_map(|line| line.strip_prefix("RssAnon:")?.strip_suffix("kB")).unwrap();
+    kib.trim().parse::<usize>().unwrap() * 1024
 }
 
 fn key(n: usize) -> ObjectKey {

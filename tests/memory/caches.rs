@@ -19,6 +19,8 @@ use http_body_util::StreamBody;
 use kube::client::Body;
 use tokio_util::sync::CancellationToken;
 
+use crate::ALLOCATOR;
+
 const CRONJOBS: usize = 10_000;
 const JOBS_OF_EACH: usize = 3;
 /// How often the server forgets the version that is watched from. At the second and third time every object has changed meanwhile.
@@ -151,9 +153,9 @@ impl Kind {
     }
 }
 
-/// Bytes held when all is at rest, and the most that were ever held, through so many new lists.
+/// Bytes held when all is at rest, and the most that the process ever held, through so many new lists.
 async fn measure(jobs: usize, streams_lists: bool, expiries: u64) -> (u64, u64) {
-    let profiler = dhat::Profiler::builder().testing().build();
+    let before = ALLOCATOR.allocated();
     let server = Arc::new(Server {
         jobs,
         streams_lists,
@@ -188,7 +190,7 @@ async fn measure(jobs: usize, streams_lists: bool, expiries: u64) -> (u64, u64) 
     let running = tokio_util::task::TaskTracker::new().spawn(manager.run(stop.clone()));
     tokio::time::sleep(Duration::from_secs(60)).await;
     let lists = server.lists.load(Ordering::Relaxed);
-    let settled = dhat::HeapStats::get().curr_bytes as u64;
+    let settled = (ALLOCATOR.allocated() - before) as u64;
     for expiry in 1..=expiries {
         server.expired.update(|expired| *expired += 1);
         // This server sends no bookmarks, and 90 s of silence would make another list necessary.
@@ -198,30 +200,35 @@ async fn measure(jobs: usize, streams_lists: bool, expiries: u64) -> (u64, u64) 
     let held = counts()[0];
     assert_eq!((held.cronjobs, held.jobs, held.engine.cells), (CRONJOBS, jobs, CRONJOBS), "{held}");
     assert_eq!(server.others.load(Ordering::Relaxed), 0, "nothing was written");
-    let peak = dhat::HeapStats::get().max_bytes as u64;
+    let peak = (ALLOCATOR.max_allocated() - before) as u64;
     stop.cancel();
     running.await.unwrap();
-    drop(profiler);
     (settled, peak)
 }
 
-#[tokio::test(start_paused = true)]
-async fn lists_made_anew_hold_little_more_than_what_is_kept_and_an_object_costs_what_the_docs_say() {
-    if !crate::alone() {
-        return;
-    }
+/// New lists hold little more than what is kept, and an object costs what the docs say.
+async fn check(streams_lists: bool) {
     let jobs = CRONJOBS * JOBS_OF_EACH;
     let (cronjobs_alone, _) = measure(0, true, 0).await;
-    let per_cronjob = cronjobs_alone / CRONJOBS as u64;
-    for streams_lists in [true, false] {
-        let (settled, peak) = measure(jobs, streams_lists, EXPIRIES).await;
-        let per_job = (settled - cronjobs_alone) / jobs as u64;
-        println!(
-            "{per_cronjob} B per CronJob, {per_job} B per Job; {settled} B at rest, {peak} B at most (streamed lists: {streams_lists})"
-        );
-        // docs/performance.md, Sizing, without what the allocator itself needs. A Job includes its history entry.
-        assert!((1_000..2_300).contains(&per_cronjob), "{per_cronjob} B per CronJob");
-        assert!((200..800).contains(&per_job), "{per_job} B per Job");
-        assert!(peak <= settled + settled * PEAK_PERCENT / 100, "{peak} B at most, {settled} B at rest");
+    let (settled, peak) = measure(jobs, streams_lists, EXPIRIES).await;
+    let (per_cronjob, per_job) = (cronjobs_alone / CRONJOBS as u64, (settled - cronjobs_alone) / jobs as u64);
+    println!("{per_cronjob} B per CronJob, {per_job} B per Job; {settled} B at rest, {peak} B at most");
+    // docs/performance.md, Sizing, without what the allocator itself needs. A Job includes its history entry.
+    assert!((1_000..2_300).contains(&per_cronjob), "{per_cronjob} B per CronJob");
+    assert!((200..800).contains(&per_job), "{per_job} B per Job");
+    assert!(peak <= settled + settled * PEAK_PERCENT / 100, "{peak} B at most, {settled} B at rest");
+}
+
+#[tokio::test(start_paused = true)]
+async fn streamed_lists_stay_within_the_documented_sizes() {
+    if crate::alone() {
+        check(true).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn paged_lists_stay_within_the_documented_sizes() {
+    if crate::alone() {
+        check(false).await;
     }
 }

@@ -6,10 +6,13 @@ mod actors;
 mod caches;
 mod schedule;
 
+use std::alloc::System;
 use std::process::Command;
 
+use cap::Cap;
+
 #[global_allocator]
-static ALLOCATOR: dhat::Alloc = dhat::Alloc;
+static ALLOCATOR: Cap<System> = Cap::new(System, usize::MAX);
 
 /// Whether this process runs only the current test. If not, runs the test in a process that does, and fails with it.
 fn alone() -> bool {

@@ -3,6 +3,8 @@
 use chrono::{DateTime, TimeDelta, Utc};
 use cronjob_controller::schedule::{Schedule, Zone, missed_since, next_start};
 
+use crate::ALLOCATOR;
+
 const TEXTS: [&str; 8] =
     ["* * * * *", "30 2 * * *", "0 12 13 * FRI", "0 0 29 2 *", "0 0 30 2 *", "0 12 * * 0", ", * * * *", "@every 90s"];
 /// A usual zone, one with irregular midnights, one with half hours.
@@ -13,12 +15,11 @@ fn next_and_what_builds_on_it_allocate_nothing() {
     if !crate::alone() {
         return;
     }
-    let _profiler = dhat::Profiler::builder().testing().build();
     let schedules = TEXTS.map(|text| Schedule::parse(text).unwrap());
     let zones = ZONES.map(|zone| Zone::load(zone, Zone::UTC).unwrap());
     let year_start: DateTime<Utc> = "2026-01-01T00:00:00Z".parse().unwrap();
 
-    let before = dhat::HeapStats::get().total_blocks;
+    let before = ALLOCATOR.total_allocated();
     let mut answers = 0u32;
     for schedule in &schedules {
         for zone in zones {
@@ -31,6 +32,6 @@ fn next_and_what_builds_on_it_allocate_nothing() {
             }
         }
     }
-    assert_eq!(dhat::HeapStats::get().total_blocks, before, "blocks allocated");
+    assert_eq!(ALLOCATOR.total_allocated(), before, "bytes allocated");
     assert!(answers > 10_000, "{answers}");
 }
