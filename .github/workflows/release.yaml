@@ -1,4 +1,4 @@
-# A pushed tag publishes a release. A manual run builds the same and publishes nothing. See docs/releasing.md.
+# A pushed tag publishes a release. A manual run builds the same and publishes nothing. See docs/development/releasing.md.
 name: release
 on:
   push:

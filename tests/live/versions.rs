@@ -1,5 +1,5 @@
 //! A smoke test that must pass on every supported Kubernetes release: the shipped manifests apply, and the binary runs
-//! CronJobs and Jobs with their permissions. `KUBEBUILDER_ASSETS` selects the API server (docs/versions.md).
+//! CronJobs and Jobs with their permissions. `KUBEBUILDER_ASSETS` selects the API server (CONTRIBUTING.md).
 
 use std::process::Command;
 
