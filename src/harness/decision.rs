@@ -218,5 +218,9 @@ fn stored(json: &Value, request: &Request) -> Option<Arc<CronJobObject>> {
 
 #[test]
 fn the_seeds_pass() {
-    super::replay("decision", run);
+    let seeds = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/fuzz/seeds/decision")).unwrap();
+    let mut seeds: Vec<_> = seeds.map(|seed| seed.unwrap().path()).collect();
+    assert!(seeds.len() >= 10);
+    seeds.retain(|seed| std::panic::catch_unwind(|| run(&std::fs::read(seed).unwrap())).is_err());
+    assert!(seeds.is_empty(), "{seeds:#?}");
 }

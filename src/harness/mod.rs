@@ -12,6 +12,18 @@ use crate::api::{history_patch, status_and_history_patch};
 use crate::model::ApiFailure;
 use crate::reconcile::{Request, Response};
 
+/// The fuzz target `annotations`.
+#[cfg(fuzzing)]
+pub fn annotations(input: &[u8]) {
+    crate::plan::fuzz_annotations(input);
+}
+
+/// The fuzz target `calendar`.
+#[cfg(fuzzing)]
+pub fn calendar(input: &[u8]) {
+    crate::plan::fuzz_calendar(input);
+}
+
 fn failure(code: u16, reason: &str) -> ApiFailure {
     ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
 }
@@ -32,14 +44,4 @@ fn patch(cronjob: &mut Value, request: &Request) {
         _ => return,
     };
     json_patch::merge(cronjob, &serde_json::from_slice(&body).unwrap_or_default());
-}
-
-/// Runs each seed of a fuzz target.
-#[cfg(test)]
-pub(crate) fn replay(target: &str, run: fn(&[u8])) {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds").join(target);
-    let mut seeds: Vec<_> = folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
-    assert!(seeds.len() >= 10, "few seeds of {target}");
-    seeds.retain(|seed| std::panic::catch_unwind(|| run(&std::fs::read(seed).unwrap())).is_err());
-    assert!(seeds.is_empty(), "{seeds:#?}");
 }

@@ -72,6 +72,7 @@ rules! {
     UnlikelyQuantity "unlikely-quantity" Warning "a quantity probably has the wrong unit",
     DstGap "dst-gap" Warning "a clock change skips a run",
     DstRepeat "dst-repeat" Warning "a clock change repeats a run",
+    DstPause "dst-pause" Warning "dst: once pauses a frequent schedule for the repeated hour",
     BothDayFields "both-day-fields" Warning "day of month and day of week are both set",
     UnevenStep "uneven-step" Warning "a step does not divide its field",
     ShortMonth "short-month" Warning "some months lack the day",

@@ -31,6 +31,10 @@ pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, agenda: &Agenda, o
             "change not-after, exclude, calendar or schedules, or delete the CronJob",
         );
     }
+    if agenda.times().pauses_in_repeated_hour() {
+        let message = "no run starts during the hour that repeats when the clocks go back";
+        check.report(Rule::DstPause, &annotation_field(&format!("{PREFIX}dst")), message, "write auto");
+    }
     if cronjob.policy().dst != Dst::Upstream || agenda.times().interval_s().is_some() {
         return;
     }

@@ -19,10 +19,12 @@ mod zones;
 
 use std::sync::Arc;
 
+use chrono::Days;
+
 pub(crate) use self::agenda::{Agenda, Budget, Rejection};
 pub(crate) use self::annotations::{MOST_REQUESTS, PREFIX, is_policy_key, is_request_key};
 pub(crate) use self::calendar::{CALENDAR_LABEL, Calendar};
-pub(crate) use self::exclusions::Exclusions;
+pub(crate) use self::exclusions::{ExcludedDays, Exclusions};
 use self::list::entries;
 pub(crate) use self::load::starts_per_minute;
 pub(crate) use self::moment::Moment;
@@ -36,6 +38,8 @@ pub(crate) use self::run::{RunId, needs_short_names};
 pub(crate) use self::times::{Expressions, Times};
 pub(crate) use self::zones::{InvalidSchedule, are_due_alike, fingerprint, load_zone, source, times_of};
 pub use self::zones::{can_run, effective_schedule};
+#[cfg(fuzzing)]
+pub(crate) use self::{annotations::fuzz::run as fuzz_annotations, calendar::fuzz::run as fuzz_calendar};
 use crate::model::{Cause, Cutoff, History, Policy, Reason, WallTime};
 use crate::schedule::Zone;
 
@@ -136,7 +140,19 @@ impl Plan {
     /// The problems that hold no run.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = Problem> {
         let calendar = self.calendar.iter().flat_map(|calendar| &calendar.warnings);
-        self.cronjob.policy().warnings.iter().chain(calendar).cloned()
+        let ending = self.calendar.as_ref().zip(self.timetable().ok());
+        let ending = ending.and_then(|(calendar, agenda)| calendar.ending(agenda.now(), agenda.zone()));
+        ending.into_iter().chain(self.cronjob.policy().warnings.iter().chain(calendar).cloned())
+    }
+
+    /// What `exclude` and the calendar take out of the 365 days from today on, if there is either.
+    pub(crate) fn excluded_days(&self) -> Option<ExcludedDays> {
+        let (agenda, own) = (self.timetable().ok()?, &self.cronjob.policy().exclude);
+        let calendar = self.calendar.as_ref().and_then(|calendar| calendar.exclusions.as_deref().ok());
+        let lists: Vec<_> = calendar.into_iter().chain((*own != Exclusions::default()).then_some(own)).collect();
+        let today = agenda.now().checked_add_signed(offset(agenda.zone(), agenda.now()))?.date_naive();
+        let last = today.checked_add_days(Days::new(364))?;
+        (!lists.is_empty()).then(|| Exclusions::days_within(&lists, today, last, agenda.zone()))
     }
 
     pub(crate) fn capacity(&self) -> Option<Capacity> {

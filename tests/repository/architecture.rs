@@ -138,6 +138,7 @@ const ROOMS: &[Room] = &[
         ],
         never: &[],
     },
+    Room { name: "harness", may_use: &["model", "schedule", "plan", "api", "reconcile"], never: &RUNTIMES },
     Room { name: "bin", may_use: &["cli"], never: &RUNTIMES },
 ];
 

@@ -11,11 +11,11 @@ use clap::{ArgGroup, Args, ValueEnum};
 
 use self::output::{Format, Outcome, Source};
 use super::connection::Connection;
-use super::next::{Moment, parse_moment};
 use super::{INVALID_INPUT, failed, on_runtime, terminal};
 use crate::clock::Clock;
 use crate::lint::{Input, Options, Report, Rule, Severity};
 use crate::manifest::Search;
+use crate::plan::Moment;
 use crate::schedule::Zone;
 
 const EXAMPLES: &str = "\
@@ -52,8 +52,8 @@ pub(super) struct LintArgs {
     /// Output format. github prints annotations for GitHub Actions.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Format,
-    /// Look ahead from this time: RFC 3339, or a date for midnight in --default-time-zone. Default: now.
-    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    /// Look ahead from this time: 2026-03-07 or 2026-03-07T18:00 in --default-time-zone, or RFC 3339. Default: now.
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
     from: Option<Moment>,
     /// The controller's time zone, for CronJobs without spec.timeZone.
     #[arg(short = 'z', long, alias = "time-zone", value_name = "ZONE", default_value = "UTC")]

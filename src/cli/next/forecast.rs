@@ -42,10 +42,20 @@ pub(super) struct Forecast {
     pub(super) suspended: bool,
     /// Whether nothing starts within the five years that the controllers look ahead.
     pub(super) never: bool,
+    /// Only with `exclude` or a calendar.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) excluded_days: Option<ExcludedDays>,
     /// The starts, in order.
     pub(super) starts: Vec<Start>,
     /// What the user should know.
     pub(super) notes: Vec<String>,
+}
+
+/// Of the next 365 days.
+#[derive(Debug, Serialize)]
+pub(super) struct ExcludedDays {
+    pub(super) whole: u32,
+    pub(super) partly: u32,
 }
 
 /// One start.
@@ -115,6 +125,7 @@ impl Forecast {
             description: description(agenda.times(), zone, from),
             suspended: cronjob.spec.suspend,
             never: starts.is_empty(),
+            excluded_days: plan.excluded_days().map(|days| ExcludedDays { whole: days.whole, partly: days.partly }),
             starts,
             notes: blocked(plan, agenda, from)
                 .into_iter()

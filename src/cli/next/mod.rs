@@ -7,19 +7,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, TimeDelta, Utc};
 use clap::{ArgGroup, Args, ValueEnum};
 
 use super::terminal;
 use crate::clock::Clock;
 use crate::manifest::Manifests;
 use crate::model::WallTime;
-use crate::plan::{Plan, load_zone};
+use crate::plan::{Moment, Plan, load_zone};
 use crate::schedule::Zone;
 use forecast::Forecast;
-
-/// Years that `--from` may lie in.
-const YEARS: std::ops::RangeInclusive<i32> = 1..=9998;
 
 /// Arguments of `next`.
 #[derive(Debug, Args)]
@@ -57,9 +53,9 @@ pub struct NextArgs {
     #[arg(short = 'R', long, conflicts_with = "schedule")]
     recursive: bool,
 
-    /// List times after this one: RFC 3339 ("2026-03-07T18:00:00-05:00"), or a date for midnight in --time-zone.
+    /// List times after this one: 2026-03-07 or 2026-03-07T18:00 in --time-zone, or 2026-03-07T18:00:00-05:00.
     /// Default: now.
-    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
     from: Option<Moment>,
 
     /// Number of scheduled times to list.
@@ -82,24 +78,6 @@ enum Form {
     Yaml,
 }
 
-/// Value of `--from`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
-    /// An instant.
-    Instant(WallTime),
-    /// A date's midnight.
-    Midnight(NaiveDate),
-}
-
-impl Moment {
-    pub(super) fn resolve(self, zone: Zone) -> WallTime {
-        match self {
-            Self::Instant(instant) => instant,
-            Self::Midnight(date) => beginning(date, zone),
-        }
-    }
-}
-
 impl NextArgs {
     /// What `--from` says.
     fn after(&self) -> Option<WallTime> {
@@ -107,18 +85,6 @@ impl NextArgs {
         let zone = self.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok());
         Some(self.from?.resolve(zone.unwrap_or(Zone::UTC)))
     }
-}
-
-/// The first instant of a date: its midnight, the first of two, or what the clocks show in its place.
-fn beginning(date: NaiveDate, zone: Zone) -> WallTime {
-    let midnight = date.and_time(NaiveTime::MIN).and_utc();
-    let with_offset_at = |at: WallTime| midnight - TimeDelta::seconds(zone.offset_s(at).into());
-    // The clocks change once at most between the two, so one of their offsets holds when the date begins.
-    let (day_before, day_after) = (midnight - TimeDelta::days(1), midnight + TimeDelta::days(1));
-    let (old, new) = (with_offset_at(day_before), with_offset_at(day_after));
-    let earlier = old.min(new);
-    // Where the other one holds then, the date before has not ended yet.
-    if with_offset_at(earlier) <= earlier { earlier } else { old.max(new) }
 }
 
 /// Prints the forecasts to standard output and what is not valid to standard error.
@@ -201,16 +167,6 @@ fn report_on_files(args: &NextArgs, from: WallTime) -> Result<Report, String> {
         }
     }
     Ok(Report { forecasts, errors, warnings: warnings.iter().map(ToString::to_string).collect() })
-}
-
-pub(super) fn parse_moment(text: &str) -> Result<Moment, String> {
-    // Far from the edges of what a time can be, so that no sum overflows.
-    let instant = DateTime::parse_from_rfc3339(text).map(|instant| instant.with_timezone(&Utc)).ok();
-    let instant = instant.filter(|instant| YEARS.contains(&instant.year())).map(Moment::Instant);
-    let date = || text.parse().ok().filter(|date: &NaiveDate| YEARS.contains(&date.year())).map(Moment::Midnight);
-    instant.or_else(date).ok_or_else(|| {
-        format!("{text:?} is neither a time such as 2026-03-07T18:00:00-05:00 nor a date such as 2026-03-07")
-    })
 }
 
 #[cfg(test)]

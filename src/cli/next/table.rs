@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use chrono::{SecondsFormat, TimeDelta};
 
-use super::forecast::{Forecast, Start};
+use super::forecast::{ExcludedDays, Forecast, Start};
 use crate::escape;
 use crate::model::WallTime;
 
@@ -20,6 +20,10 @@ fn one(forecast: &Forecast, from: WallTime) -> String {
     }
     line(&mut out, "Schedule", &format!("{} in {}", forecast.schedule, forecast.time_zone));
     line(&mut out, "Meaning", &forecast.description);
+    if let Some(ExcludedDays { whole, partly }) = forecast.excluded_days {
+        let partly = if partly > 0 { format!(", and parts of {partly}") } else { String::new() };
+        line(&mut out, "Excluded", &format!("{whole} of the next 365 days{partly}"));
+    }
     if forecast.suspended {
         line(&mut out, "Suspended", "nothing starts until spec.suspend is false");
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cli::{Args as CommandLine, Command};
+use chrono::{NaiveDate, TimeDelta};
 use clap::Parser;
 use serde_json::Value;
 
@@ -238,6 +239,7 @@ fn times_to_ask_from_are_instants_or_dates() {
     };
     assert_eq!(first(&["--from", "2026-03-07"]), "2026-03-07T00:01:00Z");
     assert_eq!(first(&["--from", "2026-03-07T18:00:00-05:00"]), "2026-03-07T23:01:00Z");
+    assert_eq!(first(&["--from", "2026-03-07T18:00", "-z", "America/New_York"]), "2026-03-07T23:01:00Z");
     // Also where the clocks change that day.
     for (zone, date, expected) in [
         ("Asia/Shanghai", "2026-03-07", "2026-03-06T16:01:00Z"),
@@ -246,8 +248,8 @@ fn times_to_ask_from_are_instants_or_dates() {
     ] {
         assert_eq!(first(&["--from", date, "-z", zone]), expected, "{zone}");
     }
-    assert!(parse_moment("tomorrow").is_err());
-    assert!(parse_moment("+262142-12-31").is_err());
+    assert!(Moment::parse("tomorrow").is_err());
+    assert!(Moment::parse("+262142-12-31").is_err());
     let (_, complaints) = ask(&["-s", "* * * * *", "-z", "America/New_York", "--from", "9998-12-31", "-n", "1000"]);
     assert_eq!(complaints, [""; 0]);
 }

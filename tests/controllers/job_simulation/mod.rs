@@ -11,7 +11,7 @@ mod people;
 
 use std::time::Duration;
 
-use cronjob_controller::controllers::{Options, REGISTRY, Serves};
+use cronjob_controller::controllers::{Options, REGISTRY, RunOptions, Serves};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;

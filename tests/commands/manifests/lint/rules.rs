@@ -51,6 +51,9 @@ fn clock_changes_count_only_if_they_affect_a_run() {
     let berlin = |schedule| zoned("Europe/Berlin", schedule);
     expect(&[
         (berlin("0 2 * * *"), "dst-gap dst-repeat", "02:00 is skipped in Europe/Berlin (2026-03-29"),
+        (annotated(&berlin("*/5 * * * *"), "@/dst: once"), "dst-pause", "write auto"),
+        (annotated(&berlin("*/5 * * * *"), "@/dst: auto"), "", ""),
+        (annotated(&berlin("0 2 * * *"), "@/dst: auto"), "", ""),
         (zoned("America/New_York", "30 1 * * *"), "dst-repeat", "01:30 starts twice in America/New_York (2026-11-01"),
         (zoned("America/Santiago", "@daily"), "dst-gap", "00:00"),
         (zoned("Australia/Lord_Howe", "15 2 * * *"), "dst-gap", "02:00 to 02:30"),
