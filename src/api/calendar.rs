@@ -50,11 +50,11 @@ mod tests {
         let decode = |bytes: &[u8]| {
             let json =
                 serde_json::json!({"metadata": {"name": "a"}, "binaryData": {"b": BASE64_STANDARD.encode(bytes)}});
-            decode_calendar(&json.to_string()).unwrap().exclusions
+            decode_calendar(&json.to_string()).unwrap()
         };
         for bytes in [utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes), b"12-25 # No\xebl".to_vec()] {
-            assert_eq!(*decode(&bytes).unwrap(), Exclusions::parse("12-25").unwrap().0);
+            assert_eq!(*decode(&bytes).exclusions.unwrap(), Exclusions::parse("12-25").unwrap().0);
         }
-        assert_eq!(decode(b"PK\x03\x04\xff").unwrap_err().calendar_path(), Some("binaryData.b"));
+        assert_eq!(decode(b"PK\x03\x04\xff").exclusions.unwrap_err().calendar_path(), Some("binaryData.b"));
     }
 }
