@@ -99,6 +99,7 @@ fn each_problem_has_its_kind_and_a_fix() {
         ("dst", "true", ProblemKind::Invalid, "write auto"),
         ("missed-runs-limit", "5", ProblemKind::Ineffective, "set that"),
         ("schedules", "0 0 MON * *", ProblemKind::Doubtful, "write 1-31"),
+        ("schedules", "0 0 L * +1", ProblemKind::Doubtful, "+MON"),
         ("run.a b", "now", ProblemKind::Ignored, "write an id"),
         ("run.a", "now {\"A\":1}", ProblemKind::Ignored, "{\"NAME\":\"value\"}"),
         ("run.a", "01/02/2027..2027-03-01", ProblemKind::Ignored, "the year first"),

@@ -56,7 +56,16 @@ pub(super) fn parse(text: &str) -> Result<(Pattern, Option<Mistake>), Mistake> {
     if pattern.never_matches() {
         return Err(invalid("it matches no date", "choose a day that the month has, in a year from 1970 to 2199"));
     }
-    Ok((pattern, warning))
+    Ok((pattern, warning.or_else(|| signed_weekday(words[WEEKDAY]))))
+}
+
+/// Other dialects read `+1` like `+MON`.
+fn signed_weekday(word: &str) -> Option<Mistake> {
+    (word.starts_with('+') && without_plus(word).is_none()).then(|| {
+        let message =
+            format!("the + in {} is the sign of a number, as in spec.schedule, and has no effect", quoted(word));
+        Mistake::new(message, "remove it, or write a name such as +MON to require both day fields")
+    })
 }
 
 /// The error is the index of a field and its invalid item.
@@ -101,8 +110,8 @@ fn repaired(index: usize, word: &str) -> String {
         _ => ("", &*numbers),
     };
     let item = |item: &str| match index {
-        DAY if item.ends_with('W') => format!("{}W", item.trim_end_matches('W')),
-        WEEKDAY if item.ends_with('L') => match item.split('#').next().unwrap_or(item).trim_end_matches('L') {
+        DAY => item.split_inclusive('W').next().unwrap_or(item).to_owned(),
+        WEEKDAY if item.ends_with('L') => match item.split(['#', 'L']).next().unwrap_or(item) {
             "" => String::new(),
             days => format!("{days}L"),
         },
