@@ -35,7 +35,7 @@ enum Plugin {
         alias = "completion",
         after_help = "\
 For `kubectl cron`, kubectl's own completion needs only a link on the PATH:
-  ln -s \"$(command -v kubectl-cron)\" ~/.cargo/bin/kubectl_complete-cron"
+  ln -s \"$(command -v kubectl-cron)\" ~/.local/bin/kubectl_complete-cron"
     )]
     Completions {
         /// Shell to generate completions for.

@@ -1,4 +1,4 @@
-//! Positions and limits. `tests/manifests` compares the values with kubectl's and runs the commands.
+//! Positions and limits. `tests/commands/manifests` compares the values with kubectl's and runs the commands.
 
 use super::*;
 

@@ -7,6 +7,7 @@ mod deployment;
 mod kubectl;
 mod load;
 mod manifests;
+mod plugin;
 mod process;
 
 // The benchmark includes `tests/support`. A second copy would hand out the same ports.

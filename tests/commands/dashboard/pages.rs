@@ -63,7 +63,7 @@ async fn the_page_of_a_cronjob_explains_its_runs_until_it_is_deleted() {
     let next = (cluster.due + TimeDelta::days(5)).format("%FT%TZ").to_string();
     assert_shows(
         &page,
-        &["Failing", "BackoffLimitExceeded", "<code>kubectl cron logs backup", " --kubeconfig=", &next],
+        &["Failing", "BackoffLimitExceeded", "/cronjob-controller logs backup", " --kubeconfig=", &next],
     );
     assert_eq!(between(&page, "<rect width=\"", "\""), ["25.0%", "100.0%"]);
     assert!(!page.contains("tag inferred"));

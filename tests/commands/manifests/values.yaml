@@ -21,6 +21,24 @@ spec:
   ]
   unindentedQuote: "a
   b"
+  closeComments: [a,#c
+    "b"#c
+    ]#c
+  closeBlockComment: |-#c
+    [a]#b
+  dashes: [-, a -, {a: -}, -]
+  apostrophes: "it\'s \\' \"a\" \'"
+  tabs: {
+	a: [
+		"b",
+	],
+  }
+  anchoredKey: &key k
+  aliasKey:
+    *key: a
+  lateBlockHeader:
+  |
+    a
   folded: >
     a
     b

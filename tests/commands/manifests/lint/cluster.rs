@@ -1,6 +1,6 @@
 //! `lint` with a real API server.
 
-use super::{CALENDAR, VOLCANO, annotated, columns, invalid, report, scheduled, with_metadata, with_spec};
+use super::{CALENDAR, VOLCANO, annotated, columns, invalid, pods, report, scheduled, with_metadata, with_spec};
 use crate::manifests::{CRONJOB, check};
 use crate::support::controlplane::{ControlPlane, Options};
 
@@ -21,8 +21,12 @@ async fn a_cluster_is_checked_with_the_users_permissions_and_rejects_what_lint_r
 
     kubectl("create -f config/crd");
     kubectl("wait --for=condition=Established -f config/crd");
-    for (manifest, ..) in invalid() {
+    for (manifest, ..) in invalid().into_iter().chain(pods::invalid()) {
         assert!(!apply(&manifest), "{manifest}");
+    }
+    for (manifest, ..) in pods::accepted() {
+        std::fs::write(plane.path("accepted.yaml"), manifest).unwrap();
+        plane.kubectl_ok(&["create", "--dry-run=server", "-f", plane.path("accepted.yaml").to_str().unwrap()]);
     }
     let objects = [
         with_metadata(CRONJOB, "labels: {team: a}").replace("export", "clean"),
@@ -49,4 +53,5 @@ async fn a_cluster_is_checked_with_the_users_permissions_and_rejects_what_lint_r
     kubectl("create role lister --verb=list --resource=cronjobs.batch");
     kubectl("create rolebinding lister --role=lister --user=ada");
     lint("-n default --as ada", 2, &["forbidden", "cannot read ConfigMap", "[uneven-step]", "incomplete"]);
+    check("adopt export --force --dry-run --api kubernetes --as ada --kubeconfig config", &files, 0, &["adopted"]);
 }

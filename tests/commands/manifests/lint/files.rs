@@ -110,3 +110,19 @@ fn a_wrong_type_is_an_error_at_every_level() {
         check("lint a", &[("a", &cronjob.to_string())], 1, &["a:1: error", "Checked 1 CronJob"]);
     }
 }
+
+#[test]
+fn unrelated_objects_do_not_fill_the_memory() {
+    let data: String = (0..100).map(|index| format!("k{index}: v, ")).collect();
+    let other = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{{data}}}}}\n");
+    let (documents, items) = (format!("---\n{other}").repeat(3000), format!("- {other}").repeat(3000));
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    write!(file, "{CRONJOB}{documents}---\napiVersion: v1\nkind: List\nitems:\n{items}").unwrap();
+    // Either half takes about 70 MB if it is kept.
+    for command in ["lint", "next"] {
+        let mut shell = std::process::Command::new("/bin/sh");
+        shell.args(["-c", "ulimit -c 0; ulimit -d 40000; exec \"$@\"", "-"]).arg(binary().get_program());
+        let output = shell.args([command, "-f"]).arg(file.path()).output().unwrap();
+        assert!(output.status.success(), "{command}: {}", text(&output.stderr));
+    }
+}

@@ -4,6 +4,7 @@ mod cluster;
 mod command;
 mod crowding;
 mod files;
+mod pods;
 mod rules;
 
 use serde_json::Value;

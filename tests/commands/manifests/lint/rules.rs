@@ -125,5 +125,12 @@ fn calendars_are_checked_and_applied() {
         (beside(&CALENDAR.replace("12-25", "25-12")), "invalid-calendar", "invalid-calendar data.days.txt "),
         (beside(&CALENDAR.replace("12-25", "1225")), "invalid-calendar", "quotes"),
         (beside(&CALENDAR.replace("12-25", "Mon..Sun")), "no-future-runs", ""),
+        (beside(&CALENDAR.replace("12-25", "2026-12-25")), "", ""),
+        (beside(&format!("{CALENDAR}  empty.ics: ''\n")), "incomplete-calendar", "data.empty.ics"),
+        (
+            format!("{}---\n{}", beside(&CALENDAR.replace("12-25", "2025-12-25")), beside("")),
+            "calendar-ends",
+            "2025-12-25",
+        ),
     ]);
 }
