@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::node::node::Node;
+use crate::node::client::Node;
 use crate::node::workload::{DEADLINE, LEAP_DAY, MANAGED, cronjob, history, mark_adopted};
 
 fn task_with(field: &str, value: Value) -> Value {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::node::node::{Node, name, string};
+use crate::node::client::{Node, name, string};
 use crate::node::replica;
 
 pub(crate) const NAMESPACE: &str = "cronjob-controller-system";

@@ -9,8 +9,8 @@ use chrono::Timelike;
 use cronjob_controller::clock::Clock;
 use serde_json::{Value, json};
 
+use crate::node::client::{Node, has_condition, name};
 use crate::node::installation::{self, JOB_CONTROLLER};
-use crate::node::node::{Node, has_condition, name};
 use crate::node::replica;
 use crate::node::workload::{LEAP_DAY, MANAGED, cronjob, history, pod_spec};
 

@@ -4,8 +4,8 @@ use chrono::{DurationRound, FixedOffset, TimeDelta};
 use cronjob_controller::clock::Clock;
 use serde_json::{Value, json};
 
+use crate::node::client::{Node, name, string};
 use crate::node::installation::{NAME, NAMESPACE};
-use crate::node::node::{Node, name, string};
 use crate::node::replica;
 use crate::node::workload::{cronjob, mark_adopted};
 

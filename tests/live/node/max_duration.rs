@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::node::node::{Node, name};
+use crate::node::client::{Node, name};
 use crate::node::workload::{cronjob, history, pod_spec};
 
 pub(crate) fn forbid_waits_for_the_pod_of_a_timed_out_run(node: &Node) {

@@ -3,18 +3,18 @@
 //! `.ci/run controlplane node` starts the node and runs this test. The cases share one installation, because a second
 //! would compete for the same CronJobs. `CRONJOB_NODE_CASES=NAME,NAME` selects some of them.
 
+mod client;
 mod helm_ownership;
 mod installation;
 mod lifecycle;
 mod manifest;
 mod max_duration;
-mod node;
 mod replica;
 mod workload;
 
 use std::thread;
 
-use crate::node::node::Node;
+use crate::node::client::Node;
 
 type Case = fn(&Node);
 

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
+use crate::node::client::{Node, has_condition, name, string};
 use crate::node::installation::{NAME, NAMESPACE};
-use crate::node::node::{Node, has_condition, name, string};
 
 /// The user and group of deploy/Dockerfile.
 pub(crate) const IMAGE_USER: u32 = 65532;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::node::node::Node;
+use crate::node::client::Node;
 
 pub(crate) const MANAGED: &str = "cronjob-controller.dev/managed";
 pub(crate) const DEADLINE: &str = "cronjob-controller.dev/starting-deadline-seconds";
