@@ -46,6 +46,7 @@ const DEFAULT_MISSED_RUNS: u32 = 100;
 
 impl RunPolicy {
     /// `None` if `cronjob` has no policy annotation.
+    #[cfg(any(test, fuzzing))]
     pub(crate) fn parse<'a>(cronjob: &CronJob, annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Self> {
         Self::parse_trusted(cronjob, annotations, |_| true)
     }
