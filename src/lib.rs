@@ -1,6 +1,6 @@
 //! `cronjob-controller`: a drop-in replacement for the controllers that start scheduled work in Kubernetes clusters.
 //!
-//! `docs/ARCHITECTURE.md` says what each room is for; imports run only downwards in the order of its table (`tests/architecture.rs`).
+//! `docs/ARCHITECTURE.md` says what each room is for; imports run only downwards in the order of its table (`tests/repository/architecture.rs`).
 //!
 //! *The peers* are the controllers that this program replaces: kube-controller-manager's for CronJobs, Jobs and expired Jobs, and
 //! Volcano's for CronJobs. Never other replicas.

@@ -1,4 +1,4 @@
-//! What each fuzz target does with its input. `tests/corpus.rs` includes this file too and replays the seeds with it, so the
+//! What each fuzz target does with its input. `tests/components/corpus.rs` includes this file too and replays the seeds with it, so the
 //! same code is fuzzed and tested. A body panics where a promise is broken.
 
 pub mod config;

@@ -4,7 +4,7 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use crate::model::{Adoption, DEADLINE_ANNOTATION, MANAGED_LABEL};
-use crate::plan::is_policy_key;
+use crate::plan::{RunPolicy, is_policy_key};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Marks {
@@ -53,10 +53,8 @@ impl Marks {
         if self.spec_deadline_s.is_some() && !self.is_parked() {
             return Ok(self.spec_deadline_s);
         }
-        let parse = |text: &str| {
-            let seconds = text.trim().parse().ok().filter(|seconds| *seconds >= 0);
-            seconds.with_context(|| format!("annotation {DEADLINE_ANNOTATION}: {text:?} is not a number of seconds"))
-        };
+        let parse =
+            |text| RunPolicy::parse_deadline_s(text).with_context(|| format!("annotation {DEADLINE_ANNOTATION}"));
         self.annotated_deadline.as_deref().map(parse).transpose()
     }
 

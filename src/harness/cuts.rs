@@ -72,19 +72,28 @@ struct World {
     memory: Memory,
     cache: Cache,
     failover: Option<Failover>,
+    /// The second of each minute at which it reconciles.
+    second: i64,
     fates: std::vec::IntoIter<Fate>,
 }
 
 impl World {
     fn new(flavor: Flavor, cronjob: Value, fates: Vec<Fate>) -> Self {
         let server = Server::new(flavor, cronjob);
-        Self { cache: server.cache(), server, memory: Memory::default(), failover: None, fates: fates.into_iter() }
+        Self {
+            cache: server.cache(),
+            server,
+            memory: Memory::default(),
+            failover: None,
+            second: 30,
+            fates: fates.into_iter(),
+        }
     }
 
-    /// Reconciles half a minute after `minute`, and returns the number of requests. A crash leaves an empty memory and
+    /// Reconciles in `minute`, and returns the number of requests. A crash leaves an empty memory and
     /// synced caches.
     fn reconcile(&mut self, minute: i64) -> usize {
-        let (now, cronjob) = (at(minute) + TimeDelta::seconds(30), self.cache.cronjob.clone());
+        let (now, cronjob) = (at(minute) + TimeDelta::seconds(self.second), self.cache.cronjob.clone());
         let beside_built_in = cronjob.adoption == Adoption::Marked;
         let is_protected = Protection::is_needed(&cronjob, Duration::from_secs(3600), beside_built_in);
         let context = Context {
@@ -140,7 +149,8 @@ impl World {
 
     /// Without further faults, the newest scheduled run and each requested run start.
     fn heal(&mut self, minute: i64, requested: usize) {
-        self.fates = Vec::new().into_iter();
+        // A failed write of the history is retried after a few seconds.
+        (self.fates, self.second) = (Vec::new().into_iter(), 40);
         self.settle(minute);
         let cronjob = self.server.cronjob.clone();
         if cronjob.spec.policy != Policy::Forbid && cronjob.policy().max_active.is_none() {

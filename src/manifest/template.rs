@@ -5,7 +5,11 @@ const OPENERS: [&str; 7] = ["{{", "{%", "<%", "${", "%{", "$(", "#{"];
 
 /// Whether a value has an expression such as `${NAME}` or `$NAME`, or is a token such as `<name>` or `__NAME__`.
 pub(crate) fn has_placeholder(text: &str) -> bool {
-    let is_token = |(open, close)| text.strip_prefix(open).is_some_and(|rest: &str| rest.ends_with(close));
+    let is_token = |(open, close)| {
+        text.strip_prefix(open)
+            .and_then(|rest: &str| rest.strip_suffix(close))
+            .is_some_and(|name| !name.contains(['<', '\n']))
+    };
     OPENERS.iter().any(|opener| text.contains(opener))
         || text.split('$').skip(1).any(|rest| rest.starts_with(char::is_alphabetic))
         || [("<", ">"), ("__", "__"), ("%", "%")].into_iter().any(is_token) && text != "<no value>"

@@ -1,5 +1,5 @@
 //! Nothing lost, nothing twice: the production controllers in a simulated world that is out to make them fail, judged by an
-//! oracle that shares no code with their decisions. docs/simulation.md says how to read and repeat a run.
+//! oracle that shares no code with their decisions. docs/development/simulation.md says how to read and repeat a run.
 //!
 //! `SIM_SEEDS=A..B SIM_HOURS=H cargo test --release --test simulation -- --nocapture` chooses seeds and length.
 

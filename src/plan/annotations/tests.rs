@@ -13,10 +13,6 @@ fn policy(key: &str, value: &str) -> RunPolicy {
     parse(&[(key, value)])
 }
 
-fn at(text: &str) -> WallTime {
-    format!("{text}:00Z").parse().unwrap()
-}
-
 #[test]
 fn an_invalid_value_is_an_error_that_names_the_annotation() {
     let long = "Sat;".repeat(2000);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::event::Event;
-use super::omission::Omissions;
+use super::omission::{Omission, Omissions};
 use crate::plan::{Mistake, list, quoted};
 use crate::schedule::Zone;
 
@@ -68,11 +68,15 @@ pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, 
         None => [line, ""],
     });
     for line in joined.filter_map(Property::parse) {
-        let is_in_event = matches!(open[..], [_, name] if name.eq_ignore_ascii_case("VEVENT"));
+        let is_in_event = matches!(open[..], [.., calendar, event]
+            if calendar.eq_ignore_ascii_case("VCALENDAR") && event.eq_ignore_ascii_case("VEVENT"));
         if line.is("BEGIN") {
-            let is_event = line.value.eq_ignore_ascii_case("VEVENT");
-            if (is_event && open.len() != 1) || open.is_empty() != line.value.eq_ignore_ascii_case("VCALENDAR") {
+            if open.is_empty() && !line.value.eq_ignore_ascii_case("VCALENDAR") {
                 return Err(broken(format!("is malformed: {} begins in the wrong place", quoted(line.value))));
+            }
+            let parent = open.last().filter(|parent| !parent.eq_ignore_ascii_case("VCALENDAR"));
+            if let Some(parent) = parent.filter(|_| line.value.eq_ignore_ascii_case("VEVENT")) {
+                omissions.add(Omission::Nested, || format!("inside {}", quoted(parent)));
             }
             open.push(line.value);
         } else if line.is("END") {

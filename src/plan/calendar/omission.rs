@@ -9,6 +9,7 @@ use crate::plan::Mistake;
 pub(super) enum Omission {
     NoStart,
     PartOfDay,
+    Nested,
     End,
     Rule,
     Budget,
@@ -42,6 +43,7 @@ impl Omission {
                 "is left out because it does not last whole days",
                 "make it an all-day event, or remove it and list a period such as 2026-12-24T18:00..2026-12-25T06:00",
             ),
+            Self::Nested => ("is left out because it is part of another component", "move it out of that component"),
             Self::End => (
                 "counts for one day because its DTEND or DURATION is not valid",
                 "set DTEND to the day after its last day",

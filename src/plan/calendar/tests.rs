@@ -194,3 +194,15 @@ fn a_calendar_warns_before_and_after_its_last_day() {
         assert_eq!(message.as_deref(), expected, "{text} on {today}");
     }
 }
+
+#[test]
+fn an_event_inside_another_component_is_left_out_and_holds_no_run() {
+    let text = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20270101\nBEGIN:VEVENT\nDTSTART:20270102\nEND:VEVENT\n\
+                END:VEVENT\nEND:VCALENDAR";
+    let calendar = Calendar::parse(ObjectKey::new("ns", "days"), [("a.ics", text)].into_iter());
+    let is_excluded = |day: &str| {
+        let at = format!("{day}T12:00:00Z").parse().unwrap();
+        calendar.exclusions.as_ref().unwrap().excluded_until(at, Zone::UTC).is_some()
+    };
+    assert_eq!((is_excluded("2027-01-01"), is_excluded("2027-01-02"), calendar.warnings.len()), (true, false, 1));
+}

@@ -1,5 +1,5 @@
 //! Every Pod counted once: the production Job controller in a simulated world that is out to make it fail, judged by an oracle that shares
-//! no code with its decisions. docs/simulation.md says how to read and repeat a run.
+//! no code with its decisions. docs/development/simulation.md says how to read and repeat a run.
 //!
 //! `SIM_SEEDS=A..B SIM_HOURS=H cargo test --release --test controllers job_simulation -- --nocapture` chooses seeds and length.
 

@@ -91,7 +91,7 @@ pub(crate) struct Setting {
 /// Something that must not be.
 #[derive(Clone, Debug)]
 pub(crate) struct Violation {
-    /// Its number in docs/simulation.md.
+    /// Its number in docs/development/simulation.md.
     pub(crate) invariant: u8,
     pub(crate) at: Ms,
     /// Namespace and name, or what else it is about.

@@ -79,7 +79,7 @@ impl Table {
         self.violations.values().sum()
     }
 
-    /// The sums of a slice of seeds on one line, for adding up over slices. docs/simulation.md names the fields.
+    /// The sums of a slice of seeds on one line, for adding up over slices. docs/development/simulation.md names the fields.
     pub(crate) fn slice(&self, seeds: &str, hours: u64, commit: &str, failed: &[u64]) -> String {
         let Self { runs, hits, most_due, sum, counts: [(due, _), (done, _), (left, _)], .. } = self;
         let (injected, found) = (self.injected(), self.found());

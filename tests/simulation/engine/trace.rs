@@ -1,4 +1,4 @@
-//! A history as text, one line for each thing; docs/simulation.md has the legend.
+//! A history as text, one line for each thing; docs/development/simulation.md has the legend.
 
 use std::fmt::Write;
 
