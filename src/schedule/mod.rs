@@ -41,21 +41,28 @@ pub use quote::quote;
 pub use zone::{TZDB_VERSION, Zone};
 
 /// A compiled schedule.
-#[derive(Clone, Copy, Debug, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub struct Schedule {
-    timing: Timing,
+    compiled: Compiled,
     /// `None`: the caller's local zone.
     zone: Option<Zone>,
-    /// See [`is_frequent`]. Only `dst: auto` reads it.
-    is_frequent: bool,
+}
+
+/// A [`Timing`] with the result of [`is_frequent`], which takes no space beside the tag. Each actor holds a schedule.
+#[derive(Clone, Copy, Debug)]
+enum Compiled {
+    Every { delay_s: i64 },
+    Fields { fields: Fields, is_frequent: bool },
 }
 
 /// Spellings that upstream compiles alike, such as `*/30` and `0,30`, are equal.
 impl PartialEq for Schedule {
     fn eq(&self, other: &Self) -> bool {
-        (self.timing, self.zone) == (other.timing, other.zone)
+        (self.timing(), self.zone) == (other.timing(), other.zone)
     }
 }
+
+impl Eq for Schedule {}
 
 /// When a schedule fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +81,7 @@ impl Schedule {
     /// as the same only if they always were and will be.
     pub fn is_due_like(&self, other: &Self, local: Zone) -> bool {
         let zone = |schedule: &Self| schedule.zone.unwrap_or(local);
-        match (&self.timing, &other.timing) {
+        match (&self.timing(), &other.timing()) {
             (Timing::Fields(one), Timing::Fields(another)) => {
                 one.match_like(another) && zone(self).has_offsets_of(zone(other))
             }
@@ -98,9 +105,9 @@ impl Schedule {
 
     /// As [`Schedule::next`], in UTC seconds.
     fn next_s(&self, from: i64, local: Zone) -> Option<i64> {
-        match &self.timing {
-            Timing::Every { delay_s } => from.checked_add(*delay_s),
-            Timing::Fields(fields) => fields.next_s(self.zone_or(local).table(), from),
+        match &self.compiled {
+            Compiled::Every { delay_s } => from.checked_add(*delay_s),
+            Compiled::Fields { fields, .. } => fields.next_s(self.zone_or(local).table(), from),
         }
     }
 
@@ -111,7 +118,10 @@ impl Schedule {
 
     /// When it fires.
     pub fn timing(&self) -> Timing {
-        self.timing
+        match self.compiled {
+            Compiled::Every { delay_s } => Timing::Every { delay_s },
+            Compiled::Fields { fields, .. } => Timing::Fields(fields),
+        }
     }
 
     fn zone_or(&self, local: Zone) -> Zone {

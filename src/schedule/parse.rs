@@ -3,7 +3,7 @@
 use super::duration::parse_duration_ns;
 use super::error::ParseError;
 use super::field::{DAY_OF_MONTH, DAY_OF_WEEK, HOUR, MINUTE, MONTH, is_frequent, parse_field};
-use super::{Fields, Schedule, Timing, Zone};
+use super::{Compiled, Fields, Schedule, Zone};
 
 const NS_PER_S: i64 = 1_000_000_000;
 
@@ -13,8 +13,8 @@ pub(super) fn parse(text: &str) -> Result<Schedule, ParseError> {
     }
     let (zone, rest) = split_zone(text)?;
     let rest = descriptor_fields(rest).unwrap_or(rest);
-    let (timing, is_frequent) = if rest.starts_with('@') { (every(rest)?, true) } else { fields(rest)? };
-    Ok(Schedule { timing, zone, is_frequent })
+    let compiled = if rest.starts_with('@') { every(rest)? } else { fields(rest)? };
+    Ok(Schedule { compiled, zone })
 }
 
 /// Takes a `TZ=` or `CRON_TZ=` prefix off, up to the first blank; only then is what follows trimmed.
@@ -40,15 +40,15 @@ pub(crate) fn descriptor_fields(text: &str) -> Option<&'static str> {
 }
 
 /// `@every DURATION`: at least a second, whole seconds.
-fn every(text: &str) -> Result<Timing, ParseError> {
+fn every(text: &str) -> Result<Compiled, ParseError> {
     let Some(duration) = text.strip_prefix("@every ") else {
         return Err(ParseError::UnknownDescriptor(text.to_owned()));
     };
     let ns = parse_duration_ns(duration).map_err(|cause| ParseError::BadDuration { text: text.to_owned(), cause })?;
-    Ok(Timing::Every { delay_s: (ns / NS_PER_S).max(1) })
+    Ok(Compiled::Every { delay_s: (ns / NS_PER_S).max(1) })
 }
 
-fn fields(text: &str) -> Result<(Timing, bool), ParseError> {
+fn fields(text: &str) -> Result<Compiled, ParseError> {
     let mut words = text.split_whitespace();
     let mut next = || words.next().unwrap_or_default();
     let [minute, hour, day_of_month, month, day_of_week] = [next(), next(), next(), next(), next()];
@@ -62,12 +62,13 @@ fn fields(text: &str) -> Result<(Timing, bool), ParseError> {
         month: parse_field(month, &MONTH)?,
         day_of_week: parse_field(day_of_week, &DAY_OF_WEEK)?,
     };
-    Ok((Timing::Fields(fields), is_frequent(minute, hour)))
+    Ok(Compiled::Fields { fields, is_frequent: is_frequent(minute, hour) })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::Timing;
 
     fn message(text: &str) -> String {
         parse(text).unwrap_err().to_string()

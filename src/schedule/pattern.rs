@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 
 use super::civil::{DAY_S, Date, HOUR_S, MINUTE_S, date_of, day_number, days_in_month, weekday};
 use super::field::STAR;
-use super::{Fields, Schedule, Timing, Zone};
+use super::{Compiled, Fields, Schedule, Zone};
 
 pub(crate) const YEARS: RangeInclusive<i64> = 1970..=2199;
 /// More than any two UTC offsets differ.
@@ -55,10 +55,10 @@ impl Pattern {
 
     /// `None` for `@every`.
     pub(crate) fn of(schedule: &Schedule) -> Option<Self> {
-        let Timing::Fields(fields) = schedule.timing else { return None };
+        let Compiled::Fields { fields, is_frequent } = schedule.compiled else { return None };
         // Day number 3 was a Sunday.
         let days = |first, length| fields.days_of(i64::from(first) + 3, length);
-        Some(Self::new(fields, schedule.is_frequent, days, |_| true))
+        Some(Self::new(fields, is_frequent, days, |_| true))
     }
 
     pub(crate) fn never_matches(&self) -> bool {
