@@ -118,7 +118,6 @@ fn unrelated_objects_do_not_fill_the_memory() {
     let (documents, items) = (format!("---\n{other}").repeat(3000), format!("- {other}").repeat(3000));
     let mut file = tempfile::NamedTempFile::new().unwrap();
     write!(file, "{CRONJOB}{documents}---\napiVersion: v1\nkind: List\nitems:\n{items}").unwrap();
-    // Either half takes about 70 MB if it is kept.
     for command in ["lint", "next"] {
         let mut shell = std::process::Command::new("/bin/sh");
         shell.args(["-c", "ulimit -c 0; ulimit -d 40000; exec \"$@\"", "-"]).arg(binary().get_program());
