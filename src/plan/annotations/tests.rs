@@ -1,7 +1,6 @@
 use chrono::TimeDelta;
 
 use super::fuzz;
-use crate::model::WallTime;
 use crate::plan::*;
 
 fn parse(annotations: &[(&str, &str)]) -> RunPolicy {

@@ -1,4 +1,4 @@
-//! The rules for Jobs, one line each: what is written, and what is said about it. `tests/conformance` asks the real server.
+//! The rules for Jobs, one line each: what is written, and what is said about it. `tests/live/conformance` asks the real server.
 
 use super::*;
 use crate::sandbox::resources::find;
