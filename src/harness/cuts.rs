@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::server::{Cache, Server};
 use super::{failed, failure};
 use crate::model::{Adoption, Flavor, MANAGED_LABEL, Policy, WallTime};
-use crate::plan::PREFIX;
+use crate::plan::{MissedRuns, PREFIX};
 use crate::reconcile::{Context, Failover, Memory, Protection, Reconcile, Settings};
 use crate::schedule::Zone;
 
@@ -152,8 +152,11 @@ impl World {
         // A failed write of the history is retried after a few seconds.
         (self.fates, self.second) = (Vec::new().into_iter(), 40);
         self.settle(minute);
-        let cronjob = self.server.cronjob.clone();
-        if cronjob.spec.policy != Policy::Forbid && cronjob.policy().max_active.is_none() {
+        let (cronjob, policy) = (&self.server.cronjob, self.server.cronjob.policy());
+        if cronjob.spec.policy != Policy::Forbid
+            && policy.max_active.is_none()
+            && policy.missed_runs == MissedRuns::Latest
+        {
             assert_eq!(cronjob.status.last_schedule_time, Some(at(minute)));
         }
         while self.server.running().next().is_some() {
