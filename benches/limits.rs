@@ -1,8 +1,8 @@
 //! What the costliest policies within the stated limits cost the controller.
 //!
-//! The controller and the sandbox share one thread, in virtual time. Each case resumes a CronJob after an outage and then
-//! passes ten minutes in steps of a second. The real time of a step bounds every reconcile in it, and the delay of every
-//! other CronJob and of the Lease on one CPU.
+//! The controller and the sandbox share one thread, in virtual time. Each case resumes a CronJob after an outage and runs
+//! for five minutes. Requests take no virtual time and watches lag, so the real time of a 10 ms step bounds each
+//! reconcile in it. The real time of a virtual second bounds the delay of other CronJobs and of the Lease on one CPU.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
 
@@ -12,6 +12,7 @@ use anyhow::{Context, ensure};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{ApiClientOptions, Clients};
 use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
+use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::sandbox::resources::find;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
@@ -21,6 +22,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 const CRONJOB: &str = "/apis/batch/v1/namespaces/default/cronjobs";
+const STEP: Duration = Duration::from_millis(10);
 const TARGET: Duration = Duration::from_millis(50);
 
 struct Case {
@@ -69,10 +71,11 @@ async fn send(client: &kube::Client, method: Method, path: &str, body: &Value) -
     Ok(())
 }
 
-/// The longest step.
-async fn measure(case: &Case) -> anyhow::Result<Duration> {
+/// The real time of the longest step and of the longest second.
+async fn measure(case: &Case) -> anyhow::Result<[Duration; 2]> {
     let clock = Clock::starting_at("2026-12-25T00:00:30Z".parse()?);
     let (sandbox, stop) = (Sandbox::new(clock.clone(), 1, sandbox::Options::default()), CancellationToken::new());
+    sandbox.faults().install(Fault::new(Action::LagWatch(3 * STEP)));
     let client = kube::Client::new(sandbox.service(), "default");
     let calendar = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"days": case.calendar},
         "metadata": {"name": "days", "labels": {"cronjob-controller.dev/calendar": "true"}}});
@@ -100,36 +103,39 @@ async fn measure(case: &Case) -> anyhow::Result<Duration> {
     tokio::spawn(async move { server.run_jobs(RunnerOptions::default(), 1, cancel).await });
     tokio::time::sleep(Duration::from_secs(5)).await;
 
-    let (resume, mut longest) =
-        (json!({"metadata": {"annotations": requests}, "spec": {"suspend": false}}), Duration::ZERO);
-    for second in 0..600 {
+    let resume = json!({"metadata": {"annotations": requests}, "spec": {"suspend": false}});
+    send(&client, Method::PATCH, &format!("{CRONJOB}/c"), &resume).await?;
+    let mut steps = Vec::new();
+    for _ in 0..30_000 {
         let began = Instant::now();
-        if second == 0 {
-            send(&client, Method::PATCH, &format!("{CRONJOB}/c"), &resume).await?;
-        }
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        longest = longest.max(began.elapsed());
+        tokio::time::sleep(STEP).await;
+        steps.push(began.elapsed());
     }
     stop.cancel();
     let stored =
         sandbox.get(find("batch", "v1", "cronjobs").context("cronjobs")?, "default", "c").context("the CronJob")?;
     let history = stored["metadata"]["annotations"]["cronjob-controller.dev/history"].as_str().unwrap_or_default();
     ensure!(history.contains(r#""runs":[{"#) && !history.contains("InvalidAnnotation"), "{}: {history}", case.name);
-    Ok(longest)
+    Ok([1, 100].map(|length| steps.windows(length).map(|steps| steps.iter().sum()).max().unwrap_or_default()))
 }
 
 fn main() -> anyhow::Result<()> {
     let mut plain = None;
+    println!("{:<48}{:>20}{:>11}", "median of 5", "reconcile", "second");
     for case in cases() {
         let mut runs = Vec::new();
         for _ in 0..5 {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
             runs.push(runtime.block_on(measure(&case))?);
         }
-        runs.sort();
-        let (median, verdict) = (runs[2], if runs[2] < TARGET { "" } else { "  over the target" });
-        let ratio = median.div_duration_f64(*plain.get_or_insert(median));
-        println!("{:<48}{:>8.1} ms{ratio:>7.1} x{verdict}", case.name, median.as_secs_f64() * 1000.0);
+        let [step, second] = [0, 1].map(|column| {
+            runs.sort_by_key(|run| run[column]);
+            runs[2][column]
+        });
+        let (ratio, verdict) =
+            (step.div_duration_f64(*plain.get_or_insert(step)), if step < TARGET { "" } else { "  over" });
+        let [step, second] = [step, second].map(|time| time.as_secs_f64() * 1000.0);
+        println!("{:<48}{step:>8.1} ms{ratio:>7.1} x{second:>8.1} ms{verdict}", case.name);
     }
     Ok(())
 }

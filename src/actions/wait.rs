@@ -7,7 +7,8 @@ use anyhow::{bail, ensure};
 
 use super::target::{POLL, Target};
 use crate::api::wire;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, JobResult};
+use crate::plan::RunId;
 use crate::query::{Evidence, JobRecord, Outcome, Run, text};
 
 /// Fails unless all runs succeed. `job` names the Job of a manual run.
@@ -28,10 +29,17 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::
         }
         let cronjob = target.cronjob();
         let progress = cronjob.history.get().progress(&id);
-        target.subject.jobs = match read_job(target, job).await {
+        // Of a backfill, only the Jobs that have failed show more than the history does.
+        let history = cronjob.history.get();
+        let failed =
+            history.finished().filter(|run| run.request.as_deref() == Some(&id) && run.result == JobResult::Failed);
+        let failed = failed.map(|run| RunId::of_finished(run, history).job_name(&cronjob));
+        let names: BTreeSet<_> =
+            failed.filter(|name| !reported.contains(&Some(Arc::from(&**name)))).chain(job.map(str::to_owned)).collect();
+        target.subject.jobs = match read_jobs(target, &names).await {
             // The run history has the outcome too.
             Err(_) if progress.is_some() => None,
-            job => job?.map(|job| vec![job]),
+            jobs => Some(jobs?).filter(|jobs| !jobs.is_empty()),
         };
         let has_failed = target.subject.jobs.iter().flatten().any(|job| job.finish.is_some() && !job.succeeded);
         let evidence =
@@ -61,10 +69,15 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::
     }
 }
 
-async fn read_job(target: &Target<'_>, name: Option<&str>) -> anyhow::Result<Option<Arc<JobRecord>>> {
-    let (Some(name), cronjob) = (name, &target.subject.cronjob) else { return Ok(None) };
-    let object = target.client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
-    Ok(object.map(|object| JobRecord::decode(cronjob.flavor, &object.to_string())).transpose()?.map(Arc::new))
+async fn read_jobs(target: &Target<'_>, names: &BTreeSet<String>) -> anyhow::Result<Vec<Arc<JobRecord>>> {
+    let (cronjob, mut jobs) = (&target.subject.cronjob, Vec::new());
+    for name in names {
+        let object = target.client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
+        jobs.extend(
+            object.map(|object| JobRecord::decode(cronjob.flavor, &object.to_string())).transpose()?.map(Arc::new),
+        );
+    }
+    Ok(jobs)
 }
 
 fn report(target: &Target<'_>, run: &Run) {

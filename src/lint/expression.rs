@@ -5,8 +5,8 @@ use chrono::Month;
 use super::finding::{Check, annotation_field};
 use super::suggest::nearest;
 use super::{Finding, Rule, Severity};
-use crate::plan::{CronJobObject, Expressions, PREFIX};
-use crate::schedule::{Hint, STAR, Schedule, Zone};
+use crate::plan::{CronJobObject, Expressions, PREFIX, schedule_fix};
+use crate::schedule::{STAR, Schedule, Zone};
 
 const SCHEDULE: &str = "spec.schedule";
 
@@ -41,12 +41,8 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
     }
     let parsed = Schedule::parse(schedule);
     if let Some(error) = parsed.as_ref().err().filter(|_| !cronjob.spec.schedule.is_empty()) {
-        let fix = match error.hint() {
-            Some(hint @ Hint::Hash) => {
-                format!("{hint}; write a number and set the annotation {PREFIX}jitter")
-            }
-            Some(hint @ Hint::Extension(_)) => format!("{hint} here; use the annotation {PREFIX}schedules"),
-            Some(hint) => hint.to_string(),
+        let fix = match schedule_fix(error) {
+            Some(fix) => fix,
             None if schedule.starts_with('@') => {
                 "write @hourly, @daily, @weekly, @monthly, @yearly, or @every with h, m or s, as in `@every 24h`"
                     .to_owned()

@@ -14,6 +14,7 @@ use crate::schema::{names, path};
 const REJECTS_CRONJOB: &str = "the API server rejects the CronJob";
 const REJECTS_JOBS: &str = "the API server accepts the CronJob, but rejects its Jobs";
 const REJECTS_PODS: &str = "the API server accepts the CronJob, but rejects its Pods";
+const NEVER_STARTS: &str = "the API server accepts it, but the container never starts";
 const LABEL_SYNTAX: &str = "up to 63 letters and digits, with `-`, `_` or `.` between them";
 
 /// Checks one Pod template.
@@ -36,6 +37,7 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor) {
         let (containers, volumes) = (containers(pod.check, &pod.spec), pod.volumes());
         pod.check_names(&containers);
         pod.check_names(&volumes);
+        pod.check_spec();
         resources::check(&mut pod, &containers, &volumes);
         containers.iter().for_each(|container| pod.check_container(container));
         volumes.iter().for_each(|volume| pod.check_volume(volume));
@@ -50,6 +52,9 @@ pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[Obj
         let known = volume_names(own, &volumes);
         let patched: BTreeSet<_> =
             patches.iter().filter(|it| it.name() == own.name()).flat_map(|it| volume_names(it, &volumes)).collect();
+        if patches.iter().all(|patch| patch.name() != own.name()) {
+            pod.check_references();
+        }
         let is_unrendered = known.iter().any(|name| has_placeholder(name));
         for container in containers(pod.check, &pod.spec) {
             for field in pod.check.items(&format!("{container}.volumeMounts")).into_iter().map(|it| it + ".name") {
@@ -111,12 +116,62 @@ impl<'c, 'a> Pod<'c, 'a> {
         }
     }
 
+    fn check_spec(&mut self) {
+        let (account, deadline) =
+            (format!("{}.serviceAccountName", self.spec), format!("{}.activeDeadlineSeconds", self.spec));
+        if let Some(name) = self.check.text(&account).filter(|name| !names::dns_subdomain(name).is_empty()) {
+            let fix = "use lowercase letters and digits, with `-` or `.` between them";
+            self.reject(Rule::InvalidName, &account, &format!("{name:?} is not a DNS name"), fix);
+        }
+        if self.check.get(&deadline).as_i64().is_some_and(|seconds| seconds < 1) {
+            self.reject(Rule::InvalidValue, &deadline, "it must be at least 1", "remove it for no limit");
+        }
+    }
+
+    /// Each reference must name what it refers to.
+    fn check_references(&mut self) {
+        const OF_VOLUMES: [(&str, &str); 4] = [
+            ("configMap", "name"),
+            ("secret", "secretName"),
+            ("persistentVolumeClaim", "claimName"),
+            ("hostPath", "path"),
+        ];
+        const OF_VARIABLES: [(&str, &str); 2] =
+            [("valueFrom.secretKeyRef", "key"), ("valueFrom.configMapKeyRef", "key")];
+        let containers = containers(self.check, &self.spec);
+        let variables = containers.iter().flat_map(|container| self.check.items(&format!("{container}.env"))).collect();
+        for (items, references) in [(self.volumes(), &OF_VOLUMES[..]), (variables, &OF_VARIABLES)] {
+            for (item, (source, key)) in items.iter().flat_map(|item| references.iter().map(move |it| (item, it))) {
+                let (source, field) = (format!("{item}.{source}"), format!("{item}.{source}.{key}"));
+                if self.check.get(&source).is_object() && self.check.get(&field).is_null() {
+                    self.reject(Rule::MissingField, &field, "it is required", "add it");
+                }
+            }
+        }
+    }
+
     fn check_container(&mut self, container: &str) {
         check_choice(self.check, &format!("{container}.imagePullPolicy"), &["Always", "IfNotPresent", "Never"]);
         let image = format!("{container}.image");
         if let Some(text) = self.check.text(&image).filter(|text| text.trim() != *text) {
             let message = format!("{text:?} has surrounding white space; {REJECTS_PODS}");
             self.check.report(Rule::InvalidValue, &image, message, "remove it; a block scalar needs `|-` or `>-`");
+        }
+        if let Some(text) = self.check.text(&image).filter(|text| is_malformed_image(text)) {
+            let message = format!("{text:?} is not an image reference; {NEVER_STARTS}");
+            self.check.report(
+                Rule::InvalidValue,
+                &image,
+                message,
+                "write REGISTRY/NAME:TAG without a scheme, with NAME in lower case",
+            );
+        }
+        let program = format!("{container}.command[0]");
+        if let Some(text) = self.check.text(&program).filter(|text| text.trim().contains(' ') && !text.contains('\\')) {
+            let message = format!("{text:?} is taken for the name of one program, since no shell splits it");
+            let finding =
+                Finding::new(Rule::InvalidValue, message, "write one item for each word, or begin with `sh, -c`");
+            self.check.add(&program, Finding { severity: Severity::Warning, ..finding });
         }
         self.check_variables(&self.check.items(&format!("{container}.env")));
         let mounts = self.check.items(&format!("{container}.volumeMounts"));
@@ -135,6 +190,10 @@ impl<'c, 'a> Pod<'c, 'a> {
 
     fn check_variables(&mut self, variables: &[String]) {
         for (field, name) in self.repeated(variables, "name") {
+            let value = self.check.text(&format!("{}value", field.trim_end_matches("name")));
+            if value.is_some_and(|value| value.contains(&format!("$({name})"))) {
+                continue;
+            }
             let message = format!("the variable {name:?} is set twice; the API server accepts this, and the last wins");
             let finding = Finding::new(Rule::DuplicateName, message, "remove one of them");
             self.check.add(&field, Finding { severity: Severity::Warning, ..finding });
@@ -163,6 +222,15 @@ impl<'c, 'a> Pod<'c, 'a> {
             }
         }
     }
+}
+
+/// Only the registry and the tag may have capitals. A name in capitals alone is left for a tool to replace.
+fn is_malformed_image(image: &str) -> bool {
+    let path = image.split_once('/').map_or(image, |(_, path)| path);
+    let name = path.split([':', '@']).next().unwrap_or_default();
+    let is_mixed_case =
+        name.contains(|c: char| c.is_ascii_uppercase()) && name.contains(|c: char| c.is_ascii_lowercase());
+    image.contains("://") || image.ends_with([':', '/', '@']) || is_mixed_case
 }
 
 fn check_metadata(check: &mut Check<'_>, metadata: &str, rejection: &str) {

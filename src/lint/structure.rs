@@ -52,7 +52,7 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool
         check_ranges(check, &value);
     }
     for (field, error) in &found.invalid {
-        check.report(Rule::InvalidValue, field, error, value_fix(check.get(field), error));
+        check.report(Rule::InvalidValue, field, error, value_fix(field, check.get(field), error));
     }
     // Jitter and calendars depend on the namespace.
     if let Some(Value::Object(metadata)) = value.get_mut("metadata") {

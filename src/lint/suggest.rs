@@ -41,9 +41,14 @@ impl AllowedFields {
         let name = path::keys(cronjob, field).0.pop().unwrap_or_default();
         let parent = field.strip_suffix(name).unwrap_or_default().trim_end_matches('.');
         let unset = self.0.iter().filter(|(at, known)| at == parent && path::get(cronjob, at)[known].is_null());
-        let renamed = nearest(name, unset.map(|(_, known)| *known));
+        let mut unset = unset.map(|(_, known)| *known);
+        let similar = nearest(name, unset.clone());
         let elsewhere = self.0.iter().filter(|(at, known)| at != parent && known.eq_ignore_ascii_case(name));
         let moved = elsewhere.min_by_key(|(at, _)| distance(parent, at));
+        // As `name` for `secretName`, where the volume has its own name already.
+        let is_taken = moved.is_some_and(|(at, known)| !path::get(cronjob, at)[known].is_null());
+        let longer = unset.find(|known| is_taken && known.to_lowercase().ends_with(&name.to_lowercase()));
+        let (renamed, moved) = (similar.or(longer), moved.filter(|_| longer.is_none()));
         match (renamed, moved) {
             (Some(known), _) if moved.is_none() || known.eq_ignore_ascii_case(name) => format!("rename it to {known}"),
             (_, Some((at, known))) if at.is_empty() => format!("move it to the top level, as {known}"),
@@ -60,8 +65,8 @@ fn distance(from: &str, to: &str) -> (usize, Reverse<usize>) {
     (from.split_terminator('.').skip(shared).count() + to.split_terminator('.').skip(shared).count(), Reverse(shared))
 }
 
-/// How to correct `value`, given the schema's error.
-pub(super) fn value_fix(value: &Value, error: &str) -> String {
+/// How to correct the `value` of `field`, given the schema's error.
+pub(super) fn value_fix(field: &str, value: &Value, error: &str) -> String {
     let expected = error.rsplit_once("expected ").map_or("", |(_, expected)| expected);
     match (expected, value) {
         ("a string", Value::Bool(_) | Value::Number(_)) => "put the value in quotes".to_owned(),
@@ -71,6 +76,9 @@ pub(super) fn value_fix(value: &Value, error: &str) -> String {
         ("Quantity", _) => "write a quantity such as 500m or 1Gi".to_owned(),
         ("IntOrString", _) => "write a whole number or a name".to_owned(),
         ("" | "Time", _) => "correct or remove the value".to_owned(),
+        _ if field.ends_with(']') && expected.starts_with(char::is_uppercase) => {
+            "write `key: value` pairs after the `- `, as in `- name: example`".to_owned()
+        }
         _ if expected == "a map" || expected.starts_with(char::is_uppercase) => {
             "write `key: value` pairs, without `- `".to_owned()
         }

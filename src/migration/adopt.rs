@@ -130,7 +130,7 @@ pub(crate) async fn adoption_patches(
 ) -> anyhow::Result<Vec<Value>> {
     let patch = |entry: &CronJobRecord| {
         let mut patch =
-            entry.marks().adopted().map_err(|error| report.error(format!("{entry}: {error}"))).ok()?.patch();
+            entry.marks().adopted().map_err(|error| report.error(format!("{entry}: {error:#}"))).ok()?.patch();
         patch["apiVersion"] = wire(entry.flavor).api_version.into();
         patch["kind"] = "CronJob".into();
         let metadata = patch["metadata"].as_object_mut()?;

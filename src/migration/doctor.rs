@@ -68,7 +68,7 @@ pub(crate) async fn check_installation(
         }
     }
 
-    check_marks(&cronjobs, report);
+    check_marks(client, &cronjobs, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
     for calendar in calendars.values() {
         let ending = calendar.ending(installation.clock.wall(), Zone::UTC);
@@ -78,7 +78,8 @@ pub(crate) async fn check_installation(
         policy_errors(entry, &calendars).for_each(|error| report.error(format!("{entry}: {error}")));
         entry.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));
         if entry.is_paused_after_failures() {
-            report.warning(format!("{entry} is paused after failures"));
+            let resume = client.invocation.own(&format!("resume {}", entry.arguments()));
+            report.warning(format!("{entry} is paused after failures; `{resume}` ends the pause"));
         }
     }
     check_adopted(client, installation, &cronjobs, report).await;
@@ -165,7 +166,7 @@ async fn check_version(client: &Client, report: &dyn Report) -> anyhow::Result<(
     Ok(())
 }
 
-fn check_marks(cronjobs: &[CronJobRecord], report: &dyn Report) {
+fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Report) {
     let adopted = cronjobs.iter().filter(|entry| entry.marks().adoption() == Adoption::Marked).count();
     report.info(format!("CronJobs: {adopted} of {} adopted", cronjobs.len()));
     for entry in cronjobs {
@@ -174,7 +175,8 @@ fn check_marks(cronjobs: &[CronJobRecord], report: &dyn Report) {
         if may_be_all && entry.marks().adoption() == Adoption::DeadlineOnly && !entry.marks().is_parked() {
             report.warning(format!("{entry} runs only with --cronjob-controller=all: its starting deadline is 0"));
         } else if let Some(problem) = entry.marks().adoption().problem() {
-            report.error(format!("{entry} is half-adopted. {problem}"));
+            let adopt = client.invocation.own(&format!("adopt {}", entry.arguments()));
+            report.error(format!("{entry} is half-adopted. {problem}. `{adopt}` completes the adoption"));
         }
         // In `all` mode, the controller writes a history to CronJobs that are not adopted.
         let may_be_ours = entry.marks().is_parked() || may_be_all && entry.history != StoredHistory::Missing;
@@ -191,7 +193,9 @@ async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controlle
             report_finalizer(client, entry, &format!("`{release}` removes it"), report).await;
         }
         if entry.depends_on(job_controller) {
-            report.error(format!("{entry} is unfinished and only {job_controller} can run it"));
+            let release =
+                client.invocation.own(&format!("release --all -n {} --hand-back-jobs", entry.job.key.namespace));
+            report.error(format!("{entry} is unfinished and only {job_controller} can run it; see `{release}`"));
         }
     }
 }

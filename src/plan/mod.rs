@@ -36,7 +36,7 @@ pub(crate) use self::problem::{Mistake, Problem, ProblemKind};
 pub(crate) use self::request::RunRequest;
 pub(crate) use self::run::{RunId, needs_short_names};
 pub(crate) use self::times::{Expressions, Times};
-pub(crate) use self::zones::{InvalidSchedule, are_due_alike, fingerprint, load_zone, source, times_of};
+pub(crate) use self::zones::{InvalidSchedule, are_due_alike, fingerprint, load_zone, schedule_fix, source, times_of};
 pub use self::zones::{can_run, effective_schedule};
 #[cfg(fuzzing)]
 pub(crate) use self::{annotations::fuzz::run as fuzz_annotations, calendar::fuzz::run as fuzz_calendar};

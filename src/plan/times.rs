@@ -8,7 +8,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::moment::unquoted;
-use super::{Dst, Mistake, RunPolicy, entries};
+use super::{Dst, Mistake, RunPolicy, entries, list};
 use crate::model::WallTime;
 use crate::schedule::pattern::Pattern;
 use crate::schedule::{
@@ -139,7 +139,9 @@ impl Expressions {
         }
         let (patterns, warnings): (Vec<_>, Vec<_>) =
             texts.iter().map(|text| expression::parse(text)).collect::<Result<_, _>>()?;
-        Ok((Self(Arc::new((patterns, texts.join("; ").into()))), warnings.into_iter().flatten().collect()))
+        let warnings =
+            warnings.into_iter().flatten().chain(list::lines(unquoted(text)).filter_map(expression::detached_week));
+        Ok((Self(Arc::new((patterns, texts.join("; ").into()))), warnings.collect()))
     }
 
     pub(crate) fn text(&self) -> &str {

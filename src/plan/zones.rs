@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::{CronJobObject, Times, stable_hash};
+use super::{CronJobObject, PREFIX, Times, stable_hash};
 use crate::model::{CronJobSpec, WallTime};
-use crate::schedule::{ParseError, Schedule, Zone, ZoneError, next_start};
+use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError, next_start};
 
 /// Why a CronJob has no scheduled times. The sources have the texts of the upstream controllers.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -23,6 +23,15 @@ impl InvalidSchedule {
             Self::Zone { source, .. } => format!("spec.timeZone: {source}"),
         }
     }
+}
+
+/// How to correct `spec.schedule`, if the mistake is a common one.
+pub(crate) fn schedule_fix(error: &ParseError) -> Option<String> {
+    Some(match error.hint()? {
+        hint @ Hint::Hash => format!("{hint}; write a number and set the annotation {PREFIX}jitter"),
+        hint @ Hint::Extension(_) => format!("{hint} here; use the annotation {PREFIX}schedules"),
+        hint => hint.to_string(),
+    })
 }
 
 /// The zone called `name`, if there is a name. `local` is the zone called `Local`.

@@ -7,7 +7,7 @@ use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
 use crate::api::wire;
 use crate::client::Invocation;
 use crate::model::{Adoption, Flavor, Reason, job_name};
-use crate::plan::PREFIX;
+use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
 fn say(text: impl Into<String>) -> Advice {
     Advice { text: text.into(), command: None, is_own: false }
@@ -57,9 +57,20 @@ impl Analysis<'_> {
         let policy = self.cronjob.policy();
         Some(match health {
             _ if self.cronjob.deleting => return None,
-            Health::Invalid => {
-                suggest_kubectl("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name))
-            }
+            Health::Invalid => match self.plan.errors().next().map(|error| &error.kind).filter(|_| self.agenda.is_ok())
+            {
+                Some(ProblemKind::InvalidCalendar(field)) => {
+                    let config_map = format!("configmap {} -n {}", field.config_map.name, field.config_map.namespace);
+                    match field.path {
+                        Some(_) => suggest_kubectl("Correct the calendar", format!("edit {config_map}")),
+                        None => suggest_kubectl(
+                            "Create the calendar if it is missing, then",
+                            format!("label {config_map} {CALENDAR_LABEL}=true"),
+                        ),
+                    }
+                }
+                _ => suggest_kubectl("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name)),
+            },
             Health::Paused if policy.pause_until.is_none_or(|until| until.resolve(self.zone) <= self.now) => {
                 say(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }

@@ -125,6 +125,7 @@ fn regression_seeds_pass() {
         (31, 24),
         (47, 24),
         (368, 24), // No MissSchedule for a CronJob that was resumed during a failover.
+        (12, 24),  // A run that Forbid held back fell into an outage.
     ]);
 }
 

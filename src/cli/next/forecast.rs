@@ -6,7 +6,7 @@ use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde::Serialize;
 
 use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, Reason, WallTime};
-use crate::plan::{Agenda, Budget, CronJobObject, Dst, InvalidSchedule, PREFIX, Plan, Times};
+use crate::plan::{Agenda, Budget, CronJobObject, Dst, InvalidSchedule, PREFIX, Plan, Times, schedule_fix};
 use crate::schedule::clock_change::{self, ClockChange, Place};
 use crate::schedule::{Zone, describe};
 
@@ -74,7 +74,7 @@ pub(super) struct Start {
 pub(super) fn explain(invalid: &InvalidSchedule) -> String {
     match invalid {
         InvalidSchedule::Schedule { source, .. } => {
-            format!("{invalid}: {source}{}", source.hint().map(|hint| format!("; {hint}")).unwrap_or_default())
+            format!("{invalid}: {source}{}", schedule_fix(source).map(|hint| format!("; {hint}")).unwrap_or_default())
         }
         InvalidSchedule::Zone { source, .. } => format!("{invalid}: {source}"),
     }

@@ -124,3 +124,39 @@ fn hashes_that_users_depend_on_do_not_change() {
     assert_eq!(hash("now, force {\"A\": \"b\"}"), stable_hash(["now{\"A\": \"b\"}"]));
     assert_eq!(hash("2026-3-1 .. 2026-03-02 force"), stable_hash(["2026-3-1 .. 2026-03-02"]));
 }
+
+#[test]
+fn likely_misreadings_get_a_warning_or_a_specific_fix() {
+    for (key, value, advice) in [
+        ("schedules", "0 9 * * MON #1", "remove the space"),
+        ("schedules", "0 9 * * MON-FRI#1", "1W or LW"),
+        ("schedules", "0 9 * * 1-5L", "1W or LW"),
+        ("schedules", "0 9 ? * 6#3", "FRI#3"),
+        ("schedules", "0 9 * * *, 0 17 * * *", "semicolons"),
+        ("schedules", "0 9 ? * FRI#3 # 1 report; 0 9 * * 6#3", ""),
+        ("exclude", "12-29..12-27", "earlier day first"),
+        ("exclude", "2026-12-29..2026-12-27", "earlier date first"),
+        ("exclude", "weekends", "Sat,Sun or"),
+        ("exclude", "09-01..06-30", ""),
+    ] {
+        let RunPolicy { errors, warnings, .. } = policy(key, value);
+        let fixes: String = errors.iter().chain(&warnings).map(|problem| &*problem.mistake.fix).collect();
+        assert!(fixes.contains(advice) && fixes.is_empty() == advice.is_empty(), "{value}: {fixes}");
+    }
+}
+
+#[test]
+fn other_spellings_of_exclusions_mean_the_same() {
+    for (spelling, plain) in [
+        ("Dec 24..2 January", "12-24..01-02"),
+        ("Dec 27 22:00..06:00", "12-27 22:00..06:00"),
+        ("Fri 18:00..Mon 6am", "Fri 18:00..24:00; Sat,Sun 00:00..24:00; Mon 00:00..06:00"),
+    ] {
+        let [one, other] = [spelling, plain].map(|value| policy("exclude", value).exclude);
+        let hours = (0..366 * 24).map(|hour| crate::model::WallTime::UNIX_EPOCH + TimeDelta::hours(500_000 + hour));
+        let excluded = |list: &Exclusions| -> Vec<_> {
+            hours.clone().filter(|at| list.excluded_until(*at, crate::schedule::Zone::UTC).is_some()).collect()
+        };
+        assert!(!excluded(&one).is_empty() && excluded(&one) == excluded(&other), "{spelling}");
+    }
+}

@@ -18,6 +18,15 @@ const ALL_DAY_FLAGS: [&str; 3] =
     ["X-MICROSOFT-CDO-ALLDAYEVENT", "X-MICROSOFT-MSNCALENDAR-ALLDAYEVENT", "X-FUNAMBOL-ALLDAY"];
 /// How the titles in Chinese calendars mark a weekend day that is worked to make up for a holiday.
 const WORKING_DAY_TITLES: [&str; 8] = ["补班", "補班", "(班)", "（班）", "上班(补", "上班（补", "调休上班", "補行上班"];
+/// How such titles begin in English, in lower case.
+const WORKING_DAY_NAMES: [&str; 6] = [
+    "special working day",
+    "working day for",
+    "make-up work",
+    "makeup work",
+    "substitute working day",
+    "compensatory working day",
+];
 /// RFC 5545 advises against more than one.
 const MOST_RULES: usize = 2;
 const DAY: TimeDelta = TimeDelta::days(1);
@@ -110,7 +119,9 @@ impl<'a, 'b> Reader<'a, 'b> {
         if self.has("STATUS", "CANCELLED") || self.has("STATUS", "CANCELED") {
             return Ok(None);
         }
-        let is_marked = WORKING_DAY_TITLES.iter().any(|mark| self.title().contains(mark));
+        let begins_with = |name: &&str| self.title().get(..name.len()).is_some_and(|it| it.eq_ignore_ascii_case(name));
+        let is_marked = WORKING_DAY_TITLES.iter().any(|mark| self.title().contains(mark))
+            || WORKING_DAY_NAMES.iter().any(begins_with);
         let special = |kind| self.has("X-APPLE-SPECIAL-DAY", kind);
         if special("ALTERNATE-WORKDAY") || (is_marked && !special("WORK-HOLIDAY")) {
             self.omitted.insert(Omission::WorkingDay);

@@ -64,10 +64,9 @@ impl Omission {
                 "has a title that is not UTF-8, so it counts even if the title marks a working day",
                 "save the file as UTF-8",
             ),
-            Self::WorkingDay => (
-                "is left out because it marks a working day",
-                "remove it, and list its date if runs should be skipped on it",
-            ),
+            Self::WorkingDay => {
+                ("is left out because it marks a working day", "list its date only if runs should be skipped on it")
+            }
         }
     }
 }

@@ -104,6 +104,7 @@ fn what_is_left_out_gets_one_warning_with_a_count() {
         ("DTSTART:20270302T100000Z|DTEND:20270302T110000Z", "", "of 2027-03-02 is left out because it does not last"),
         ("SUMMARY:Audit|DTSTART:soon", "", "\"Audit\" is left out because it has no valid DTSTART"),
         ("DTSTART:20270302|X-APPLE-SPECIAL-DAY:ALTERNATE-WORKDAY", "", "working day"),
+        ("DTSTART:20270302|SUMMARY:Special Working Day", "", "working day"),
         ("DTSTART:20270302|SUMMARY;LANGUAGE=zh_CN:春节（班）", "", "working day"),
         ("DTSTART:20270302|SUMMARY:\u{fffd}", " 270302", "not UTF-8"),
         ("DTSTART:20270302|DTEND:20270301", " 270302", "DTEND"),

@@ -8,6 +8,7 @@ use super::rule::{DAY_S, Days, Part, Rule};
 use crate::model::WallTime;
 use crate::plan::list::{lines, split};
 use crate::plan::{Mistake, Moment, moment, quoted};
+use crate::schedule::Zone;
 
 const MOST_ENTRIES: usize = 10_000;
 /// The size of the merged tables grows with the square of this number.
@@ -32,6 +33,8 @@ enum Item {
     Days(Days),
     Window((i64, i64)),
     Both(Days, (i64, i64)),
+    /// Seconds from the midnight of that weekday, up to a week long.
+    InWeek(Weekday, (i64, i64)),
 }
 
 impl ListReader {
@@ -41,8 +44,7 @@ impl ListReader {
         let mut warnings = Vec::new();
         for (entries, comment) in lines() {
             for entry in split(entries, ';') {
-                let is_doubtful = self.read_entry(entry)?;
-                warnings.extend((is_doubtful && warnings.len() < MOST_WARNINGS).then(|| joined(entry)));
+                warnings.extend(self.read_entry(entry)?.filter(|_| warnings.len() < MOST_WARNINGS));
             }
             if !entries.is_empty() {
                 warnings.extend(self.swallowed(comment));
@@ -58,13 +60,13 @@ impl ListReader {
         Ok(warnings)
     }
 
-    /// Returns whether the entry may be meant as several.
-    fn read_entry(&mut self, entry: &str) -> Result<bool, Mistake> {
+    /// Returns a warning if the entry may not mean what its author meant.
+    fn read_entry(&mut self, entry: &str) -> Result<Option<Mistake>, Mistake> {
         if self.rules.len() + split(entry, ',').count() > MOST_ENTRIES {
             let message = format!("the lists have more than {MOST_ENTRIES} entries");
             return Err(Mistake::new(message, "remove those in the past, or join days into ranges"));
         }
-        let items = items(entry).ok_or_else(|| Mistake::expected(entry, EXAMPLES))?;
+        let items = items(entry).ok_or_else(|| invalid(entry))?;
         let shared = match items.split_last() {
             Some((Item::Both(_, window), rest)) if rest.iter().all(|item| matches!(item, Item::Days(_))) => {
                 Some(*window)
@@ -77,20 +79,31 @@ impl ListReader {
             return Err(Mistake::new(message, "separate entries by semicolons, as in Sat,Sun; Mon..Fri 22:00..06:00"));
         }
         for item in &items {
-            let rule = match (*item, shared) {
-                (Item::Period(rule), _) => rule,
-                (Item::Days(days), None) => Rule::whole(days, NaiveDate::MIN),
-                (Item::Days(days), Some(window)) | (Item::Both(days, window), _) => Rule::window(days, window),
-                (Item::Window(window), _) => Rule::window(Days::Weekly(Weekday::Mon, Weekday::Sun), window),
-            };
-            self.windows += usize::from(matches!(rule, Rule::Recurring(_, Part::Window(..))));
-            self.rules.push(rule);
+            match (*item, shared) {
+                (Item::Period(rule), _) => self.add(rule),
+                (Item::Days(days), None) => self.add(Rule::whole(days, NaiveDate::MIN)),
+                (Item::Days(days), Some(window)) | (Item::Both(days, window), _) => {
+                    self.add(Rule::window(days, window))
+                }
+                (Item::Window(window), _) => self.add(Rule::window(Days::Weekly(Weekday::Mon, Weekday::Sun), window)),
+                (Item::InWeek(mut day, (mut from, mut to)), _) => {
+                    while to > 0 {
+                        self.add(Rule::window(Days::Weekly(day, day), (from, to.min(DAY_S))));
+                        (day, from, to) = (day.succ(), 0, to - DAY_S);
+                    }
+                }
+            }
         }
         if self.windows > MOST_WINDOWS {
             let message = format!("the lists have more than {MOST_WINDOWS} recurring windows");
             return Err(Mistake::new(message, "join windows that touch, or remove those in the past"));
         }
-        Ok(shared.is_some() && looks_joined(entry, &items))
+        Ok((shared.is_some() && looks_joined(entry, &items)).then(|| joined(entry)).or_else(|| reversed(entry, &items)))
+    }
+
+    fn add(&mut self, rule: Rule) {
+        self.windows += usize::from(matches!(rule, Rule::Recurring(_, Part::Window(..))));
+        self.rules.push(rule);
     }
 
     /// A warning if `comment` contains an entry, as it does after YAML has folded two lines into one.
@@ -120,6 +133,28 @@ fn looks_joined(entry: &str, items: &[Item]) -> bool {
     is_mixed || (spaced > 0 && items.len() > 1 && !(are_weekdays && spaced + 1 >= items.len()))
 }
 
+/// A yearly range may wrap around, but hardly to leave less than a month.
+fn reversed(entry: &str, items: &[Item]) -> Option<Mistake> {
+    let is_reversed = |item: &Item| {
+        matches!(item, Item::Days(Days::Yearly(first, last)) | Item::Both(Days::Yearly(first, last), _)
+            if (2..=31).contains(&(*first - *last).num_days()))
+    };
+    let message = || format!("{} wraps around the year, so it excludes nearly every day", quoted(entry));
+    items.iter().any(is_reversed).then(|| Mistake::new(message(), "write the earlier day first, or split it at 12-31"))
+}
+
+fn invalid(entry: &str) -> Mistake {
+    let ends = range(entry, |text| Some(Moment::parse(text).ok()?.resolve(Zone::UTC)));
+    match &*entry.to_ascii_lowercase() {
+        _ if ends.is_some_and(|(from, to)| from > to) => Mistake::expected(entry, "the earlier date first"),
+        // They differ from country to country.
+        "weekend" | "weekends" | "weekdays" | "workdays" => {
+            Mistake::expected(entry, "the days, as in Sat,Sun or Mon..Fri")
+        }
+        _ => Mistake::expected(entry, EXAMPLES),
+    }
+}
+
 fn joined(entry: &str) -> Mistake {
     Mistake::new(
         format!("in {}, the window applies to every listed day, so none is excluded as a whole", quoted(entry)),
@@ -143,7 +178,17 @@ fn item(text: &str) -> Option<Item> {
         let mut splits = splits.filter(|(_, rest)| rest.starts_with(|c: char| c.is_ascii_digit())).take(4);
         splits.find_map(|(before, rest)| window(rest).and_then(|window| Some(Item::Both(days(before.trim())?, window))))
     };
-    window(text).map(Item::Window).or_else(both).or_else(|| period(text).map(Item::Period))
+    window(text).map(Item::Window).or_else(both).or_else(|| period(text).map(Item::Period)).or_else(|| in_week(text))
+}
+
+/// `Fri 18:00..Mon 06:00`.
+fn in_week(text: &str) -> Option<Item> {
+    let ((first, from), (last, to)) = range(text, |text| {
+        let (day, time) = text.split_once(' ')?;
+        Some((weekday(day)?, (moment::time_of_day(time)? - NaiveTime::MIN).num_seconds().min(DAY_S - 1)))
+    })?;
+    let length = (i64::from(last.days_since(first)) * DAY_S + to - from).rem_euclid(7 * DAY_S);
+    (length > 0).then_some(Item::InWeek(first, (from, from + length)))
 }
 
 fn days(text: &str) -> Option<Days> {
@@ -157,8 +202,11 @@ fn days(text: &str) -> Option<Days> {
     weekly.or_else(yearly).or_else(|| dates().map(|(first, last)| Days::Dates(first, last)))
 }
 
-/// Two digits each, so that a range of days such as 1-5 is not read as 5 January.
+/// `Dec 27`, or two digits each, so that a range of days such as 1-5 is not read as 5 January.
 fn month_and_day(text: &str) -> Option<NaiveDate> {
+    if text.contains(char::is_alphabetic) {
+        return moment::date(&format!("{text} 1972"));
+    }
     let (month, day) = Some(text).filter(|text| text.len() == 5)?.split_once('-')?;
     // 1972 was a leap year.
     NaiveDate::from_ymd_opt(1972, month.parse().ok()?, day.trim().parse().ok()?)

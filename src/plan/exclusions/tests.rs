@@ -16,7 +16,8 @@ fn zone(name: &str) -> Zone {
 
 fn parsed(text: &str) -> Exclusions {
     let (exclusions, warnings) = Exclusions::parse(text).unwrap();
-    assert_eq!(warnings, [], "{text}");
+    // Random yearly ranges may wrap around.
+    assert!(warnings.iter().all(|warning| warning.message.contains("wraps around")), "{text}");
     exclusions
 }
 

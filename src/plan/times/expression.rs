@@ -38,7 +38,10 @@ pub(super) fn parse(text: &str) -> Result<(Pattern, Option<Mistake>), Mistake> {
             7 => "there is no field for seconds".to_owned(),
             count => format!("it has {count} fields"),
         };
-        let fix = "write minute, hour, day of month, month, day of week and optionally a year such as 2027";
+        let fix = match words.len() {
+            10.. => "separate expressions by semicolons or line breaks",
+            _ => "write minute, hour, day of month, month, day of week and optionally a year such as 2027",
+        };
         return Err(invalid(&why, fix));
     }
     let (pattern, warning) = compile(&words).map(|pattern| (pattern, None)).or_else(|(index, item)| {
@@ -56,7 +59,39 @@ pub(super) fn parse(text: &str) -> Result<(Pattern, Option<Mistake>), Mistake> {
     if pattern.never_matches() {
         return Err(invalid("it matches no date", "choose a day that the month has, in a year from 1970 to 2199"));
     }
-    Ok((pattern, warning.or_else(|| signed_weekday(words[WEEKDAY]))))
+    Ok((pattern, warning.or_else(|| signed_weekday(words[WEEKDAY])).or_else(|| foreign_weekday(&words))))
+}
+
+/// Days of the week that their author probably counts in another way.
+fn foreign_weekday(words: &[&str]) -> Option<Mistake> {
+    let (word, is_relative) = (words[WEEKDAY], |item: &str| item.contains('#') || item.ends_with(['L', 'l']));
+    if let Some(item) = word.split(',').find(|item| is_relative(item) && item.contains('-')) {
+        let message = format!("{} runs on each of these weekdays, so several times a month", quoted(item));
+        return Some(Mistake::new(
+            message,
+            "for the first or last working day, write 1W or LW as the day of the month; or list the days",
+        ));
+    }
+    // Only Quartz and EventBridge need the question mark beside these extensions.
+    let is_quartz = words[DAY] == "?" && (word.split(',').any(is_relative) || words.len() > YEAR);
+    (is_quartz && word.starts_with(|c: char| ('1'..='7').contains(&c))).then(|| {
+        let message = format!("in {}, 1 is Monday, whereas in Quartz and EventBridge it is Sunday", quoted(word));
+        Mistake::new(message, "write the name of the day, as in FRI#3")
+    })
+}
+
+/// `MON #1` ends in a comment.
+pub(super) fn detached_week(line: &str) -> Option<Mistake> {
+    let is_week = |word: &&str| matches!(word.trim_end_matches(';').as_bytes(), [b'#', b'1'..=b'5' | b'L']);
+    let word = line
+        .split_whitespace()
+        .find(|word| word.starts_with('#'))
+        .filter(is_week)
+        .filter(|_| !line.starts_with('#'))?;
+    Some(Mistake::new(
+        format!("{} begins a comment, because a space is before it", quoted(word)),
+        "remove the space, or reword the comment",
+    ))
 }
 
 /// Other dialects read `+1` like `+MON`.

@@ -60,7 +60,7 @@ async fn one_command_answers_each_question_after_a_restart_without_events() {
         pause_until_monday(&plane, &backup);
     }
     a_backfill_runs_each_time_once(&plane, last_night);
-    a_pause_after_failures_is_explained_and_resumed(&plane, soon).await;
+    a_pause_after_failures_is_explained_and_resumed(&plane, last_night).await;
 }
 
 fn why_did_it_not_run(plane: &ControlPlane, backup: &str, due: WallTime) {
@@ -107,15 +107,17 @@ fn a_backfill_runs_each_time_once(plane: &ControlPlane, due: WallTime) {
     assert_eq!(plane.annotation_keys("cronjob.batch/report"), [HISTORY]);
 }
 
-async fn a_pause_after_failures_is_explained_and_resumed(plane: &ControlPlane, soon: WallTime) {
-    let mut object = daily(APIS[0], "broken", soon);
+async fn a_pause_after_failures_is_explained_and_resumed(plane: &ControlPlane, due: WallTime) {
+    let mut object = daily(APIS[0], "broken", due);
     object["metadata"]["annotations"] = json!({"cronjob-controller.dev/pause-after-failures": "1"});
     object["spec"]["jobTemplate"]["spec"] = json!({"backoffLimit": 0, "template": pod_template("fail")});
-    plane.send("create", &object);
-    assert_has(&plane.cron(1, "trigger broken --wait"), "backoff limit");
+    plane.create_due("default", &object, due, 1);
     let next_run = || plane.cron_column("list broken", "nextRun")[0].take();
     plane.eventually("ours", "the pause", || next_run().is_null().then_some(())).await;
     assert_has(&plane.cron(0, "explain broken"), "kubectl cron resume broken -n default");
     plane.cron(0, "resume broken");
-    assert_eq!(next_run(), json!(soon));
+    // Requested runs show why they failed, and do not pause it again.
+    assert_has(&plane.cron(1, "trigger broken --wait"), "backoff limit");
+    assert_has(&plane.cron(1, "backfill broken --from 1d --wait"), "backoff limit");
+    assert_eq!(next_run(), json!(due + TimeDelta::days(1)));
 }

@@ -1,5 +1,7 @@
 //! What holds for everybody at a moment of the history: what the clocks show, who leads, and whether everything must be right.
 
+use std::ops::Range;
+
 use cronjob_controller::cluster::Timing;
 
 use super::plan::{MINUTE, Ms, Plan, SECOND, ms};
@@ -33,6 +35,10 @@ pub(crate) struct Times {
     renewed_at: Ms,
     /// The same for the write before.
     renewed_before: Ms,
+    /// From the last renewal of a term to the start of the next, by the clocks that make it longest.
+    outages: Vec<Range<Wall>>,
+    /// The earliest time that a clock showed at the last renewal.
+    renewed_wall: Wall,
     /// Counts the terms of leadership.
     pub(crate) term: u64,
     /// Nothing must be right before this.
@@ -122,6 +128,11 @@ impl Times {
         self.vacant_since.map(|since| since.max(self.calm_from))
     }
 
+    /// Whether `wall` lies between two terms of leadership.
+    pub(crate) fn is_in_outage(&self, wall: Wall) -> bool {
+        self.outages.iter().any(|outage| outage.contains(&wall))
+    }
+
     /// The Lease was written. The same holder begins a new term if it could not renew for too long.
     fn set_holder(&mut self, at: Ms, holder: &str) {
         let holder = replica_in(holder);
@@ -131,7 +142,9 @@ impl Times {
         if holder != self.holder || at - self.renewed_at >= self.renew_deadline {
             self.term += 1;
             self.holder = holder;
+            self.outages.push(self.renewed_wall..self.latest_wall(at));
         }
+        self.renewed_wall = self.slowest_wall(at);
         self.renewed_before = self.renewed_at;
         self.renewed_at = at;
     }

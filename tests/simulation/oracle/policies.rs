@@ -152,7 +152,8 @@ impl Watched {
                 break;
             }
             self.checked += 1;
-            let is_owed = slots.iter().all(|slot| slot.is_allowed && slot.start.timestamp_millis() > from);
+            let is_owed =
+                !slots.is_empty() && slots.iter().all(|slot| slot.is_allowed && slot.start.timestamp_millis() > from);
             check(!is_owed || self.started.last() >= Some(&scheduled), || format!("{slots:?} did not start"))?;
         }
         let is_overdue =

@@ -94,7 +94,9 @@ impl Oracle {
         let is_old = |due: Wall| cron.started.get(&due).is_some_and(|run| run.at < window);
         let runs_on = self.scene.unfinished(cron).any(|(_, job)| job.run.is_some_and(is_old));
         let forbids = |version: &Version| version.policy == Policy::Forbid;
-        cron.versions.since(window).all(has_run) || runs_on && cron.versions.since(window).all(forbids)
+        // A run that was scheduled during an outage counts as missed, whatever was active.
+        let is_in_outage = [0, 59_999].iter().any(|ms| self.scene.times.is_in_outage(minutes * 60_000 + ms));
+        cron.versions.since(window).all(has_run) || runs_on && !is_in_outage && cron.versions.since(window).all(forbids)
     }
 
     /// Sees to it that what was said comes to the server.

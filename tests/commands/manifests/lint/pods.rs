@@ -50,6 +50,13 @@ pub(super) fn invalid() -> Cases {
         (with_metadata(CRONJOB, "labels: {a/b/c: d}"), label, "key is not valid"),
         (with_metadata(CRONJOB, "annotations: {a b: $A}"), label, "key is not valid"),
         (with("containers", "nodeSelector: {pool: -a}"), label, "nodeSelector.pool"),
+        (with("containers", "serviceAccountName: My_SA"), "invalid-name", "not a DNS name"),
+        (with("containers", "activeDeadlineSeconds: 0"), "invalid-value", "at least 1"),
+        (with("containers", "imagePullSecrets: [a]"), "invalid-value", "- name: example"),
+        (with("image", "env: [{name: A, valueFrom: {secretKeyRef: {name: a}}}]"), "missing-field", "secretKeyRef.key"),
+        (mounted("", "{name: a, persistentVolumeClaim: {}}"), "missing-field", "claimName"),
+        (mounted("", "{name: a, configMap: {}}"), "missing-field", "configMap.name"),
+        (mounted("", "{name: a, secret: {name: b}}"), "unknown-field missing-field", "rename it to secretName"),
     ]
 }
 
@@ -63,6 +70,12 @@ pub(super) fn accepted() -> Cases {
         (with("image", "env: [{name: A}, {name: A}]"), "duplicate-name", "accepts this"),
         (job_label, "invalid-label", "rejects its Jobs"),
         (CRONJOB.replace("busybox", "'busybox '"), "invalid-value", "rejects its Pods"),
+        (CRONJOB.replace("busybox", "'app:'"), "invalid-value", "never starts"),
+        (CRONJOB.replace("busybox", "repo/App:1"), "invalid-value", "never starts"),
+        (CRONJOB.replace("busybox", "https://example.com/app"), "invalid-value", "never starts"),
+        (CRONJOB.replace("busybox", "Example.com:5000/app:RC1"), "", ""),
+        (with("image", "command: [echo hi]"), "invalid-value", "one item for each word"),
+        (with("image", "env: [{name: A, value: a}, {name: A, value: $(A):b}]"), "", ""),
         (resources("requests: {cpu: 1000m, memory: 107374182400m}, limits: {cpu: 1, memory: 0.1Gi}"), "", ""),
         (resources("requests: {memory: 0, example.com/gpu: '1'}, limits: {example.com/gpu: 1}"), "", ""),
         (mounted("{name: a, mountPath: /a}, {name: a, mountPath: /b, subPath: ..b}", "{name: a}"), "", ""),
