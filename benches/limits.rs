@@ -43,6 +43,8 @@ fn cases() -> Vec<Case> {
         annotations
     };
     let adjacent = "2001-01-01\n".repeat(1040) + &(1..960).map(window).collect::<String>();
+    let days = (1..=12).flat_map(|month| (1..=28).step_by(2).map(move |day| format!("{month:02}-{day:02}\n")));
+    let alternating = days.collect::<String>() + "Mon..Sun";
     let years = "2024-03-07..2026-12-01";
     let case = |name, calendar, annotations| Case { name, calendar, annotations };
     vec![
@@ -59,6 +61,7 @@ fn cases() -> Vec<Case> {
             separate(),
             backfills(json!({"schedules": "*/2 * * * *"}), "2026-11-12..2026-12-01"),
         ),
+        case("every day excluded, by other rules each day", alternating, json!({"missed-runs": "all"})),
         case("all at once, 20 dense expressions", separate(), backfills(catch_up(&dense), years)),
         case("all at once, 19 expressions for 2199", separate(), backfills(catch_up(&sparse), years)),
     ]

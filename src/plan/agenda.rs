@@ -180,18 +180,32 @@ impl Agenda {
         waiting().unwrap_or(time)
     }
 
-    /// Why the policy excludes the scheduled time `at`, and a time before which all later ones are excluded too.
-    pub(crate) fn exclusion(&self, at: WallTime) -> Option<(Reason, WallTime)> {
+    /// Why the policy excludes the scheduled time `at`.
+    pub(crate) fn exclusion(&self, at: WallTime) -> Option<Reason> {
+        let listed = || self.lists().find(|(_, list)| list.contains(at, self.zone())).map(|(reason, _)| reason);
+        self.bound(at).map(|(reason, _)| reason).or_else(listed)
+    }
+
+    /// If `at` is excluded, a time before which all later ones are excluded too.
+    fn excluded_until(&self, at: WallTime) -> Option<WallTime> {
+        let listed = || self.lists().find_map(|(_, list)| list.excluded_until(at, self.zone()));
+        self.bound(at).map(|(_, until)| until).or_else(listed)
+    }
+
+    /// Which of `not-after`, `not-before` and `pause-until` excludes `at`, and until when.
+    pub(crate) fn bound(&self, at: WallTime) -> Option<(Reason, WallTime)> {
         let (policy, zone) = (self.policy.as_ref()?, self.zone());
         if policy.not_after.is_some_and(|end| at > end.resolve(zone)) {
             return Some((Reason::NotAfter, WallTime::MAX_UTC));
         }
         let starts = [(Reason::NotBefore, policy.not_before), (Reason::Paused, policy.pause_until)];
         let mut starts = starts.into_iter().filter_map(|(reason, start)| Some((reason, start?.resolve(zone))));
-        starts.find(|(_, start)| at < *start).or_else(|| {
-            let lists = [(Reason::Excluded, Some(&policy.exclude)), (Reason::Calendar, self.calendar.as_deref())];
-            lists.into_iter().find_map(|(reason, list)| Some((reason, list?.excluded_until(at, zone)?)))
-        })
+        starts.find(|(_, start)| at < *start)
+    }
+
+    fn lists(&self) -> impl Iterator<Item = (Reason, &Exclusions)> {
+        let own = self.policy.as_ref().map(|policy| (Reason::Excluded, &policy.exclude));
+        own.into_iter().chain(self.calendar.as_deref().map(|days| (Reason::Calendar, days)))
     }
 
     /// Whether both have the same schedule and exclusions.

@@ -20,7 +20,7 @@ use crate::model::WallTime;
 use crate::schedule::Zone;
 
 /// How often one look-up passes from one kind of rule, or one day of a recurring rule, to the next.
-const MOST_STEPS: usize = 64;
+pub(super) const MOST_STEPS: usize = 64;
 const MOST_COUNTED_DAYS: usize = 3 * 366;
 const LOOK_UPS_PER_DAY: usize = 8;
 const FOREVER: i64 = i64::MAX / 2;
@@ -67,8 +67,15 @@ impl Exclusions {
     /// If `at` is excluded, the end of the excluded stretch, or [`WallTime::MAX_UTC`] if it has none. For a stretch
     /// that takes more than [`MOST_STEPS`] steps, the time reached; it may be excluded too.
     pub(crate) fn excluded_until(&self, at: WallTime, zone: Zone) -> Option<WallTime> {
-        let merged = self.0.as_deref()?;
-        let (mut end, mut steps) = (at.timestamp(), MOST_STEPS);
+        self.end_within(at, zone, MOST_STEPS)
+    }
+
+    pub(crate) fn contains(&self, at: WallTime, zone: Zone) -> bool {
+        self.end_within(at, zone, 1).is_some()
+    }
+
+    fn end_within(&self, at: WallTime, zone: Zone, mut steps: usize) -> Option<WallTime> {
+        let (merged, mut end) = (self.0.as_deref()?, at.timestamp());
         while steps > 0 {
             steps -= 1;
             let Some(time) = WallTime::from_timestamp(end, 0) else { break };

@@ -98,10 +98,9 @@ impl Analysis<'_> {
         if self.cronjob.is_paused_after_failures() {
             return Some((Health::Failing, text::cause(&Reason::Failures.into(), true)));
         }
-        let message = match self.agenda.as_ref().ok()?.exclusion(self.now)? {
-            (Reason::Paused | Reason::NotBefore, until) => format!("No run before {}", text::time(until, self.zone)),
+        let message = match self.agenda.as_ref().ok()?.bound(self.now)? {
             (Reason::NotAfter, _) => "The time in the annotation not-after has passed".to_owned(),
-            _ => return None,
+            (_, until) => format!("No run before {}", text::time(until, self.zone)),
         };
         Some((Health::Paused, message))
     }

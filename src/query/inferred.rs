@@ -123,7 +123,7 @@ impl Analysis<'_> {
                 (Reason::Deadline, Some("spec.startingDeadlineSeconds is 0".to_owned()))
             }
             Some(Hold::Failures) => (Reason::Failures, None),
-            _ => (agenda.exclusion(at)?.0, None),
+            _ => (agenda.exclusion(at)?, None),
         };
         let is_stored = self.history().blocked.as_ref().is_some_and(|it| it.cause.reason == reason && it.since <= at);
         Some(Obstacle::new(reason, detail.as_ref(), if is_stored { Source::History } else { Source::Inferred }))

@@ -5,6 +5,7 @@ use chrono::TimeDelta;
 use super::{Agenda, SECOND};
 use crate::model::{WallTime, unix_minutes};
 use crate::plan::MissedRuns;
+use crate::plan::exclusions::MOST_STEPS;
 
 /// A step looks up the exclusions, which costs about as much as this many cron expressions.
 const LOOKUP_COST: u32 = 3;
@@ -116,12 +117,14 @@ impl Agenda {
             budget.spend(LOOKUP_COST + self.times.cost())?;
             let Some(at) = self.times.next(after, self.local).filter(|at| *at <= until) else { return Ok(None) };
             let is_taken = taken.map(unix_minutes) == Some(unix_minutes(at));
-            let end = match self.exclusion(at) {
-                Some((_, end)) => Some(end),
+            let end = match self.excluded_until(at) {
+                Some(end) => Some(end),
                 None if is_taken => at.checked_add_signed(TimeDelta::seconds(60 - at.timestamp().rem_euclid(60))),
                 None => return Ok(Some(at)),
             };
             let Some(end) = end.filter(|end| *end <= until && *end < WallTime::MAX_UTC) else { return Ok(None) };
+            // The look-up may have passed over each of the days.
+            budget.spend((end - at).num_days().min(MOST_STEPS as i64) as u32)?;
             after = self.align(end - SECOND).max(at);
         }
     }

@@ -213,6 +213,7 @@ proptest! {
             for at in halves(NaiveDateTime::from(start).and_utc()).take(3 * 48) {
                 let until = exclusions.excluded_until(at, zone);
                 prop_assert_eq!(until.is_some(), naive(&at), "at {}", at);
+                prop_assert_eq!(exclusions.contains(at, zone), naive(&at), "at {}", at);
                 let Some(until) = until.map(|until| until.min(at + TimeDelta::days(450))).filter(|_| at >= checked) else { continue };
                 prop_assert_eq!(halves(at).take_while(|at| *at < until).find(|at| !naive(at)), None, "from {}", at);
                 prop_assert!(!naive(&until) || until - at > TimeDelta::days(7), "{} to {} ends early", at, until);

@@ -118,7 +118,7 @@ impl Reconcile<'_> {
             None => Some(at) <= timetable.window(),
         };
         let late = || (self.base.policy().missed_runs == MissedRuns::Skip && is_late()).then_some(Reason::NoCatchUp);
-        paused.or_else(|| Some(timetable.exclusion(at)?.0)).or_else(late)
+        paused.or_else(|| timetable.exclusion(at)).or_else(late)
     }
 
     /// What kept the run at `at` from starting.
