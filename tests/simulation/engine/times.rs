@@ -143,6 +143,9 @@ impl Times {
             self.term += 1;
             self.holder = holder;
             self.outages.push(self.renewed_wall..self.latest_wall(at));
+        } else if !self.is_calm(at) && self.passed_on >= Some(self.chaos_since) {
+            // The new holder leads only once a response reaches it.
+            self.outages.push(self.renewed_wall..self.latest_wall(at));
         }
         self.renewed_wall = self.slowest_wall(at);
         self.renewed_before = self.renewed_at;

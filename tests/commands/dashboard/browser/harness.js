@@ -12,7 +12,9 @@ import { chromium } from "playwright-core";
 /** @import { BrowserContextOptions, Page } from "playwright-core" */
 
 /** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "stale", string>} */
-export const setup = JSON.parse(process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands dashboard::"));
+export const setup = JSON.parse(
+  process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands dashboard::"),
+);
 
 const browser = await chromium.launch({
   executablePath: setup.chromium,
