@@ -1,5 +1,7 @@
 //! The two servers that scripts run against.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use chrono::TimeZone;
 use cronjob_controller::clock::Clock;
@@ -40,7 +42,7 @@ impl Server for Sandboxed {
     }
 }
 
-/// The real server, without a client library in between that would retry or rewrite.
+/// The real server, without a client library in between that would rewrite requests or responses.
 pub(crate) struct Real {
     server: String,
     client: Client<hyper_rustls::HttpsConnector<HttpConnector>, Full<Bytes>>,
@@ -59,8 +61,16 @@ impl Server for Real {
     const REAL: bool = true;
 
     async fn send(&mut self, request: Request) -> Reply {
-        let watch = request.watch;
-        let answer = self.client.request(outgoing(&self.server, request)).await.unwrap();
+        let (watch, request) = (request.watch, outgoing(&self.server, request));
+        let mut answer = self.client.request(request.clone()).await.unwrap();
+        // The server responds with 429 while the watch cache of a new CRD starts. No script expects that code.
+        for _ in 0..30 {
+            if answer.status() != http::StatusCode::TOO_MANY_REQUESTS {
+                break;
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            answer = self.client.request(request.clone()).await.unwrap();
+        }
         read(answer, watch).await
     }
 }
