@@ -48,19 +48,19 @@ fn cronjob(policy: &str, history_limit: Option<i32>, annotations: &[(&str, &str)
     cronjob
 }
 
-/// What becomes of one call.
+/// What becomes of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     Answered,
-    /// The process dies; the call was never sent.
+    /// The process dies; the request was never sent.
     CrashBefore,
-    /// The process dies; the call was carried out.
+    /// The process dies; the request was applied.
     CrashAfter,
-    /// The call was not carried out, and the process learns only that no answer came.
+    /// The request is lost.
     LostBefore,
-    /// The call was carried out, and the process learns only that no answer came.
+    /// The request is applied, and its response is lost.
     LostAfter,
-    /// The server refuses.
+    /// The API server responds with 500.
     Refused,
 }
 

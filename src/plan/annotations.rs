@@ -14,27 +14,27 @@ use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS
 use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
-/// The annotations that users write, without [`PREFIX`], and what each does. The first [`POLICIES`] are policies.
-pub(crate) const ANNOTATIONS: [(&str, &str); 19] = [
-    ("jitter", "Delays each run by a stable offset below this duration."),
-    ("missed-runs", "Which missed runs start: `latest`, `skip` or `all`."),
-    ("missed-runs-limit", "The most runs that `missed-runs: all` catches up."),
-    ("pause-until", "Skips the runs before this time."),
-    ("not-before", "The start of the period in which the CronJob runs."),
-    ("not-after", "The end of the period in which the CronJob runs."),
-    ("exclude", "Dates, weekdays and windows in which runs are skipped."),
-    ("calendar", "The name of a ConfigMap with days on which runs are skipped."),
-    ("dst", "What happens to times that a clock change skips or repeats: `auto` or `once`."),
-    ("schedules", "Up to 20 cron expressions, with `L`, `W`, `#` and years, that replace `spec.schedule`."),
-    ("max-active", "The most Jobs that are active at once under `concurrencyPolicy: Allow`."),
-    ("max-duration", "Deletes a Job that is unfinished after this duration."),
-    ("pause-after-failures", "Pauses the CronJob after this many consecutive failed runs."),
-    ("resume", "A new value ends a pause after failures."),
-    ("run.ID", "Requests a manual run (`now`) or a backfill (`FROM..TO`)."),
-    ("lint-ignore", "The rules that `lint` does not report for this object."),
-    ("starting-deadline-seconds", "The starting deadline of an adopted CronJob, whose own field is 0."),
-    ("job-controller", "Which controller creates the Pods of its Jobs: `built-in` or `cronjob-controller`."),
-    ("ping", "The controller copies a hash of the value into the history, which shows that it manages the CronJob."),
+/// The annotations that users write, without [`PREFIX`]. The first [`POLICIES`] are policies.
+const ANNOTATIONS: [&str; 19] = [
+    "jitter",
+    "missed-runs",
+    "missed-runs-limit",
+    "pause-until",
+    "not-before",
+    "not-after",
+    "exclude",
+    "calendar",
+    "dst",
+    "schedules",
+    "max-active",
+    "max-duration",
+    "pause-after-failures",
+    "resume",
+    "run.ID",
+    "lint-ignore",
+    "starting-deadline-seconds",
+    "job-controller",
+    "ping",
 ];
 const POLICIES: usize = 13;
 /// Our annotations that users do not write.
@@ -75,7 +75,7 @@ impl RunPolicy {
                 policy
                     .add_request(id, value)
                     .unwrap_or_else(|mistake| policy.warn(full, ProblemKind::Ignored, || mistake));
-            } else if ANNOTATIONS.iter().all(|(known, _)| *known != key) {
+            } else if !ANNOTATIONS.contains(&key) {
                 policy.warn(full, ProblemKind::Ignored, || unknown(key));
             } else {
                 match policy.set(cronjob, key, value, &mut limit) {
@@ -218,7 +218,7 @@ pub(crate) fn is_policy_key(key: &str) -> bool {
 }
 
 fn is_policy(key: &str) -> bool {
-    ANNOTATIONS[..POLICIES].iter().any(|(policy, _)| *policy == key)
+    ANNOTATIONS[..POLICIES].contains(&key)
 }
 
 pub(crate) fn is_request_key(key: &str) -> bool {
@@ -230,7 +230,7 @@ fn unknown(key: &str) -> Mistake {
         return Mistake::new("it is not an annotation", "set it as a label");
     }
     let key = key.to_ascii_lowercase();
-    let similar = ANNOTATIONS.into_iter().map(|(known, _)| (strsim::jaro_winkler(&key, known), known));
+    let similar = ANNOTATIONS.into_iter().map(|known| (strsim::jaro_winkler(&key, known), known));
     let fix = match similar.max_by(|one, other| one.0.total_cmp(&other.0)) {
         Some((0.7.., nearest)) => format!("did you mean {PREFIX}{nearest}?"),
         _ => format!("remove it, or give it another prefix than {PREFIX}"),

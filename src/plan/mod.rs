@@ -62,13 +62,6 @@ pub(crate) enum Hold<'a> {
     Failures,
 }
 
-/// How many Jobs may be active. Forbid is a limit of 1.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Capacity {
-    pub(crate) limit: usize,
-    pub(crate) reason: Reason,
-}
-
 impl Plan {
     /// Without its `calendar`, the calendar of a CronJob excludes nothing. `local` applies if it names no time zone.
     pub(crate) fn of(cronjob: Arc<CronJobObject>, calendar: Option<Arc<Calendar>>, local: Zone, now: WallTime) -> Self {
@@ -155,16 +148,13 @@ impl Plan {
         (!lists.is_empty()).then(|| Exclusions::days_within(&lists, today, last, agenda.zone()))
     }
 
-    pub(crate) fn capacity(&self) -> Option<Capacity> {
-        Some(match self.cronjob.spec.policy {
-            Policy::Forbid => Capacity { limit: 1, reason: Reason::Forbid },
-            _ => Capacity { limit: self.cronjob.policy().max_active? as usize, reason: Reason::MaxActive },
-        })
-    }
-
     /// Why a further run has to wait for the `active` Jobs, if it does. The cause names the first of them.
     pub(crate) fn blocker<'a>(&self, mut active: impl Iterator<Item = &'a str>) -> Option<Cause> {
-        let (Capacity { limit, reason }, first) = (self.capacity()?, active.next()?);
+        let (limit, reason) = match self.cronjob.spec.policy {
+            Policy::Forbid => (1, Reason::Forbid),
+            _ => (self.cronjob.policy().max_active? as usize, Reason::MaxActive),
+        };
+        let first = active.next()?;
         (1 + active.take(limit - 1).count() == limit).then(|| Cause::with_job(reason, Some(first.into())))
     }
 }

@@ -32,7 +32,7 @@ const GAUGES: [(&str, &str, Value); 7] = [
     ("cron_success_expected_timestamp_seconds", "When the schedule of a CronJob implies another success", |it| {
         Some(it.success_expected?.timestamp())
     }),
-    ("cron_consecutive_failures", "Failed runs of a CronJob since its last success", |it| {
+    ("cron_consecutive_failures", "Failed scheduled runs of a CronJob since the last successful one", |it| {
         Some(it.consecutive_failures.into())
     }),
     (BLOCKED_SINCE, "First scheduled time that a blocked CronJob could not start", |it| {

@@ -25,13 +25,9 @@ impl Budget {
         Self(60_000)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0 == 0
-    }
-
     fn spend(&mut self, cost: u32) -> Result<(), Exhausted> {
         self.0 = self.0.saturating_sub(cost);
-        if self.is_empty() { Err(Exhausted) } else { Ok(()) }
+        if self.0 == 0 { Err(Exhausted) } else { Ok(()) }
     }
 }
 
