@@ -32,7 +32,7 @@ use std::time::Duration;
 
 pub use self::manager::{Manager, Setup};
 pub use self::registry::{Gate, REGISTRY, Registration, Serves};
-pub use self::run_options::{CronJobScope, MetricsSelection, RunOptions};
+pub use self::run_options::{CronJobScope, MetricsSelection, Observe, RunOptions};
 
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, EventRecorder, Leadership, ReflectorMetrics};

@@ -20,6 +20,12 @@ pub struct RunOptions {
     pub metrics: MetricsSelection,
     /// How many CronJobs have them at most (`--per-cronjob-metrics-limit`).
     pub metrics_limit: usize,
+    /// Which CronJobs of another controller get a run history and metrics (`--observe`).
+    pub observe: Observe,
+    /// Whether Pods and Warning events are watched for the causes of failures, if that is permitted (`--diagnose`).
+    pub diagnose: bool,
+    /// Whether the history stores the termination messages of containers (`--store-termination-messages`).
+    pub termination_messages: bool,
     /// The namespace of the controller's Pod. Deleting it stops the controller, so objects there get no finalizer.
     pub(crate) own_namespace: Option<Arc<str>>,
 }
@@ -34,6 +40,9 @@ impl Default for RunOptions {
             hold_jobs_below_ttl,
             metrics: MetricsSelection::All,
             metrics_limit: 1000,
+            observe: Observe::Labelled,
+            diagnose: true,
+            termination_messages: false,
             own_namespace: None,
         }
     }
@@ -47,6 +56,20 @@ pub enum CronJobScope {
     All,
     /// Those with the label `cronjob-controller.dev/managed=true` and `startingDeadlineSeconds: 0`.
     Marked,
+    /// None: it only observes.
+    None,
+}
+
+/// Selects the CronJobs to observe by the label `cronjob-controller.dev/observed`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Observe {
+    /// All, except where the label is `false`.
+    All,
+    /// Only where the label is `true`.
+    Labelled,
+    /// No CronJob.
+    None,
 }
 
 /// Selects CronJobs by the label `cronjob-controller.dev/metrics`.

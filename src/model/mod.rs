@@ -17,6 +17,7 @@ mod job;
 mod job_policy;
 mod key;
 mod labels;
+mod notification;
 mod object;
 mod pod;
 mod rules;
@@ -36,6 +37,7 @@ pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
+pub(crate) use notification::{Kinds, Notification, NotificationKind, Subscription};
 pub(crate) use object::{
     CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, METRICS_LABEL, NewJob,
     PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS, RUN_FINALIZER,

@@ -27,6 +27,8 @@ macro_rules! named {
     };
 }
 
+pub(super) use named;
+
 named! {
     /// How a run with a Job ended.
     JobResult {
