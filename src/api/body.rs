@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 
 use super::environment::with_environment;
 use super::history::encode_history;
+use super::pool::labels_with_pool;
 use super::time::rfc3339;
 use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
@@ -47,6 +48,7 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
     let exposed = spec.filter(|_| exposes_time).and_then(|spec| with_environment(spec, &rfc3339(at, offset_s), env));
     let spec = exposed.as_deref().or(spec);
     let managed = managed_by.and_then(|name| with_manager(spec?, name));
+    let labels = job.pool.as_ref().and_then(|pool| labels_with_pool(template, pool));
     let body = JobBody {
         api_version: wire.api_version,
         kind: "Job",
@@ -54,7 +56,7 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
             name,
             finalizers: finalizer.then_some([RUN_FINALIZER]),
             creation_timestamp: wire.sends_creation_time.then(|| rfc3339(at, 0)),
-            labels: raw(template.labels_json.as_deref()),
+            labels: raw(labels.as_deref().or(template.labels_json.as_deref())),
             annotations,
             owner_references: [Owner {
                 api_version: wire.api_version,

@@ -37,6 +37,10 @@ struct Record<'a> {
     blocked: Option<Entry<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failures: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    queued: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_success: Option<Time>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     last_failure: Option<Entry<'a>>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
@@ -107,6 +111,11 @@ struct Entry<'a> {
     reason: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     job: Option<Arc<str>>,
+    /// The true reason of a skip, if older releases do not know it and would discard the whole record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waited: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    after: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     no_leader_since: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -150,6 +159,8 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         failures: Some(history.consecutive_failures).filter(|count| *count > 0),
         last_failure: history.last_failure.as_ref().map(Entry::of_finished),
         last_miss: history.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs))),
+        queued: history.queued.map(Time),
+        last_success: history.dropped_success.map(Time),
         trimmed: history.trimmed_through.map(Time),
         closed: history.closed_through.map(Time),
         paused: history.paused.map(Time),
@@ -181,6 +192,8 @@ impl Record<'_> {
                 .create_error
                 .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
             requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
+            queued: self.queued.map(|time| time.0),
+            dropped_success: self.last_success.map(|time| time.0),
             trimmed_through: self.trimmed.map(|time| time.0),
             last_failure: self.last_failure.and_then(|entry| entry.finished()),
             last_miss: self.last_miss.and_then(|entry| entry.skipped()).map(Box::new),
@@ -215,7 +228,7 @@ impl Entry<'_> {
                 to: (runs.last != runs.first).then_some(Time(runs.last)),
                 count: (runs.count != 1).then_some(runs.count),
                 at_least: runs.at_least.then_some(true),
-                ..Self::with_cause(Time(runs.first), &runs.cause)
+                ..Self::with_cause(Time(runs.first), &runs.cause).for_older_releases(runs.cause.reason)
             },
         }
     }
@@ -234,7 +247,17 @@ impl Entry<'_> {
 
     fn with_cause(at: Time, cause: &Cause) -> Self {
         let (reason, no_leader_since) = (Some(cause.reason.as_str()), cause.no_leader_since.map(Time));
-        Self { at: Some(at), reason, job: cause.job.clone(), no_leader_since, ..Self::default() }
+        let (job, after) = (cause.blocking_job().cloned(), cause.upstream().cloned());
+        Self { at: Some(at), reason, job, after, no_leader_since, ..Self::default() }
+    }
+
+    fn for_older_releases(self, reason: Reason) -> Self {
+        let known = match reason {
+            Reason::Pool | Reason::Dependency => Reason::Superseded,
+            Reason::UpstreamSkipped => Reason::Excluded,
+            _ => return self,
+        };
+        Self { reason: Some(known.as_str()), waited: self.reason, ..self }
     }
 
     fn record(&self) -> Option<RunRecord> {
@@ -267,7 +290,8 @@ impl Entry<'_> {
 
     fn cause(&self) -> Option<Cause> {
         let no_leader_since = self.no_leader_since.map(|time| time.0);
-        Some(Cause { reason: Reason::parse(self.reason?)?, job: self.job.clone(), no_leader_since })
+        let reason = self.waited.and_then(Reason::parse).or_else(|| Reason::parse(self.reason?))?;
+        Some(Cause { reason, job: self.job.clone().or(self.after.clone()), no_leader_since })
     }
 }
 
@@ -305,6 +329,20 @@ mod tests {
             r#""noLeaderSince":"2026-03-01T10:30:07Z"}]}"#,
         );
         assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+    }
+
+    #[test]
+    fn a_skip_for_a_pool_or_an_upstream_has_a_reason_that_older_releases_know() {
+        let text = concat!(
+            r#"{"v":1,"uid":"u","queued":"2026-03-01T14:00:07Z","lastSuccess":"2026-03-01T01:00:00Z","runs":["#,
+            r#"{"at":"2026-03-01T11:00:00Z","result":"skipped","reason":"Superseded","job":"b-1","waited":"Pool"},"#,
+            r#"{"at":"2026-03-01T12:00:00Z","result":"skipped","reason":"Superseded","waited":"Dependency","after":"a"},"#,
+            r#"{"at":"2026-03-01T13:00:00Z","result":"skipped","reason":"Excluded","waited":"UpstreamSkipped","after":"a"}]}"#,
+        );
+        let history = decode_history(text, &"u".into());
+        let reasons: Vec<_> = history.get().skipped().map(|runs| runs.cause.reason).collect();
+        assert_eq!(reasons, [Reason::Pool, Reason::Dependency, Reason::UpstreamSkipped]);
+        assert_eq!(encode_history(history.get(), &"u".into()), text);
     }
 
     #[test]

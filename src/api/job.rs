@@ -9,7 +9,8 @@ use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
+    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER,
+    WallTime,
 };
 
 /// Reads one Job from its JSON text (also `RawValue::get`).
@@ -51,7 +52,15 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
     let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
     let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
     let deletion = job.deleting.then(|| deletion(&job, &metadata, text));
-    Ok(JobObject { job: Arc::new(job), request, is_ours, deletion, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
+    let pool = metadata.label(POOL_LABEL).map(Arc::from);
+    Ok(JobObject {
+        job: Arc::new(job),
+        request,
+        pool,
+        is_ours,
+        deletion,
+        finalizer: metadata.finalizer_index(RUN_FINALIZER),
+    })
 }
 
 fn deletion(job: &Job, metadata: &Meta, text: &str) -> Deletion {

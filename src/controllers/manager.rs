@@ -125,6 +125,7 @@ impl Manager {
             health,
             observer,
             leadership,
+            tables: Default::default(),
         };
         let needs_managed_by = managed_by::is_needed(&options, controllers);
         let controllers = controllers.iter().map(|r| Arc::new(Instances::new(r, &deps, &options)) as _).collect();

@@ -3,7 +3,8 @@
 //! Invariants
 //! - A controller is a value. Clients, clocks, randomness and the end come in from outside, so the binary, the sandbox, tests
 //!   and benchmarks run the very same code.
-//! - Controllers share neither caches nor actors. The one that deletes expired Jobs sends its requests through `job::Calls`, shadow mode through
+//! - Controllers share no actors, and caches only through `cronjob::Tables`.
+//!   The one that deletes expired Jobs sends its requests through `job::Calls`, shadow mode through
 //!   `cronjob::Calls`.
 //! - With an election only the leader steps and writes; the others hold the same caches and wait.
 //! - At the end nothing new is begun, steps in flight finish within the budget, and what was said is still written.
@@ -62,6 +63,7 @@ struct Deps {
     observer: Option<Arc<dyn Observer>>,
     /// `None` without an election.
     leadership: Option<Leadership>,
+    tables: cronjob::Tables,
 }
 
 /// The metrics that controllers report to.

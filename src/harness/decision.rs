@@ -33,10 +33,12 @@ pub fn run(input: &[u8]) {
     let before = lines.next().and_then(|line| sound(decode_cronjob_object(line)));
     let (calendars, jobs): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains("ConfigMap"));
     let jobs = jobs.into_iter().filter_map(|line| sound(decode_job(flavor, line))).map(Arc::new).collect();
-    let context = Context {
-        edit: before.as_ref().and_then(|old| Edit::between(old, &cronjob, Zone::UTC, now)).map(Arc::new),
-        calendar: calendars.into_iter().find_map(|line| sound(decode_calendar(line))).map(Arc::new),
-        beside_built_in: cronjob.adoption == Adoption::Marked,
+    let beside_built_in = cronjob.adoption == Adoption::Marked;
+    let edit = before.as_ref().and_then(|old| Edit::between(old, &cronjob, Zone::UTC, now)).map(Arc::new);
+    let context = || Context {
+        edit: edit.clone(),
+        calendar: calendars.iter().find_map(|line| sound(decode_calendar(line))).map(Arc::new),
+        beside_built_in,
         reads_history: true,
         writes_history: true,
         ..Context::default()
@@ -45,7 +47,7 @@ pub fn run(input: &[u8]) {
     scene.announce(settings, before.as_deref(), now);
     let mut memory = Memory::default();
     for _ in 0..2 {
-        scene.reconcile(settings, &context, &mut memory, now);
+        scene.reconcile(settings, context(), &mut memory, now);
     }
 }
 
@@ -101,10 +103,10 @@ impl Scene {
         }
     }
 
-    fn reconcile(&mut self, settings: Settings, context: &Context, memory: &mut Memory, now: DateTime<Utc>) {
+    fn reconcile(&mut self, settings: Settings, context: Context, memory: &mut Memory, now: DateTime<Utc>) {
         let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
         let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
-        let mut reconcile = Reconcile::begin(settings, context.clone(), live.clone(), &*self, memory, now);
+        let mut reconcile = Reconcile::begin(settings, context, live.clone(), &*self, memory, now);
         while let Some(request) = reconcile.advance(response.take()) {
             requests += 1;
             assert!(requests <= self.most_requests(), "{requests} requests");

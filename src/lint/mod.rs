@@ -6,6 +6,7 @@
 //! - Messages are not escaped; the code that prints them does that.
 
 mod calendars;
+mod coordination;
 mod crowding;
 mod expression;
 mod finding;
@@ -88,6 +89,9 @@ impl Report {
                 let cronjob = check_cronjob(&mut check, flavor, &found.patches, &calendars, options);
                 scheduled.extend(cronjob.filter(|_| !check.ignored.contains(&Rule::CrowdedMinute)));
             }
+            report.add(check.findings, &check.ignored, options);
+        }
+        for check in coordination::check(&found.cronjobs) {
             report.add(check.findings, &check.ignored, options);
         }
         report.add(crowding::check(scheduled, options), &[], options);

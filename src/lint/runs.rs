@@ -86,7 +86,8 @@ pub(super) fn check_deadline(check: &mut Check<'_>, cronjob: &CronJobObject) {
 }
 
 pub(super) fn check_time_limit(check: &mut Check<'_>, flavor: Flavor, cronjob: &CronJobObject) {
-    if cronjob.spec.policy != Policy::Forbid {
+    let forbids = cronjob.spec.policy == Policy::Forbid;
+    if !forbids && cronjob.pool().is_none() {
         return;
     }
     let is_set = |field: String| !check.get(&field).is_null();
@@ -108,6 +109,12 @@ pub(super) fn check_time_limit(check: &mut Check<'_>, flavor: Flavor, cronjob: &
             format!("set the annotation {PREFIX}max-duration, or activeDeadlineSeconds in each Pod template")
         }
     };
-    let message = "with Forbid and no time limit, one stuck Job blocks all later runs";
-    check.report(Rule::ForbidWithoutLimit, "spec.concurrencyPolicy", message, fix);
+    if let Some(pool) = cronjob.pool() {
+        let message = format!("without a time limit, one stuck Job keeps a slot of pool {} for ever", pool.name);
+        check.report(Rule::PoolWithoutLimit, &annotation_field(&format!("{PREFIX}pool")), message, &fix);
+    }
+    if forbids {
+        let message = "with Forbid and no time limit, one stuck Job blocks all later runs";
+        check.report(Rule::ForbidWithoutLimit, "spec.concurrencyPolicy", message, fix);
+    }
 }

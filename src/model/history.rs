@@ -77,6 +77,10 @@ pub(crate) struct History {
     /// Of scheduled runs.
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
+    /// Since when the CronJob waits for a slot in its pool.
+    pub(crate) queued: Option<WallTime>,
+    /// The time of the latest successful run, if its entry was dropped.
+    pub(crate) dropped_success: Option<WallTime>,
     pub(crate) create_error: Option<Box<CreateError>>,
     pub(crate) next: Option<WallTime>,
     /// The cutoff, and the fingerprint of the schedule that it belongs to.
@@ -106,6 +110,8 @@ impl History {
             last_miss: None,
             consecutive_failures: 0,
             blocked: None,
+            queued: None,
+            dropped_success: None,
             create_error: None,
             next: None,
             cutoff: None,
@@ -147,6 +153,12 @@ impl History {
     /// Skips up to this scheduled time are recorded.
     pub(crate) fn skipped_through(&self, now: WallTime) -> Option<WallTime> {
         self.skipped().map(|runs| runs.last).max().max(self.trimmed_through.filter(|at| *at <= now))
+    }
+
+    /// The latest time that a run has succeeded for, requested runs included.
+    pub(crate) fn succeeded_through(&self) -> Option<WallTime> {
+        let successes = self.finished().filter(|run| run.result == JobResult::Succeeded);
+        successes.map(|run| run.at).max().max(self.dropped_success)
     }
 
     pub(crate) fn skipped_at(&self, at: WallTime) -> Option<&SkippedRuns> {
@@ -207,6 +219,7 @@ impl History {
 
     /// Drops the oldest entries beyond `kept`.
     pub(crate) fn trim(&mut self, kept: usize) {
+        let succeeded = self.succeeded_through();
         for record in self.runs.drain(..self.runs.len().saturating_sub(kept)) {
             self.trimmed_through = self.trimmed_through.max(record.last());
             if let RunRecord::Skipped(runs) = record
@@ -215,6 +228,8 @@ impl History {
                 self.last_miss = Some(Box::new(runs));
             }
         }
+        self.dropped_success = None;
+        self.dropped_success = succeeded.filter(|_| self.succeeded_through() < succeeded);
         self.runs.shrink_to_fit();
     }
 

@@ -40,7 +40,7 @@ pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use notification::{Kinds, Notification, NotificationKind, Subscription};
 pub(crate) use object::{
     CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, METRICS_LABEL, NewJob,
-    PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS, RUN_FINALIZER,
+    POOL_LABEL, PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS, RUN_FINALIZER,
 };
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,

@@ -12,6 +12,8 @@ pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
 pub(crate) const PREVIOUS_MANAGERS_ANNOTATION: &str = "cronjob-controller.dev/previous-managers";
 /// The label that includes a CronJob in the per-CronJob metrics, or excludes it.
 pub(crate) const METRICS_LABEL: &str = "cronjob-controller.dev/metrics";
+/// The label with the pool in which a Job holds a slot.
+pub(crate) const POOL_LABEL: &str = "cronjob-controller.dev/pool";
 /// The finalizer that keeps a Job until its CronJob has recorded the run.
 pub(crate) const RUN_FINALIZER: &str = "cronjob-controller.dev/record-run";
 
@@ -26,6 +28,8 @@ pub(crate) struct JobObject {
     pub(crate) finalizer: Option<u32>,
     /// `None` unless it is being deleted.
     pub(crate) deletion: Option<Deletion>,
+    /// The value of [`POOL_LABEL`].
+    pub(crate) pool: Option<Arc<str>>,
     /// Whether it has [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) is_ours: bool,
     /// From [`REQUEST_ANNOTATIONS`].
@@ -60,6 +64,12 @@ impl JobController {
 }
 
 impl JobObject {
+    /// The time that it has succeeded for: its scheduled time, or the creation of a manual run.
+    pub(crate) fn succeeded_for(&self) -> Option<WallTime> {
+        let requested = self.request.as_deref().map(|(_, at)| *at);
+        self.scheduled_time.or(requested).or(self.creation_time).filter(|_| self.succeeded)
+    }
+
     pub(crate) fn may_have_pods(&self) -> bool {
         self.finish.is_none() && self.deletion != Some(Deletion::PodsEnded)
     }
@@ -93,6 +103,8 @@ pub(crate) struct NewJob {
     /// Whether its containers get the scheduled time and `env`.
     pub(crate) exposes_time: bool,
     pub(crate) env: Environment,
+    /// The value of its [`POOL_LABEL`].
+    pub(crate) pool: Option<Arc<str>>,
 }
 
 impl NewJob {
@@ -109,6 +121,7 @@ impl NewJob {
             request: None,
             exposes_time: false,
             env: Environment::new(),
+            pool: None,
         }
     }
 }

@@ -73,6 +73,12 @@ named! {
         NoCatchUp "NoCatchUp",
         /// `pause-after-failures`.
         Failures "Failures",
+        /// Its pool had no free slot.
+        Pool "Pool",
+        /// An upstream had not succeeded.
+        Dependency "Dependency",
+        /// A policy skipped the run of an upstream.
+        UpstreamSkipped "UpstreamSkipped",
     }
 }
 
@@ -88,11 +94,17 @@ impl Reason {
                 | Self::Calendar
                 | Self::NoCatchUp
                 | Self::Failures
+                | Self::UpstreamSkipped
         )
     }
 
     pub(crate) fn is_concurrency(self) -> bool {
         matches!(self, Self::Forbid | Self::MaxActive)
+    }
+
+    /// Whether the run waits for other CronJobs. It leaves no other trace, so it has to be stored.
+    pub(crate) fn is_wait(self) -> bool {
+        matches!(self, Self::Pool | Self::Dependency)
     }
 
     /// Whether it stops all runs until a user changes the CronJob. It leaves no other trace, so it has to be stored.
@@ -105,7 +117,7 @@ impl Reason {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cause {
     pub(crate) reason: Reason,
-    /// The blocking Job.
+    /// The blocking Job, or the CronJob of [`Self::upstream`].
     pub(crate) job: Option<Arc<str>>,
     /// When the outage began that the scheduled time falls into.
     pub(crate) no_leader_since: Option<WallTime>,
@@ -114,6 +126,15 @@ pub(crate) struct Cause {
 impl Cause {
     pub(crate) fn with_job(reason: Reason, job: Option<Arc<str>>) -> Self {
         Self { reason, job, no_leader_since: None }
+    }
+
+    /// The upstream that held back or skipped the run.
+    pub(crate) fn upstream(&self) -> Option<&Arc<str>> {
+        self.job.as_ref().filter(|_| matches!(self.reason, Reason::Dependency | Reason::UpstreamSkipped))
+    }
+
+    pub(crate) fn blocking_job(&self) -> Option<&Arc<str>> {
+        self.job.as_ref().filter(|_| self.upstream().is_none())
     }
 }
 

@@ -7,15 +7,15 @@ use chrono::TimeDelta;
 
 use super::moment::unquoted;
 use super::{
-    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, ProblemKind, RunPolicy, RunRequest, duration,
-    stable_hash,
+    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, Pool, ProblemKind, RunPolicy, RunRequest,
+    duration, stable_hash, upstream,
 };
 use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
 use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
 /// The annotations that users write, without [`PREFIX`]. The first [`POLICIES`] are policies.
-const ANNOTATIONS: [&str; 19] = [
+const ANNOTATIONS: [&str; 21] = [
     "jitter",
     "missed-runs",
     "missed-runs-limit",
@@ -29,6 +29,8 @@ const ANNOTATIONS: [&str; 19] = [
     "max-active",
     "max-duration",
     "pause-after-failures",
+    "pool",
+    "after",
     "resume",
     "run.ID",
     "lint-ignore",
@@ -36,7 +38,7 @@ const ANNOTATIONS: [&str; 19] = [
     "job-controller",
     "ping",
 ];
-const POLICIES: usize = 13;
+const POLICIES: usize = 15;
 /// Our annotations that users do not write.
 const RECORDS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
 pub(super) const LONGEST_VALUE_BYTES: usize = 4096;
@@ -152,6 +154,8 @@ impl RunPolicy {
                 self.max_duration = Some(length(value, "a duration such as 30m or 48h", |max| max.num_seconds() > 0)?);
             }
             "pause-after-failures" => self.pause_after_failures = Some(number(value)?),
+            "pool" => self.pool = Some(Pool::parse(value)?),
+            "after" => self.after = upstream::parse(value)?,
             "resume" => self.resume = Some(stable_hash([value])),
             "job-controller" => {
                 self.job_controller = Some(match &*word.to_ascii_lowercase() {
@@ -246,7 +250,7 @@ pub(super) fn is_name(text: &str, longest: usize) -> bool {
     (1..=longest).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }
 
-fn number(text: &str) -> Result<u32, Mistake> {
+pub(super) fn number(text: &str) -> Result<u32, Mistake> {
     let number = unquoted(text).parse().ok().filter(|number| (1..=1000).contains(number));
     number.ok_or_else(|| Mistake::expected(text, "a number from 1 to 1000"))
 }

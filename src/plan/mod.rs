@@ -11,10 +11,12 @@ mod load;
 pub(crate) mod moment;
 mod object;
 mod policy;
+mod pool;
 mod problem;
 mod request;
 mod run;
 mod times;
+mod upstream;
 mod zones;
 
 use std::sync::Arc;
@@ -31,11 +33,13 @@ pub(crate) use self::moment::Moment;
 use self::moment::offset;
 pub(crate) use self::object::CronJobObject;
 pub(crate) use self::policy::{Dst, Jitter, MissedRuns, RunPolicy};
+pub(crate) use self::pool::{Place, Pool};
 use self::problem::quoted;
 pub(crate) use self::problem::{Mistake, Problem, ProblemKind};
 pub(crate) use self::request::RunRequest;
 pub(crate) use self::run::{RunId, needs_short_names};
 pub(crate) use self::times::{Expressions, Times};
+pub(crate) use self::upstream::{BrokenChain, Supply, cycle_through, upstream_apis};
 pub(crate) use self::zones::{InvalidSchedule, are_due_alike, fingerprint, load_zone, schedule_fix, source, times_of};
 pub use self::zones::{can_run, effective_schedule};
 #[cfg(fuzzing)]
@@ -49,6 +53,8 @@ pub(crate) struct Plan {
     cronjob: Arc<CronJobObject>,
     calendar: Option<Arc<Calendar>>,
     timetable: Result<Agenda, InvalidSchedule>,
+    /// What is wrong with its upstreams, which only a caller that has the other CronJobs can tell.
+    broken: Option<Arc<Problem>>,
 }
 
 /// Why no scheduled run starts until a user changes something.
@@ -68,7 +74,11 @@ impl Plan {
         let calendar = calendar.filter(|calendar| cronjob.policy().calendar.as_ref() == Some(&calendar.key.name));
         let days = calendar.as_ref().and_then(|calendar| calendar.exclusions.clone().ok());
         let timetable = times_of(&cronjob, local).map(|times| Agenda::of(times, &cronjob, days, local, now));
-        Self { cronjob, calendar, timetable }
+        Self { cronjob, calendar, timetable, broken: None }
+    }
+
+    pub(crate) fn set_broken(&mut self, chain: &BrokenChain) {
+        self.broken = Some(chain.problem().into());
     }
 
     pub(crate) fn cronjob(&self) -> &CronJobObject {
@@ -127,7 +137,7 @@ impl Plan {
     /// The problems that hold all runs, requested ones included.
     pub(crate) fn errors(&self) -> impl Iterator<Item = &Problem> {
         let calendar = self.calendar.as_ref().and_then(|calendar| calendar.exclusions.as_ref().err());
-        self.cronjob.policy().errors.iter().chain(calendar)
+        self.cronjob.policy().errors.iter().chain(calendar).chain(self.broken.as_deref())
     }
 
     /// The problems that hold no run.

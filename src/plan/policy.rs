@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{Exclusions, Expressions, Moment, Problem, RunRequest};
+use super::{Exclusions, Expressions, Moment, Pool, Problem, RunRequest};
 use crate::model::JobController;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,6 +22,9 @@ pub(crate) struct RunPolicy {
     pub(crate) max_active: Option<u32>,
     pub(crate) max_duration: Option<TimeDelta>,
     pub(crate) pause_after_failures: Option<u32>,
+    pub(crate) pool: Option<Pool>,
+    /// The names of its upstreams.
+    pub(crate) after: Box<[Arc<str>]>,
     /// The hash of the `resume` annotation. A new value ends a pause after failures.
     pub(crate) resume: Option<u32>,
     /// The hash of the `ping` annotation, which the controller copies into the history.

@@ -49,6 +49,7 @@ pub(super) fn cause(cause: &Cause, is_current: bool) -> String {
     let job = cause.job.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
     match cause.reason {
         Reason::Forbid => format!("{job} {is} still active, and concurrencyPolicy {is} Forbid"),
+        Reason::Pool | Reason::Dependency | Reason::UpstreamSkipped => String::new(),
         Reason::MaxActive => format!("{job} {is} still active, and max-active {is} reached"),
         Reason::Suspended => format!("The CronJob {is} suspended"),
         Reason::CreateFailed => "The Job could not be created".to_owned(),

@@ -119,8 +119,14 @@ impl Journal {
         let old = &self.history().blocked;
         if *old != blocked {
             let mut reasons = old.iter().chain(&blocked).map(|blocked| blocked.cause.reason);
-            self.dirty |= reasons.any(|reason| reason.is_hold() || reason == Reason::NameTaken);
+            self.dirty |= reasons.any(|reason| reason.is_hold() || reason.is_wait() || reason == Reason::NameTaken);
             self.edit().blocked = blocked;
+        }
+    }
+
+    pub(super) fn set_queued(&mut self, since: Option<WallTime>) {
+        if self.history().queued != since {
+            self.change().queued = since;
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use chrono::{SubsecRound, TimeDelta};
 
 use super::call::{Answer, Call, Outcome};
+use super::coordinator::Coordinator;
 use super::edits::Edit;
 use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
@@ -16,11 +17,13 @@ use crate::plan::{Calendar, CronJobObject};
 const LONGEST_JOB_STATUS_WAIT: TimeDelta = TimeDelta::seconds(10);
 
 /// What a reconcile needs to know about the process that runs it.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Context {
     /// The last edit of the schedule that the watch showed.
     pub(crate) edit: Option<Arc<Edit>>,
     pub(crate) calendar: Option<Arc<Calendar>>,
+    /// Without it, `pool` and `after` hold no run.
+    pub(crate) coordinator: Option<Box<dyn Coordinator>>,
     pub(crate) failover: Option<Failover>,
     /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
     pub(crate) beside_built_in: bool,
@@ -75,7 +78,9 @@ impl Protection {
         // Replace can delete the Job of a request at any time.
         let is_open = |id| cronjob.history.get().progress(id).is_none_or(|progress| !progress.done);
         let has_request = cronjob.policy().requests.iter().any(|request| is_open(&request.id));
-        let ttl_s = if has_request || beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
+        // The finalizer turns a deletion into one in the foreground, so that the Job keeps its slot while it has Pods.
+        let is_held = has_request || cronjob.policy().pool.is_some();
+        let ttl_s = if is_held || beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
         ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
     }
 }

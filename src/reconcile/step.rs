@@ -8,6 +8,7 @@
 
 mod active;
 mod admission;
+mod coordination;
 mod create;
 mod entries;
 mod gates;
@@ -33,6 +34,7 @@ use self::portion::Portion;
 use self::tasks::Task;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
+use super::coordinator::Coordinator;
 use super::due::WAKE_DELAY;
 use super::edits::Edit;
 use super::health::health;
@@ -81,6 +83,7 @@ pub(crate) struct Reconcile<'a> {
     writes_history: bool,
     protection: Protection,
     memory: &'a mut Memory,
+    coordinator: Option<Box<dyn Coordinator>>,
     cache: &'a dyn JobCache,
     /// The CronJob as the watch shows it.
     cached: Arc<CronJobObject>,
@@ -123,6 +126,7 @@ impl<'a> Reconcile<'a> {
         let Context {
             edit,
             calendar,
+            coordinator,
             failover,
             beside_built_in,
             reads_history,
@@ -153,6 +157,7 @@ impl<'a> Reconcile<'a> {
             reads_history,
             writes_history,
             protection,
+            coordinator,
             cache,
             active: ActiveList::default(),
             status: CronJobStatus::default(),
@@ -172,6 +177,7 @@ impl<'a> Reconcile<'a> {
             base,
             memory,
         };
+        reconcile.check_chain();
         reconcile.load_base();
         reconcile
     }
@@ -232,9 +238,10 @@ impl<'a> Reconcile<'a> {
         &self.base
     }
 
-    /// Whether the concurrency policy made the run wait.
+    /// Whether the concurrency policy, the pool or an upstream made the run wait.
     pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
-        [Reason::Forbid, Reason::MaxActive].into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
+        let reasons = [Reason::Forbid, Reason::MaxActive, Reason::Pool, Reason::Dependency];
+        reasons.into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
     }
 
     /// When the run scheduled at `at` is meant to start.
@@ -323,6 +330,7 @@ impl<'a> Reconcile<'a> {
     fn replan(&mut self, base: Arc<CronJobObject>) {
         *self.plan = plan_of(&base, self.plan.calendar().cloned(), self.local, self.now);
         (self.base, self.requested) = (base, Box::default());
+        self.check_chain();
         self.keep_jitter();
     }
 

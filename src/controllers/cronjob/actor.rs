@@ -5,6 +5,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::checks::breach_of;
+use super::coordination::Turn;
 use super::failover::FailoverState;
 use super::permissions::Patch;
 use super::shared::Shared;
@@ -65,6 +66,7 @@ impl CronJobs {
         Context {
             edit,
             calendar,
+            coordinator: Turn::begin(&self.shared, cronjob),
             failover,
             beside_built_in,
             reads_history: options.history,
@@ -190,7 +192,8 @@ impl Reconciler for CronJobs {
             return Next::gone();
         };
         if !shared.jobs.store.has_synced() {
-            // The API server no longer serves Jobs, so the active ones are unknown.
+            // The API server no longer serves Jobs, so the active ones are unknown. A granted slot goes to the next waiter.
+            drop(Turn::begin(&self.shared, &cronjob));
             let next = self.timetable(key, edit.as_deref(), step.now).and_then(|timetable| timetable.next_due());
             return Next::failed(Retry::Backoff, next.and_then(|next| next.checked_add_signed(WAKE_DELAY)));
         }

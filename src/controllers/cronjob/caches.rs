@@ -29,6 +29,7 @@ impl Feed {
     /// Every change is reconciled at once. That includes an edit of the schedule, whose cutoff has to be stored.
     pub(super) fn on_cronjob(&self, change: Change<CronJobObject>) {
         let Shared { settings, reporter, clock, jobs, .. } = &*self.shared;
+        self.shared.table.on_cronjob(&self.shared, &change);
         // Standby replicas emit no events; the leader reports the same object.
         let is_leader = || !self.term.is_standing_by();
         let changed = match change {
@@ -57,6 +58,7 @@ impl Feed {
 
     pub(super) fn on_job(&self, change: Change<JobObject>) {
         let Shared { settings, cronjobs, .. } = &*self.shared;
+        self.shared.table.on_job(settings.flavor, &change);
         let owners = |key: &ObjectKey| cronjobs.get(key).map(|cronjob| cronjob.uid.clone());
         match change {
             Change::Relisted => self.enqueue_if(cronjobs.list(), needs_relist_check, Wake::Listed),

@@ -9,8 +9,8 @@ use tokio::time::timeout;
 
 use super::ManagedBy;
 use crate::api::{
-    decode_cronjob_object, decode_job, decode_job_object, decode_list_version, delete_body, finalizer_patch,
-    history_patch, new_job_body, status_and_history_patch, wire,
+    decode_cronjob_object, decode_job, decode_job_object, decode_job_page, decode_list_version, delete_body,
+    finalizer_patch, history_patch, new_job_body, pool_jobs_query, status_and_history_patch, wire,
 };
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
@@ -88,6 +88,18 @@ impl Calls {
         let path = wire(self.flavor).job_path(&job.key.namespace, &job.key.name);
         let body = turn.send(request(Method::PATCH, path, JSON_PATCH, finalizer_patch(job))?).await?;
         self.job(&body, &job.key).map(drop)
+    }
+
+    /// One page of the Jobs of all pools, and the token of the next.
+    pub(super) async fn list_pool_jobs(
+        &self,
+        namespace: Option<&str>,
+        page: Option<&str>,
+    ) -> Result<(Vec<JobObject>, Option<String>), ApiFailure> {
+        let path = format!("{}?{}", wire(self.flavor).jobs_path(namespace), pool_jobs_query(page));
+        let urgency = Urgency { lane: Lane::Create, due: Some(WallTime::UNIX_EPOCH), tenant: "".into() };
+        let body = self.api.send(urgency, request(Method::GET, path, JSON, Vec::new())?).await?;
+        answer_of("JobList", &body, |text| decode_job_page(self.flavor, text))
     }
 
     /// The version that the server's CronJobs have by now.

@@ -128,11 +128,21 @@ impl Reconciler for Finalizers {
         let Some(job) = self.0.jobs.store.get(key).filter(|job| needs_work(&self.0, job)) else {
             return Next::gone();
         };
+        let is_running = |progress: &Progress| {
+            job.deletion == Some(Deletion::PodsRunning) && progress.stopped.as_ref() != Some(&job.uid)
+        };
+        // The Job of a pool has to stay until its Pods have ended, unless that is rejected.
+        if job.pool.is_some() && is_running(progress) && progress.deletion_reported.is_none() {
+            self.stop_pods(&job, progress).await;
+            if is_running(progress) {
+                return Next::failed(retry_after_or_backoff(None), None);
+            }
+        }
         let released = self.release(&job, progress).await;
         if released == Ok(true) {
             return Next::gone();
         }
-        if job.deletion == Some(Deletion::PodsRunning) && progress.stopped.as_ref() != Some(&job.uid) {
+        if is_running(progress) {
             self.stop_pods(&job, progress).await;
         }
         Next::failed(retry_after_or_backoff(released.err().and_then(|failure| failure.retry_after)), None)

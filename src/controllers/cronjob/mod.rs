@@ -10,6 +10,7 @@ mod actor;
 mod caches;
 mod calls;
 mod checks;
+mod coordination;
 mod failover;
 mod finalizers;
 mod jobs;
@@ -30,6 +31,7 @@ use tokio_util::task::TaskTracker;
 use self::actor::Message;
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
+pub(super) use self::coordination::Tables;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 use self::permissions::Permissions;
@@ -73,8 +75,10 @@ impl CronJobController {
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
             calendars: Calendars::default(),
+            table: deps.tables.of(&deps.namespace),
             leadership: deps.leadership.clone(),
         });
+        shared.table.add_api(&shared);
         let engine = EngineSetup::new(registration, deps, options);
         let term = Term::new(CronJobBlueprint(shared.clone(), engine.clone()));
         let queue = match flavor {
@@ -127,6 +131,7 @@ impl Controller for CronJobController {
     }
 
     fn end_term(&self) {
+        self.feed.shared.table.end_term();
         self.feed.term.replace();
         self.feed.finalizers.replace();
     }
@@ -136,7 +141,9 @@ impl Controller for CronJobController {
         async move {
             let cronjobs = cronjobs.run_until_cut(stop.clone(), budget, cut.clone());
             let steps = join(cronjobs, finalizers.run_until_cut(stop, budget, cut)).map(|(one, other)| one + other);
-            let cut_off = run_once_begun(steps, self.begin_when_synced()).await;
+            let enqueue = |key| self.feed.term.send(key, Message::Changed(Wake::Now));
+            let beside = join(self.begin_when_synced(), coordination::lead(&self.feed.shared, enqueue));
+            let cut_off = run_once_begun(steps, beside.map(drop)).await;
             tracing::info!(controller = self.name, cut_off, "stopped");
         }
         .boxed()

@@ -88,7 +88,8 @@ impl Reporter {
                 count = runs.count,
                 outcome = "skipped",
                 reason = runs.cause.reason.as_str(),
-                blocking_job = runs.cause.job.as_deref(),
+                blocking_job = runs.cause.blocking_job().map(|job| &**job),
+                upstream = runs.cause.upstream().map(|name| &**name),
                 no_leader_since = runs.cause.no_leader_since.map(|since| rfc3339(since, 0)),
                 "run skipped"
             ),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::calls::Calls;
+use super::coordination::Table;
 use super::jobs::Jobs;
 use super::permissions::Permissions;
 use super::reporter::Reporter;
@@ -10,7 +11,7 @@ use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
 use crate::controllers::calendars::Calendars;
 use crate::controllers::{CronJobScope, RunOptions};
-use crate::model::Job;
+use crate::model::{Adoption, Job};
 use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
@@ -23,6 +24,8 @@ pub(super) struct Shared {
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
     pub(super) calendars: Calendars,
+    /// Shared with the controller of the other API.
+    pub(super) table: Arc<Table>,
     pub(super) calls: Calls,
     pub(super) permissions: Permissions,
     pub(super) reporter: Reporter,
@@ -34,6 +37,15 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn beside_built_in(&self) -> bool {
         self.options.scope == CronJobScope::Marked
+    }
+
+    /// Whether this controller starts the runs of `cronjob`.
+    pub(super) fn schedules(&self, cronjob: &CronJobObject) -> bool {
+        self.options.scope == CronJobScope::All || self.beside_built_in() && cronjob.adoption == Adoption::Marked
+    }
+
+    pub(super) fn observes(&self, _cronjob: &CronJobObject) -> bool {
+        false
     }
 
     /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.

@@ -37,6 +37,9 @@ impl Reconcile<'_> {
             return None;
         }
         self.skip_before(agenda, at);
+        if !self.follows_upstreams(agenda, at) {
+            return None;
+        }
         if let Some(cause) = self.at_capacity() {
             self.observe(at, Observation::Blocked(cause));
             if missed_runs == MissedRuns::Skip {
@@ -50,7 +53,8 @@ impl Reconcile<'_> {
             self.revisit(Some(until));
             return None;
         }
-        (!matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest)).then_some(at)
+        let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest);
+        (may_start && self.has_slot(&RunId::Scheduled(at))).then_some(at)
     }
 
     /// Returns whether the policy skips the newest pending run.
@@ -66,7 +70,7 @@ impl Reconcile<'_> {
     }
 
     /// Skips the runs up to `at` for good, even if the policy is removed later.
-    fn close(&mut self, agenda: &Agenda, at: WallTime) {
+    pub(super) fn close(&mut self, agenda: &Agenda, at: WallTime) {
         self.skip_through(agenda, at);
         self.observe(at, Observation::Closed);
     }

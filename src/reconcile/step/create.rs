@@ -67,6 +67,7 @@ impl Reconcile<'_> {
             job_controller: self.base.job_controller,
             signed: self.beside_built_in,
             exposes_time: self.base.policy().is_set,
+            pool: self.base.policy().pool.as_ref().map(|pool| pool.name.clone()),
             ..NewJob::plain(self.base.cronjob.clone(), at, zone.map_or(0, |zone| zone.offset_s(at)))
         };
         let Some(request) = request else { return job };
@@ -79,6 +80,7 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn on_created(&mut self, run: RunId, response: Response) {
+        self.report_creation(&response);
         let failure = match (job_of(response), &run) {
             (Ok(job), RunId::Scheduled(at)) => return self.on_new_job(*at, job),
             (Ok(job), RunId::Manual(id) | RunId::Backfill(id, _)) => {

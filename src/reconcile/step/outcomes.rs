@@ -41,6 +41,7 @@ impl Reconcile<'_> {
                     format!("The run scheduled at {} waits: {PREFIX}max-active is reached", at.format(RFC_3339));
                 self.emit_for_run(EventType::Normal, "MaxActiveReached", message, at);
             }
+            Transition::Blocked(Reason::Pool | Reason::Dependency) => self.report_wait(at),
             // The caller has the response that the event quotes.
             Transition::Blocked(_) => {}
             Transition::Expired => {
@@ -66,6 +67,12 @@ impl Reconcile<'_> {
         let why = match (runs.cause.reason, &runs.cause.job) {
             (Reason::Forbid, Some(job)) => format!("Job {job} was still active and concurrencyPolicy is Forbid"),
             (Reason::MaxActive, Some(job)) => format!("{PREFIX}max-active was reached; the oldest active Job is {job}"),
+            (Reason::Pool | Reason::Dependency, _) => {
+                if !counted_before {
+                    self.count_missed(runs.count);
+                }
+                format!("it was still waiting for {}", self.awaited(&runs.cause))
+            }
             (Reason::ScheduleChanged, _) => "the schedule was edited and no longer includes that time".to_owned(),
             _ => {
                 if !counted_before && !runs.cause.reason.is_deliberate() {

@@ -11,6 +11,7 @@ use crate::reconcile::request::{Request, Response};
 
 impl Reconcile<'_> {
     pub(super) fn plan_writes(&mut self) {
+        self.settle_queue();
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
         (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
         let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));

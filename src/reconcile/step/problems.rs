@@ -65,7 +65,7 @@ impl Reconcile<'_> {
             };
             (reason, warning.to_string())
         });
-        let mut problems: Vec<_> = errors.chain(warnings).collect();
+        let mut problems: Vec<_> = errors.chain(warnings).chain(self.limit_conflict()).collect();
         if history.paused.is_some() {
             let message = format!(
                 "Paused by {PREFIX}pause-after-failures. To resume, set the annotation {PREFIX}resume to a new value"
@@ -79,7 +79,8 @@ impl Reconcile<'_> {
             }
         }
         let obstacle = match self.can_store_requests() {
-            true => self.at_capacity().and_then(|cause| Some(format!("Job {} is active", cause.job?))),
+            true => (self.at_capacity().and_then(|cause| Some(format!("Job {} is active", cause.job?))))
+                .or_else(|| self.request_obstacle()),
             false => Some("it needs the run history, which is turned off or cannot be stored".to_owned()),
         };
         let waiting = policy.requests.iter().filter(|request| history.progress(&request.id).is_none());

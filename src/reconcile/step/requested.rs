@@ -117,7 +117,8 @@ impl Reconcile<'_> {
         if runs.is_empty() || !self.requests_are_stored() || !self.can_store_requests() {
             return;
         }
-        let (is_due, replaces) = (self.pending_run().is_some(), self.base.spec.policy == Policy::Replace);
+        let is_due = self.pending_run().is_some_and(|at| self.upstream_obstacle(at).is_none());
+        let replaces = self.base.spec.policy == Policy::Replace;
         let may_start = |run: &RunId| {
             let must_wait = match run.time() {
                 None => replaces && is_due,
@@ -129,12 +130,13 @@ impl Reconcile<'_> {
         let Some(run) = runs.into_iter().filter(may_start).min_by_key(RunId::time) else { return };
         // An edit of the schedule or the calendar can add times to a backfill under way.
         match self.check_backfill(&run, &mut Budget::full()) {
+            Ok(()) if !self.is_forced(&run) && !self.has_slot(&run) => {}
             Ok(()) => self.todo.push_front(Task::ConfirmRequest(run)),
             Err(why) => self.reject(&run, &why.to_string()),
         }
     }
 
-    fn is_forced(&self, run: &RunId) -> bool {
+    pub(super) fn is_forced(&self, run: &RunId) -> bool {
         self.request_of(run).is_some_and(|request| request.force)
     }
 

@@ -125,7 +125,8 @@ impl Reconcile<'_> {
     fn obstacle(&self, at: WallTime) -> Option<Cause> {
         let runs = &self.memory.runs;
         let blocked = runs.journal.history().blocked.as_ref();
-        let held = blocked.filter(|blocked| blocked.cause.reason.is_hold() && blocked.since <= at);
+        let lasts = |reason: Reason| reason.is_hold() || reason.is_wait() && self.no_leader_since(at).is_none();
+        let held = blocked.filter(|blocked| lasts(blocked.cause.reason) && blocked.since <= at);
         // During an outage a Job can look active only because no Job controller finished it.
         let overlap = || self.overlap(at).filter(|_| self.no_leader_since(at).is_none());
         runs.blocked_by(at).or(held.map(|blocked| &blocked.cause)).cloned().or_else(overlap)

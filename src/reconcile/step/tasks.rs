@@ -81,10 +81,12 @@ impl Reconcile<'_> {
             Task::Gates => self.pass_gates(),
             Task::DeleteOld(_) if !self.portion.take_one() => {}
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::DeleteOverdue(job) | Task::Disown(job) => {
-                let foreground = matches!(task, Task::DeleteOverdue(_));
+                let foreground = matches!(task, Task::DeleteOverdue(_))
+                    || matches!(task, Task::DeleteReplaced(_)) && self.base.policy().pool.is_some();
                 return Some(Request::DeleteJob { key: job.key.clone(), uid: job.uid.clone(), foreground });
             }
             Task::Replace(reference) => return Some(Request::GetJob { key: self.key_of(reference) }),
+            Task::Create(run) if !self.take_slot(run) => {}
             Task::Create(run) => return Some(Request::CreateJob(Box::new(self.new_job(run)))),
             // An earlier answer settled it.
             Task::Lookup(RunId::Scheduled(at)) if !self.memory.runs.needs_lookup(*at) => {}

@@ -1,0 +1,140 @@
+//! What the leader does for the table beside its reconciles: it lists the holders, enqueues waiters, and reads the
+//! holders that the cache never shows.
+
+use std::time::Duration;
+
+use futures::future::join;
+use tokio::time::{sleep, sleep_until};
+
+use super::pools::Unseen;
+use super::{Api, Id, Shared, State, Table, held_pool};
+use crate::clock::Clock;
+use crate::model::{ApiFailure, Job, ObjectKey};
+use crate::plan::Place;
+
+/// How long a create of unknown result keeps its slot. The API server abandons a request after a minute.
+const UNSEEN_FOR: Duration = Duration::from_secs(60);
+const FIRST_RETRY: Duration = Duration::from_millis(100);
+const LONGEST_RETRY: Duration = Duration::from_secs(5);
+
+pub(super) fn unseen(job: Option<&Job>, clock: &Clock) -> Unseen {
+    let check_at = clock.mono() + clock.lasting(UNSEEN_FOR);
+    Unseen { identity: job.map(|job| (job.uid.clone(), job.resource_version.clone())), check_at, retry_until: check_at }
+}
+
+/// Runs for one term of one API's controller.
+pub(in crate::controllers::cronjob) async fn lead(shared: &Shared, enqueue: impl Fn(ObjectKey)) {
+    let (table, flavor) = (&shared.table, shared.settings.flavor);
+    let Some(api) = table.api(flavor) else { return };
+    table.needed.cancelled().await;
+    let wake = async {
+        loop {
+            let wakeups = std::mem::take(&mut table.lock().wakeups[flavor as usize]);
+            wakeups.into_iter().for_each(&enqueue);
+            api.has_wakeups.notified().await;
+        }
+    };
+    let holders = async {
+        open(shared).await;
+        check_unseen(shared, api).await;
+    };
+    join(wake, holders).await;
+}
+
+/// Lists the holders, because the cache may lack the previous leader's last Jobs, and restores the queue. Slots are
+/// granted once that is done for both APIs.
+async fn open(shared: &Shared) {
+    let (table, flavor, mut pause) = (&shared.table, shared.settings.flavor, FIRST_RETRY);
+    while let Err(error) = list_holders(shared).await {
+        tracing::warn!(%error, "cannot list the Jobs of pools; their runs wait");
+        sleep(pause).await;
+        pause = LONGEST_RETRY.min(pause * 2);
+    }
+    let mut queued: Vec<_> =
+        shared.cronjobs.list().iter().filter_map(|it| Some((it.history.get().queued?, it.key.clone()))).collect();
+    queued.sort();
+    table.change(|state| {
+        for (since, key) in queued {
+            state.pools.join_queue(&Id { key, flavor }, Place::Since(since));
+        }
+        state.is_listed[flavor as usize] = true;
+        if table.apis.iter().zip(state.is_listed).all(|(api, is_listed)| is_listed || api.get().is_none()) {
+            state.pools.open();
+            // An upstream that no cache shows is now known to be missing.
+            state.wake(state.chains.all_dependents());
+        }
+    });
+}
+
+async fn list_holders(shared: &Shared) -> Result<(), ApiFailure> {
+    let (Shared { table, cronjobs, jobs, calls, clock, .. }, mut page) = (shared, None);
+    loop {
+        let (listed, next) = match calls.list_pool_jobs(shared.namespace.as_deref(), page.as_deref()).await {
+            // The cluster lacks this API, or the controller may not use it.
+            Err(failure) if matches!(failure.code, 403 | 404) && !jobs.store.has_synced() => return Ok(()),
+            result => result?,
+        };
+        table.change(|state| {
+            for job in &listed {
+                let id = Id::new(shared.settings.flavor, &job.key);
+                if let Some(pool) = held_pool(state, &id, job) {
+                    table.hold_unseen(state, &id, Some(pool), unseen(Some(job), clock));
+                }
+            }
+        });
+        page = next;
+        if page.is_none() {
+            join(cronjobs.synced(), jobs.store.synced()).await;
+            return Ok(());
+        }
+    }
+}
+
+/// No watch event may ever come for these Jobs, and their CronJob may be gone.
+async fn check_unseen(shared: &Shared, api: &Api) {
+    let (table, clock) = (&shared.table, &shared.clock);
+    loop {
+        let first = {
+            let state = table.lock();
+            let first = state.pools.unseen(shared.settings.flavor).min_by_key(|(_, unseen)| unseen.check_at);
+            first.map(|(id, unseen)| (id.clone(), unseen.clone()))
+        };
+        let Some((id, before)) = first else {
+            api.has_unseen.notified().await;
+            continue;
+        };
+        if clock.mono() < before.check_at {
+            sleep_until(before.check_at).await;
+            continue;
+        }
+        let job = match shared.calls.read_job(&id.key).await {
+            Err(failure) if !failure.is_not_found() && !failure.is_unreadable() => {
+                sleep(LONGEST_RETRY).await;
+                continue;
+            }
+            result => result.ok(),
+        };
+        table.change(|state| {
+            let holder = job.filter(|job| held_pool(state, &id, job).is_some());
+            state.pools.update(&id, None, |evidence| {
+                // A create that was repeated in the meantime has its own check.
+                if evidence.unseen.as_ref() == Some(&before) {
+                    evidence.unseen = holder.map(|job| unseen(Some(&job), clock));
+                }
+            });
+            table.refresh_holder(state, &id);
+        });
+    }
+}
+
+impl Table {
+    /// Gives a slot to a Job until the cache or a GET shows its state.
+    pub(super) fn hold_unseen(&self, state: &mut State, job: &Id, pool: Option<ObjectKey>, mut unseen: Unseen) {
+        state.pools.update(job, pool, |evidence| {
+            unseen.retry_until = evidence.unseen.as_ref().map_or(unseen.retry_until, |first| first.retry_until);
+            evidence.unseen = Some(unseen);
+        });
+        self.refresh_holder(state, job);
+        self.api(job.flavor).inspect(|api| api.has_unseen.notify_one());
+    }
+}

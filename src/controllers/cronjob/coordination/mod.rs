@@ -1,0 +1,224 @@
+//! The table that the actors of both APIs share for `pool` and `after` (`docs/coordination.md`).
+//!
+//! Invariants
+//! - The watches keep members, holders and links current on every replica. Only the leader has a queue.
+//! - A cache changes before its watch event arrives here, and caches are read under the table's lock. So the last
+//!   reader sees the last state, whatever the order of the watches.
+//! - The table calls no actor. It notes whom to enqueue, and a task of each controller does that.
+
+mod chains;
+mod leader;
+mod pools;
+mod turn;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use self::chains::Chains;
+pub(super) use self::leader::lead;
+use self::pools::{Pools, Unseen};
+pub(super) use self::turn::Turn;
+use super::shared::Shared;
+use crate::cluster::{Change, Store};
+use crate::model::{Flavor, JobObject, ObjectKey};
+use crate::plan::CronJobObject;
+use crate::reconcile::finalizer::owner_of;
+
+/// A CronJob or a Job of either API.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+struct Id {
+    key: ObjectKey,
+    flavor: Flavor,
+}
+
+impl Id {
+    fn new(flavor: Flavor, key: &ObjectKey) -> Self {
+        Self { key: key.clone(), flavor }
+    }
+
+    /// The key of `name` in the same namespace.
+    fn sibling(&self, name: &Arc<str>) -> ObjectKey {
+        ObjectKey::new(self.key.namespace.clone(), name.clone())
+    }
+}
+
+/// One table for each entry of `--namespaces`, or one for the cluster.
+#[derive(Clone, Default)]
+pub(in crate::controllers) struct Tables(Arc<Mutex<BTreeMap<Scope, Arc<Table>>>>);
+
+type Scope = Option<Arc<str>>;
+
+impl Tables {
+    pub(super) fn of(&self, namespace: &Scope) -> Arc<Table> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(namespace.clone()).or_default().clone()
+    }
+
+    /// The limit, the holders and the waiters of each pool. Only the leader has any.
+    pub(in crate::controllers) fn usage(&self) -> Vec<(ObjectKey, [usize; 3])> {
+        let mut usage = Vec::new();
+        for table in self.0.lock().unwrap_or_else(PoisonError::into_inner).values() {
+            usage.extend(table.lock().pools.usage().map(|(pool, counts)| (pool.clone(), counts)));
+        }
+        usage
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Table {
+    /// By [`Flavor`]; unset if that controller is off.
+    apis: [OnceLock<Api>; 2],
+    state: Mutex<State>,
+    /// Cancelled once a CronJob has one of the annotations. Until then the table sends no request.
+    needed: CancellationToken,
+}
+
+struct Api {
+    cronjobs: Store<CronJobObject>,
+    jobs: Store<JobObject>,
+    has_wakeups: Notify,
+    has_unseen: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    pools: Pools,
+    chains: Chains,
+    /// By API: whether this term has listed its holders, or found that the cluster lacks it.
+    is_listed: [bool; 2],
+    /// By API: the CronJobs to enqueue.
+    wakeups: [Vec<ObjectKey>; 2],
+}
+
+impl State {
+    fn wake(&mut self, cronjobs: impl IntoIterator<Item = Id>) {
+        cronjobs.into_iter().for_each(|id| self.wakeups[id.flavor as usize].push(id.key));
+    }
+
+    fn wake_dependents(&mut self, upstream: &ObjectKey) {
+        self.chains.dependents(upstream).for_each(|id| self.wakeups[id.flavor as usize].push(id.key));
+    }
+}
+
+impl Table {
+    pub(super) fn add_api(&self, shared: &Shared) {
+        let (cronjobs, jobs) = (shared.cronjobs.clone(), shared.jobs.store.clone());
+        let api = || Api { cronjobs, jobs, has_wakeups: Notify::new(), has_unseen: Notify::new() };
+        self.apis[shared.settings.flavor as usize].get_or_init(api);
+    }
+
+    fn api(&self, flavor: Flavor) -> Option<&Api> {
+        self.apis[flavor as usize].get()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the state, and passes on the wake-ups that follow.
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.lock();
+        let result = change(&mut state);
+        let granted = std::mem::take(&mut state.pools.granted);
+        state.wake(granted);
+        for (api, _) in self.apis.iter().zip(&state.wakeups).filter(|(_, wakeups)| !wakeups.is_empty()) {
+            api.get().inspect(|api| api.has_wakeups.notify_one());
+        }
+        result
+    }
+
+    /// Call it before the CronJob's own actor is enqueued.
+    pub(super) fn on_cronjob(&self, shared: &Shared, change: &Change<CronJobObject>) {
+        let (key, old, new) = match change {
+            Change::Applied { old, new, .. } => (&new.key, old.as_deref(), Some(&**new)),
+            Change::Deleted { last } => (&last.key, None, None),
+            _ => return,
+        };
+        let ours = new.filter(|new| shared.schedules(new));
+        if ours.is_some_and(CronJobObject::is_coordinated) {
+            self.needed.cancel();
+        } else if !self.needed.is_cancelled() {
+            return;
+        }
+        let id = Id::new(shared.settings.flavor, key);
+        self.change(|state| {
+            if state.pools.set_member(&id, ours.and_then(CronJobObject::pool)) {
+                let jobs = new.iter().flat_map(|new| shared.jobs.store.children(&new.uid));
+                jobs.for_each(|job| self.refresh_holder(state, &Id::new(id.flavor, &job.key)));
+            }
+            let has_dependents = state.chains.dependents(key).next().is_some();
+            let is_relinked = state.chains.set_upstreams(&id, ours.map_or(&[], |it| &it.policy().after));
+            if is_relinked || has_dependents && old.is_none() {
+                let in_cycles = state.chains.forget_cycles(&key.namespace);
+                state.wake(in_cycles.filter(|it| *it != id));
+            }
+            if has_dependents && old.zip(new).is_none_or(|(old, new)| concerns_dependents(shared, old, new)) {
+                state.wake_dependents(key);
+            }
+        });
+    }
+
+    pub(super) fn on_job(&self, flavor: Flavor, change: &Change<JobObject>) {
+        let (job, has_succeeded) = match change {
+            Change::Applied { old, new, .. } => (new, new.succeeded && old.as_ref().is_none_or(|old| !old.succeeded)),
+            Change::Deleted { last } => (last, false),
+            Change::Relisted => return self.change(|state| self.refresh_unseen(state, flavor)),
+            _ => return,
+        };
+        self.change(|state| {
+            if job.pool.is_some() || !state.pools.is_unused() {
+                self.refresh_holder(state, &Id::new(flavor, &job.key));
+            }
+            if let Some(upstream) = has_succeeded.then(|| owner_of(job)).flatten() {
+                state.wake_dependents(&upstream);
+            }
+        });
+    }
+
+    /// Brings a Job's slot in line with the cache.
+    fn refresh_holder(&self, state: &mut State, id: &Id) {
+        let Some(Api { jobs, .. }) = self.api(id.flavor) else { return };
+        let job = jobs.get(&id.key);
+        let pool = job.as_deref().and_then(|job| held_pool(state, id, job));
+        let is_settled = |unseen: &mut Unseen| match &unseen.identity {
+            Some((uid, version)) => {
+                job.as_ref().is_some_and(|job| job.uid == *uid) || jobs.knows_gone(&id.key, uid, version)
+            }
+            None => job.is_some(),
+        };
+        state.pools.update(id, pool.clone(), |evidence| {
+            evidence.is_cached = pool.is_some();
+            evidence.unseen.take_if(is_settled);
+        });
+    }
+
+    fn refresh_unseen(&self, state: &mut State, flavor: Flavor) {
+        let unseen: Vec<Id> = state.pools.unseen(flavor).map(|(job, _)| job.clone()).collect();
+        unseen.iter().for_each(|job| self.refresh_holder(state, job));
+    }
+
+    /// Forgets the queue and the creates of the term that has ended.
+    pub(super) fn end_term(&self) {
+        let mut state = self.lock();
+        state.pools.close();
+        (state.is_listed, state.wakeups) = Default::default();
+    }
+}
+
+/// The pool in which `job` holds a slot: that of its label, or else that of its CronJob.
+fn held_pool(state: &State, id: &Id, job: &JobObject) -> Option<ObjectKey> {
+    let of_owner = || state.pools.pool_of(&Id { key: owner_of(job)?, flavor: id.flavor }).cloned();
+    job.may_have_pods().then(|| job.pool.as_ref().map(|name| id.sibling(name)).or_else(of_owner))?
+}
+
+/// Whether the update of an upstream can release, skip or hold a run of its dependents.
+fn concerns_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject) -> bool {
+    let [old_facts, new_facts] = [old, new].map(|it| {
+        let history = it.history.get();
+        let outcomes = (history.succeeded_through(), history.closed_through, history.cutoff);
+        (outcomes, history.skipped().next_back(), shared.schedules(it), shared.observes(it), &it.policy)
+    });
+    old_facts != new_facts || old.spec.schedule != new.spec.schedule || old.spec.time_zone != new.spec.time_zone
+}
