@@ -104,6 +104,7 @@ impl Scene {
     }
 
     fn reconcile(&mut self, settings: Settings, context: Context, memory: &mut Memory, now: DateTime<Utc>) {
+        let beside_built_in = context.beside_built_in;
         let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
         let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
         let mut reconcile = Reconcile::begin(settings, context, live.clone(), &*self, memory, now);

@@ -5,6 +5,7 @@ mod basics;
 mod blocked;
 mod cleanup;
 mod clock_changes;
+mod coordination;
 mod crowds;
 mod edges;
 mod edits;

@@ -9,7 +9,7 @@ use crate::e2e::api::{Api, JOBS, K8S, VOLCANO};
 use crate::e2e::cluster::Cluster;
 use crate::e2e::scenarios::jobs::{conformance, ends, life, numbers};
 use crate::e2e::scenarios::{
-    annotations, change, deletion, foreign, history, invalid, limits, outcomes, policies, template, time,
+    annotations, change, coordination, deletion, foreign, history, invalid, limits, outcomes, policies, template, time,
 };
 use crate::e2e::stage::Stage;
 
@@ -49,6 +49,10 @@ pub(crate) static SCENARIOS: &[Scenario] = &[
     row!(VOLCANO "replace" policies::replace),
     row!(K8S "replace-at-once" policies::replace_at_once),
     row!(VOLCANO "replace-at-once" policies::replace_at_once),
+    row!(K8S "pool" coordination::pool),
+    row!(VOLCANO "pool" coordination::pool),
+    row!(K8S "after" coordination::after),
+    row!(VOLCANO "after" coordination::after),
     row!(K8S "time-zone" time::time_zone),
     row!(VOLCANO "time-zone" time::time_zone),
     row!(K8S "deadline" time::deadline),

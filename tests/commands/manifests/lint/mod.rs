@@ -2,6 +2,7 @@
 
 mod cluster;
 mod command;
+mod coordination;
 mod crowding;
 mod files;
 mod pods;

@@ -5,6 +5,7 @@
 
 pub(crate) mod annotations;
 pub(crate) mod change;
+pub(crate) mod coordination;
 pub(crate) mod deletion;
 pub(crate) mod foreign;
 pub(crate) mod history;

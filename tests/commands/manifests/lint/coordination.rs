@@ -1,0 +1,37 @@
+//! The rules for `pool` and `after`.
+
+use super::{VOLCANO, annotated, expect};
+use crate::manifests::{CRONJOB, check};
+
+fn member(name: &str, annotations: &str) -> String {
+    annotated(&CRONJOB.replace("export", name), &format!("@/max-duration: 1h, {annotations}"))
+}
+
+#[test]
+fn cycles_conflicting_limits_and_members_without_a_time_limit_are_found() {
+    let all = |manifests: &[String]| manifests.join("---\n");
+    let elsewhere = super::with_metadata(&member("b", "@/pool: db"), "namespace: other");
+    expect(&[
+        (all(&[member("a", "@/pool: db=2"), member("b", "@/pool: db=2, @/after: a")]), "", ""),
+        (all(&[member("a", "@/pool: db=2"), elsewhere]), "", ""),
+        (all(&[member("a", "@/pool: db=2"), member("b", "@/pool: db")]), "pool-limit-conflict", "1, not 2"),
+        (annotated(CRONJOB, "@/pool: db"), "pool-without-limit", "activeDeadlineSeconds"),
+        (member("a", "@/pool: db=0"), "invalid-annotation", "1 to 1000"),
+        (member("a", "@/after: a"), "dependency-cycle", "a after a"),
+        (member("a", "@/after: a, @/lint-ignore: dependency-cycle"), "", ""),
+        (member("a", "@/after: b"), "not-checked", "CronJob b is not in the input"),
+        (
+            all(&[member("a", "@/after: train"), annotated(VOLCANO, "@/after: a"), member("b", "@/after: a")]),
+            "dependency-cycle dependency-cycle",
+            "train after a after train",
+        ),
+    ]);
+}
+
+#[test]
+fn the_sandbox_runs_the_samples() {
+    let pool = include_str!("../../../../config/policies/pool.yaml");
+    let after = include_str!("../../../../config/policies/after.yaml");
+    let expected = ["waits for a slot in pool db", "waits for CronJob extract", "Created job load-"];
+    check("sandbox --speed 200 --for 10m -f .", &[("pool.yaml", pool), ("after.yaml", after)], 0, &expected);
+}
