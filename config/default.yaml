@@ -21,6 +21,8 @@ controllers:
   cronJobController: "all"
   # IANA time zone for CronJobs without spec.timeZone. Default: the TZ environment variable if it is an IANA name, otherwise UTC
   # defaultTimeZone:
+  # Watch Pods and Warning events for the causes of failures, where RBAC permits it
+  diagnose: true
   # Controllers to run: "*" enables the default ones, "NAME" enables one, "-NAME" disables one
   enabled: ["*"]
   # Jobs with a shorter ttlSecondsAfterFinished get a finalizer until their run is recorded; "0s" turns this off
@@ -33,10 +35,14 @@ controllers:
   # jobManagedBy:
   # Namespaces to watch, comma-separated. Roles in these namespaces are sufficient. Default: all namespaces
   # namespaces:
+  # Which CronJobs of another controller get a run history, metrics and notifications. Has no effect with --cronjob-controller=all
+  observe: "labelled"
   # Backoff after a failed CronJob reconcile: up to 30 s with "default", up to 1000 s with "peers" (as upstream)
   queueRateLimiter: "default"
   # Store the recent outcomes of each CronJob in its annotation cronjob-controller.dev/history
   runHistory: true
+  # Store the termination messages of failed containers in the run history. They may hold secrets, which anyone who can read the CronJob would see
+  storeTerminationMessages: false
 # Feature gates, as comma-separated NAME=true|false pairs
 featureGates: {}
 health:

@@ -114,6 +114,26 @@ metadata:
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
     app.kubernetes.io/version: 0.3.0
+  name: cronjob-controller-diagnosis
+rules:
+- apiGroups:
+  - ""
+  resources:
+  - pods
+  - events
+  verbs:
+  - list
+  - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: cronjob-controller
+    app.kubernetes.io/name: cronjob-controller
+    app.kubernetes.io/part-of: cronjob-controller
+    app.kubernetes.io/version: 0.3.0
   name: cronjob-controller-metrics-auth
 rules:
 - apiGroups:
@@ -240,6 +260,25 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: cronjob-controller
+subjects:
+- kind: ServiceAccount
+  name: cronjob-controller
+  namespace: cronjob-controller-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: cronjob-controller
+    app.kubernetes.io/name: cronjob-controller
+    app.kubernetes.io/part-of: cronjob-controller
+    app.kubernetes.io/version: 0.3.0
+  name: cronjob-controller-diagnosis
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: cronjob-controller-diagnosis
 subjects:
 - kind: ServiceAccount
   name: cronjob-controller

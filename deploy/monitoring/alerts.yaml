@@ -14,7 +14,7 @@ groups:
           severity: critical
         annotations:
           summary: No replica of cronjob-controller is scraped.
-          description: No CronJob starts if no replica runs. If replicas run, Prometheus cannot read their metrics.
+          description: If no replica runs, its CronJobs do not start and observed ones are not recorded. If replicas run, Prometheus cannot read their metrics.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerdown
       - alert: CronJobControllerNoLeader
         # Whatever the Lease is called.
@@ -24,7 +24,7 @@ groups:
           severity: critical
         annotations:
           summary: "No replica of cronjob-controller in {{ $labels.namespace }} is the leader."
-          description: Without a leader no CronJob starts. The replicas cannot write their Lease, or another client holds it.
+          description: Without a leader, its CronJobs do not start and observed ones are not recorded. The replicas cannot write their Lease, or another client holds it.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollernoleader
       - alert: CronJobControllerTwoLeaders
         # Over all namespaces: one Lease cannot have two, but two installations have two Leases.

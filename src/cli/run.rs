@@ -20,6 +20,7 @@ use super::run_flags::{Namespaces, RunFlags};
 use super::serving::{ServingArgs, Shown};
 use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
+use crate::client::OBSERVER_SUFFIX;
 use crate::clock::Clock;
 use crate::cluster::{self, ApiClientOptions, ConfigSource, RateLimit, Reviews, StackError};
 use crate::controllers::{Manager, Registration, Setup};
@@ -38,6 +39,8 @@ Examples:
     cronjob-controller run --controllers volcano-cronjob --default-time-zone Asia/Shanghai
   With a configuration file (cronjob-controller config print-defaults writes one):
     cronjob-controller run --config config.yaml
+  Record the runs of the built-in controller, and start none (docs/observing.md):
+    cronjob-controller run --cronjob-controller=none --observe=all
   Read-only, reporting differences from the active controller (docs/shadow.md):
     cronjob-controller run --shadow --shadow-report differences.jsonl
 
@@ -46,7 +49,7 @@ with _ for - (CRONJOB_CONTROLLER_KUBE_API_QPS), and by the configuration file. F
 variables, which override the file. RUST_LOG is used if CRONJOB_CONTROLLER_LOG_LEVEL is
 not set.
 
-Pass --cronjob-controller=marked, or disable the built-in controller (kube-controller-manager
+Pass --cronjob-controller=marked or none, or disable the built-in controller (kube-controller-manager
 --controllers=*,-cronjob-controller). Otherwise both controllers write each CronJob's status.
 
 Exit codes: 0 after SIGTERM or SIGINT, once running reconciles finish; 1 on a fatal error;
@@ -138,7 +141,10 @@ pub(super) async fn execute(
     if let Some(namespaces) = &more.namespaces {
         election.scope_to(namespaces, &matches);
     }
-    let election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
+    let mut election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
+    if let Some(election) = election.as_mut().filter(|_| more.only_observes()) {
+        election.identity.push_str(OBSERVER_SUFFIX);
+    }
     // The kubelet sets this variable in every container.
     let own_namespace = std::env::var_os("KUBERNETES_SERVICE_HOST").map(|_| config.default_namespace.clone());
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();

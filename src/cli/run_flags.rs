@@ -8,8 +8,9 @@ use std::time::Duration;
 use clap::{Arg, ArgAction, Args, Command, ValueEnum};
 
 pub(super) use self::namespaces::Namespaces;
-use super::values::parse_duration;
-use crate::controllers::{CronJobScope, MetricsSelection, RunOptions};
+use super::run::RunArgs;
+use super::values::{Contradiction, parse_duration};
+use crate::controllers::{CronJobScope, MetricsSelection, Observe, RunOptions};
 
 #[derive(Debug, Args)]
 pub(crate) struct RunFlags {
@@ -24,6 +25,22 @@ pub(crate) struct RunFlags {
     /// Which CronJobs to run.
     #[arg(long, value_name = "WHICH", value_enum, default_value = "all", help_heading = "Controllers")]
     cronjob_controller: Scope,
+
+    /// Which CronJobs of another controller get a run history, metrics and notifications. Has no effect with
+    /// --cronjob-controller=all.
+    #[arg(long, value_name = "WHICH", value_enum, default_value = "labelled", help_heading = "Controllers")]
+    observe: Observed,
+
+    /// Watch Pods and Warning events for the causes of failures, where RBAC permits it.
+    #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
+    #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Runs")]
+    diagnose: bool,
+
+    /// Store the termination messages of failed containers in the run history. They may hold secrets, which anyone who
+    /// can read the CronJob would see.
+    #[arg(long, value_name = "BOOL", default_value = "false", default_missing_value = "true", num_args = 0..=1)]
+    #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Runs")]
+    store_termination_messages: bool,
 
     /// Store the recent outcomes of each CronJob in its annotation cronjob-controller.dev/history.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
@@ -43,13 +60,25 @@ pub(crate) struct RunFlags {
     per_cronjob_metrics_limit: usize,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Scope {
     /// Every CronJob. The built-in controller must be off.
     All,
     /// Those with the label cronjob-controller.dev/managed=true and startingDeadlineSeconds 0. The built-in controller
     /// runs the others.
     Marked,
+    /// No CronJob and no Job. The controller only observes; see --observe.
+    None,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Observed {
+    /// Only those with the label cronjob-controller.dev/observed=true.
+    Labelled,
+    /// All, except those with the label cronjob-controller.dev/observed=false.
+    All,
+    /// No CronJob.
+    None,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -67,13 +96,47 @@ impl RunFlags {
         Self::augment_args(Command::default()).get_arguments().cloned().collect()
     }
 
+    pub(super) fn only_observes(&self) -> bool {
+        self.cronjob_controller == Scope::None
+    }
+
+    pub(super) fn contradictions(&self, run: &RunArgs) -> Vec<Contradiction> {
+        let conflicts: [(bool, &'static [&'static str], &str); 3] = [
+            (
+                run.controller.runs_more_than_cronjobs(),
+                &["cronjob-controller", "controllers"],
+                "none only observes: --controllers must not include a Job controller",
+            ),
+            (
+                self.observe == Observed::None,
+                &["cronjob-controller", "observe"],
+                "nothing is run and nothing is observed: set --observe to labelled or all",
+            ),
+            (
+                run.shadow.shadow,
+                &["cronjob-controller", "shadow"],
+                "none leaves shadow mode no CronJob to compare: use all or marked",
+            ),
+        ];
+        let found = conflicts.into_iter().filter(|(applies, ..)| *applies && self.only_observes());
+        found.map(|(_, flags, message)| Contradiction::new(flags, message)).collect()
+    }
+
     pub(super) fn options(&self, own_namespace: Option<&str>) -> RunOptions {
         RunOptions {
             own_namespace: own_namespace.map(Into::into),
             scope: match self.cronjob_controller {
                 Scope::All => CronJobScope::All,
                 Scope::Marked => CronJobScope::Marked,
+                Scope::None => CronJobScope::None,
             },
+            observe: match self.observe {
+                Observed::Labelled => Observe::Labelled,
+                Observed::All => Observe::All,
+                Observed::None => Observe::None,
+            },
+            diagnose: self.diagnose,
+            termination_messages: self.store_termination_messages,
             namespaces: self.namespaces.clone().map(|it| it.0).unwrap_or_default(),
             history: self.run_history,
             hold_jobs_below_ttl: self.hold_jobs_below_ttl,

@@ -12,6 +12,9 @@ use crate::model::{ApiFailure, ObjectKey, WallTime};
 pub(crate) const FIELD_MANAGER: &str = "cronjob-controller";
 /// The Lease of the shipped manifests, as `NAMESPACE/NAME`.
 pub(crate) const DEFAULT_LEASE: &str = "cronjob-controller-system/cronjob-controller";
+/// Ends the identity of a replica with `--cronjob-controller=none`. Unlike an annotation, it changes with the holder,
+/// whichever release takes the Lease next.
+pub(crate) const OBSERVER_SUFFIX: &str = "_observer";
 
 /// How far the caller's clock may be ahead of the leader's.
 const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
@@ -22,6 +25,8 @@ const MOST_NAMESPACES: usize = 8;
 pub(crate) enum Leader {
     /// The holder's identity.
     Elected(String),
+    /// The holder only observes, so adopted CronJobs have had no controller since it acquired the Lease.
+    Observer { holder: String, since: WallTime },
     /// The Lease was released or has expired.
     Absent { since: WallTime },
     /// No Lease was found. The controller is not installed, or runs without leader election.
@@ -31,15 +36,22 @@ pub(crate) enum Leader {
 impl Leader {
     fn of(lease: &Lease, now: WallTime) -> Self {
         let Some(spec) = &lease.spec else { return Self::NoLease };
-        let renewed = spec.renew_time.as_ref().and_then(|MicroTime(at)| WallTime::from_timestamp(at.as_second(), 0));
-        let Some(since) = renewed else { return Self::NoLease };
+        let wall = |MicroTime(at): &MicroTime| WallTime::from_timestamp(at.as_second(), 0);
+        let Some(since) = spec.renew_time.as_ref().and_then(wall) else { return Self::NoLease };
         let duration = TimeDelta::seconds(spec.lease_duration_seconds.unwrap_or(0).into());
         let holder = spec.holder_identity.clone().filter(|it| !it.is_empty() && now - since <= duration + CLOCK_SKEW);
-        holder.map_or(Self::Absent { since }, Self::Elected)
+        match holder {
+            Some(holder) if holder.ends_with(OBSERVER_SUFFIX) => {
+                Self::Observer { holder, since: spec.acquire_time.as_ref().and_then(wall).unwrap_or(since) }
+            }
+            Some(holder) => Self::Elected(holder),
+            None => Self::Absent { since },
+        }
     }
 
+    /// Since when no controller has run the adopted CronJobs.
     pub(crate) fn absent_since(&self) -> Option<WallTime> {
-        if let Self::Absent { since } = self { Some(*since) } else { None }
+        if let Self::Absent { since } | Self::Observer { since, .. } = self { Some(*since) } else { None }
     }
 
     pub(crate) fn is_elected(&self) -> bool {

@@ -13,7 +13,7 @@ mod scope;
 pub(crate) use calendar::{read_calendars, read_config_maps};
 pub(crate) use cronjobs::Purpose;
 pub(crate) use invocation::Invocation;
-pub(crate) use lease::{DEFAULT_LEASE, FIELD_MANAGER, Leader, find_leader, list_leases, read_leader};
+pub(crate) use lease::{DEFAULT_LEASE, FIELD_MANAGER, Leader, OBSERVER_SUFFIX, find_leader, list_leases, read_leader};
 pub(crate) use marks::Marks;
 pub(crate) use ownership::{Field, Owners, Rival, is_readopted};
 pub(crate) use record::{Controller, CronJobRecord};

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use serde_json::Value;
 
 use super::creators::{Finding, compare_creators};
-use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
+use super::installation::{CALENDAR_RULE, Rule, UPGRADE, missing_permissions};
 use super::owners::warn_of_rivals;
 use super::{CONCURRENCY, Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::wire;
@@ -25,8 +25,15 @@ pub(crate) async fn adopt(
     report: &dyn Report,
 ) -> anyhow::Result<()> {
     let mut entries = candidates(client, scope, selection, report).await?;
-    if let Some(installation) = installation.filter(|_| client.dry_run == DryRun::None) {
+    if let Some(installation) = installation {
         match installation.leader(client).await {
+            Ok(Leader::Observer { .. }) => bail!(
+                "the holder of the Lease {} only observes (--cronjob-controller=none), so adopted CronJobs would not \
+                 run; {UPGRADE}, or pass --force",
+                installation.lease
+            ),
+            // A dry run may precede the installation.
+            _ if client.dry_run != DryRun::None => {}
             Ok(Leader::Elected(_)) => {}
             Ok(_) => bail!(
                 "no controller holds the Lease {}, so adopted CronJobs would not run; install the controller, name \

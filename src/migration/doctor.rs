@@ -1,23 +1,20 @@
 //! `doctor`: read-only checks of an installation and of the objects that depend on it.
 
-use std::collections::BTreeSet;
-
 use anyhow::Context;
 use chrono::TimeDelta;
 
 use super::adopt::policy_errors;
 use super::creators::{Finding, compare_creators};
-use super::installation::{
-    CALENDAR_RULE, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, missing_permissions, user_name,
-};
+use super::installation::{UPGRADE, user_name};
 use super::jobs::JobEntry;
 use super::owners::warn_of_rivals;
+use super::permissions::Needs;
 use super::rejections::check_rejections;
 use super::{Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::rfc3339;
 use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
-use crate::model::{Adoption, Flavor, RUN_FINALIZER, StoredHistory};
+use crate::model::{Adoption, RUN_FINALIZER, StoredHistory};
 use crate::schedule::Zone;
 
 const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
@@ -36,6 +33,10 @@ pub(crate) async fn check_installation(
     let (lease, leader) = (&installation.lease, installation.leader(client).await);
     match &leader {
         Ok(Leader::Elected(holder)) => report.info(format!("leader: {holder}")),
+        Ok(Leader::Observer { holder, .. }) => {
+            report.info(format!("leader: {holder}"));
+            report.info(format!("mode: only observes (--cronjob-controller=none); to adopt CronJobs, {UPGRADE}"));
+        }
         Ok(absent) => {
             let since =
                 absent.absent_since().map(|at| format!(" (no leader since {})", rfc3339(at, 0))).unwrap_or_default();
@@ -46,28 +47,14 @@ pub(crate) async fn check_installation(
     let cronjobs = scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await?;
     let jobs = scope.jobs(client, report).await?;
 
-    let mut flavors: BTreeSet<Flavor> = cronjobs.iter().map(|entry| entry.flavor).collect();
-    flavors.insert(scope.api.unwrap_or(Flavor::Kubernetes));
-    let mut rules: Vec<Rule> = flavors.into_iter().flat_map(cronjob_rules).chain([EVENT_RULE]).collect();
-    if jobs.iter().any(|job| job.managed_by.as_ref() == Some(&installation.job_controller)) {
-        rules.extend(JOB_CONTROLLER_RULES);
+    let only_observes = matches!(leader, Ok(Leader::Observer { .. }));
+    let needs = Needs::of(scope, installation, &cronjobs, &jobs, only_observes);
+    needs.check(client, scope, &installation.service_account, report).await;
+    if only_observes {
+        check_observed(client, &cronjobs, report);
+        report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
+        return Ok(());
     }
-    if cronjobs.iter().any(|entry| entry.calendar().is_some()) {
-        rules.push(CALENDAR_RULE);
-    }
-    let account = &installation.service_account;
-    for namespace in scope.namespaces.iter().map(Option::as_deref) {
-        let place = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
-        match missing_permissions(client, account, namespace, &rules).await {
-            Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {place}")),
-            Ok(missing) => report.error(format!(
-                "service account {account} (see --service-account) lacks in {place}: {}",
-                missing.join(", ")
-            )),
-            Err(failure) => report.warning(format!("cannot check the permissions in {place}: {failure}")),
-        }
-    }
-
     check_marks(client, &cronjobs, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
     for calendar in calendars.values() {
@@ -90,6 +77,22 @@ pub(crate) async fn check_installation(
         check_finalizers(client, installation, &jobs, report).await;
     }
     Ok(())
+}
+
+/// Checks the CronJobs of an installation that runs none of them.
+fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Report) {
+    let recorded = cronjobs.iter().filter(|entry| entry.history != StoredHistory::Missing).count();
+    report.info(format!("CronJobs: {recorded} of {} have a run history", cronjobs.len()));
+    for entry in cronjobs {
+        if entry.marks().is_parked() {
+            let release = client.invocation.own(&format!("release {}", entry.arguments()));
+            report.error(format!("{entry} is adopted, but this installation only observes; run `{release}`"));
+        } else if entry.marks().adoption() == Adoption::DeadlineOnly {
+            report.warning(format!("{entry}: the built-in controller starts no run with a starting deadline of 0"));
+        } else if let Some(policies) = entry.policy_keys() {
+            report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
+        }
+    }
 }
 
 /// Checks what admission and the other owners do to the adopted CronJobs.

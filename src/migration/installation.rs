@@ -21,6 +21,9 @@ impl Installation {
     }
 }
 
+/// How an installation that only observes becomes one that runs CronJobs.
+pub(super) const UPGRADE: &str = "upgrade to install-managed.yaml or the chart's values-managed.yaml";
+
 pub(super) fn user_name(account: &ObjectKey) -> String {
     format!("system:serviceaccount:{}:{}", account.namespace, account.name)
 }
@@ -31,6 +34,8 @@ pub(super) type Rule = (&'static str, &'static str, &'static [&'static str]);
 pub(super) const EVENT_RULE: Rule = ("", "events", &["create", "patch"]);
 
 pub(super) const CALENDAR_RULE: Rule = ("", "configmaps", &["list", "watch"]);
+
+pub(super) const DIAGNOSIS_RULES: [Rule; 2] = [("", "pods", &["list", "watch"]), ("", "events", &["list", "watch"])];
 
 pub(super) const JOB_CONTROLLER_RULES: [Rule; 3] = [
     ("batch", "jobs/status", &["patch"]),
@@ -49,6 +54,19 @@ pub(super) fn cronjob_rules(flavor: Flavor) -> [Rule; 4] {
         (group, "cronjobs/finalizers", &["update"]),
         (group, "jobs", &["get", "list", "watch", "create", "patch", "delete"]),
     ]
+}
+
+/// What an installation that only observes cannot do without.
+pub(super) fn observer_rules(flavor: Flavor) -> [Rule; 2] {
+    ["cronjobs", "jobs"].map(|resource| -> Rule { (wire(flavor).group, resource, &["get", "list", "watch"]) })
+}
+
+pub(super) fn history_rule(flavor: Flavor) -> Rule {
+    let resource = match flavor {
+        Flavor::Kubernetes => "cronjobs/status",
+        Flavor::Volcano => "cronjobs",
+    };
+    (wire(flavor).group, resource, &["patch"])
 }
 
 /// The permissions in `rules` that a service account lacks, in one namespace or cluster-wide.

@@ -12,6 +12,7 @@ mod hand_back;
 mod installation;
 mod jobs;
 mod owners;
+mod permissions;
 mod record;
 mod rejections;
 mod release;

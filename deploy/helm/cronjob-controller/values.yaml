@@ -2,8 +2,17 @@
 replicaCount: 2
 
 # "all" runs every CronJob; the built-in controller must be off. "marked" runs only adopted CronJobs beside it and, with
-# rbac.jobs, also their Jobs. values-managed.yaml sets both.
+# rbac.jobs, also their Jobs. values-managed.yaml sets both. "none" runs nothing and only observes, with roles that
+# cannot create, patch or delete a workload; see values-observe.yaml.
 cronJobs: all
+
+# Which CronJobs of the built-in controller get a run history, metrics and notifications: labelled, all or none. The label
+# is cronjob-controller.dev/observed. No effect with cronJobs: all.
+observe: labelled
+# Watch Pods and Warning events for the causes of failures, as far as rbac.diagnosis permits.
+diagnose: true
+# Store termination messages in the run history. They may hold secrets.
+storeTerminationMessages: false
 
 # Limits the installation to these existing namespaces. It gets Roles, its own Lease and no cluster-scoped object.
 namespaces: []
@@ -64,6 +73,11 @@ rbac:
   jobs: false
   # Permission to list and watch ConfigMaps, which hold calendars.
   calendars: false
+  # Permission to list and watch Pods and events, which hold the causes of failures.
+  diagnosis: true
+  # With cronJobs: none, permission to patch Volcano's CronJobs, which stores their run history. It would also allow
+  # changing their templates.
+  volcanoHistory: false
 
 # A FlowSchema that takes the lease's requests past our own herd of Job creations.
 priorityAndFairness:

@@ -13,6 +13,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 use super::environment::Environment;
 use super::fields::find;
 use super::{Fault, Origin, Setting, bytes_of, read_file};
+use crate::cli::run_flags::RunFlags;
 use crate::cli::values::Contradiction;
 use crate::cli::{Args, Command as Chosen};
 use crate::telemetry::Flag;
@@ -164,11 +165,10 @@ impl Layers {
         let command = command.mut_subcommand(RUN, |run| run.mut_args(|arg| over(arg, settings)));
         let matches = command.try_get_matches_from(line)?;
         let args = Args::from_arg_matches(&matches)?;
-        if let Some(given) = matches.subcommand_matches(RUN) {
+        if let (Chosen::Run(run), Some(given)) = (&args.command, matches.subcommand_matches(RUN)) {
             self.drop_covered(given);
-        }
-        if let Chosen::Run(run) = &args.command {
-            self.faults.extend(faults_in(run.contradictions(), &self.settings));
+            let contradictions = [run.contradictions(), RunFlags::from_arg_matches(given)?.contradictions(run)];
+            self.faults.extend(faults_in(contradictions.concat(), &self.settings));
         }
         // What a file has wrong in the order of its lines.
         self.faults.sort_by_key(|fault| fault.origin.line());

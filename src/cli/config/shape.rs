@@ -78,6 +78,12 @@ struct Controllers {
     job_managed_by: Option<String>,
     #[schemars(extend("x-flag" = "namespaces"))]
     namespaces: Option<Vec<String>>,
+    #[schemars(extend("x-flag" = "observe"))]
+    observe: Option<String>,
+    #[schemars(extend("x-flag" = "diagnose"))]
+    diagnose: Option<bool>,
+    #[schemars(extend("x-flag" = "store-termination-messages"))]
+    store_termination_messages: Option<bool>,
     #[schemars(extend("x-flag" = "queue-rate-limiter"))]
     queue_rate_limiter: Option<String>,
     #[schemars(extend("x-flag" = "run-history"))]

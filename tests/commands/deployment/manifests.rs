@@ -14,10 +14,21 @@ use crate::deployment::objects::{
 };
 use crate::support::binaries::find;
 
-const OVERLAYS: [&str; 4] = ["default", "managed", "ha", "demo"];
+const OVERLAYS: [&str; 6] = ["default", "managed", "observe", "observe-volcano", "ha", "demo"];
 /// The labels last, so that they reach what the others add.
-const COMPONENTS: [&str; 10] =
-    ["adoption", "apf", "calendars", "jobs", "networkpolicy", "pdb", "priority", "prometheus", "volcano", "labels"];
+const COMPONENTS: [&str; 11] = [
+    "adoption",
+    "apf",
+    "calendars",
+    "diagnosis",
+    "jobs",
+    "networkpolicy",
+    "pdb",
+    "priority",
+    "prometheus",
+    "volcano",
+    "labels",
+];
 
 #[test]
 fn what_is_made_of_other_files_is_up_to_date() {
@@ -109,6 +120,7 @@ fn an_overlay_in_another_namespace_takes_everything_with_it() {
         ("overlays/default", &[]),
         ("overlays/ha", &["prometheus", "networkpolicy"]),
         ("overlays/demo/controller", &["apf"]),
+        ("overlays/observe-volcano", &[]),
         ("overlays/shadow", &[]),
     ] {
         let Some(objects) = overlaid(test, below, components, json!({"namespace": "platform", "namePrefix": "my-"}))
@@ -184,6 +196,9 @@ fn the_roles_grant_what_is_used_and_nothing_else() {
     // Stores the run history.
     grant("ClusterRole/cronjob-controller-volcano", "batch.volcano.sh", "cronjobs", &["patch"]);
     grant("ClusterRole/cronjob-controller", "", "events", &["create", "patch"]);
+    for resource in ["pods", "events"] {
+        grant("ClusterRole/cronjob-controller-diagnosis", "", resource, &["list", "watch"]);
+    }
     let election = "Role/cronjob-controller-leader-election";
     grant(election, "coordination.k8s.io", "leases", &["create"]);
     grant(election, "coordination.k8s.io", "leases/cronjob-controller", &["get", "watch", "update"]);

@@ -8,6 +8,7 @@ mod manifests;
 #[cfg(feature = "sandbox")]
 mod monitoring;
 mod objects;
+mod observe;
 #[cfg(feature = "sandbox")]
 mod operations;
 #[cfg(feature = "sandbox")]

@@ -203,7 +203,8 @@ fn the_service_account_may_do_what_its_roles_say_and_no_more(plane: &ControlPlan
     let account = format!("--as=system:serviceaccount:{NAMESPACE}:cronjob-controller");
     for (namespace, verb, resource) in [
         (NAMESPACE, "get", "secrets"),
-        (NAMESPACE, "list", "pods"),
+        (NAMESPACE, "get", "pods"),
+        (NAMESPACE, "patch", "pods"),
         (NAMESPACE, "list", "configmaps"),
         (NAMESPACE, "create", "pods"),
         (NAMESPACE, "update", "cronjobs.batch"),

@@ -54,6 +54,9 @@ fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
         ("leader-elect-resource-name", "mine", "config.leaderElection.resourceName"),
         ("leader-elect-resource-namespace", "leases", "config.leaderElection.resourceNamespace"),
         ("logging-format", "text", "logging.format"),
+        ("observe", "all", "set observe"),
+        ("diagnose", "false", "set diagnose"),
+        ("store-termination-messages", "true", "set storeTerminationMessages"),
     ];
     let mut cases: Vec<(String, String, String)> = Vec::new();
     for (flag, value, instead) in flags {
@@ -69,6 +72,10 @@ fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
     for (value, field, instead) in [
         (r#"config={"metrics":{"bindAddress":":9443"}}"#, "config.metrics.bindAddress", "metrics.port"),
         (r#"config={"health":{"bindAddress":"0"}}"#, "config.health.bindAddress", "port 8081"),
+        (r#"config={"controllers":{"diagnose":false}}"#, "config.controllers.diagnose", "set diagnose"),
+        (r#"cronJobs="none",rbac.jobs=true"#, "rbac.jobs=true", "cronJobs=marked"),
+        (r#"cronJobs="none",adoptionPolicy.create=true"#, "adoptionPolicy.create=true", "cronJobs=marked"),
+        (r#"cronJobs="none",observe="none""#, "nothing is left to do", "labelled or all"),
         ("metrics.port=8081", "metrics.port=8081", "take another"),
         (
             r#"config={"metrics":{"secure":false}},metrics.tls.secretName="certificate""#,
@@ -242,7 +249,8 @@ fn with_the_rights_on_pods_the_job_controller_is_on() {
         let Some(objects) = made(test, values) else { return };
         takes_its_flags(&objects);
         assert_eq!(controllers(&objects).as_deref(), expected, "{values:?}");
-        assert_eq!(rights(&objects).iter().any(|right| right.2 == "pods"), values.contains(&"rbac.jobs=true"));
+        let writes_pods = rights(&objects).iter().any(|right| right.2 == "pods" && right.3 == "create");
+        assert_eq!(writes_pods, values.contains(&"rbac.jobs=true"));
     }
 }
 

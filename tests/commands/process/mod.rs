@@ -6,5 +6,6 @@ mod documents;
 mod layers;
 mod logs;
 mod namespaces;
+mod observe;
 mod ports;
 mod restore;

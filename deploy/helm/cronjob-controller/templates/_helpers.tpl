@@ -107,6 +107,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
   "leader-elect-resource-name" "set config.leaderElection.resourceName, which the Role follows"
   "leader-elect-resource-namespace" "set config.leaderElection.resourceNamespace, which the Role follows"
   "cronjob-controller" "set cronJobs"
+  "observe" "set observe"
+  "diagnose" "set diagnose"
+  "store-termination-messages" "set storeTerminationMessages"
   "namespaces" "set namespaces, which the Roles and the Lease follow"
   "logging-format" "set logging.format" -}}
 {{- range $flag, $instead := $owned -}}
@@ -114,7 +117,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- fail (printf "%s: --%s cannot be set here: %s" . $flag $instead) -}}
 {{- end -}}
 {{- end -}}
-{{- range $field := list (list "metrics" "bindAddress" "metrics-bind-address") (list "health" "bindAddress" "health-probe-bind-address") (list "logging" "format" "logging-format") (list "controllers" "namespaces" "namespaces") (list "controllers" "cronJobController" "cronjob-controller") -}}
+{{- range $field := list (list "metrics" "bindAddress" "metrics-bind-address") (list "health" "bindAddress" "health-probe-bind-address") (list "logging" "format" "logging-format") (list "controllers" "namespaces" "namespaces") (list "controllers" "cronJobController" "cronjob-controller") (list "controllers" "observe" "observe") (list "controllers" "diagnose" "diagnose") (list "controllers" "storeTerminationMessages" "store-termination-messages") -}}
 {{- if include "cc.setting" (list $ (index $field 0) (index $field 1)) -}}
 {{- fail (printf "config.%s.%s cannot be set here: %s" (index $field 0) (index $field 1) (get $owned (index $field 2))) -}}
 {{- end -}}
@@ -127,6 +130,16 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 {{- if and .Values.rbac.jobs (not .Values.rbac.kubernetes) -}}
 {{- fail "rbac.jobs=true: the Job controller needs the rights on Jobs as well, set rbac.kubernetes=true" -}}
+{{- end -}}
+{{- if include "cc.observer" . -}}
+{{- range $value, $isSet := dict "rbac.jobs=true" .Values.rbac.jobs "adoptionPolicy.create=true" (.Values.adoptionPolicy).create -}}
+{{- if $isSet -}}
+{{- fail (printf "%s: cronJobs=none only observes, set cronJobs=marked to run CronJobs" $value) -}}
+{{- end -}}
+{{- end -}}
+{{- if eq (toString .Values.observe) "none" -}}
+{{- fail "cronJobs=none and observe=none: nothing is left to do, set observe to labelled or all" -}}
+{{- end -}}
 {{- end -}}
 {{- if and .Values.namespaces .Values.metrics.readers -}}
 {{- fail "metrics.readers needs a ClusterRoleBinding: leave it out when namespaces is set" -}}
@@ -167,6 +180,10 @@ subjects:
 
 {{- define "cc.marked" -}}
 {{- if eq (toString .Values.cronJobs) "marked" -}}true{{- end -}}
+{{- end -}}
+
+{{- define "cc.observer" -}}
+{{- if eq (toString .Values.cronJobs) "none" -}}true{{- end -}}
 {{- end -}}
 
 {{- /* Not empty if the user selects the controllers. */ -}}

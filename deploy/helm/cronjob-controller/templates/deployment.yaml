@@ -68,6 +68,18 @@ spec:
             - {{ printf "--job-managed-by=%s" (include "cc.jobControllerName" .) | quote }}
             {{- end }}
             {{- end }}
+            {{- if include "cc.observer" . }}
+            - --cronjob-controller=none
+            {{- end }}
+            {{- if ne (.Values.observe | default "labelled") "labelled" }}
+            - --observe={{ .Values.observe }}
+            {{- end }}
+            {{- if eq (toString .Values.diagnose) "false" }}
+            - --diagnose=false
+            {{- end }}
+            {{- if .Values.storeTerminationMessages }}
+            - --store-termination-messages
+            {{- end }}
             {{- with .Values.namespaces }}
             - --namespaces={{ join "," . }}
             - --leader-elect-resource-name={{ include "cc.leaseName" $ }}

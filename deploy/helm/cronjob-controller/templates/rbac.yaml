@@ -1,17 +1,27 @@
 {{- if .Values.rbac.create }}
 {{- $name := include "cc.fullname" . }}
 {{- $roles := dict $name (include "cc.eventRule" .) }}
+{{- $batch := include "cc.runRules" "batch" }}
+{{- $volcano := include "cc.runRules" "batch.volcano.sh" }}
+{{- if include "cc.observer" . }}
+{{- $history := ne (include "cc.setting" (list . "controllers" "runHistory")) "false" }}
+{{- $batch = include "cc.observeRules" (dict "group" "batch" "patch" (and $history "cronjobs/status")) }}
+{{- $volcano = include "cc.observeRules" (dict "group" "batch.volcano.sh" "patch" (and $history .Values.rbac.volcanoHistory "cronjobs")) }}
+{{- end }}
 {{- if .Values.rbac.kubernetes }}
-{{- $_ := set $roles $name (printf "%s\n%s" (include "cc.runRules" "batch") (include "cc.eventRule" .)) }}
+{{- $_ := set $roles $name (printf "%s\n%s" $batch (include "cc.eventRule" .)) }}
 {{- end }}
 {{- if .Values.rbac.volcano }}
-{{- $_ := set $roles (printf "%s-volcano" $name) (include "cc.runRules" "batch.volcano.sh") }}
+{{- $_ := set $roles (printf "%s-volcano" $name) $volcano }}
 {{- end }}
 {{- if .Values.rbac.jobs }}
 {{- $_ := set $roles (printf "%s-jobs" $name) (include "cc.jobRules" .) }}
 {{- end }}
 {{- if .Values.rbac.calendars }}
 {{- $_ := set $roles (printf "%s-calendars" $name) (include "cc.calendarRule" .) }}
+{{- end }}
+{{- if .Values.rbac.diagnosis }}
+{{- $_ := set $roles (printf "%s-diagnosis" $name) (include "cc.diagnosisRule" .) }}
 {{- end }}
 {{- range $role, $rules := $roles }}
 {{- range $namespace := $.Values.namespaces | default (list "") }}
@@ -149,4 +159,22 @@ subjects:
 - apiGroups: [""]
   resources: ["configmaps"]
   verbs: ["list", "watch"]
+{{- end -}}
+
+{{- define "cc.diagnosisRule" -}}
+- apiGroups: [""]
+  resources: ["pods", "events"]
+  verbs: ["list", "watch"]
+{{- end -}}
+
+{{- /* Read access to one API group. .patch names the resource that stores the run history, if any. */ -}}
+{{- define "cc.observeRules" -}}
+- apiGroups: [{{ quote .group }}]
+  resources: ["cronjobs", "jobs"]
+  verbs: ["get", "list", "watch"]
+{{- if .patch }}
+- apiGroups: [{{ quote .group }}]
+  resources: [{{ quote .patch }}]
+  verbs: ["patch"]
+{{- end }}
 {{- end -}}

@@ -1,4 +1,4 @@
-{{- if (.Values.uninstallCheck).create }}
+{{- if and (.Values.uninstallCheck).create (not (include "cc.observer" .)) }}
 {{- $contexts := include "cc.securityContexts" . | fromYaml }}
 apiVersion: batch/v1
 kind: Job

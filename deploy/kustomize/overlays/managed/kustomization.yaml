@@ -6,6 +6,7 @@ resources:
 components:
   - ../../components/volcano
   - ../../components/jobs
+  - ../../components/diagnosis
   - ../../components/pdb
   - ../../components/apf
   - ../../components/priority

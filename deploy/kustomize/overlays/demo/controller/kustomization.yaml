@@ -5,6 +5,7 @@ resources:
   - ../../../base
 components:
   - ../../../components/volcano
+  - ../../../components/diagnosis
   - ../../../components/labels
 patches:
   - target:

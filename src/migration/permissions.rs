@@ -1,0 +1,69 @@
+//! The permissions that `doctor` expects of the controller's service account.
+
+use std::collections::BTreeSet;
+
+use super::installation::{
+    CALENDAR_RULE, DIAGNOSIS_RULES, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, history_rule,
+    missing_permissions, observer_rules,
+};
+use super::jobs::JobEntry;
+use super::{Client, CronJobRecord, Installation, Report, Scope};
+use crate::model::{Flavor, ObjectKey};
+
+pub(super) struct Needs {
+    required: Vec<Rule>,
+    /// Each with the consequence of lacking it.
+    optional: Vec<(Vec<Rule>, &'static str)>,
+}
+
+impl Needs {
+    pub(super) fn of(
+        scope: &Scope,
+        installation: &Installation,
+        cronjobs: &[CronJobRecord],
+        jobs: &[JobEntry],
+        only_observes: bool,
+    ) -> Self {
+        let mut flavors: BTreeSet<Flavor> = cronjobs.iter().map(|entry| entry.flavor).collect();
+        flavors.insert(scope.api.unwrap_or(Flavor::Kubernetes));
+        let flavors = flavors.iter().copied();
+        let mut optional = vec![(DIAGNOSIS_RULES.to_vec(), "the causes of failures are less exact")];
+        if only_observes {
+            optional.push((flavors.clone().map(history_rule).collect(), "those CronJobs get no run history"));
+            optional.push((vec![EVENT_RULE], "no events are recorded"));
+            return Self { required: flavors.flat_map(observer_rules).collect(), optional };
+        }
+        let mut required: Vec<Rule> = flavors.flat_map(cronjob_rules).chain([EVENT_RULE]).collect();
+        if jobs.iter().any(|job| job.managed_by.as_ref() == Some(&installation.job_controller)) {
+            required.extend(JOB_CONTROLLER_RULES);
+        }
+        if cronjobs.iter().any(|entry| entry.calendar().is_some()) {
+            required.push(CALENDAR_RULE);
+        }
+        Self { required, optional }
+    }
+
+    pub(super) async fn check(&self, client: &Client, scope: &Scope, account: &ObjectKey, report: &dyn Report) {
+        for namespace in scope.namespaces.iter().map(Option::as_deref) {
+            let place = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
+            match missing_permissions(client, account, namespace, &self.required).await {
+                Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {place}")),
+                Ok(missing) => report.error(format!(
+                    "service account {account} (see --service-account) lacks in {place}: {}",
+                    missing.join(", ")
+                )),
+                Err(failure) => {
+                    report.warning(format!("cannot check the permissions in {place}: {failure}"));
+                    continue;
+                }
+            }
+            for (rules, consequence) in &self.optional {
+                match missing_permissions(client, account, namespace, rules).await.map(|it| it.join(", ")) {
+                    Ok(missing) if missing.is_empty() => {}
+                    Ok(missing) => report.info(format!("optional, not granted in {place}: {missing}; {consequence}")),
+                    Err(failure) => report.warning(format!("cannot check the permissions in {place}: {failure}")),
+                }
+            }
+        }
+    }
+}
