@@ -26,6 +26,7 @@ mod lru;
 mod manifest;
 mod migration;
 pub mod model;
+pub mod notify;
 mod plan;
 mod query;
 pub mod reconcile;

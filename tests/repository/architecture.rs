@@ -35,6 +35,11 @@ const ROOMS: &[Room] = &[
     Room { name: "plan", may_use: &["model", "schedule"], never: &RUNTIMES },
     Room { name: "workqueue", may_use: &["clock"], never: &KUBERNETES },
     Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file", "escape"], never: &KUBERNETES },
+    Room {
+        name: "notify",
+        may_use: &["model", "lru", "clock", "bucket", "file", "escape", "schema::names", "telemetry"],
+        never: &KUBERNETES,
+    },
     Room { name: "api", may_use: &["model", "plan"], never: &["tokio", "dashmap"] },
     Room { name: "manifest", may_use: &["model", "schema", "plan", "api"], never: &["kube", "tokio", "clap"] },
     Room { name: "reconcile", may_use: &["model", "schedule", "plan"], never: &RUNTIMES },

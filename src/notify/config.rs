@@ -1,0 +1,213 @@
+//! The `notifications` section of the configuration file.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Directory;
+use super::files::{self, FileError, Files};
+
+/// Where notifications and the heartbeat are sent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct NotificationConfig {
+    /// The receivers that CronJobs can choose from.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub receivers: Vec<ReceiverConfig>,
+    /// A URL that the leader pings each minute while it is reconciling.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub heartbeat: Option<HeartbeatConfig>,
+    /// Names this cluster in messages and in the `cluster` label of alerts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_name: Option<String>,
+}
+
+/// One destination of notifications.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ReceiverConfig {
+    /// The name that CronJobs use in the `notify` annotation.
+    pub name: String,
+    /// The wire format.
+    #[serde(rename = "type")]
+    pub kind: ReceiverType,
+    /// A file that contains the URL.
+    pub url_file: PathBuf,
+    /// A file that contains a bearer token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_file: Option<PathBuf>,
+    /// A PEM file with more CA certificates to trust.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_file: Option<PathBuf>,
+    /// The namespaces whose CronJobs may use this receiver. If absent, all may.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespaces: Option<Vec<String>>,
+    /// Also notify for CronJobs that have no `notify` annotation.
+    #[serde(default)]
+    pub default: bool,
+    /// For `cloudevents`: send every outcome, whatever `notify-on` says.
+    #[serde(default)]
+    pub all_outcomes: bool,
+    /// Include containers' termination messages, which may contain secrets.
+    #[serde(default)]
+    pub termination_messages: bool,
+}
+
+/// The wire format of a receiver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "comments would turn the schema's `enum` into a `oneOf`")]
+pub enum ReceiverType {
+    Slack,
+    Alertmanager,
+    Healthchecks,
+    CloudEvents,
+}
+
+/// The destination of the heartbeat.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct HeartbeatConfig {
+    /// A file that contains the URL.
+    pub url_file: PathBuf,
+    /// A file that contains a bearer token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_file: Option<PathBuf>,
+    /// A PEM file with more CA certificates to trust.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_file: Option<PathBuf>,
+}
+
+/// A mistake in the `notifications` section.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field}: {problem}")]
+#[non_exhaustive]
+pub struct ConfigError {
+    /// Such as `notifications.receivers[0].name`.
+    pub field: String,
+    /// What is wrong with the field.
+    pub problem: ConfigProblem,
+}
+
+/// What is wrong with a field.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ConfigProblem {
+    #[error("{0:?} must be at most 63 lower-case letters, digits or '-', and start and end with a letter or digit")]
+    InvalidName(String),
+    #[error("\"none\" is reserved: in the notify annotation it turns notifications off")]
+    ReservedName,
+    #[error("another receiver is also named {0:?}")]
+    DuplicateName(String),
+    #[error("must not be empty; leave it out to allow all namespaces")]
+    NoNamespaces,
+    #[error("applies only to receivers of type cloudevents")]
+    OnlyCloudEvents,
+    #[error("must be 1 to 100 bytes without control characters")]
+    InvalidClusterName,
+    #[error("must be the path of a file that contains the value")]
+    NotAPath,
+    #[error(transparent)]
+    File(FileError),
+}
+
+impl ReceiverConfig {
+    /// A receiver for all namespaces, with every option off.
+    pub fn new(name: impl Into<String>, kind: ReceiverType, url_file: impl Into<PathBuf>) -> Self {
+        Self {
+            name: name.into(),
+            kind,
+            url_file: url_file.into(),
+            token_file: None,
+            ca_file: None,
+            namespaces: None,
+            default: false,
+            all_outcomes: false,
+            termination_messages: false,
+        }
+    }
+
+    pub(super) fn files(&self) -> Files {
+        Files { url: self.url_file.clone(), token: self.token_file.clone(), ca: self.ca_file.clone() }
+    }
+}
+
+impl HeartbeatConfig {
+    pub(super) fn files(&self) -> Files {
+        Files { url: self.url_file.clone(), token: self.token_file.clone(), ca: self.ca_file.clone() }
+    }
+}
+
+impl NotificationConfig {
+    /// The mistakes that can be found without reading a file.
+    pub fn validate(&self) -> Vec<ConfigError> {
+        let mut errors = Vec::new();
+        let mut names = BTreeSet::new();
+        for (index, receiver) in self.receivers.iter().enumerate() {
+            let mut report = |field: &str, problem| errors.push(error(&format!("receivers[{index}].{field}"), problem));
+            let name = &receiver.name;
+            if !is_dns_label(name) {
+                report("name", ConfigProblem::InvalidName(name.clone()));
+            } else if name == "none" {
+                report("name", ConfigProblem::ReservedName);
+            } else if !names.insert(name) {
+                report("name", ConfigProblem::DuplicateName(name.clone()));
+            }
+            if receiver.namespaces.as_ref().is_some_and(Vec::is_empty) {
+                report("namespaces", ConfigProblem::NoNamespaces);
+            }
+            for (index, namespace) in receiver.namespaces.iter().flatten().enumerate() {
+                if !is_dns_label(namespace) {
+                    report(&format!("namespaces[{index}]"), ConfigProblem::InvalidName(namespace.clone()));
+                }
+            }
+            if receiver.all_outcomes && receiver.kind != ReceiverType::CloudEvents {
+                report("allOutcomes", ConfigProblem::OnlyCloudEvents);
+            }
+        }
+        let is_invalid = |name: &String| !(1..=100).contains(&name.len()) || name.contains(char::is_control);
+        if self.cluster_name.as_ref().is_some_and(is_invalid) {
+            errors.push(error("clusterName", ConfigProblem::InvalidClusterName));
+        }
+        for (section, files) in self.sections() {
+            let misplaced = files.fields().filter(|(_, path)| !files::is_path(path));
+            errors.extend(misplaced.map(|(field, _)| error(&format!("{section}.{field}"), ConfigProblem::NotAPath)));
+        }
+        errors
+    }
+
+    /// The files that cannot be read now, or whose content cannot be used.
+    pub fn check_files(&self) -> Vec<ConfigError> {
+        let mut errors = Vec::new();
+        for (section, files) in self.sections() {
+            let failed = files.check();
+            errors.extend(failed.map(|(field, why)| error(&format!("{section}.{field}"), ConfigProblem::File(why))));
+        }
+        errors
+    }
+
+    pub(crate) fn directory(&self) -> Directory {
+        Directory::of(&self.receivers)
+    }
+
+    fn sections(&self) -> impl Iterator<Item = (String, Files)> {
+        let receivers = self.receivers.iter().enumerate();
+        let receivers = receivers.map(|(index, receiver)| (format!("receivers[{index}]"), receiver.files()));
+        receivers.chain(self.heartbeat.iter().map(|heartbeat| ("heartbeat".to_owned(), heartbeat.files())))
+    }
+}
+
+fn error(field: &str, problem: ConfigProblem) -> ConfigError {
+    ConfigError { field: format!("notifications.{field}"), problem }
+}
+
+fn is_dns_label(text: &str) -> bool {
+    crate::schema::names::dns_label(text).is_empty()
+}

@@ -1,0 +1,87 @@
+//! The files that hold a receiver's URL, token and CA certificates. No error quotes their content.
+
+use std::path::{Path, PathBuf};
+
+use http::HeaderValue;
+use reqwest::Url;
+use tokio_rustls::rustls::RootCertStore;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+
+/// Why a receiver's file cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum FileError {
+    #[error("must be the path of a file that contains the value")]
+    NotAPath,
+    #[error("cannot read {path:?}: {reason}")]
+    Unreadable { path: PathBuf, reason: String },
+    #[error("{0:?} must contain one http or https URL")]
+    InvalidUrl(PathBuf),
+    #[error("{0:?} must contain a token on one line")]
+    InvalidToken(PathBuf),
+    #[error("{0:?} must contain CA certificates in PEM format")]
+    InvalidCertificates(PathBuf),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Files {
+    pub(super) url: PathBuf,
+    pub(super) token: Option<PathBuf>,
+    pub(super) ca: Option<PathBuf>,
+}
+
+impl Files {
+    pub(super) fn fields(&self) -> impl Iterator<Item = (&'static str, &PathBuf)> {
+        let paths = [Some(&self.url), self.token.as_ref(), self.ca.as_ref()];
+        FIELDS.into_iter().zip(paths).filter_map(|(field, path)| Some((field, path?)))
+    }
+
+    pub(super) fn check(&self) -> impl Iterator<Item = (&'static str, FileError)> + use<> {
+        let errors = [self.url().err(), self.authorization().err(), self.certificates().err()];
+        FIELDS.into_iter().zip(errors).filter_map(|(field, error)| Some((field, error?)))
+    }
+
+    pub(super) fn url(&self) -> Result<Url, FileError> {
+        let url = word(&read(&self.url)?).and_then(|text| Url::parse(text).ok());
+        url.filter(|url| matches!(url.scheme(), "http" | "https"))
+            .ok_or_else(|| FileError::InvalidUrl(self.url.clone()))
+    }
+
+    pub(super) fn authorization(&self) -> Result<Option<HeaderValue>, FileError> {
+        let Some(path) = &self.token else { return Ok(None) };
+        let header = word(&read(path)?).and_then(|token| HeaderValue::try_from(format!("Bearer {token}")).ok());
+        let mut header = header.ok_or_else(|| FileError::InvalidToken(path.clone()))?;
+        header.set_sensitive(true);
+        Ok(Some(header))
+    }
+
+    pub(super) fn certificates(&self) -> Result<RootCertStore, FileError> {
+        let mut roots = RootCertStore::empty();
+        let Some(path) = &self.ca else { return Ok(roots) };
+        let pem = read(path)?;
+        let valid = CertificateDer::pem_slice_iter(&pem).all(|der| der.is_ok_and(|der| roots.add(der).is_ok()));
+        if valid && !roots.is_empty() { Ok(roots) } else { Err(FileError::InvalidCertificates(path.clone())) }
+    }
+}
+
+const FIELDS: [&str; 3] = ["urlFile", "tokenFile", "caFile"];
+
+/// False for a URL that was written in place of its file's path, which errors must not repeat.
+pub(super) fn is_path(path: &Path) -> bool {
+    !path.as_os_str().is_empty() && !path.to_string_lossy().contains("://")
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, FileError> {
+    if !is_path(path) {
+        return Err(FileError::NotAPath);
+    }
+    crate::file::read_regular(path)
+        .map_err(|error| FileError::Unreadable { path: path.to_owned(), reason: error.to_string() })
+}
+
+fn word(bytes: &[u8]) -> Option<&str> {
+    let text = std::str::from_utf8(bytes).ok()?.trim();
+    (!text.is_empty() && !text.contains(char::is_whitespace)).then_some(text)
+}

@@ -1,0 +1,195 @@
+//! The handle that the controllers and the commands use.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures::future::{join, join_all};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::client::Http;
+use super::metrics::Metrics;
+use super::state::{Outbox, State};
+use super::text::Audience;
+use super::worker::{self, Worker};
+use super::{DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Route, Transport};
+use super::{alertmanager, cloudevents, healthchecks, slack};
+use crate::bucket::Bucket;
+use crate::clock::Clock;
+use crate::model::{Flavor, Notification, ObjectKey, Subscription, WallTime};
+use crate::telemetry::Registry;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const FLUSH: Duration = Duration::from_secs(2);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Sends notifications and the heartbeat. Clones share their queues. The default has no receivers.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Notifier {
+    directory: Arc<Directory>,
+    shared: Option<Arc<Shared>>,
+}
+
+pub(super) struct Shared {
+    pub(super) config: NotificationConfig,
+    pub(super) clock: Clock,
+    pub(super) seed: u64,
+    pub(super) metrics: Metrics,
+    pub(super) heartbeat: Notify,
+    transport: Arc<dyn Transport>,
+    workers: Vec<Worker>,
+    state: Mutex<State>,
+}
+
+impl Shared {
+    pub(super) fn update<R>(&self, update: impl FnOnce(&mut State) -> R) -> R {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let result = update(&mut state);
+        let callbacks = std::mem::take(&mut state.callbacks);
+        drop(state);
+        callbacks.iter().for_each(|callback| callback());
+        result
+    }
+
+    pub(super) fn audience(&self, index: usize) -> Audience<'_> {
+        Audience { receiver: &self.config.receivers[index], cluster: self.config.cluster_name.as_deref() }
+    }
+
+    pub(super) async fn send(&self, request: Request) -> Result<Response, DeliveryError> {
+        timeout(TIMEOUT, self.transport.send(request)).await.unwrap_or(Err(DeliveryError::Timeout))
+    }
+}
+
+impl Notifier {
+    /// A notifier that sends over HTTP. It reads no file yet. `seed` decides the jitter of retries.
+    pub fn new(config: &NotificationConfig, clock: Clock, seed: u64) -> Self {
+        Self::with_transport(config, clock.clone(), seed, Arc::new(Http::new(config, clock)))
+    }
+
+    /// A notifier that sends through `transport` and ignores the files in `config`.
+    pub fn with_transport(config: &NotificationConfig, clock: Clock, seed: u64, transport: Arc<dyn Transport>) -> Self {
+        if config.receivers.is_empty() && config.heartbeat.is_none() {
+            return Self::default();
+        }
+        let metrics = Metrics::default();
+        let receivers = config.receivers.iter().enumerate().map(|(index, receiver)| {
+            let (metrics, wake) = (metrics.receiver(&receiver.name), Arc::<Notify>::default());
+            let outbox = Outbox::new(receiver, metrics.clone(), Arc::clone(&wake), &clock);
+            (outbox, Worker { index, metrics, wake, error_logs: Bucket::new(&clock, 3, Duration::from_secs(60)) })
+        });
+        let (outboxes, workers) = receivers.unzip();
+        let state = Mutex::new(State::new(outboxes, clock.clone()));
+        let heartbeat = Notify::new();
+        let shared = Shared { config: config.clone(), clock, seed, metrics, heartbeat, transport, workers, state };
+        Self { directory: Arc::new(config.directory()), shared: Some(Arc::new(shared)) }
+    }
+
+    /// Adds the metrics, if there is a receiver or a heartbeat.
+    pub fn register(&self, registry: &Registry) {
+        if let Some(shared) = &self.shared {
+            shared.metrics.register(registry);
+        }
+    }
+
+    /// Sends until `stop` is cancelled, and for up to two more seconds what is queued. Run it once for all clones.
+    /// It spawns nothing, so dropping the future stops all sending.
+    pub async fn run(&self, stop: CancellationToken) {
+        let Some(shared) = &self.shared else { return stop.cancelled().await };
+        let workers = join_all(shared.workers.iter().map(|worker| worker.run(shared, &stop)));
+        let heartbeat = async {
+            stop.run_until_cancelled(worker::heartbeat(shared)).await;
+            stop.cancelled().await;
+        };
+        tokio::select! {
+            biased;
+            _ = join(workers, heartbeat) => {}
+            () = async { stop.cancelled().await; sleep(FLUSH).await } => {}
+        }
+    }
+
+    pub(crate) fn directory(&self) -> &Directory {
+        &self.directory
+    }
+
+    pub(crate) fn route(&self, namespace: &str, subscription: &Subscription) -> Route {
+        let route = |shared: &Arc<Shared>| self.directory.route(&shared.config.receivers, namespace, subscription);
+        self.shared.as_ref().map(route).unwrap_or_default()
+    }
+
+    /// Queues the notification unless its id is known. True once it is settled: every receiver of the route that wants
+    /// it, except Alertmanager, has accepted it, or it was dropped for good.
+    ///
+    /// After a call that returned false, the latest `on_settled` is called once, unless the term ends first. Another
+    /// notification's `submit` may make that call, so `on_settled` must not take a lock that callers of `submit` hold.
+    pub(crate) fn submit(
+        &self,
+        route: &Route,
+        notification: &Arc<Notification>,
+        on_settled: Arc<dyn Fn() + Send + Sync>,
+    ) -> bool {
+        self.update(|state| state.submit(route, notification, on_settled)).unwrap_or(true)
+    }
+
+    /// Only the most recently settled ids are remembered.
+    pub(crate) fn is_settled(&self, id: &str) -> bool {
+        self.update(|state| state.is_settled(&id.into())).unwrap_or(true)
+    }
+
+    /// Sets the CronJob's unresolved problem. Alertmanagers that are not on the route, or do not want it, get it resolved.
+    pub(crate) fn set_alert(&self, route: &Route, flavor: Flavor, key: &ObjectKey, problem: Option<Arc<Notification>>) {
+        self.update(|state| state.set_alert(route, (flavor, key), problem.as_ref()));
+    }
+
+    /// Forgets what is queued, and the alerts without resolving them: the next leader takes them over.
+    pub(crate) fn end_term(&self) {
+        self.update(State::end_term);
+    }
+
+    /// Reports that the leader is reconciling. This pings the heartbeat URL if the last ping is a minute old.
+    pub(crate) fn beat(&self) {
+        let Some(shared) = &self.shared else { return };
+        let now = shared.clock.mono();
+        shared.update(|state| {
+            if state.last_heartbeat.is_none_or(|last| now >= last + HEARTBEAT_INTERVAL) {
+                (state.last_heartbeat, state.heartbeat_due) = (Some(now), true);
+                shared.heartbeat.notify_one();
+            }
+        });
+    }
+
+    /// Makes one attempt to send a test message. `heartbeat` names the heartbeat, unless a receiver has that name.
+    /// Control characters in the response's body are escaped.
+    ///
+    /// # Errors
+    /// There is no such receiver, one of its files cannot be used, or it did not respond.
+    pub async fn send_test(&self, receiver: &str, now: WallTime) -> Result<Response, DeliveryError> {
+        let unknown = || DeliveryError::UnknownReceiver(receiver.to_owned());
+        let shared = self.shared.as_ref().ok_or_else(unknown)?;
+        let index = shared.config.receivers.iter().position(|config| config.name == receiver);
+        let request = match index.map(|index| shared.audience(index)) {
+            Some(audience) => match audience.receiver.kind {
+                ReceiverType::Slack => slack::test(audience),
+                ReceiverType::Alertmanager => alertmanager::test(now, audience),
+                ReceiverType::Healthchecks => healthchecks::test(audience),
+                ReceiverType::CloudEvents => cloudevents::test(now, audience),
+            },
+            None if receiver == "heartbeat" && shared.config.heartbeat.is_some() => worker::ping(),
+            None => return Err(unknown()),
+        };
+        let response = shared.send(request).await?;
+        Ok(Response { body: crate::escape::lines(&response.body).into_owned(), ..response })
+    }
+
+    fn update<R>(&self, update: impl FnOnce(&mut State) -> R) -> Option<R> {
+        self.shared.as_ref().map(|shared| shared.update(update))
+    }
+}
+
+impl fmt::Debug for Notifier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Notifier").field("directory", &self.directory).finish_non_exhaustive()
+    }
+}

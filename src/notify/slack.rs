@@ -1,0 +1,140 @@
+//! Messages for Slack's incoming webhooks.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+use serde_json::json;
+
+use super::Request;
+use super::text::{self, Audience};
+use crate::escape;
+use crate::lru::Lru;
+use crate::model::{Notification, NotificationKind, Uid};
+
+const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
+/// Leaves space for the heading and the counts within the 4,000 characters that Slack recommends.
+const MAX_DETAIL_BYTES: usize = 2800;
+const MAX_COUNTS_BYTES: usize = 700;
+/// Up to this many notifications that do not fit wait for the next message. More are only counted.
+const MAX_POSTPONED: usize = 20;
+
+/// The problems and skips that were announced since each CronJob last succeeded: at most one of each kind.
+pub(super) struct Announced(Lru<Uid, Vec<Arc<Notification>>>);
+
+impl Announced {
+    pub(super) fn new(capacity: usize) -> Self {
+        Self(Lru::new(capacity))
+    }
+
+    /// Records the notification, unless it repeats a recent one.
+    pub(super) fn is_news(&mut self, new: &Arc<Notification>) -> bool {
+        if matches!(new.kind, NotificationKind::Recovered | NotificationKind::Succeeded) {
+            self.forget(new);
+            return true;
+        }
+        let announced = self.0.get_or_put(new.uid.clone(), Vec::new);
+        // A count that did not rise shows a success in between, which may not have been subscribed to.
+        let continues =
+            |old: &Notification| new.kind != NotificationKind::Failed || new.failures_in_a_row > old.failures_in_a_row;
+        let is_recent = |old: &Notification| (new.time - old.time).abs() < REPEAT_AFTER;
+        if announced
+            .iter()
+            .any(|old| old.kind == new.kind && old.cause == new.cause && continues(old) && is_recent(old))
+        {
+            return false;
+        }
+        announced.retain(|old| old.kind != new.kind);
+        announced.push(Arc::clone(new));
+        true
+    }
+
+    pub(super) fn forget(&mut self, notification: &Notification) {
+        if self.0.get(&notification.uid).is_some() {
+            self.0.get_or_put(notification.uid.clone(), Vec::new).clear();
+        }
+    }
+}
+
+/// One message, and how many of the first `waiting` notifications it covers.
+pub(super) fn digest(waiting: &[Arc<Notification>], audience: Audience) -> (Request, usize) {
+    let (mut parts, mut bytes) = (Vec::new(), 0);
+    for notification in waiting {
+        let entry = entry(notification, audience);
+        bytes += entry.len() + 2;
+        if bytes > MAX_DETAIL_BYTES && !parts.is_empty() {
+            break;
+        }
+        parts.push(entry);
+    }
+    let rest = &waiting[parts.len()..];
+    let covered = if rest.len() > MAX_POSTPONED { waiting.len() } else { parts.len() };
+    if covered > parts.len() {
+        parts.push(counts(rest));
+    }
+    if covered > 1 {
+        parts.insert(0, format!("*{covered} notifications*"));
+    }
+    (request(&parts.join("\n\n"), audience), covered)
+}
+
+pub(super) fn test(audience: Audience) -> Request {
+    request(text::TEST_MESSAGE, audience)
+}
+
+fn request(text: &str, audience: Audience) -> Request {
+    let cluster = audience.cluster.map(|name| format!("Cluster {}\n", code(name, 100))).unwrap_or_default();
+    let body = json!({"text": cluster + text, "unfurl_links": false, "unfurl_media": false});
+    Request::new(&audience.receiver.name, "", text::JSON, body.to_string())
+}
+
+fn entry(notification: &Notification, audience: Audience) -> String {
+    let Notification { flavor, cronjob, kind, cause, message, outcome, failures_in_a_row, .. } = notification;
+    let name = code(&cronjob.to_string(), 320);
+    let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
+    let mut lines = vec![
+        format!("{} {name} *{}*{cause}", text::noun(*flavor), text::predicate(*kind)),
+        format!(
+            "Scheduled time: {}. Outcome: {outcome}. Failures in a row: {failures_in_a_row}.",
+            text::timestamp(notification.scheduled_time)
+        ),
+    ];
+    lines.extend(message.as_ref().map(|message| code(message, 600)));
+    if let Some(log) = audience.termination_message(notification) {
+        lines.push(format!("```\n{}\n```", text::end(&literal(&escape::lines(log.trim_end())), 1000)));
+    }
+    lines.push(format!("Next: {}", code(&notification.command, 500)));
+    lines.join("\n")
+}
+
+/// The largest groups by namespace, kind and cause.
+fn counts(rest: &[Arc<Notification>]) -> String {
+    let mut groups = BTreeMap::new();
+    for one in rest {
+        *groups.entry((&one.cronjob.namespace, one.kind.as_str(), &one.cause)).or_insert(0_usize) += 1;
+    }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_key(|(_, count)| Reverse(*count));
+    let (mut text, mut left) = (format!("*{} more:*", rest.len()), rest.len());
+    for ((namespace, kind, cause), count) in groups {
+        let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
+        let line = format!("\n{count} {kind} in {}{cause}", code(namespace, 63));
+        if text.len() + line.len() > MAX_COUNTS_BYTES {
+            text += &format!("\n{left} others");
+            break;
+        }
+        text += &line;
+        left -= count;
+    }
+    text + "\nNext: `kubectl cron list --all-namespaces`"
+}
+
+fn code(text: &str, max_bytes: usize) -> String {
+    format!("`{}`", text::start(&literal(&escape::line(&text::start(text, max_bytes))), max_bytes))
+}
+
+/// Slack reads `<…>` as a mention or a link, and has no escape for the backtick that would end a code span.
+fn literal(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('`', "'")
+}

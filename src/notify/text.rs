@@ -1,0 +1,101 @@
+//! The wording and the size limits that the formats share.
+
+use std::borrow::Cow;
+
+use chrono::SecondsFormat;
+
+use super::ReceiverConfig;
+use crate::model::{Flavor, Notification, NotificationKind, WallTime};
+
+pub(super) const TEST_MESSAGE: &str = "This is a test message from cronjob-controller.";
+pub(super) const JSON: &str = "application/json";
+pub(super) const PLAIN: &str = "text/plain; charset=utf-8";
+
+const MAX_TEXT_BYTES: usize = 2048;
+
+/// The receiver that a message is written for.
+#[derive(Clone, Copy)]
+pub(super) struct Audience<'a> {
+    pub(super) receiver: &'a ReceiverConfig,
+    pub(super) cluster: Option<&'a str>,
+}
+
+impl Audience<'_> {
+    /// Keeps the end, where a log has the error.
+    pub(super) fn termination_message<'n>(&self, notification: &'n Notification) -> Option<Cow<'n, str>> {
+        let message = notification.termination_message.as_deref().filter(|_| self.receiver.termination_messages);
+        message.map(|message| end(message, MAX_TEXT_BYTES))
+    }
+}
+
+pub(super) fn message(notification: &Notification) -> Option<Cow<'_, str>> {
+    notification.message.as_deref().map(|message| start(message, MAX_TEXT_BYTES))
+}
+
+pub(super) fn timestamp(at: WallTime) -> String {
+    at.to_rfc3339_opts(SecondsFormat::Secs, true)
+}
+
+pub(super) fn api_version(flavor: Flavor) -> &'static str {
+    match flavor {
+        Flavor::Kubernetes => "batch/v1",
+        Flavor::Volcano => "batch.volcano.sh/v1alpha1",
+    }
+}
+
+pub(super) fn noun(flavor: Flavor) -> &'static str {
+    match flavor {
+        Flavor::Kubernetes => "CronJob",
+        Flavor::Volcano => "Volcano CronJob",
+    }
+}
+
+pub(super) fn predicate(kind: NotificationKind) -> &'static str {
+    match kind {
+        NotificationKind::Failed => "failed",
+        NotificationKind::Missed => "missed a run",
+        NotificationKind::Stuck => "is stuck",
+        NotificationKind::Recovered => "recovered",
+        NotificationKind::Succeeded => "succeeded",
+        NotificationKind::Skipped => "skipped a run",
+    }
+}
+
+/// Such as `CronJob shop/report failed: OOMKilled`.
+pub(super) fn summary(notification: &Notification) -> String {
+    let Notification { flavor, cronjob, kind, cause, .. } = notification;
+    let cause = cause.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default();
+    format!("{} {cronjob} {}{cause}", noun(*flavor), predicate(*kind))
+}
+
+/// The notification as lines of plain text.
+pub(super) fn description(notification: &Notification, audience: Audience) -> String {
+    let lines = [
+        ("Cluster", audience.cluster.map(Cow::from)),
+        ("Scheduled time", Some(timestamp(notification.scheduled_time).into())),
+        ("Outcome", Some(notification.outcome.as_str().into())),
+        ("Cause", message(notification).or(notification.cause.as_deref().map(Cow::from))),
+        ("Job", notification.job.as_deref().map(Cow::from)),
+        ("Failures in a row", Some(notification.failures_in_a_row.to_string().into())),
+        ("Next", Some(notification.command.as_str().into())),
+        ("Termination message", audience.termination_message(notification)),
+    ];
+    let lines = lines.into_iter().filter_map(|(label, value)| Some(format!("{label}: {}", value?)));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+pub(super) fn start(text: &str, max_bytes: usize) -> Cow<'_, str> {
+    if text.len() <= max_bytes {
+        return text.into();
+    }
+    let cut = (0..=max_bytes).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    format!("{}…", &text[..cut]).into()
+}
+
+pub(super) fn end(text: &str, max_bytes: usize) -> Cow<'_, str> {
+    if text.len() <= max_bytes {
+        return text.into();
+    }
+    let cut = (text.len() - max_bytes..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
+    format!("…{}", &text[cut..]).into()
+}

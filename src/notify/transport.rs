@@ -1,0 +1,75 @@
+//! What the notifier needs of HTTP. The simulation and the sandbox have transports of their own.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+
+use super::FileError;
+
+/// The [`Request::receiver`] of the heartbeat. No receiver can have this name.
+pub const HEARTBEAT: &str = "(heartbeat)";
+
+/// Sends requests to receivers.
+pub trait Transport: Send + Sync {
+    /// Makes one attempt. The caller drops the future after 10 seconds.
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>>;
+}
+
+/// A POST request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Request {
+    /// The receiver's name, or [`HEARTBEAT`].
+    pub receiver: String,
+    /// The path and query to append to the receiver's URL. It may be empty.
+    pub suffix: String,
+    /// The `Content-Type` header.
+    pub content_type: &'static str,
+    /// JSON or plain text.
+    pub body: String,
+}
+
+impl Request {
+    pub(super) fn new(receiver: &str, suffix: &str, content_type: &'static str, body: String) -> Self {
+        Self { receiver: receiver.to_owned(), suffix: suffix.to_owned(), content_type, body }
+    }
+}
+
+/// A receiver's response, whatever its status.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Response {
+    /// The HTTP status code.
+    pub status: u16,
+    /// The `Retry-After` header.
+    pub retry_after: Option<Duration>,
+    /// The start of the body.
+    pub body: String,
+}
+
+impl Response {
+    /// A response without `Retry-After`.
+    pub fn new(status: u16, body: impl Into<String>) -> Self {
+        Self { status, retry_after: None, body: body.into() }
+    }
+
+    /// Whether the status is 2xx.
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+}
+
+/// Why there is no response.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum DeliveryError {
+    #[error("no receiver is named {0:?}")]
+    UnknownReceiver(String),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error("no response within 10 seconds")]
+    Timeout,
+    #[error("the request failed: {0}")]
+    Connection(String),
+}
