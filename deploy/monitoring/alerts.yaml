@@ -233,6 +233,47 @@ groups:
           summary: "{{ $value }} CronJobs of {{ $labels.controller }} have more than 100 active Jobs."
           description: Jobs start faster than they finish. With concurrencyPolicy Allow they accumulate and can overload the control plane.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobscrowded
+  # Nothing of this exists unless a receiver is configured.
+  - name: notifications
+    rules:
+      - alert: CronJobNotificationsDropped
+        # The second half counts the drops before a Pod's first scrape.
+        expr: |
+          sum by (namespace, receiver) (increase(cron_notifications_total{result="dropped"}[15m])) > 0
+          or sum by (namespace, receiver) (
+            cron_notifications_total{result="dropped"}
+            unless last_over_time(cron_notifications_total{result="dropped"}[1h] offset 15m)
+          ) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Notifications for receiver {{ $labels.receiver }} were dropped."
+          description: The receiver rejected them, they expired, or its queue was full. They will not be sent again.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnotificationsdropped
+      - alert: CronJobNotificationsFailing
+        expr: sum by (namespace, receiver) (increase(cron_notification_errors_total[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to receiver {{ $labels.receiver }} keep failing."
+          description: Notifications are late, and are dropped if this lasts. Runs are not affected.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnotificationsfailing
+      - alert: CronJobNotificationsBacklog
+        # A busy receiver always has something queued, so it also has to be stalled or far behind.
+        expr: |
+          sum by (namespace, receiver) (cron_notification_queue_depth) > 1000
+          or (
+            sum by (namespace, receiver) (cron_notification_queue_depth) > 0
+            unless sum by (namespace, receiver) (increase(cron_notifications_total{result="sent"}[5m])) > 0
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Notifications for receiver {{ $labels.receiver }} are waiting."
+          description: The receiver has accepted nothing for 15 minutes, or is more than 1,000 notifications behind.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnotificationsbacklog
   # Nothing of this exists unless the Job controller runs. kube-controller-manager exports the same names.
   - name: jobs
     rules:

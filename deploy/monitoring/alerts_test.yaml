@@ -460,3 +460,50 @@ tests:
               summary: CronJob shop/backup has an invalid annotation or calendar.
               description: No run starts until it is fixed. The event InvalidAnnotation has the details.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobannotationinvalid
+  - name: a drop fires once, also before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'cron_notifications_total{namespace="s", receiver="sound", result="dropped"}', values: '0x60'}
+      - {series: 'cron_notifications_total{namespace="s", receiver="sound", result="sent"}', values: '0+5x60'}
+      - {series: 'cron_notifications_total{namespace="s", receiver="later", result="dropped"}', values: '0x29 1x30'}
+      - {series: 'cron_notifications_total{namespace="s", receiver="early", result="dropped"}', values: '2x60'}
+    promql_expr_test:
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsDropped", alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{receiver="early"}', value: 1}
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsDropped", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{receiver="later"}', value: 1}
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsDropped", alertstate="firing"})
+        eval_time: 55m
+        exp_samples: []
+  - name: lasting errors and backlogs fire, brief errors and busy receivers do not
+    interval: 1m
+    input_series:
+      - {series: 'cron_notification_errors_total{namespace="s", receiver="dead"}', values: '0+1x30'}
+      - {series: 'cron_notification_queue_depth{namespace="s", receiver="dead"}', values: '3x30'}
+      - {series: 'cron_notifications_total{namespace="s", receiver="dead", result="sent"}', values: '7x30'}
+      - {series: 'cron_notification_errors_total{namespace="s", receiver="busy"}', values: '0 0 1 2 3x26'}
+      - {series: 'cron_notification_queue_depth{namespace="s", receiver="busy"}', values: '40x30'}
+      - {series: 'cron_notifications_total{namespace="s", receiver="busy", result="sent"}', values: '0+100x30'}
+      - {series: 'cron_notification_queue_depth{namespace="s", receiver="slow"}', values: '2000+50x30'}
+      - {series: 'cron_notifications_total{namespace="s", receiver="slow", result="sent"}', values: '0+100x30'}
+      - {series: 'cron_notification_queue_depth{namespace="s", receiver="idle"}', values: '0x30'}
+    promql_expr_test:
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsFailing", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsBacklog", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsFailing", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{receiver="dead"}', value: 1}
+      - expr: count by (receiver) (ALERTS{alertname="CronJobNotificationsBacklog", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{receiver="dead"}', value: 1}
+          - {labels: '{receiver="slow"}', value: 1}

@@ -1,10 +1,12 @@
 //! `adopt`, `release` and `doctor`. They are not variants of [`Command`](super::Command), which programs can match
 //! exhaustively.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
+use super::config;
 use super::connection::{Connection, Targets, WriteArgs};
 use super::terminal::{self, Terminal};
 use super::values::{parse_key, parse_positive_duration};
@@ -13,6 +15,7 @@ use crate::clock::Clock;
 use crate::jobs::names::MANAGED_BY_US;
 use crate::migration::{self, Installation, UnfinishedJobs};
 use crate::model::ObjectKey;
+use crate::notify::{Directory, NotificationConfig};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum MigrationCommand {
@@ -46,12 +49,16 @@ pub(super) enum MigrationCommand {
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Check the server version, the leader, permissions, admission, half-adopted CronJobs, policies and finalizers.
+    /// Check the server version, the leader, permissions, admission, half-adopted CronJobs, policies, receivers and finalizers.
     #[command(after_help = "Example:\n  cronjob-controller doctor -A")]
     Doctor {
         /// Check instead that no CronJob or Job depends on the installation.
         #[arg(long)]
         before_uninstall: bool,
+        /// The controller's configuration file. The files of its receivers must be readable here. Default: the chart's
+        /// copy in the leader's Pod, without checking those files.
+        #[arg(long, value_name = "FILE", conflicts_with = "before_uninstall")]
+        config: Option<PathBuf>,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -120,12 +127,14 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             let (client, scope, installation) = cluster.connect(Some(&change)).await?;
             migration::release(&client, &scope, &change.targets.selection(), &installation, unfinished, report).await?;
         }
-        MigrationCommand::Doctor { before_uninstall, cluster } => {
+        MigrationCommand::Doctor { before_uninstall, config, cluster } => {
+            let given = config.as_deref().map(config::notifications).transpose()?;
             let (client, scope, installation) = cluster.connect(None).await?;
             if before_uninstall {
                 migration::check_uninstall(&client, &scope, &installation, report).await?;
             } else {
-                migration::check_installation(&client, &scope, &installation, report).await?;
+                let receivers = receivers(&client, &installation, given, report).await;
+                migration::check_installation(&client, &scope, &installation, &receivers, report).await?;
             }
             if report.finish().is_ok() {
                 report.info(match report.warnings() {
@@ -136,4 +145,26 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
         }
     }
     report.finish()
+}
+
+/// The receivers of `given`, whose files are checked, or else those of the leader.
+async fn receivers(
+    client: &Client,
+    installation: &Installation,
+    given: Option<NotificationConfig>,
+    report: &dyn Report,
+) -> anyhow::Result<Directory> {
+    if let Some(given) = given {
+        given.check_files().iter().for_each(|error| report.error(error.to_string()));
+        return Ok(given.directory());
+    }
+    let Some(text) = migration::leader_config(client, installation).await? else { return Ok(Directory::default()) };
+    let running = config::notifications_in(Path::new(config::IN_POD), text.as_bytes())?;
+    if !running.receivers.is_empty() {
+        let (count, path) = (running.receivers.len(), config::IN_POD);
+        report.info(format!(
+            "receivers: {count}; to check their files, run `/cronjob-controller config validate {path}` in a Pod"
+        ));
+    }
+    Ok(running.directory())
 }

@@ -13,6 +13,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use self::config::{Environment, Loaded};
 use self::cron::CronCommand;
 use self::migration::MigrationCommand;
+use self::notify::NotifyCommand;
 use self::terminal::print;
 use crate::schedule::TZDB_VERSION;
 
@@ -28,6 +29,7 @@ pub mod logging;
 pub mod manifests;
 mod migration;
 pub mod next;
+mod notify;
 mod plugin;
 mod plugin_completion;
 mod process;
@@ -38,6 +40,8 @@ mod run_flags;
 mod samples;
 #[cfg(feature = "sandbox")]
 pub mod sandbox;
+#[cfg(feature = "sandbox")]
+mod sandbox_notifier;
 #[cfg(feature = "sandbox")]
 mod sandbox_objects;
 pub mod selection;
@@ -96,7 +100,8 @@ pub enum Command {
 
 /// The whole command line: [`Args`] and the commands that are not variants of [`Command`].
 fn command() -> clap::Command {
-    program::in_examples(CronCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command())))
+    let command = NotifyCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command()));
+    program::in_examples(CronCommand::augment_subcommands(command))
 }
 
 /// Reads the command line of this process and does what it says.
@@ -112,14 +117,17 @@ pub fn main() -> ExitCode {
     if matches.subcommand_name().is_some_and(MigrationCommand::has_subcommand) {
         return on_runtime(async { migration::execute(MigrationCommand::from_arg_matches(&matches)?).await });
     }
-    let Loaded { args, run, flags, warnings } = match config::load(&line, &Environment::of_process()) {
+    if matches.subcommand_name().is_some_and(NotifyCommand::has_subcommand) {
+        return on_runtime(async { notify::execute(NotifyCommand::from_arg_matches(&matches)?).await });
+    }
+    let Loaded { args, run, flags, warnings, notifications } = match config::load(&line, &Environment::of_process()) {
         Ok(loaded) => loaded,
         Err(error) => return error.tell(),
     };
     match args.command {
-        Command::Run(args) => on_runtime(run::execute(*args, run, flags, warnings)),
+        Command::Run(args) => on_runtime(run::execute(*args, run, flags, warnings, notifications)),
         #[cfg(feature = "sandbox")]
-        Command::Sandbox(args) => on_runtime(sandbox::run(*args, sandbox::is_recursive(&matches))),
+        Command::Sandbox(args) => on_runtime(sandbox::run(*args, sandbox::MoreFlags::of(&matches))),
         Command::Next(args) => next::execute(&args),
         Command::Config(args) => config::execute(&args),
         Command::Completions(args) => completions::execute(&args),

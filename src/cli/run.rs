@@ -24,6 +24,7 @@ use crate::client::OBSERVER_SUFFIX;
 use crate::clock::Clock;
 use crate::cluster::{self, ApiClientOptions, ConfigSource, RateLimit, Reviews, StackError};
 use crate::controllers::{Manager, Registration, Setup};
+use crate::notify::{NotificationConfig, Notifier};
 use crate::schedule::TZDB_VERSION;
 use crate::telemetry::{Flag, Health, Registry, Status};
 
@@ -128,6 +129,7 @@ pub(super) async fn execute(
     matches: ArgMatches,
     flags: Vec<Flag>,
     warnings: Vec<String>,
+    notifications: NotificationConfig,
 ) -> anyhow::Result<()> {
     let RunArgs { config: _, cluster, controller, mut election, serving, shadow, log } = args;
     let clock = Clock::system();
@@ -172,12 +174,18 @@ pub(super) async fn execute(
             &shadow.shadow_report,
             setup,
             options,
-            more.options(own_namespace.as_deref()),
+            more.options(own_namespace.as_deref(), Notifier::default()),
             &selected,
             &stop,
         )?)
     } else {
-        let manager = Manager::with_run_options(setup, options, more.options(own_namespace.as_deref()), &selected);
+        // A missing Secret must not stop the runs.
+        for error in notifications.check_files() {
+            tracing::warn!(%error, "a receiver's file cannot be used; it is read again for each message");
+        }
+        let run_options =
+            more.options(own_namespace.as_deref(), Notifier::new(&notifications, clock.clone(), setup.seed));
+        let manager = Manager::with_run_options(setup, options, run_options, &selected);
         tell_status(&status, &manager, &selected);
         Box::pin(manager.run(stop).map(Ok))
     };

@@ -11,6 +11,7 @@ pub(super) use self::namespaces::Namespaces;
 use super::run::RunArgs;
 use super::values::{Contradiction, parse_duration};
 use crate::controllers::{CronJobScope, MetricsSelection, Observe, RunOptions};
+use crate::notify::Notifier;
 
 #[derive(Debug, Args)]
 pub(crate) struct RunFlags {
@@ -122,8 +123,9 @@ impl RunFlags {
         found.map(|(_, flags, message)| Contradiction::new(flags, message)).collect()
     }
 
-    pub(super) fn options(&self, own_namespace: Option<&str>) -> RunOptions {
+    pub(super) fn options(&self, own_namespace: Option<&str>, notifier: Notifier) -> RunOptions {
         RunOptions {
+            notifier,
             own_namespace: own_namespace.map(Into::into),
             scope: match self.cronjob_controller {
                 Scope::All => CronJobScope::All,

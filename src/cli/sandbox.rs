@@ -18,6 +18,7 @@ use super::controller::ControllerArgs;
 use super::logging::LogArgs;
 use super::process::{any_seed, stop_on_signals};
 use super::program;
+use super::sandbox_notifier::{notifier, with_receivers_of};
 use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
@@ -25,9 +26,10 @@ use super::{samples, terminal};
 use crate::client::{Client, DryRun, Identity, Invocation, Scope};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
-use crate::controllers::{Manager, Setup};
+use crate::controllers::{Manager, RunOptions, Setup};
 use crate::dashboard::{self, Dashboard};
 use crate::manifest::Manifests;
+use crate::notify::NotificationConfig;
 use crate::sandbox::runner::RunnerOptions;
 use crate::sandbox::server::kubeconfig;
 use crate::sandbox::{self, Sandbox};
@@ -52,6 +54,7 @@ const SHUTDOWN_BUDGET: Duration = Duration::from_secs(2);
     mut_arg("job_controller", |arg| arg.default_value(None::<&str>).hide_possible_values(true).help(JOB_CONTROLLER).long_help(None::<&str>)),
     // Not a field: a new one would break code that constructs this struct.
     arg(Arg::new("recursive").short('R').long("recursive").action(ArgAction::SetTrue).help("Also read the subdirectories of a directory given with -f").help_heading(None::<&str>).display_order(0)),
+    arg(Arg::new("config").long("config").value_name("FILE").value_parser(clap::value_parser!(PathBuf)).conflicts_with("server_only").help("Configuration file whose receivers to use; messages are printed, not sent. Default: a cloudevents receiver for each name in the manifests").help_heading(None::<&str>)),
     after_help = "\
 Examples:
   The samples, an hour in half a minute; a daily CronJob runs every 12 minutes:
@@ -121,16 +124,26 @@ pub struct SandboxArgs {
 /// # Errors
 /// A manifest cannot be read, every object is refused, or a port is taken.
 pub async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
-    run(args, false).await
+    run(args, MoreFlags::default()).await
 }
 
-/// Whether the program's command line is `sandbox` with `--recursive`.
-pub(super) fn is_recursive(matches: &ArgMatches) -> bool {
-    matches.subcommand_matches("sandbox").is_some_and(|sandbox| sandbox.get_flag("recursive"))
+/// The flags that are not fields of [`SandboxArgs`].
+#[derive(Default)]
+pub(super) struct MoreFlags {
+    recursive: bool,
+    config: Option<PathBuf>,
 }
 
-/// As [`execute`]; `recursive` also reads the subdirectories of `args.files`.
-pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()> {
+impl MoreFlags {
+    /// From the program's whole command line.
+    pub(super) fn of(matches: &ArgMatches) -> Self {
+        let of = |it: &ArgMatches| Self { recursive: it.get_flag("recursive"), config: it.get_one("config").cloned() };
+        matches.subcommand_matches("sandbox").map(of).unwrap_or_default()
+    }
+}
+
+pub(super) async fn run(args: SandboxArgs, MoreFlags { recursive, config }: MoreFlags) -> anyhow::Result<()> {
+    let notifications = config.as_deref().map(super::config::notifications).transpose()?.unwrap_or_default();
     let clock = if args.server_only { Clock::system() } else { Clock::scaled(args.speed) };
     args.log.init(&clock)?;
     let Manifests { objects, errors, warnings } = if args.files.is_empty() && !args.server_only {
@@ -144,6 +157,7 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
     if objects.is_empty() && !args.files.is_empty() {
         terminal::warning("the files hold no Kubernetes object");
     }
+    let notifications = with_receivers_of(&objects, notifications);
     let stop = stop_on_signals()?;
     let seed = args.seed.unwrap_or_else(any_seed);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port))
@@ -174,7 +188,7 @@ pub(super) async fn run(args: SandboxArgs, recursive: bool) -> anyhow::Result<()
         stop.cancelled().await;
     } else {
         start_jobs(&cluster, seed, args.controller.runs_jobs_in_sandbox(), &tasks, &closing);
-        manager(&cluster, &args.controller, (clock, seed, address), &tasks).run(stop.clone()).await;
+        manager(&cluster, &args.controller, &notifications, (clock, seed, address), &tasks).run(stop.clone()).await;
     }
     stop.cancel();
     closing.cancel();
@@ -197,11 +211,13 @@ fn options(args: &SandboxArgs) -> sandbox::Options {
 fn manager(
     cluster: &Sandbox,
     controller: &ControllerArgs,
+    notifications: &NotificationConfig,
     (clock, seed, address): (Clock, u64, SocketAddr),
     tasks: &TaskTracker,
 ) -> Manager {
     let (observer, lines) = timeline();
     tasks.spawn(print(lines));
+    let notifier = notifier(notifications, observer.clone(), clock.clone(), seed);
     let client = cluster.client();
     let setup = Setup {
         clients: Clients {
@@ -218,7 +234,13 @@ fn manager(
         observer: Some(Arc::new(observer)),
         election: None,
     };
-    Manager::new(setup, controller.options_in_sandbox(SHUTDOWN_BUDGET), &controller.selected_in_sandbox())
+    let run_options = RunOptions { notifier, ..RunOptions::default() };
+    Manager::with_run_options(
+        setup,
+        controller.options_in_sandbox(SHUTDOWN_BUDGET),
+        run_options,
+        &controller.selected_in_sandbox(),
+    )
 }
 
 async fn bind_dashboard(

@@ -9,6 +9,7 @@ use crate::controllers::Observer;
 use crate::model::{EventContent, ObjectKey, WallTime};
 
 /// Hears what the controllers say and queues it for printing.
+#[derive(Clone)]
 pub(super) struct Timeline(mpsc::UnboundedSender<String>);
 
 /// A timeline, and the lines that it makes.
@@ -26,6 +27,13 @@ pub(super) async fn print(mut lines: mpsc::UnboundedReceiver<String>) {
     }
 }
 
+impl Timeline {
+    /// A notification that would be sent to `receiver`.
+    pub(super) fn on_message(&self, receiver: &str, at: WallTime, message: &str) {
+        let _unread = self.0.send(columns(at, "notify", receiver, message));
+    }
+}
+
 impl Observer for Timeline {
     fn on_event(&self, controller: &'static str, about: &ObjectKey, at: WallTime, event: &EventContent) {
         // The receiver is gone only when nobody reads the output any more.
@@ -39,8 +47,12 @@ fn line(controller: &'static str, about: &ObjectKey, at: WallTime, event: &Event
         "kubernetes-job" => "job",
         _ => "batch",
     };
+    columns(at, api, &about.to_string(), &words(event))
+}
+
+fn columns(at: WallTime, source: &str, subject: &str, text: &str) -> String {
     let at = at.trunc_subsecs(0).format("%a %Y-%m-%d %H:%M:%S");
-    format!("{at}  {api:<7}  {:<24}  {}", about.to_string(), words(event))
+    format!("{at}  {source:<7}  {subject:<24}  {text}")
 }
 
 /// The event in a verb first, so that starts, ends and skips stand out; an event without a verb of its own keeps its reason.

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::notify::Notifier;
+
 /// How runs are recorded and reported.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -26,6 +28,8 @@ pub struct RunOptions {
     pub diagnose: bool,
     /// Whether the history stores the termination messages of containers (`--store-termination-messages`).
     pub termination_messages: bool,
+    /// Sends notifications and the heartbeat. The default has no receivers.
+    pub notifier: Notifier,
     /// The namespace of the controller's Pod. Deleting it stops the controller, so objects there get no finalizer.
     pub(crate) own_namespace: Option<Arc<str>>,
 }
@@ -43,6 +47,7 @@ impl Default for RunOptions {
             observe: Observe::Labelled,
             diagnose: true,
             termination_messages: false,
+            notifier: Notifier::default(),
             own_namespace: None,
         }
     }

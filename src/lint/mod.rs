@@ -11,6 +11,7 @@ mod expression;
 mod finding;
 mod metadata;
 mod pod;
+mod receivers;
 mod resources;
 mod rule;
 mod runs;
@@ -26,6 +27,7 @@ pub(crate) use self::calendars::{Unavailable, calendar_of};
 use self::crowding::Scheduled;
 use self::finding::{Check, RENDER_FIRST};
 pub(crate) use self::finding::{Finding, ObjectName};
+pub(crate) use self::receivers::Receivers;
 pub(crate) use self::rule::{Rule, Severity};
 use crate::manifest::{Cause, Object, Problem, Search};
 use crate::model::{Flavor, ObjectKey, WallTime};
@@ -40,6 +42,8 @@ pub(crate) struct Options {
     pub(crate) ignored: Vec<Rule>,
     /// The fewest starts in a crowded minute.
     pub(crate) crowd_size: usize,
+    /// `None` if the configuration is unknown.
+    pub(crate) receivers: Option<Receivers>,
 }
 
 #[derive(Default)]
@@ -78,7 +82,7 @@ impl Report {
         for mut check in found.patches.iter().map(Check::of) {
             if let Some(flavor) = structure::check_type(&mut check) {
                 report.summary.patches += 1;
-                check_present_fields(&mut check, flavor, true);
+                check_present_fields(&mut check, flavor, true, options);
             }
             report.add(check.findings, &check.ignored, options);
         }
@@ -122,13 +126,21 @@ impl Report {
 }
 
 /// The rules that also apply to a part of a CronJob.
-fn check_present_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool) -> Option<CronJobObject> {
+fn check_present_fields(
+    check: &mut Check<'_>,
+    flavor: Flavor,
+    is_patch: bool,
+    options: &Options,
+) -> Option<CronJobObject> {
     structure::check_duplicates(check);
     metadata::check_labels(check);
     metadata::check_placement(check, flavor);
     pod::check_fields(check, flavor);
     let cronjob = structure::check_fields(check, flavor, is_patch)?;
     metadata::check_annotations(check, &cronjob, is_patch);
+    if let Some(receivers) = &options.receivers {
+        receivers.check(check, &cronjob);
+    }
     expression::check(check, &cronjob);
     runs::check_deadline(check, &cronjob);
     Some(cronjob)
@@ -144,7 +156,7 @@ fn check_cronjob<'a>(
     structure::check_name(check);
     structure::check_required(check, flavor, patches);
     pod::check_mounts(check, flavor, patches);
-    let cronjob = check_present_fields(check, flavor, false)?;
+    let cronjob = check_present_fields(check, flavor, false, options)?;
     metadata::check_adoption(check, &cronjob);
     runs::check_time_limit(check, flavor, &cronjob);
     let calendar = calendars.resolve(check, &cronjob);

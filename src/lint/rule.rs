@@ -83,6 +83,7 @@ rules! {
     CrowdedMinute "crowded-minute" Warning "many CronJobs start in the same minute",
     IgnoredAnnotation "ignored-annotation" Warning "a policy annotation is unknown or has no effect",
     AmbiguousAnnotation "ambiguous-annotation" Warning "a policy annotation may not mean what it seems to",
+    UnknownReceiver "unknown-receiver" Warning "notify names a receiver that --config lacks for the namespace",
     IncompleteCalendar "incomplete-calendar" Warning "a part of a calendar is left out or ambiguous",
     CalendarEnds "calendar-ends" Warning "a calendar has few or no days left",
     IgnoredLabel "ignored-label" Warning "a label of this controller is unknown or has an invalid value",

@@ -9,12 +9,14 @@ use super::installation::{UPGRADE, user_name};
 use super::jobs::JobEntry;
 use super::owners::warn_of_rivals;
 use super::permissions::Needs;
+use super::receivers::check_receivers;
 use super::rejections::check_rejections;
 use super::{Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::rfc3339;
 use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, RUN_FINALIZER, StoredHistory};
+use crate::notify::Directory;
 use crate::schedule::Zone;
 
 const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
@@ -27,6 +29,7 @@ pub(crate) async fn check_installation(
     client: &Client,
     scope: &Scope,
     installation: &Installation,
+    receivers: &anyhow::Result<Directory>,
     report: &dyn Report,
 ) -> anyhow::Result<()> {
     check_version(client, report).await?;
@@ -50,6 +53,7 @@ pub(crate) async fn check_installation(
     let only_observes = matches!(leader, Ok(Leader::Observer { .. }));
     let needs = Needs::of(scope, installation, &cronjobs, &jobs, only_observes);
     needs.check(client, scope, &installation.service_account, report).await;
+    check_receivers(&cronjobs, receivers, report);
     if only_observes {
         check_observed(client, &cronjobs, report);
         report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
@@ -92,6 +96,7 @@ fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Repo
         } else if let Some(policies) = entry.policy_keys() {
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
+        entry.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));
     }
 }
 

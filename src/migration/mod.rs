@@ -13,6 +13,7 @@ mod installation;
 mod jobs;
 mod owners;
 mod permissions;
+mod receivers;
 mod record;
 mod rejections;
 mod release;
@@ -20,6 +21,7 @@ mod release;
 pub(crate) use adopt::{adopt, adoption_patches};
 pub(crate) use doctor::{check_installation, check_uninstall};
 pub(crate) use installation::Installation;
+pub(crate) use receivers::leader_config;
 pub(crate) use release::{UnfinishedJobs, release};
 
 use crate::client::{Client, CronJobRecord, DryRun, Purpose, Report, Scope, Selection};

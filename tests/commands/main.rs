@@ -7,6 +7,7 @@ mod deployment;
 mod kubectl;
 mod load;
 mod manifests;
+mod notifications;
 mod plugin;
 mod process;
 

@@ -53,6 +53,26 @@ extraArgs: []
 # over it. It stands in an annotation of the pods, which restart when it changes. {} is no file.
 config: {}
 
+# Where CronJobs can send notifications. See docs/notifications.md. Each secretName is a Secret in the release's namespace,
+# which may be created or changed later without a restart.
+notifications:
+  # Names this cluster in messages.
+  clusterName: ""
+  # - name: team
+  #   type: slack          # slack, alertmanager, healthchecks or cloudevents
+  #   secretName: team-slack
+  #   urlKey: url          # the default; tokenKey and caKey have none
+  #   namespaces: [shop]   # also optional: default, allOutcomes, terminationMessages
+  receivers: []
+  # The URL that the leader pings each minute: secretName, and optionally urlKey, tokenKey and caKey.
+  heartbeat: {}
+
+# For requests to receivers. The API server is always reached directly.
+proxy:
+  httpsProxy: ""
+  httpProxy: ""
+  noProxy: [localhost, .svc, .cluster.local]
+
 serviceAccount:
   create: true
   # Default: the name of the release's objects. Required with create: false.
@@ -133,6 +153,11 @@ networkPolicy:
   apiServerTo: []
   # Its own ports, not those of its Service: minikube's is 8443, MicroK8s' 16443.
   apiServerPorts: [443, 6443]
+  # Egress rules for receivers, the heartbeat or their proxy. They apply only if notifications are configured.
+  receiverEgress:
+    - ports:
+        - {port: 443, protocol: TCP}
+        - {port: 9093, protocol: TCP}
 
 resources:
   requests:

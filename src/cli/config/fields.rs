@@ -11,6 +11,8 @@ use super::shape::ControllerConfiguration;
 const FLAG: &str = "x-flag";
 /// Part of the schema that names a field's environment variable.
 const VARIABLE: &str = "x-environment";
+/// Part of the schema that marks [`Place::Notifications`].
+const NOTIFICATIONS: &str = "x-notifications";
 
 /// A place in the file.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,6 +23,8 @@ pub(super) enum Place {
     Field(Field),
     /// Places by name, in order of name.
     Group(Vec<(String, Place)>),
+    /// The section that sets no flags.
+    Notifications,
 }
 
 /// A field that sets a flag.
@@ -98,6 +102,9 @@ fn place(schema: &Value) -> Place {
     if let Some(flag) = schema[FLAG].as_str() {
         return Place::Field(Field { flag: flag.to_owned(), form: form(schema) });
     }
+    if schema[NOTIFICATIONS] == true {
+        return Place::Notifications;
+    }
     if let Some(groups) = schema["properties"].as_object() {
         return Place::Group(groups.iter().map(|(name, schema)| (name.clone(), place(schema))).collect());
     }
@@ -146,7 +153,7 @@ mod tests {
 
     fn flags(place: &Place, into: &mut Vec<String>) {
         match place {
-            Place::Fixed(_) => {}
+            Place::Fixed(_) | Place::Notifications => {}
             Place::Field(field) => into.push(field.flag.clone()),
             Place::Group(places) => places.iter().for_each(|(_, place)| flags(place, into)),
         }

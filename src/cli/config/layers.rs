@@ -12,10 +12,12 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 
 use super::environment::Environment;
 use super::fields::find;
+use super::notifications::Notifications;
 use super::{Fault, Origin, Setting, bytes_of, read_file};
 use crate::cli::run_flags::RunFlags;
 use crate::cli::values::Contradiction;
 use crate::cli::{Args, Command as Chosen};
+use crate::notify::NotificationConfig;
 use crate::telemetry::Flag;
 
 /// The command that has layers.
@@ -32,16 +34,21 @@ pub(crate) struct Loaded {
     pub(crate) flags: Vec<Flag>,
     /// What is odd but no fault.
     pub(crate) warnings: Vec<String>,
+    /// From the file of `run`.
+    pub(crate) notifications: NotificationConfig,
 }
 
 /// Why there is nothing to do.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
     /// The command line is not valid, or asks for help only.
+    #[error(transparent)]
     CommandLine(clap::Error),
     /// The file cannot be read.
+    #[error(transparent)]
     Unreadable(anyhow::Error),
     /// What is wrong, all of it.
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Faults(Vec<Fault>),
 }
 
@@ -82,7 +89,8 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
                 return Err(LoadError::Faults(faults));
             }
         }
-        return Ok(Loaded { args, run: ArgMatches::default(), flags: Vec::new(), warnings: Vec::new() });
+        let (run, flags, warnings, notifications) = Default::default();
+        return Ok(Loaded { args, run, flags, warnings, notifications });
     };
     let mut layers = Layers::new(&command);
     let environment_settings = environment.settings(&layers.run);
@@ -99,31 +107,17 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     };
     let unknown = environment.unknown(&layers.run);
     let warnings = unknown.iter().map(|name| format!("environment variable {name} does not match any flag")).collect();
-    Ok(Loaded { args, run: matches.subcommand_matches(RUN).cloned().unwrap_or_default(), flags, warnings })
+    let run = matches.subcommand_matches(RUN).cloned().unwrap_or_default();
+    Ok(Loaded { args, run, flags, warnings, notifications: layers.notifications.config })
 }
 
-/// All that is wrong with a file, taken by itself.
-///
-/// # Errors
-/// It cannot be read.
-pub(super) fn validate(file: &Path) -> anyhow::Result<Vec<Fault>> {
-    faults_of(file, &bytes_of(file)?)
-}
-
-/// All that is wrong with the bytes of the file at `path`.
-///
-/// # Errors
-/// The command line itself is not sound.
-pub(super) fn faults_of(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<Fault>> {
+/// Checks the bytes of the file at `path`, taken by itself, and returns what it has besides flags.
+pub(super) fn validate(path: &Path, bytes: &[u8]) -> Result<Notifications, LoadError> {
     let command = Args::command();
     let mut layers = Layers::new(&command);
     layers.lay_file(path, bytes);
-    match layers.read(command, &["cronjob-controller".into(), RUN.into()]) {
-        Ok(_) => Ok(Vec::new()),
-        Err(LoadError::Faults(faults)) => Ok(faults),
-        Err(LoadError::CommandLine(error)) => Err(error.into()),
-        Err(LoadError::Unreadable(error)) => Err(error),
-    }
+    layers.read(command, &["cronjob-controller".into(), RUN.into()])?;
+    Ok(layers.notifications)
 }
 
 /// What lies below the command line of `run`.
@@ -131,17 +125,19 @@ struct Layers {
     run: Command,
     /// By flag: of two layers the upper one.
     settings: BTreeMap<String, Setting>,
+    notifications: Notifications,
     faults: Vec<Fault>,
 }
 
 impl Layers {
     fn new(command: &Command) -> Self {
         let run = command.find_subcommand(RUN).cloned().unwrap_or_default();
-        Self { run, settings: BTreeMap::new(), faults: Vec::new() }
+        Self { run, settings: BTreeMap::new(), notifications: Notifications::default(), faults: Vec::new() }
     }
 
     fn lay_file(&mut self, path: &Path, bytes: &[u8]) {
-        let (settings, faults) = read_file(path, bytes);
+        let (settings, notifications, faults) = read_file(path, bytes);
+        self.notifications = notifications;
         self.faults.extend(faults);
         self.lay(settings);
     }

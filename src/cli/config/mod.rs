@@ -9,6 +9,7 @@
 mod environment;
 mod fields;
 mod layers;
+mod notifications;
 mod read;
 mod shape;
 
@@ -23,8 +24,14 @@ use clap::{Args, Command, CommandFactory, Subcommand};
 
 pub(crate) use self::environment::Environment;
 use self::fields::{Place, default_of, find, places};
-pub(crate) use self::layers::{Loaded, load};
+pub(crate) use self::layers::{LoadError, Loaded, load};
+use self::notifications::Notifications;
+use self::read::Wrong;
 use crate::file::read_regular;
+use crate::notify::NotificationConfig;
+
+/// Where the chart mounts the file.
+pub(super) const IN_POD: &str = "/etc/cronjob-controller/config.yaml";
 
 /// Arguments of `config`.
 #[derive(Debug, Args)]
@@ -34,7 +41,7 @@ Examples:
   cronjob-controller config validate config.yaml
   cronjob-controller run --config config.yaml
 
-Exit codes of validate: 0 valid, 1 the file cannot be read, 2 it is not valid.")]
+Exit codes of validate: 0 valid, 1 the file or a file of its receivers cannot be used, 2 it is not valid.")]
 pub struct ConfigArgs {
     /// What to do.
     #[command(subcommand)]
@@ -104,6 +111,12 @@ pub(crate) struct Fault {
     message: String,
 }
 
+impl Fault {
+    fn in_file(path: &Path, Wrong { line, field, message }: Wrong) -> Self {
+        Self { origin: Origin::File { path: path.to_owned(), line, field }, message }
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // What stands in a file must not reach a terminal as an order to it.
@@ -119,12 +132,30 @@ pub fn execute(args: &ConfigArgs) -> ExitCode {
     match &args.command {
         ConfigCommand::PrintDefaults => print(&defaults(&run_command())),
         ConfigCommand::PrintSchema => print(&format!("{:#}\n", fields::schema(&run_command()))),
-        ConfigCommand::Validate { file } => match layers::validate(file) {
-            Ok(faults) if faults.is_empty() => print(&format!("{} is valid\n", file.display())),
-            Ok(faults) => super::invalid(&faults),
-            Err(error) => super::failed(&error),
-        },
+        ConfigCommand::Validate { file } => validate(file).unwrap_or_else(|error| error.tell()),
     }
+}
+
+fn validate(path: &Path) -> Result<ExitCode, LoadError> {
+    let bytes = bytes_of(path).map_err(LoadError::Unreadable)?;
+    let notifications = layers::validate(path, &bytes)?;
+    let unusable = notifications.locate(notifications.config.check_files());
+    if unusable.is_empty() {
+        return Ok(print(&format!("{} is valid\n", path.display())));
+    }
+    unusable.into_iter().for_each(|wrong| super::terminal::error(Fault::in_file(path, wrong)));
+    Ok(ExitCode::FAILURE)
+}
+
+/// The section `notifications` of a valid file.
+pub(super) fn notifications(path: &Path) -> Result<NotificationConfig, LoadError> {
+    notifications_in(path, &bytes_of(path).map_err(LoadError::Unreadable)?)
+}
+
+/// As [`notifications`]; `path` only names the bytes. Flags may complete the file, so only its fields are checked.
+pub(super) fn notifications_in(path: &Path, bytes: &[u8]) -> Result<NotificationConfig, LoadError> {
+    let (_, notifications, faults) = read_file(path, bytes);
+    if faults.is_empty() { Ok(notifications.config) } else { Err(LoadError::Faults(faults)) }
 }
 
 /// The command `run` as clap knows it.
@@ -144,7 +175,11 @@ fn print(text: &str) -> ExitCode {
 /// # Errors
 /// The flags of this program contradict each other.
 pub fn check(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<String>> {
-    Ok(layers::faults_of(path, bytes)?.iter().map(ToString::to_string).collect())
+    match layers::validate(path, bytes) {
+        Ok(_) => Ok(Vec::new()),
+        Err(LoadError::Faults(faults)) => Ok(faults.iter().map(ToString::to_string).collect()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn bytes_of(path: &Path) -> anyhow::Result<Vec<u8>> {
@@ -152,18 +187,17 @@ fn bytes_of(path: &Path) -> anyhow::Result<Vec<u8>> {
 }
 
 /// What the file at `path` sets, and what is wrong with its shape.
-fn read_file(path: &Path, bytes: &[u8]) -> (Vec<Setting>, Vec<Fault>) {
+fn read_file(path: &Path, bytes: &[u8]) -> (Vec<Setting>, Notifications, Vec<Fault>) {
     let run = run_command();
-    let (found, wrong) = read::read(bytes, &|flag, value| layers::refusal(&run, flag, value.as_ref()).is_none());
+    let (found, notifications, wrong) =
+        read::read(bytes, &|flag, value| layers::refusal(&run, flag, value.as_ref()).is_none());
     let origin = |line, field| Origin::File { path: path.to_owned(), line, field };
     let settings = found.into_iter().map(|found| Setting {
         flag: found.flag,
         value: found.value.into(),
         origin: origin(found.line, found.field),
     });
-    let faults =
-        wrong.into_iter().map(|wrong| Fault { origin: origin(wrong.line, wrong.field), message: wrong.message });
-    (settings.collect(), faults.collect())
+    (settings.collect(), notifications, wrong.into_iter().map(|wrong| Fault::in_file(path, wrong)).collect())
 }
 
 /// A file that sets every flag that has a default to it, and names the others.
@@ -183,6 +217,9 @@ fn write_defaults(out: &mut String, run: &Command, depth: usize, place: &Place) 
         let _written = match place {
             Place::Fixed(text) => writeln!(out, "{indent}{name}: {text}"),
             Place::Group(_) => writeln!(out, "{indent}{name}:"),
+            Place::Notifications => {
+                writeln!(out, "# Receivers and the heartbeat; see docs/notifications.md\n# {name}:")
+            }
             Place::Field(field) => {
                 let arg = find(run, &field.flag);
                 let help = arg.and_then(clap::Arg::get_help).map(ToString::to_string).unwrap_or_default();
@@ -206,8 +243,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("config.yaml");
         std::fs::write(&file, defaults(&run_command())).unwrap();
-        assert_eq!(layers::validate(&file).unwrap(), []);
-        let (settings, _) = read_file(&file, &bytes_of(&file).unwrap());
+        assert_eq!(check(&file, &bytes_of(&file).unwrap()).unwrap(), [""; 0]);
+        let (settings, ..) = read_file(&file, &bytes_of(&file).unwrap());
         let run = run_command();
         for setting in &settings {
             assert_eq!(default_of(find(&run, &setting.flag).unwrap()), setting.value.to_str(), "{}", setting.flag);

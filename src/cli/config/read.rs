@@ -11,6 +11,7 @@ use serde_saphyr::options::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 use serde_saphyr::{Spanned, UserMessageFormatter};
 
 use super::fields::{Field, Form, Place, places};
+use super::notifications::Notifications;
 
 /// Something wrong, at a line (from 1; 0 if it is the whole file) and a field (empty if it is none).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,8 +32,9 @@ pub(super) struct Found {
 
 /// Reads what a file holds. What it says is returned also when something else in it is wrong.
 /// `accepts` says whether a flag takes a value, for hints.
-pub(super) fn read(bytes: &[u8], accepts: &dyn Fn(&str, &str) -> bool) -> (Vec<Found>, Vec<Wrong>) {
-    let mut reading = Reading { found: Vec::new(), wrong: Vec::new(), accepts };
+pub(super) fn read(bytes: &[u8], accepts: &dyn Fn(&str, &str) -> bool) -> (Vec<Found>, Notifications, Vec<Wrong>) {
+    let mut reading =
+        Reading { found: Vec::new(), notifications: Notifications::default(), wrong: Vec::new(), accepts };
     match str::from_utf8(bytes) {
         Ok(text) => reading.document(text),
         Err(error) => {
@@ -40,12 +42,12 @@ pub(super) fn read(bytes: &[u8], accepts: &dyn Fn(&str, &str) -> bool) -> (Vec<F
             reading.wrong(before as u64 + 1, "", "not valid UTF-8".to_owned());
         }
     }
-    (reading.found, reading.wrong)
+    (reading.found, reading.notifications, reading.wrong)
 }
 
 /// Any YAML; scalars as text.
 #[derive(Clone, Debug, PartialEq)]
-enum Node {
+pub(super) enum Node {
     Null,
     Switch(bool),
     Number(String),
@@ -58,7 +60,7 @@ type Entries = Vec<(Spanned<Node>, Spanned<Node>)>;
 
 impl Node {
     /// The name that this is, as a key.
-    fn name(&self) -> Option<String> {
+    pub(super) fn name(&self) -> Option<String> {
         match self {
             Self::Switch(on) => Some(on.to_string()),
             Self::Number(text) | Self::Text(text) => Some(text.clone()),
@@ -80,6 +82,7 @@ impl Node {
 
 struct Reading<'a> {
     found: Vec<Found>,
+    notifications: Notifications,
     wrong: Vec<Wrong>,
     accepts: &'a dyn Fn(&str, &str) -> bool,
 }
@@ -110,7 +113,8 @@ impl Reading<'_> {
         match (place, &node.value) {
             (Place::Fixed(text), Node::Text(found)) if found == text => {}
             (Place::Fixed(text), _) => self.wrong(node.referenced.line(), path, format!("must be {text}")),
-            (Place::Field(_) | Place::Group(_), Node::Null) if !path.is_empty() => {}
+            (_, Node::Null) if !path.is_empty() => {}
+            (Place::Notifications, _) => self.notifications = Notifications::read(path, node, &mut self.wrong),
             (Place::Field(field), _) => self.field(path, node, field),
             (Place::Group(places), Node::Map(entries)) => self.group(path, entries, places),
             (Place::Group(places), other) => {
@@ -315,13 +319,13 @@ mod tests {
     }
 
     fn found(body: &str) -> Vec<(u64, String, String)> {
-        let (found, wrong) = read(format!("{HEAD}{body}").as_bytes(), &accepts);
+        let (found, _, wrong) = read(format!("{HEAD}{body}").as_bytes(), &accepts);
         assert_eq!(wrong, []);
         found.into_iter().map(|found| (found.line, format!("{}={}", found.flag, found.value), found.field)).collect()
     }
 
     fn wrong(text: &str) -> Vec<String> {
-        let (_, wrong) = read(text.as_bytes(), &accepts);
+        let (.., wrong) = read(text.as_bytes(), &accepts);
         wrong.iter().map(|Wrong { line, field, message }| format!("{line} {field}: {message}")).collect()
     }
 
@@ -441,7 +445,7 @@ mod tests {
 
     #[test]
     fn bytes_that_are_no_text_are_told_with_their_line() {
-        let (_, wrong) = read(&[HEAD.as_bytes(), b"metrics: \xff\n"].concat(), &accepts);
+        let (.., wrong) = read(&[HEAD.as_bytes(), b"metrics: \xff\n"].concat(), &accepts);
         assert_eq!(wrong, [Wrong { line: 3, field: String::new(), message: "not valid UTF-8".to_owned() }]);
     }
 }

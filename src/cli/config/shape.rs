@@ -3,6 +3,7 @@
 //! Invariants
 //! - Nothing here has a default, a range or an explanation: those are the flag's, and the schema takes them from there.
 //! - Each flag of `run` but `--config` has one field; a test compares them.
+//! - `notifications` has no flags, and is read into its type.
 //! - What is absent or null is not set.
 
 #![expect(dead_code, reason = "these types are read as a schema; values go from the file straight to the flags")]
@@ -10,6 +11,8 @@
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
+
+use crate::notify::NotificationConfig;
 
 /// The file.
 #[derive(JsonSchema)]
@@ -26,6 +29,8 @@ pub(super) struct ControllerConfiguration {
     leader_election: Option<LeaderElection>,
     logging: Option<Logging>,
     metrics: Option<Metrics>,
+    #[schemars(extend("x-notifications" = true))]
+    notifications: Option<NotificationConfig>,
     shadow: Option<Shadow>,
     #[schemars(extend("x-flag" = "shutdown-budget"))]
     shutdown_budget: Option<String>,

@@ -11,9 +11,9 @@ use clap::{ArgGroup, Args, ValueEnum};
 
 use self::output::{Format, Outcome, Source};
 use super::connection::Connection;
-use super::{INVALID_INPUT, failed, on_runtime, terminal};
+use super::{INVALID_INPUT, config, failed, on_runtime, terminal};
 use crate::clock::Clock;
-use crate::lint::{Input, Options, Report, Rule, Severity};
+use crate::lint::{Input, Options, Receivers, Report, Rule, Severity};
 use crate::manifest::Search;
 use crate::plan::Moment;
 use crate::schedule::Zone;
@@ -62,6 +62,9 @@ pub(super) struct LintArgs {
     /// The fewest starts that make a minute crowded.
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(2..))]
     crowd_size: u32,
+    /// The controller's configuration file, to check the receivers that CronJobs name.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -94,7 +97,14 @@ pub(super) fn execute(args: LintArgs) -> ExitCode {
     let zone = args.default_time_zone;
     let now = args.from.map_or_else(|| Clock::system().wall(), |from| from.resolve(zone));
     let paths = [args.paths, args.filename].concat();
-    let options = Options { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize };
+    let receivers = match args.config.as_deref().map(config::notifications).transpose() {
+        Ok(config) => config.map(Receivers::of),
+        Err(error) => {
+            error.tell();
+            return ExitCode::from(INVALID_INPUT);
+        }
+    };
+    let options = Options { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize, receivers };
     let check = |(source, input)| {
         let report = Report::of(&input, &options);
         terminal::print(Outcome { source, report: &report }.render(args.output)?.as_bytes())?;

@@ -103,7 +103,7 @@ fn a_budget_needs_two_replicas() {
 }
 
 /// The configuration file as the pods see it: an annotation of their own.
-fn configuration(objects: &[Value]) -> String {
+pub(crate) fn configuration(objects: &[Value]) -> String {
     let template = template(objects);
     let volumes = template["spec"]["volumes"].as_array().unwrap();
     let volume = volumes.iter().find(|volume| volume["name"] == "config").unwrap();
@@ -201,6 +201,10 @@ fn values_that_make_no_sense_are_refused() {
         (r#"extraArgs=["--namespaces=a"]"#, "set namespaces"),
         (r#"extraArgs=["--cronjob-controller=marked"]"#, "set cronJobs"),
         ("nonsense=1", "nonsense"),
+        (r#"notifications.receivers=[{"name":"a","type":"slack"}]"#, "secretName"),
+        (r#"notifications.receivers=[{"name":"none","type":"slack","secretName":"a"}]"#, "reserved or used twice"),
+        (r#"notifications.heartbeat={"urlKey":"a"}"#, "notifications.heartbeat.secretName is required"),
+        (r#"notifications.clusterName="a",config={"notifications":{"clusterName":"b"}}"#, "use one of them"),
         ("metrics.serviceMonitor.enabled=true", "enabled"),
         (r#"logging.format="xml""#, "/logging/format"),
         (r#"extraArgs=["run"]"#, "/extraArgs/0"),

@@ -7,6 +7,7 @@ mod managed;
 mod manifests;
 #[cfg(feature = "sandbox")]
 mod monitoring;
+mod notifications;
 mod objects;
 mod observe;
 #[cfg(feature = "sandbox")]

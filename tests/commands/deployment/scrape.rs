@@ -19,6 +19,15 @@ spec:
   jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}}}
 "#;
 
+/// The metrics of notifications need a receiver. Its file is missing, so nothing is sent.
+const CONFIG: &str = "
+apiVersion: cronjob-controller.config/v1alpha1
+kind: ControllerConfiguration
+notifications:
+  receivers: [{name: team, type: slack, urlFile: missing}]
+  heartbeat: {urlFile: missing}
+";
+
 /// One family as the exposition tells it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Family {
@@ -37,12 +46,14 @@ fn scraped() -> String {
     let folder = tempfile::tempdir().unwrap();
     let manifest = folder.path().join("cronjob.yaml");
     std::fs::write(&manifest, EACH_SECOND).unwrap();
+    let config = folder.path().join("config.yaml");
+    std::fs::write(&config, CONFIG).unwrap();
     let (_server, kubeconfig) = api_server(folder.path(), &["--filename", manifest.to_str().unwrap()]);
     let mut running = Running::start(
         binary()
             .args(["run", "--logging-format=json", "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished"])
             .args(["--metrics-bind-address=127.0.0.1:0", "--metrics-secure=false", "--health-probe-bind-address=0"])
-            .args(["--kubeconfig", &kubeconfig]),
+            .args(["--kubeconfig", &kubeconfig, "--config", config.to_str().unwrap()]),
     );
     let port = running.port("metrics-bind-address");
     for controller in &REGISTRY {

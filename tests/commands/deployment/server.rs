@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::deployment::chart::ALL;
 use crate::deployment::manifests::{all_components, overlaid};
+use crate::deployment::notifications::NOTIFYING;
 use crate::deployment::objects::{
     CHART, NAMESPACE, Right, charted, installed, kustomized, name, object, rights, root, template,
 };
@@ -121,6 +122,7 @@ fn chart_overlays_and_components_are_accepted(test: &str, plane: &ControlPlane) 
     for (what, objects) in [
         ("chart", chart),
         ("chart with everything", everything),
+        ("notifications", charted(test, "notifying", &NOTIFYING).unwrap()),
         ("components", all_components(test).unwrap()),
         ("ha", overlay("ha").unwrap()),
         ("demo", overlay("demo").unwrap()),

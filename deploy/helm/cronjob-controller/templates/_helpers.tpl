@@ -50,8 +50,13 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 {{- end -}}
 
+{{- /* The configuration file, or nothing. */ -}}
 {{- define "cc.config" -}}
-{{ toYaml (merge (dict "apiVersion" "cronjob-controller.config/v1alpha1" "kind" "ControllerConfiguration") .Values.config) }}
+{{- $config := deepCopy (.Values.config | default dict) -}}
+{{- with (include "cc.notifications" . | fromYaml).config -}}{{- $_ := set $config "notifications" . -}}{{- end -}}
+{{- if $config -}}
+{{ toYaml (merge (dict "apiVersion" "cronjob-controller.config/v1alpha1" "kind" "ControllerConfiguration") $config) }}
+{{- end -}}
 {{- end -}}
 
 {{- /* What stands in .Values.config.SECTION.FIELD, or nothing: (list . SECTION FIELD). Sections may be null. */ -}}

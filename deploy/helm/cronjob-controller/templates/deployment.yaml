@@ -1,4 +1,6 @@
 {{- include "cc.check" . }}
+{{- $config := include "cc.config" . }}
+{{- $notifications := include "cc.notifications" . | fromYaml }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -27,8 +29,8 @@ spec:
         {{- toYaml (merge (include "cc.selector" . | fromYaml) (.Values.podLabels | default dict) (include "cc.podLabels" . | fromYaml)) | nindent 8 }}
       annotations:
         {{- $own := dict "kubectl.kubernetes.io/default-container" "controller" }}
-        {{- if .Values.config }}
-        {{- $own = set $own "cronjob-controller.dev/config" (include "cc.config" .) }}
+        {{- if $config }}
+        {{- $own = set $own "cronjob-controller.dev/config" $config }}
         {{- end }}
         {{- toYaml (merge $own (.Values.podAnnotations | default dict)) | nindent 8 }}
     spec:
@@ -88,13 +90,13 @@ spec:
             - --tls-cert-file=/etc/cronjob-controller/tls/tls.crt
             - --tls-private-key-file=/etc/cronjob-controller/tls/tls.key
             {{- end }}
-            {{- if .Values.config }}
+            {{- if $config }}
             - --config=/etc/cronjob-controller/config.yaml
             {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- with .Values.extraEnv }}
+          {{- with (include "cc.env" . | fromYaml).env }}
           env:
             {{- toYaml . | nindent 12 }}
           {{- end }}
@@ -123,9 +125,9 @@ spec:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             {{- toYaml $contexts.container | nindent 12 }}
-          {{- if or .Values.config .Values.metrics.tls.secretName .Values.extraVolumeMounts }}
+          {{- if or $config .Values.metrics.tls.secretName .Values.extraVolumeMounts }}
           volumeMounts:
-            {{- if .Values.config }}
+            {{- if $config }}
             - name: config
               mountPath: /etc/cronjob-controller/config.yaml
               subPath: config.yaml
@@ -136,13 +138,13 @@ spec:
               mountPath: /etc/cronjob-controller/tls
               readOnly: true
             {{- end }}
-            {{- with .Values.extraVolumeMounts }}
+            {{- with concat $notifications.mounts (.Values.extraVolumeMounts | default list) }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           {{- end }}
-      {{- if or .Values.config .Values.metrics.tls.secretName .Values.extraVolumes }}
+      {{- if or $config .Values.metrics.tls.secretName .Values.extraVolumes }}
       volumes:
-        {{- if .Values.config }}
+        {{- if $config }}
         {{- /* Not from a ConfigMap: after an upgrade to a file that the program refuses, the old pods must be able to start again with theirs. */}}
         - name: config
           downwardAPI:
@@ -157,7 +159,7 @@ spec:
             secretName: {{ . | quote }}
             optional: true
         {{- end }}
-        {{- with .Values.extraVolumes }}
+        {{- with concat $notifications.volumes (.Values.extraVolumes | default list) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- end }}

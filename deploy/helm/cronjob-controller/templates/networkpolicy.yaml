@@ -37,4 +37,8 @@ spec:
       to:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- $notifications := (include "cc.config" . | fromYaml).notifications | default dict }}
+    {{- if and (or $notifications.receivers $notifications.heartbeat) .Values.networkPolicy.receiverEgress }}
+    {{- toYaml .Values.networkPolicy.receiverEgress | nindent 4 }}
+    {{- end }}
 {{- end }}

@@ -23,6 +23,14 @@ fn loaded(file: Option<&Path>, variables: &[(&str, &str)], flags: &[&str]) -> Re
     load(&line, &Environment::of(variables))
 }
 
+fn faults_in_file(path: &Path) -> Vec<Fault> {
+    match validate(path, &bytes_of(path).unwrap()) {
+        Ok(_) => Vec::new(),
+        Err(LoadError::Faults(faults)) => faults,
+        Err(other) => panic!("{other:?}"),
+    }
+}
+
 /// Value and source of a flag.
 fn flag(loaded: &Loaded, name: &str) -> (String, String) {
     let found = loaded.flags.iter().find(|flag| flag.name == name).unwrap();
@@ -150,7 +158,7 @@ fn all_faults_are_told_where_they_stand() {
             "environment variable CRONJOB_CONTROLLER_SHUTDOWN_BUDGET: \"soon\" is not a duration such as 90s, 1h30m or 500ms",
         ]
     );
-    let without_variable = validate(&path).unwrap();
+    let without_variable = faults_in_file(&path);
     assert_eq!(without_variable.len(), told.len() - 1);
 }
 
@@ -168,7 +176,7 @@ fn a_file_that_leaves_no_controller_to_run_is_refused() {
     ] {
         let (_folder, path) = file(body);
         assert_eq!(faults(loaded(Some(&path), &[], &[]), &path), [told]);
-        assert_eq!(validate(&path).unwrap().len(), 1);
+        assert_eq!(faults_in_file(&path).len(), 1);
     }
     let told = faults(loaded(None, &[("CRONJOB_CONTROLLER_CONTROLLERS", "-volcano-cronjob")], &[]), Path::new("FILE"));
     assert_eq!(told.len(), 1);

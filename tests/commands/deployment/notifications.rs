@@ -1,0 +1,69 @@
+//! The chart's values for receivers, the heartbeat and proxies.
+
+use serde_json::{Value, json};
+
+use crate::deployment::chart::{configuration, takes_its_flags};
+use crate::deployment::objects::{charted, object, parse, template, text};
+use crate::support::process::run;
+
+pub(crate) const NOTIFYING: [&str; 5] = [
+    r#"notifications.receivers=[
+        {"name":"team","type":"slack","secretName":"chat","namespaces":["123"],"default":true},
+        {"name":"on","type":"cloudevents","secretName":"hooks","urlKey":"u","tokenKey":"t","caKey":"ca.crt"}]"#,
+    r#"notifications.heartbeat={"secretName":"hooks","urlKey":"beat"}"#,
+    r#"notifications.clusterName="prod""#,
+    r#"proxy.httpsProxy="http://proxy:3128""#,
+    "networkPolicy.create=true",
+];
+
+/// The Secret and the key that the Pod has at `path`.
+fn mounted(pod: &Value, path: &str) -> String {
+    let find = |list: &Value, key: &str, value: &str| list.as_array()?.iter().find(|it| it[key] == value).cloned();
+    let (directory, file) = path.rsplit_once('/').unwrap();
+    let mount = find(&pod["containers"][0]["volumeMounts"], "mountPath", directory).unwrap();
+    let secret = &find(&pod["volumes"], "name", text(&mount["name"])).unwrap()["secret"];
+    assert!(mount["subPath"].is_null(), "{path} would not rotate");
+    assert_eq!(secret["optional"], true, "the Pod would not start without {path}");
+    format!("{}/{}", text(&secret["secretName"]), text(&find(&secret["items"], "path", file).unwrap()["key"]))
+}
+
+#[test]
+fn every_file_of_the_configuration_is_a_secret_that_can_rotate() {
+    let test = "every_file_of_the_configuration_is_a_secret_that_can_rotate";
+    let Some(objects) = charted(test, "cronjob-controller", &NOTIFYING) else { return };
+    takes_its_flags(&objects);
+    let file = configuration(&objects);
+    let section = &parse(&file)[0]["notifications"];
+    let files = [
+        "receivers/0/urlFile",
+        "receivers/1/urlFile",
+        "receivers/1/tokenFile",
+        "receivers/1/caFile",
+        "heartbeat/urlFile",
+    ];
+    let sources =
+        files.map(|it| mounted(&template(&objects)["spec"], text(section.pointer(&format!("/{it}")).unwrap())));
+    assert_eq!(sources, ["chat/url", "hooks/u", "hooks/t", "hooks/ca.crt", "hooks/beat"]);
+    assert_eq!((&section["receivers"][0]["namespaces"], &section["clusterName"]), (&json!(["123"]), &json!("prod")));
+
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("config.yaml");
+    std::fs::write(&path, &file).unwrap();
+    let output = run(&["config", "validate", path.to_str().unwrap()]);
+    let errors = String::from_utf8(output.stderr).unwrap();
+    assert_eq!((output.status.code(), errors.matches("cannot read").count()), (Some(1), files.len()), "{errors}");
+}
+
+#[test]
+fn the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications() {
+    let test = "the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications";
+    let Some(objects) = charted(test, "cronjob-controller", &NOTIFYING) else { return };
+    let expected = json!([
+        {"name": "HTTPS_PROXY", "value": "http://proxy:3128"},
+        {"name": "NO_PROXY", "value": "$(KUBERNETES_SERVICE_HOST),localhost,.svc,.cluster.local"},
+    ]);
+    assert_eq!(template(&objects)["spec"]["containers"][0]["env"], expected);
+    let egress = |objects: &[Value]| object(objects, "NetworkPolicy/cronjob-controller")["spec"]["egress"][2].clone();
+    assert_eq!(egress(&objects)["ports"][1]["port"], 9093);
+    assert_eq!(egress(&charted(test, "cronjob-controller", &NOTIFYING[2..]).unwrap()), Value::Null);
+}

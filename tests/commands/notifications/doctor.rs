@@ -1,0 +1,46 @@
+//! `doctor`, against a sandbox with a leader's Lease and Pod.
+
+use serde_json::{Value, json};
+
+use crate::notifications::{Directory, HEAD, RECEIVERS, cronjob};
+use crate::support::process::api_server;
+
+/// Runs `doctor` with `flags`. The leader's Pod has these annotations and arguments.
+#[track_caller]
+fn doctor(annotations: &Value, args: &[&str], flags: &str, code: i32, expected: &[&str]) -> String {
+    let namespace = "cronjob-controller-system";
+    let lease = json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": {"name": "cronjob-controller", "namespace": namespace},
+        "spec": {"holderIdentity": "leader_1", "leaseDurationSeconds": 15, "renewTime": "9000-01-01T00:00:00.000000Z"},
+    });
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod",
+        "metadata": {"name": "leader", "namespace": namespace, "annotations": annotations},
+        "spec": {"containers": [{"name": "controller", "image": "controller", "args": args}]},
+    });
+    let items = [lease, pod, cronjob(Some("shop"), "team"), cronjob(Some("billing"), "team; audit")];
+    let directory = Directory::new(RECEIVERS);
+    directory.write("objects.json", json!({"apiVersion": "v1", "kind": "List", "items": items}));
+    directory.write("audit.url", "http://127.0.0.1/");
+    let objects = directory.0.path().join("objects.json");
+    let (_server, kubeconfig) = api_server(directory.0.path(), &["-f", objects.to_str().unwrap()]);
+    directory.check(&format!("doctor -A --kubeconfig={kubeconfig}{flags}"), code, expected)
+}
+
+const UNKNOWN: &str = "billing/task: namespace billing has no receiver named \"team\"";
+
+#[test]
+fn the_receivers_come_from_the_leaders_pod() {
+    let charted = json!({"cronjob-controller.dev/config": format!("{HEAD}{RECEIVERS}")});
+    doctor(&charted, &["run", "--config=file"], "", 1, &[UNKNOWN, "receivers: 2", "1 problem remains"]);
+    doctor(&json!({}), &["run"], "", 1, &[UNKNOWN, "namespace shop has no receiver", "3 problems remain"]);
+}
+
+#[test]
+fn a_file_that_doctor_cannot_see_must_be_passed_and_then_its_files_are_checked() {
+    let args = ["run", "--config=file"];
+    doctor(&json!({}), &args, "", 0, &["cannot check the receivers", "pass --config"]);
+    let expected = [UNKNOWN, "receivers[0].urlFile: cannot read \"team.url\"", "2 problems remain"];
+    doctor(&json!({}), &args, " --config=config.yaml", 1, &expected);
+}

@@ -1,0 +1,56 @@
+//! `notify test`, against a receiver on loopback.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::thread::JoinHandle;
+
+use crate::notifications::{Directory, RECEIVERS, check};
+
+/// Writes the URL to `file` and responds to one request, which it returns.
+fn receiver(directory: &Directory, file: &str, status: u16, body: &'static str) -> JoinHandle<String> {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    directory.write(file, format!("http://{}/hook/secret", listener.local_addr().unwrap()));
+    std::thread::spawn(move || {
+        let (mut stream, mut request) = (BufReader::new(listener.accept().unwrap().0), String::new());
+        while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request).unwrap() > 0 {}
+        let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap().parse().unwrap();
+        stream.by_ref().take(length).read_to_string(&mut request).unwrap();
+        write!(stream.get_mut(), "HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+        request
+    })
+}
+
+#[test]
+fn an_accepted_message_succeeds_and_the_file_may_come_from_the_environment() {
+    let directory = Directory::new(RECEIVERS);
+    let request = receiver(&directory, "audit.url", 202, "thanks");
+    let mut command = directory.command("notify test audit");
+    check(command.env("CRONJOB_CONTROLLER_CONFIG", "config.yaml"), 0, &["HTTP 202\nthanks\n", "audit accepted"]);
+    let request = request.join().unwrap();
+    assert!(request.starts_with("POST /hook/secret ") && request.contains("dev.cronjob-controller.test"), "{request}");
+}
+
+#[test]
+fn a_rejected_message_fails_and_prints_the_response_as_text() {
+    let directory = Directory::new(RECEIVERS);
+    let request = receiver(&directory, "team.url", 404, "\u{1b}[31mchannel_not_found at /hook/secret");
+    let expected = ["HTTP 404", "channel_not_found", "team did not accept"];
+    assert!(!directory.check("notify test team --config config.yaml", 1, &expected).contains("secret"));
+    assert!(request.join().unwrap().contains("\"text\""));
+}
+
+#[test]
+fn the_heartbeat_can_be_tested() {
+    let directory = Directory::new("  heartbeat: {urlFile: beat.url}\n");
+    let request = receiver(&directory, "beat.url", 200, "");
+    directory.check("notify test heartbeat --config config.yaml", 0, &["HTTP 200"]);
+    assert!(request.join().unwrap().starts_with("POST "));
+}
+
+#[test]
+fn what_prevents_sending_is_named() {
+    let directory = Directory::new(RECEIVERS);
+    directory.check("notify test taem --config config.yaml", 2, &["no receiver is named \"taem\"", "has team, audit"]);
+    directory.check("notify test team --config config.yaml", 1, &["cannot send to team", "team.url"]);
+    directory.check("notify test team --config other.yaml", 1, &["cannot read other.yaml"]);
+}
