@@ -14,6 +14,7 @@ pub mod clock;
 pub mod cluster;
 pub mod controllers;
 mod dashboard;
+mod diagnosis;
 pub mod engine;
 mod escape;
 pub mod file;

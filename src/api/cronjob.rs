@@ -11,7 +11,7 @@ use super::decode::{DecodeError, Meta, Time, decode, wrong};
 use super::history::decode_history;
 use crate::model::{
     Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobController, JobTemplate, MANAGED_LABEL,
-    METRICS_LABEL, ObjectKey, ObjectReference, Policy, Uid,
+    METRICS_LABEL, OBSERVED_LABEL, ObjectKey, ObjectReference, Policy, Uid,
 };
 use crate::plan::{CronJobObject, RunPolicy, needs_short_names};
 
@@ -68,6 +68,7 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
         job_ttl_s: job_spec.ttl_seconds_after_finished.and_then(|ttl_s| ttl_s.try_into().ok()),
         short_names: needs_short_names(&cronjob.key.name, job_spec.pod_suffix_len()),
         metrics: metadata.label(METRICS_LABEL).and_then(|value| value.parse().ok()),
+        observed: metadata.label(OBSERVED_LABEL).and_then(|value| value.parse().ok()),
         cronjob: Arc::new(cronjob),
     })
 }

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
+use super::diagnosis::WireDiagnosis;
 use crate::model::{
-    Blocked, Cause, CreateError, Cutoff, FinishedRun, History, JobResult, Progress, Reason, RunRecord, SkippedRuns,
+    Announcement, Diagnosis, NotificationKind, Stuck, Blocked, Cause, CreateError, Cutoff, FinishedRun, History, JobResult, Progress, Reason, RunRecord, SkippedRuns,
     StoredHistory, Uid, shortened,
 };
 
@@ -57,8 +58,63 @@ struct Record<'a> {
     create_error: Option<WireError>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     requests: Vec<WireProgress>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    observed: Option<Time>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    stuck: Option<Entry<'a>>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    alarm: Option<WireAnnouncement<'a>>,
+    #[serde(borrow, default, skip_serializing_if = "Vec::is_empty")]
+    unsent: Vec<WireAnnouncement<'a>>,
+    /// Entries refer to them by index, since failures tend to repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    causes: Vec<WireDiagnosis>,
     #[serde(borrow)]
     runs: Vec<Entry<'a>>,
+}
+
+/// Kind, scheduled time, failures in a row and request.
+#[derive(Serialize, Deserialize)]
+struct WireAnnouncement<'a>(
+    &'a str,
+    Time,
+    u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Arc<str>>,
+);
+
+impl WireAnnouncement<'_> {
+    fn of(it: &Announcement) -> Self {
+        Self(it.kind.as_str(), Time(it.at), it.failures_in_a_row, it.request.clone())
+    }
+
+    fn into_model(self) -> Option<Announcement> {
+        let Self(kind, Time(at), failures_in_a_row, request) = self;
+        Some(Announcement { kind: NotificationKind::parse(kind)?, at, request, failures_in_a_row })
+    }
+}
+
+/// The distinct causes of a history.
+struct Causes(Vec<Arc<Diagnosis>>);
+
+impl Causes {
+    fn of(history: &History) -> Self {
+        let runs = history.finished().chain(&history.last_failure).map(|run| &run.cause);
+        let mut causes = Vec::new();
+        for cause in runs.chain(history.stuck.iter().map(|stuck| &stuck.cause)).flatten() {
+            if !causes.contains(cause) {
+                causes.push(cause.clone());
+            }
+        }
+        Self(causes)
+    }
+
+    fn index(&self, cause: Option<&Arc<Diagnosis>>) -> Option<usize> {
+        self.0.iter().position(|it| Some(it) == cause)
+    }
+
+    fn get(&self, index: Option<usize>) -> Option<Arc<Diagnosis>> {
+        self.0.get(index?).cloned()
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -113,6 +169,10 @@ struct Entry<'a> {
     delay: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     duration: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    start: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<usize>,
 }
 
 /// Reads the annotation of the CronJob with this `uid`.
@@ -135,8 +195,14 @@ pub(super) fn decode_history(text: &str, uid: &Uid) -> StoredHistory {
     decode().unwrap_or_else(|error: String| StoredHistory::Corrupt(shortened(error, 200).into()))
 }
 
+/// The length of the annotation for the CronJob with this `uid`.
+pub(crate) fn history_size(history: &History, uid: &Uid) -> usize {
+    encode_history(history, uid).len()
+}
+
 /// The annotation for the CronJob with this `uid`.
 pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
+    let causes = Causes::of(history);
     let record = Record {
         v: VERSION,
         uid: uid.as_str().into(),
@@ -148,8 +214,8 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         }),
         blocked: history.blocked.as_ref().map(|blocked| Entry::with_cause(Time(blocked.since), &blocked.cause)),
         failures: Some(history.consecutive_failures).filter(|count| *count > 0),
-        last_failure: history.last_failure.as_ref().map(Entry::of_finished),
-        last_miss: history.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs))),
+        last_failure: history.last_failure.as_ref().map(|run| Entry::of_finished(run, &causes)),
+        last_miss: history.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs), &causes)),
         trimmed: history.trimmed_through.map(Time),
         closed: history.closed_through.map(Time),
         paused: history.paused.map(Time),
@@ -161,17 +227,34 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
             .clone()
             .map(|error| WireError { at: Time(error.at), message: error.message }),
         requests: history.requests.iter().map(WireProgress::of).collect(),
-        runs: history.runs.iter().map(Entry::of).collect(),
+        observed: history.observed.map(Time),
+        stuck: history.stuck.as_ref().map(|stuck| Entry {
+            at: Some(Time(stuck.at)),
+            job: stuck.job.clone(),
+            cause: causes.index(stuck.cause.as_ref()),
+            ..Entry::default()
+        }),
+        alarm: history.alarm.as_deref().map(WireAnnouncement::of),
+        unsent: history.unsent.iter().map(WireAnnouncement::of).collect(),
+        causes: causes.0.iter().map(|cause| WireDiagnosis::of(cause)).collect(),
+        runs: history.runs.iter().map(|record| Entry::of(record, &causes)).collect(),
     };
     serde_json::to_string(&record).unwrap_or_default()
 }
 
 impl Record<'_> {
     fn into_model(self) -> Option<History> {
-        let mut runs = self.runs.iter().map(Entry::record).collect::<Option<Vec<_>>>()?;
+        let causes = Causes(self.causes.into_iter().map(|cause| Arc::new(cause.into_model())).collect());
+        let mut runs = self.runs.iter().map(|entry| entry.record(&causes)).collect::<Option<Vec<_>>>()?;
         runs.shrink_to_fit();
         Some(History {
             runs,
+            observed: self.observed.map(|time| time.0),
+            stuck: self
+                .stuck
+                .and_then(|it| Some(Box::new(Stuck { at: it.at?.0, job: it.job, cause: causes.get(it.cause) }))),
+            alarm: self.alarm.and_then(WireAnnouncement::into_model).map(Box::new),
+            unsent: self.unsent.into_iter().filter_map(WireAnnouncement::into_model).collect(),
             closed_through: self.closed.map(|time| time.0),
             paused: self.paused.map(|time| time.0),
             resume: self.resume,
@@ -182,7 +265,7 @@ impl Record<'_> {
                 .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
             requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
             trimmed_through: self.trimmed.map(|time| time.0),
-            last_failure: self.last_failure.and_then(|entry| entry.finished()),
+            last_failure: self.last_failure.and_then(|entry| entry.finished(&causes)),
             last_miss: self.last_miss.and_then(|entry| entry.skipped()).map(Box::new),
             consecutive_failures: self.failures.unwrap_or(0),
             blocked: self.blocked.and_then(|entry| Some(Blocked { since: entry.at?.0, cause: entry.cause()? })),
@@ -207,9 +290,9 @@ impl WireProgress {
 }
 
 impl Entry<'_> {
-    fn of(record: &RunRecord) -> Self {
+    fn of(record: &RunRecord, causes: &Causes) -> Self {
         match record {
-            RunRecord::Finished(run) => Self::of_finished(run),
+            RunRecord::Finished(run) => Self::of_finished(run, causes),
             RunRecord::Skipped(runs) => Self {
                 result: Some(SKIPPED),
                 to: (runs.last != runs.first).then_some(Time(runs.last)),
@@ -220,7 +303,7 @@ impl Entry<'_> {
         }
     }
 
-    fn of_finished(run: &FinishedRun) -> Self {
+    fn of_finished(run: &FinishedRun, causes: &Causes) -> Self {
         let (at, result) = (Some(Time(run.at)), Some(run.result.as_str()));
         Self {
             at,
@@ -228,6 +311,8 @@ impl Entry<'_> {
             result,
             delay: run.delay_s,
             duration: run.duration_s,
+            start: run.start_s,
+            cause: causes.index(run.cause.as_ref()),
             ..Self::default()
         }
     }
@@ -237,9 +322,9 @@ impl Entry<'_> {
         Self { at: Some(at), reason, job: cause.job.clone(), no_leader_since, ..Self::default() }
     }
 
-    fn record(&self) -> Option<RunRecord> {
+    fn record(&self, causes: &Causes) -> Option<RunRecord> {
         if self.result != Some(SKIPPED) {
-            return self.finished().map(RunRecord::Finished);
+            return self.finished(causes).map(RunRecord::Finished);
         }
         self.skipped().map(RunRecord::Skipped)
     }
@@ -254,7 +339,7 @@ impl Entry<'_> {
         })
     }
 
-    fn finished(&self) -> Option<FinishedRun> {
+    fn finished(&self, causes: &Causes) -> Option<FinishedRun> {
         let result = JobResult::parse(self.result?)?;
         Some(FinishedRun {
             at: self.at?.0,
@@ -262,6 +347,8 @@ impl Entry<'_> {
             result,
             delay_s: self.delay,
             duration_s: self.duration,
+            start_s: self.start,
+            cause: causes.get(self.cause),
         })
     }
 
@@ -305,6 +392,42 @@ mod tests {
             r#""noLeaderSince":"2026-03-01T10:30:07Z"}]}"#,
         );
         assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+    }
+
+    const WITH_FINDINGS: &str = concat!(
+        r#"{"v":1,"uid":"u","observed":"2026-03-01T07:00:00Z","#,
+        r#""stuck":{"at":"2026-03-01T10:00:00Z","job":"c-2","cause":1},"alarm":["stuck","2026-03-01T10:00:00Z",2],"#,
+        r#""unsent":[["failed","2026-03-01T09:00:00Z",2,"r"]],"#,
+        r#""causes":[{"kind":"OOMKilled","jobReason":"BackoffLimitExceeded","container":"main","exitCode":137,"#,
+        r#""memoryLimit":"24Mi","attempts":1,"terminationMessage":"bye"},{"kind":"ImagePull","object":"a:1","message":"no"}],"#,
+        r#""runs":[{"at":"2026-03-01T08:00:00Z","result":"failed","start":2,"cause":0},"#,
+        r#"{"at":"2026-03-01T09:00:00Z","result":"failed","cause":0}]}"#,
+    );
+
+    #[test]
+    fn causes_and_notifications_are_read_and_written_without_loss() {
+        assert_eq!(encode_history(decode_history(WITH_FINDINGS, &"u".into()).get(), &"u".into()), WITH_FINDINGS);
+    }
+
+    #[test]
+    fn different_long_causes_and_a_full_outbox_fit_into_two_kibibytes() {
+        let uid = "8f0c6d5e-52ad-4b0c-9a77-0d3d5e000001".into();
+        let mut history = decode_history(WITH_FINDINGS, &"u".into()).get().clone();
+        let first = history.finished().next().unwrap().clone();
+        for index in 2..30 {
+            let text = || Some(format!("{index}{}", "x".repeat(198)).into());
+            let cause = Diagnosis { message: text(), termination_message: text(), ..(*first.cause.clone().unwrap()).clone() };
+            let at = first.at + chrono::TimeDelta::hours(index);
+            let run = FinishedRun { at, cause: Some(cause.into()), delay_s: Some(1), duration_s: Some(9999), ..first.clone() };
+            history.add_finished(run.clone());
+            history.announce_outcome(&RunRecord::Finished(run), NotificationKind::ALL.iter().copied().collect(), false);
+        }
+        let newest = history.last_failure.clone();
+        history.trim(History::KEPT);
+        history.fit(|it| history_size(it, &uid));
+        assert!(history_size(&history, &uid) <= 2048, "{}", encode_history(&history, &uid));
+        assert_eq!((history.finished().next_back(), history.unsent.len()), (newest.as_ref(), 10));
+        assert!(history.finished().all(|run| run.cause.is_some()));
     }
 
     #[test]

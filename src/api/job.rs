@@ -4,13 +4,17 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
+    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, JobProgress, JobState, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
 };
+
+const LONGEST_REASON_BYTES: usize = 64;
+const LONGEST_MESSAGE_BYTES: usize = 600;
 
 /// Reads one Job from its JSON text (also `RawValue::get`).
 ///
@@ -51,7 +55,8 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
     let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
     let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
     let deletion = job.deleting.then(|| deletion(&job, &metadata, text));
-    Ok(JobObject { job: Arc::new(job), request, is_ours, deletion, finalizer: metadata.finalizer_index(RUN_FINALIZER) })
+    let (finalizer, progress) = (metadata.finalizer_index(RUN_FINALIZER), end.progress.map(Box::new));
+    Ok(JobObject { job: Arc::new(job), request, is_ours, deletion, finalizer, progress })
 }
 
 fn deletion(job: &Job, metadata: &Meta, text: &str) -> Deletion {
@@ -88,6 +93,11 @@ struct BatchStatus<'a> {
     completion_time: Option<Time>,
     #[serde(borrow)]
     conditions: Option<Vec<Condition<'a>>>,
+    // No decision depends on a `Value`, so a wrong type there must not make the Job unreadable.
+    active: Value,
+    ready: Value,
+    succeeded: Value,
+    failed: Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -97,6 +107,8 @@ struct Condition<'a> {
     kind: Cow<'a, str>,
     #[serde(borrow)]
     status: Cow<'a, str>,
+    reason: Value,
+    message: Value,
     last_transition_time: Option<Time>,
 }
 
@@ -105,12 +117,18 @@ struct Condition<'a> {
 #[serde(default)]
 struct PhaseStatus {
     state: Option<State>,
+    pending: Value,
+    running: Value,
+    succeeded: Value,
+    failed: Value,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct State {
     phase: Option<Box<str>>,
+    reason: Value,
+    message: Value,
     last_transition_time: Option<Time>,
 }
 
@@ -120,6 +138,19 @@ struct End {
     finish: Option<Finish>,
     succeeded: bool,
     completion_time: Option<WallTime>,
+    progress: Option<JobProgress>,
+}
+
+fn count(value: &Value) -> u32 {
+    value.as_u64().and_then(|count| count.try_into().ok()).unwrap_or(0)
+}
+
+/// The reason and the message of a condition or a phase named `kind`.
+fn described(kind: &str, reason: &Value, message: &Value) -> (Box<str>, Box<str>) {
+    let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
+    let message = text(message).unwrap_or_else(|| format!("The Job is {kind}"));
+    let reason = text(reason).unwrap_or_else(|| kind.to_owned());
+    (shortened(reason, LONGEST_REASON_BYTES).into(), shortened(message, LONGEST_MESSAGE_BYTES).into())
 }
 
 impl End {
@@ -135,7 +166,21 @@ impl End {
         let first = conditions.iter().find(|condition| outcome(condition).is_some());
         let succeeded = conditions.iter().filter_map(outcome).any(|finish| finish == Finish::Complete);
         let failed_at = first.filter(|_| !succeeded).and_then(|condition| condition.last_transition_time);
+        let holding = |kind| conditions.iter().find(|it| it.kind == kind && it.status == "True");
+        let condition = ["Failed", "FailureTarget", "Suspended"].into_iter().find_map(holding);
+        let progress = || JobProgress {
+            state: match condition {
+                Some(condition) if condition.kind == "Suspended" => JobState::Held,
+                Some(_) => JobState::Failed,
+                None if count(&status.ready) > 0 || count(&status.succeeded) > 0 => JobState::Running,
+                None if count(&status.active) > 0 => JobState::NotReady,
+                None => JobState::NoPod,
+            },
+            failed_pods: count(&status.failed),
+            condition: condition.map(|it| described(&it.kind, &it.reason, &it.message)),
+        };
         Self {
+            progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
             start_time: status.start_time.map(|t| t.0),
             finish: first.and_then(outcome),
             succeeded,
@@ -151,7 +196,23 @@ impl End {
             Some("Terminated") => Some(Finish::Terminated),
             _ => None,
         };
+        let phase = state.phase.as_deref().filter(|phase| !matches!(*phase, "Pending" | "Running"));
+        let is_running = state.phase.as_deref() == Some("Running") || count(&status.running) > 0;
+        let progress = || JobProgress {
+            state: match phase {
+                Some("Failed" | "Terminating" | "Terminated") => JobState::Failed,
+                Some("Aborting" | "Aborted") => JobState::Held,
+                Some(_) => JobState::Running,
+                None if is_running || count(&status.succeeded) > 0 => JobState::Running,
+                None if count(&status.pending) > 0 => JobState::NotReady,
+                None if state.phase.is_some() => JobState::Held,
+                None => JobState::NoPod,
+            },
+            failed_pods: count(&status.failed),
+            condition: phase.map(|phase| described(phase, &state.reason, &state.message)),
+        };
         Self {
+            progress: (finish != Some(Finish::Complete)).then(progress),
             start_time: None,
             finish,
             succeeded: finish == Some(Finish::Complete),

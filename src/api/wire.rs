@@ -137,6 +137,14 @@ impl std::fmt::Display for Segment<'_> {
     }
 }
 
+/// The label in which the Pods of a Job have its name.
+pub(crate) fn job_name_label(flavor: Flavor) -> &'static str {
+    match flavor {
+        Flavor::Kubernetes => "job-name",
+        Flavor::Volcano => "volcano.sh/job-name",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -83,6 +83,7 @@ impl RunFlags {
                 Selection::None => MetricsSelection::None,
             },
             metrics_limit: self.per_cronjob_metrics_limit,
+            ..RunOptions::default()
         }
     }
 }

@@ -78,6 +78,11 @@ impl CronJobRecord {
         Ok(Self { flavor, object, controller, suspended_by, written_by_us, text: None, marks: OnceLock::new() })
     }
 
+    /// The record of a CronJob that this process runs or observes.
+    pub(crate) fn of(flavor: Flavor, object: CronJobObject, controller: Controller) -> Self {
+        Self { flavor, object, controller, suspended_by: None, written_by_us: None, text: None, marks: OnceLock::new() }
+    }
+
     /// Like [`Self::decode`], but keeps the text.
     pub(super) fn decode_whole(flavor: Flavor, text: &str) -> Result<Self, DecodeError> {
         Ok(Self { text: Some(text.into()), ..Self::decode(flavor, text)? })

@@ -62,7 +62,7 @@ pub(super) fn page(app: &App, mut filter: Filter) -> Response {
     for view in &views {
         all.extend(view.subjects().map(|it| Row {
             group: view.group(),
-            summary: it.summary(view.as_of(&it)),
+            summary: it.summary(view.as_of(&it), &crate::query::Evidence::default()),
             subject: it,
         }));
     }

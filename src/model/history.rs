@@ -1,8 +1,10 @@
 //! The run history of one CronJob, as stored in its annotation.
 
+mod findings;
+
 use std::sync::Arc;
 
-use super::{Cause, FinishedRun, JobResult, RunRecord, SkippedRuns, WallTime};
+use super::{Announcement, Cause, Diagnosis, FinishedRun, JobResult, RunRecord, SkippedRuns, WallTime};
 
 /// What the history annotation of a CronJob holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +59,16 @@ pub(crate) struct Blocked {
     pub(crate) cause: Cause,
 }
 
+/// A run that cannot start or does not end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Stuck {
+    /// The scheduled time.
+    pub(crate) at: WallTime,
+    /// The Job that does not end.
+    pub(crate) job: Option<Arc<str>>,
+    pub(crate) cause: Option<Arc<Diagnosis>>,
+}
+
 /// The API server's response to the last scheduled Job that it rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CreateError {
@@ -92,6 +104,13 @@ pub(crate) struct History {
     /// Written in marked mode, so the built-in controller runs the CronJob once it loses its marks.
     pub(crate) marked: bool,
     pub(crate) requests: Vec<Progress>,
+    /// Since when the runs of another controller are recorded.
+    pub(crate) observed: Option<WallTime>,
+    pub(crate) stuck: Option<Box<Stuck>>,
+    /// The last problem that was announced, until a success ends it.
+    pub(crate) alarm: Option<Box<Announcement>>,
+    /// The notifications that some receiver has not accepted yet, oldest first.
+    pub(crate) unsent: Vec<Announcement>,
 }
 
 impl History {
@@ -115,6 +134,10 @@ impl History {
             ping: None,
             marked: false,
             requests: Vec::new(),
+            observed: None,
+            stuck: None,
+            alarm: None,
+            unsent: Vec::new(),
         };
         &EMPTY
     }
@@ -237,6 +260,7 @@ impl History {
             }
         }
         self.closed_through = self.closed_through.max(local.closed_through);
+        self.merge_findings(local);
         // An older copy of the record must not end a pause.
         if local.paused.is_some() && self.paused.is_none() {
             (self.paused, self.resume) = (local.paused, local.resume);

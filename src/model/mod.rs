@@ -9,6 +9,7 @@
 mod adoption;
 mod batch_job;
 mod cronjob;
+mod diagnosis;
 mod event;
 mod failure;
 mod history;
@@ -29,17 +30,18 @@ pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,
 };
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
+pub(crate) use diagnosis::{Diagnosis, FailureKind};
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;
-pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory};
+pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory, Stuck};
 pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
-pub(crate) use notification::{Kinds, Notification, NotificationKind, Subscription};
+pub(crate) use notification::{Announcement, Kinds, Notification, NotificationKind, Subscription};
 pub(crate) use object::{
-    CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, METRICS_LABEL, NewJob,
+    CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState, METRICS_LABEL, NewJob, OBSERVED_LABEL,
     PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS, RUN_FINALIZER,
 };
 pub use pod::{
@@ -47,7 +49,7 @@ pub use pod::{
     PodCondition, PodPhase, TRACKING_FINALIZER, Termination,
 };
 pub(crate) use rules::named_rules;
-pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunRecord, SkippedRuns};
+pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunRecord, SkippedRuns, seconds_between};
 pub use run_result::RunResult;
 
 /// An instant on the wall clock, in UTC.

@@ -55,6 +55,24 @@ pub(crate) struct Subscription {
     pub(crate) kinds: Option<Kinds>,
 }
 
+/// What the run history stores of a [`Notification`]. The rest follows from the run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Announcement {
+    pub(crate) kind: NotificationKind,
+    /// The scheduled time; for a range of skips, the last.
+    pub(crate) at: WallTime,
+    pub(crate) request: Option<Arc<str>>,
+    pub(crate) failures_in_a_row: u32,
+}
+
+impl Announcement {
+    /// The [`Notification::id`] for the CronJob with this `uid`.
+    pub(crate) fn id(&self, uid: &Uid) -> String {
+        let request = self.request.as_ref().map(|id| format!("{id}/")).unwrap_or_default();
+        format!("{uid}/{request}{}/{}", self.at.format("%FT%TZ"), self.kind.as_str())
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notification {
     /// The same each time that it is sent, by any replica.

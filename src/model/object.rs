@@ -12,6 +12,8 @@ pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
 pub(crate) const PREVIOUS_MANAGERS_ANNOTATION: &str = "cronjob-controller.dev/previous-managers";
 /// The label that includes a CronJob in the per-CronJob metrics, or excludes it.
 pub(crate) const METRICS_LABEL: &str = "cronjob-controller.dev/metrics";
+/// The label that selects a CronJob of another controller for observation, or excludes it.
+pub(crate) const OBSERVED_LABEL: &str = "cronjob-controller.dev/observed";
 /// The finalizer that keeps a Job until its CronJob has recorded the run.
 pub(crate) const RUN_FINALIZER: &str = "cronjob-controller.dev/record-run";
 
@@ -30,6 +32,29 @@ pub(crate) struct JobObject {
     pub(crate) is_ours: bool,
     /// From [`REQUEST_ANNOTATIONS`].
     pub(crate) request: Option<Box<(Arc<str>, WallTime)>>,
+    /// `None` if it has succeeded.
+    pub(crate) progress: Option<Box<JobProgress>>,
+}
+
+/// What the status of a Job says about its Pods.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct JobProgress {
+    pub(crate) state: JobState,
+    pub(crate) failed_pods: u32,
+    /// The reason and the message of the condition behind `state`.
+    pub(crate) condition: Option<(Box<str>, Box<str>)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum JobState {
+    NoPod,
+    /// It has Pods, and none is ready or has succeeded.
+    NotReady,
+    Running,
+    /// Suspended, or waiting in a Volcano queue.
+    Held,
+    /// Failed, or about to be once its Pods have ended.
+    Failed,
 }
 
 /// The state of the Pods of a Job that is being deleted.
@@ -60,6 +85,10 @@ impl JobController {
 }
 
 impl JobObject {
+    pub(crate) fn state(&self) -> Option<JobState> {
+        self.progress.as_ref().map(|progress| progress.state)
+    }
+
     pub(crate) fn may_have_pods(&self) -> bool {
         self.finish.is_none() && self.deletion != Some(Deletion::PodsEnded)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{Finish, Job, WallTime, unix_minutes};
+use super::{Diagnosis, Finish, Job, WallTime, unix_minutes};
 
 /// Defines an enum whose variants have names in annotations, labels and logs.
 macro_rules! named {
@@ -91,6 +91,11 @@ impl Reason {
         )
     }
 
+    /// Whether a user asked for the skip, by a policy or otherwise.
+    pub(crate) fn is_wanted(self) -> bool {
+        self.is_deliberate() || matches!(self, Self::Suspended | Self::ScheduleChanged)
+    }
+
     pub(crate) fn is_concurrency(self) -> bool {
         matches!(self, Self::Forbid | Self::MaxActive)
     }
@@ -135,6 +140,9 @@ pub(crate) struct FinishedRun {
     pub(crate) delay_s: Option<u32>,
     /// From the creation of the Job to its end.
     pub(crate) duration_s: Option<u32>,
+    /// From the creation of the Job to the start of its first container.
+    pub(crate) start_s: Option<u32>,
+    pub(crate) cause: Option<Arc<Diagnosis>>,
 }
 
 impl FinishedRun {
@@ -145,10 +153,8 @@ impl FinishedRun {
     }
 
     pub(crate) fn new(at: WallTime, result: JobResult, created: Option<WallTime>, ended: Option<WallTime>) -> Self {
-        let seconds = |from: Option<WallTime>, to: Option<WallTime>| {
-            u32::try_from(to?.signed_duration_since(from?).num_seconds().max(0)).ok()
-        };
-        Self { at, request: None, result, delay_s: seconds(Some(at), created), duration_s: seconds(created, ended) }
+        let (delay_s, duration_s) = (seconds_between(Some(at), created), seconds_between(created, ended));
+        Self { at, request: None, result, delay_s, duration_s, start_s: None, cause: None }
     }
 
     pub(crate) fn end(&self) -> Option<WallTime> {
@@ -159,6 +165,10 @@ impl FinishedRun {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.request == other.request && unix_minutes(self.at) == unix_minutes(other.at)
     }
+}
+
+pub(crate) fn seconds_between(from: Option<WallTime>, to: Option<WallTime>) -> Option<u32> {
+    u32::try_from(to?.signed_duration_since(from?).num_seconds().max(0)).ok()
 }
 
 /// Consecutive scheduled times that were skipped for the same cause.

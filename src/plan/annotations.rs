@@ -8,14 +8,14 @@ use chrono::TimeDelta;
 use super::moment::unquoted;
 use super::{
     Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, ProblemKind, RunPolicy, RunRequest, duration,
-    stable_hash,
+    stable_hash, subscription,
 };
 use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
 use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
 /// The annotations that users write, without [`PREFIX`]. The first [`POLICIES`] are policies.
-const ANNOTATIONS: [&str; 19] = [
+const ANNOTATIONS: [&str; 21] = [
     "jitter",
     "missed-runs",
     "missed-runs-limit",
@@ -35,6 +35,8 @@ const ANNOTATIONS: [&str; 19] = [
     "starting-deadline-seconds",
     "job-controller",
     "ping",
+    "notify",
+    "notify-on",
 ];
 const POLICIES: usize = 13;
 /// Our annotations that users do not write.
@@ -75,6 +77,8 @@ impl RunPolicy {
                 policy
                     .add_request(id, value)
                     .unwrap_or_else(|mistake| policy.warn(full, ProblemKind::Ignored, || mistake));
+            } else if let Some(mistakes) = subscription::set(&mut policy.subscription, key, value) {
+                mistakes.into_iter().for_each(|mistake| policy.warn(full, ProblemKind::Doubtful, || mistake));
             } else if !ANNOTATIONS.contains(&key) {
                 policy.warn(full, ProblemKind::Ignored, || unknown(key));
             } else {
@@ -226,7 +230,7 @@ pub(crate) fn is_request_key(key: &str) -> bool {
 }
 
 fn unknown(key: &str) -> Mistake {
-    if matches!(key, "managed" | "metrics") {
+    if matches!(key, "managed" | "metrics" | "observed") {
         return Mistake::new("it is not an annotation", "set it as a label");
     }
     let key = key.to_ascii_lowercase();

@@ -14,6 +14,7 @@ mod policy;
 mod problem;
 mod request;
 mod run;
+mod subscription;
 mod times;
 mod zones;
 

@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
 use super::{RunPolicy, RunRequest};
-use crate::model::{Adoption, CronJob, CronJobStatus, JobController, ObjectKey, StoredHistory};
+use crate::model::{Adoption, CronJob, CronJobStatus, JobController, ObjectKey, StoredHistory, Subscription};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CronJobObject {
@@ -20,6 +20,8 @@ pub(crate) struct CronJobObject {
     pub(crate) job_ttl_s: Option<u32>,
     /// The value of [`METRICS_LABEL`](crate::model::METRICS_LABEL).
     pub(crate) metrics: Option<bool>,
+    /// The value of [`OBSERVED_LABEL`](crate::model::OBSERVED_LABEL).
+    pub(crate) observed: Option<bool>,
     /// See [`needs_short_names`](super::needs_short_names).
     pub(crate) short_names: bool,
 }
@@ -36,6 +38,7 @@ impl CronJobObject {
             job_controller: None,
             job_ttl_s: None,
             metrics: None,
+            observed: None,
             short_names: false,
         }
     }
@@ -47,6 +50,15 @@ impl CronJobObject {
     pub(crate) fn policy(&self) -> &RunPolicy {
         static DEFAULT: LazyLock<RunPolicy> = LazyLock::new(RunPolicy::default);
         self.policy.as_deref().unwrap_or(&DEFAULT)
+    }
+
+    /// The CronJob as a controller sees it that knows none of our annotations.
+    pub(crate) fn without_policy(&self) -> Self {
+        Self { policy: None, ..self.clone() }
+    }
+
+    pub(crate) fn subscription(&self) -> &Subscription {
+        &self.policy().subscription
     }
 
     /// The annotation `schedules`, or else `spec.schedule`.

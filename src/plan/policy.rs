@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{Exclusions, Expressions, Moment, Problem, RunRequest};
-use crate::model::JobController;
+use crate::model::{JobController, Subscription};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunPolicy {
@@ -29,6 +29,7 @@ pub(crate) struct RunPolicy {
     pub(crate) starting_deadline_s: Option<i64>,
     pub(crate) job_controller: Option<JobController>,
     pub(crate) requests: Vec<RunRequest>,
+    pub(crate) subscription: Subscription,
     /// Whether there is any policy besides the starting deadline, the Job controller and requests.
     pub(crate) is_set: bool,
     /// Invalid values. They hold all runs.

@@ -64,6 +64,10 @@ impl Problem {
         matches!(self.kind, ProblemKind::Invalid | ProblemKind::InvalidCalendar(_))
     }
 
+    pub(crate) fn is_about_notifications(&self) -> bool {
+        self.key.strip_prefix(super::PREFIX).is_some_and(|key| key.starts_with("notif"))
+    }
+
     /// The field of the calendar's ConfigMap that has the problem.
     pub(crate) fn calendar_path(&self) -> Option<&str> {
         let (ProblemKind::InvalidCalendar(field)

@@ -3,10 +3,11 @@
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
+use super::health::Concern;
 use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
 use crate::api::wire;
 use crate::client::Invocation;
-use crate::model::{Adoption, Flavor, Reason, job_name};
+use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, Reason, job_name};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
 fn say(text: impl Into<String>) -> Advice {
@@ -19,6 +20,26 @@ fn suggest(text: impl Into<String>, arguments: String) -> Advice {
 
 fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
     Advice { command: Some(arguments), ..say(text) }
+}
+
+/// What to change in the CronJob or the cluster.
+fn remedy(cause: &Diagnosis) -> Option<Advice> {
+    Some(say(match cause.kind {
+        FailureKind::OomKilled => "Raise the container's memory limit, or make it use less.",
+        FailureKind::StartError => "Check that the container's command exists in its image and is executable.",
+        FailureKind::Evicted | FailureKind::Preempted => {
+            "To retry after a disruption, raise backoffLimit or ignore DisruptionTarget in a podFailurePolicy."
+        }
+        FailureKind::ImagePull => "Check the image's name and tag, the registry and imagePullSecrets.",
+        FailureKind::MissingSecret | FailureKind::MissingConfigMap | FailureKind::MissingServiceAccount => {
+            "Create it in the CronJob's namespace, or correct its name in the Job template."
+        }
+        FailureKind::Unschedulable => "Lower the Pod's requests, loosen its node constraints, or add a node that fits.",
+        FailureKind::PodRejected => "Fix the quota, admission policy or field that rejects the Pod.",
+        FailureKind::Sidecar => "Make it a native sidecar: move it to initContainers, with restartPolicy Always.",
+        FailureKind::Deadline => "If the Job needs more time, raise activeDeadlineSeconds.",
+        _ => return None,
+    }))
 }
 
 impl Explanation {
@@ -47,8 +68,15 @@ impl Analysis<'_> {
         let mut advice = Vec::from_iter(self.for_state(health));
         if let Some(run) = run.filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
+            advice.extend(run.cause.as_ref().and_then(remedy));
             advice.extend(self.for_job(run));
             advice.extend(run.is_problem().then(|| self.repeat(run)));
+        }
+        if let Some(Concern { run: Some(Run { job: Some(job), .. }), .. }) = self.piling_up()
+            && let Some(job) = self.subject.job(job)
+        {
+            advice.push(suggest("Find out why the oldest Job does not end", format!("{} --job {}", self.command("logs"), job.key.name)));
+            advice.push(say("Limit the runs with concurrencyPolicy Forbid or with activeDeadlineSeconds."));
         }
         advice
     }
@@ -94,7 +122,7 @@ impl Analysis<'_> {
             Controller::Ours => suggest("Check the controller", format!("doctor -n {}", key.namespace)),
             _ => say("Check that the cluster's CronJob controller is running, and read its log for that time."),
         };
-        match run.cause() {
+        match run.skip_reason() {
             Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run),
             Some(Reason::CreateFailed) => {
                 vec![say("Fix the quota, admission policy or field that rejected the Job."), admission]
@@ -126,8 +154,10 @@ impl Analysis<'_> {
             run.blocked_by.as_deref().and_then(|name| self.subject.job(name)).filter(|job| job.finish.is_none())
         {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
-            let problem = self.evidence.problem_of(job).or_else(|| job.condition.as_deref().cloned());
-            advice.extend(problem.map(|(_, message)| say(format!("Fix what holds up the active Job. {message}"))));
+            let blocker = self.recorded.iter().find(|it| it.job == run.blocked_by);
+            let message = blocker.and_then(|it| it.message.as_ref());
+            advice.extend(message.map(|message| say(format!("The active Job: {message}"))));
+            advice.extend(blocker.and_then(|it| it.cause.as_ref()).and_then(remedy));
             advice.push(suggest_kubectl(
                 format!("If that Job is stuck (active for {age})"),
                 self.kubectl("delete job", &job.key.name),
@@ -144,14 +174,19 @@ impl Analysis<'_> {
 
     fn for_job(&self, run: &Run) -> Option<Advice> {
         let job = run.job.as_deref().and_then(|name| self.subject.job(name));
+        let has_no_logs = run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError);
         Some(match (run.outcome, job) {
             (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
             (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
-            (Outcome::Running, Some(job)) if run.reason.is_some() => {
-                suggest_kubectl("Inspect the Job", self.kubectl("describe job", &job.key.name))
+            (Outcome::Failed | Outcome::Running, Some(job)) if self.evidence.attempts(job).iter().any(|pod| pod.started.is_some()) => {
+                suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
+            }
+            (Outcome::Failed, _) if has_no_logs => return None,
+            (Outcome::Failed, Some(job)) if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() => {
+                say("Its Pods are deleted, and their logs with them. Failed Pods stay with restartPolicy Never.")
             }
             (Outcome::Failed | Outcome::Running, Some(job)) => {
-                suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
+                suggest_kubectl("Inspect the Job", self.kubectl("describe job", &job.key.name))
             }
             (Outcome::Failed, None) if self.subject.jobs.is_some() => {
                 say("The Job is deleted. A higher failedJobsHistoryLimit and a longer TTL keep failed Jobs.")
@@ -169,6 +204,10 @@ impl Analysis<'_> {
         };
         if let Some(Run { job: Some(job), outcome, .. }) = self.recorded.iter().find(makes_up) {
             return say(format!("It has been run on request since: Job {job} ({outcome})."));
+        }
+        let active = self.recorded.iter().rev().filter(|run| run.outcome == Outcome::Running).filter_map(|run| run.job.as_deref());
+        if let Some(job) = self.plan.blocker(active).and_then(|cause| cause.job) {
+            return say(format!("It can be run again once Job {job} has ended."));
         }
         if self.subject.cronjob.controller != Controller::Ours || run.through.is_none() {
             return suggest("To run it now", self.command("trigger"));

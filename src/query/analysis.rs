@@ -32,6 +32,11 @@ impl Subject {
         self.leader.as_ref()?.absent_since().filter(|since| self.cronjob.is_unattended_since(*since))
     }
 
+    /// Whether another controller runs it, and ours has recorded its runs.
+    pub(crate) fn is_observed(&self) -> bool {
+        self.cronjob.controller == Controller::Other && self.cronjob.history.get().observed.is_some()
+    }
+
     /// Whether it is adopted although no Lease of the controller was found.
     pub(crate) fn lacks_installation(&self) -> bool {
         self.leader == Some(Leader::NoLease) && self.cronjob.adoption == Adoption::Marked

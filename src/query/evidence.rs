@@ -1,99 +1,190 @@
-//! Events and Pods. They add detail about one CronJob, and no answer depends on their being there.
+//! Events and Pods. They add detail, and no answer depends on their being there.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{self as core, Pod};
+use futures::{StreamExt, stream};
+use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
-use serde_json::Value;
+use rustc_hash::FxHashMap;
 
-use super::record::LONGEST_MESSAGE_BYTES;
-use super::{JobRecord, Subject, pods};
+use super::health::STUCK_AFTER;
+use super::{CronJobRecord, JobRecord, Subject, pods};
 use crate::client::{Client, collection};
-use crate::model::{ApiFailure, Uid, WallTime, shortened};
+use crate::diagnosis::{Attempt, Event, Findings, diagnose};
+use crate::model::{ApiFailure, Diagnosis, Finish, Flavor, JobState, Uid, WallTime};
 
-/// The newest Jobs whose Pods are read.
+/// The newest Jobs of one CronJob whose Pods are read.
 const MOST_JOBS: usize = 20;
+/// The Jobs in one label selector.
+const JOBS_PER_LIST: usize = 100;
+/// For many CronJobs: how many selectors are listed, and how many at a time.
+const MOST_LISTS: usize = 200;
+const CONCURRENT_LISTS: usize = 8;
+const WARNINGS: &str = "type=Warning";
 
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
-    /// Newest first.
-    pub(super) events: Vec<Event>,
-    /// Oldest first.
-    pub(super) pods: Vec<Pod>,
+    /// By the object that they are about, newest first.
+    events: FxHashMap<Uid, Vec<Arc<Event>>>,
+    /// By Job, oldest first. A Job has an entry if its Pods could be read.
+    pods: FxHashMap<Uid, Vec<Arc<Attempt>>>,
     /// What could not be read.
     pub(super) failures: Vec<String>,
 }
 
-#[derive(Debug)]
-pub(crate) struct Event {
-    object: Uid,
-    reason: String,
-    pub(crate) message: String,
-    first: WallTime,
-    last: WallTime,
-}
-
-impl Event {
-    pub(super) fn decode(event: &Value) -> Option<Self> {
-        let time = |paths: &[&str]| paths.iter().find_map(|path| event.pointer(path)?.as_str()?.parse().ok());
-        let first = time(&["/firstTimestamp", "/eventTime", "/metadata/creationTimestamp"])?;
-        let message = event["message"].as_str()?.trim_start_matches("(combined from similar events): ");
-        Some(Self {
-            object: event["involvedObject"]["uid"].as_str()?.into(),
-            reason: event["reason"].as_str()?.to_owned(),
-            message: shortened(message.to_owned(), LONGEST_MESSAGE_BYTES),
-            first,
-            last: time(&["/series/lastObservedTime", "/lastTimestamp"]).unwrap_or(first),
-        })
-    }
-
-    pub(super) fn overlaps(&self, from: WallTime, before: WallTime) -> bool {
-        self.first < before && from <= self.last
-    }
-}
-
 impl Evidence {
+    /// The events of `subject`, and the Pods and Warning events of its Jobs that have not succeeded.
     pub(crate) async fn read(client: &Client, subject: &Subject) -> Self {
         let cronjob = &subject.cronjob;
         let mut jobs: Vec<_> = subject.jobs.iter().flatten().filter(|job| !job.succeeded).map(|job| &**job).collect();
         jobs.sort_by_key(|job| Reverse(job.creation_time));
+        // The oldest unfinished Job is the one that blocks others.
+        let oldest = jobs.iter().skip(MOST_JOBS).rfind(|job| job.finish.is_none()).copied();
         jobs.truncate(MOST_JOBS);
-        let own = format!("involvedObject.uid={}", cronjob.uid);
-        let selectors = [Some(&*own), (!jobs.is_empty()).then_some("involvedObject.kind=Job,type=Warning")];
-        let events = read_events(client, &cronjob.key.namespace, selectors.into_iter().flatten().collect());
-        let (events, pods) = futures::join!(events, pods::read(client, cronjob, &jobs));
-        let failures = [("Events", events.as_ref().err()), ("Pods", pods.as_ref().err())].into_iter();
+        jobs.extend(oldest);
+        let mut selectors = vec![format!("involvedObject.uid={}", cronjob.uid)];
+        let kinds = ["Job", "Pod"].into_iter().filter(|_| !jobs.is_empty());
+        selectors.extend(kinds.map(|kind| format!("involvedObject.kind={kind},{WARNINGS}")));
+        Self::list(client, cronjob.flavor, &cronjob.key.namespace, &jobs, &selectors).await
+    }
+
+    /// The Pods of one Job, and all events about it and its newest Pods.
+    pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobRecord) -> Self {
+        const MOST_PODS: usize = 6;
+        let (flavor, namespace, about) = (cronjob.flavor, &job.key.namespace, |uid: &Uid| format!("involvedObject.uid={uid}"));
+        let mut evidence = Self::list(client, flavor, namespace, &[job], &[about(&job.uid)]).await;
+        let pods: Vec<_> = evidence.attempts(job).iter().rev().take(MOST_PODS).map(|pod| about(&pod.uid)).collect();
+        evidence.absorb(Self::list(client, flavor, namespace, &[], &pods).await);
+        evidence
+    }
+
+    /// What the summaries of `subjects` lack.
+    pub(crate) async fn read_many(client: &Client, subjects: &[Subject], now: WallTime) -> Self {
+        let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
+        for (subject, job) in subjects.iter().flat_map(|it| it.unexplained_jobs(now).map(move |job| (it, job))) {
+            by_namespace.entry((subject.cronjob.flavor, &*job.key.namespace)).or_default().push(job);
+        }
+        let mut lists = Vec::new();
+        for ((flavor, namespace), jobs) in &by_namespace {
+            for (index, batch) in jobs.chunks(JOBS_PER_LIST).enumerate() {
+                let needs_events = index == 0 && jobs.iter().any(|job| job.finish.is_none());
+                let selectors = Vec::from_iter(needs_events.then(|| WARNINGS.to_owned()));
+                lists.push(async move { Self::list(client, *flavor, namespace, batch, &selectors).await });
+            }
+        }
+        let mut evidence = Self::default();
+        if lists.len() > MOST_LISTS {
+            lists.truncate(MOST_LISTS);
+            evidence.failures.push("Some Pods were not read, because too many Jobs need a diagnosis".to_owned());
+        }
+        let mut parts = stream::iter(lists).buffered(CONCURRENT_LISTS);
+        while let Some(part) = parts.next().await {
+            evidence.absorb(part);
+        }
+        evidence
+    }
+
+    async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobRecord], events: &[String]) -> Self {
+        let mut pods = Vec::new();
+        let visit = |text: &str| pods.extend(Attempt::decode(text).map(Arc::new));
+        let (events, listed) =
+            futures::join!(read_events(client, namespace, events), pods::list(client, flavor, jobs, visit));
+        let failures = [("Events", events.as_ref().err()), ("Pods", listed.as_ref().err())].into_iter();
         let failures = failures.filter_map(|(what, failure)| Some(format!("{what} could not be read: {}", failure?)));
-        Self { failures: failures.collect(), events: events.unwrap_or_default(), pods: pods.unwrap_or_default() }
+        let mut evidence = Self { failures: failures.collect(), ..Self::default() };
+        for job in jobs.iter().filter(|_| listed.is_ok()) {
+            evidence.add_pods(&job.uid, pods.iter().filter(|pod| pod.job == job.uid).cloned().collect());
+        }
+        evidence.add_events(events.unwrap_or_default());
+        evidence
+    }
+
+    fn absorb(&mut self, other: Self) {
+        self.pods.extend(other.pods);
+        self.events.extend(other.events);
+        self.failures.extend(other.failures);
+        self.failures.dedup();
+    }
+
+    pub(crate) fn add_pods(&mut self, job: &Uid, mut pods: Vec<Arc<Attempt>>) {
+        pods.sort_by_key(|pod| pod.created);
+        self.pods.insert(job.clone(), pods);
+    }
+
+    pub(crate) fn add_events(&mut self, mut events: Vec<Arc<Event>>) {
+        events.sort_by_key(|event| Reverse(event.last));
+        events.into_iter().for_each(|event| self.events.entry(event.object.clone()).or_default().push(event));
     }
 
     pub(crate) fn events<'a>(&'a self, object: &'a Uid, reason: &'a str) -> impl Iterator<Item = &'a Event> {
-        self.events.iter().filter(move |event| event.object == *object && event.reason == reason)
+        self.events.get(object).into_iter().flatten().map(|event| &**event).filter(move |event| event.reason == reason)
     }
 
-    /// What is wrong with the Pods of `job`, or why it has none: a reason and a message.
-    pub(super) fn problem_of(&self, job: &JobRecord) -> Option<(String, String)> {
-        if let Some(event) = self.events(&job.uid, "FailedRemoveFinalizer").find(|_| job.finish.is_none()) {
-            return Some((event.reason.clone(), event.message.clone()));
-        }
-        let mut pods = self.pods.iter().rev().filter(|pod| pods::belongs_to(pod, job)).peekable();
-        if pods.peek().is_some() {
-            return pods.find_map(pods::problem).map(|(reason, text)| (reason, shortened(text, LONGEST_MESSAGE_BYTES)));
-        }
-        let reasons = ["FailedCreate", "PodGroupPending"].into_iter().filter(|_| !job.succeeded);
-        reasons
-            .flat_map(|reason| self.events(&job.uid, reason))
-            .next()
-            .map(|it| (it.reason.clone(), it.message.clone()))
+    /// The events of `job` and of its Pods, newest first.
+    pub(crate) fn events_of(&self, job: &JobRecord) -> Vec<Arc<Event>> {
+        let objects = self.attempts(job).iter().map(|pod| &pod.uid).chain([&job.uid]);
+        let mut events: Vec<_> = objects.filter_map(|uid| self.events.get(uid)).flatten().cloned().collect();
+        events.sort_by_key(|event| Reverse(event.last));
+        events
+    }
+
+    /// The Pods of `job`, oldest first.
+    pub(crate) fn attempts(&self, job: &JobRecord) -> &[Arc<Attempt>] {
+        self.pods.get(&job.uid).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn knows_pods_of(&self, job: &JobRecord) -> bool {
+        self.pods.contains_key(&job.uid)
+    }
+
+    pub(crate) fn findings(&self, job: &JobRecord) -> Findings {
+        diagnose(job, self.attempts(job), &self.events_of(job))
+    }
+
+    pub(crate) fn diagnosis(&self, job: &JobRecord) -> Option<Diagnosis> {
+        self.findings(job).cause
+    }
+
+    /// An event that says why the unfinished `job` stays, although nothing is wrong with its Pods.
+    pub(super) fn note_on<'a>(&'a self, job: &'a JobRecord) -> Option<&'a Event> {
+        let queued = self.events(&job.uid, "PodGroupPending").filter(|_| self.attempts(job).is_empty());
+        self.events(&job.uid, "FailedRemoveFinalizer").chain(queued).next().filter(|_| job.finish.is_none())
     }
 }
 
-async fn read_events(client: &Client, namespace: &str, selectors: Vec<&str>) -> Result<Vec<Event>, ApiFailure> {
+impl Subject {
+    /// Whether Pods or events could change its summary.
+    pub(crate) fn needs_evidence(&self, now: WallTime) -> bool {
+        self.unexplained_jobs(now).next().is_some()
+    }
+
+    /// The oldest Job that may be stuck and the last one that finished, if the history does not say what is wrong.
+    fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobRecord> {
+        let (history, jobs) = (self.cronjob.history.get(), || self.jobs.iter().flatten().map(|job| &**job));
+        let is_slow = |job: &&JobRecord| {
+            matches!(job.state(), Some(JobState::NoPod | JobState::NotReady))
+                && job.creation_time.is_some_and(|created| created + STUCK_AFTER <= now)
+        };
+        let is_stored = |job: &&JobRecord| {
+            history.stuck.as_ref().is_some_and(|it| it.job.as_ref() == Some(&job.key.name) && it.cause.is_some())
+        };
+        let slow = jobs().filter(is_slow).min_by_key(|job| job.creation_time).filter(|job| !is_stored(job));
+        let last = jobs().filter(|job| job.finish.is_some()).max_by_key(|job| job.creation_time);
+        let failed = last.filter(|job| {
+            let stored = history.scheduled().find(|run| Some(run.at) == job.scheduled_time);
+            job.finish != Some(Finish::Complete) && !stored.and_then(|run| run.cause.as_ref()).is_some_and(|it| it.is_specific())
+        });
+        slow.into_iter().chain(failed)
+    }
+}
+
+async fn read_events(client: &Client, namespace: &str, selectors: &[String]) -> Result<Vec<Arc<Event>>, ApiFailure> {
     let (path, mut events) = (collection::<core::Event>(Some(namespace)), Vec::new());
     for selector in selectors {
-        let visit = |text: &str| events.extend(serde_json::from_str(text).ok().as_ref().and_then(Event::decode));
+        let visit = |text: &str| events.extend(Event::decode(text).map(Arc::new));
         client.list_text(&path, &ListParams::default().fields(selector), visit).await?;
     }
-    events.sort_by_key(|event| Reverse(event.last));
     Ok(events)
 }

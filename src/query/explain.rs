@@ -41,6 +41,7 @@ impl Subject {
     pub(crate) fn notes(&self, as_of: AsOf, evidence: &Evidence) -> Vec<String> {
         let (cronjob, policy) = (&self.cronjob, self.cronjob.policy());
         let history = match (&cronjob.history, cronjob.controller) {
+            _ if self.is_observed() => None,
             (_, Controller::Other) => Some("Another controller runs this CronJob and keeps no run history"),
             (StoredHistory::Valid(_), _) => None,
             (StoredHistory::Missing | StoredHistory::Copied, _) => Some("This CronJob has no run history"),

@@ -3,7 +3,6 @@
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::record::NOT_READY;
 use super::{AsOf, Controller, Evidence, Health, Outcome, Run, Source, Subject, Summary, text};
 use crate::api::wire;
 use crate::model::{Policy, Reason, WallTime};
@@ -12,22 +11,38 @@ use crate::plan::Times;
 /// How late a run may be before it is overdue. It covers a failover and a small clock skew.
 pub(super) const GRACE: TimeDelta = TimeDelta::minutes(1);
 
-/// How long a Job may be without a ready Pod. It covers a new node and an image pull.
-const STARTUP: TimeDelta = TimeDelta::minutes(5);
+/// How long an obstacle may hold up a Job. Many pass by themselves within seconds.
+pub(crate) const STUCK_AFTER: TimeDelta = TimeDelta::seconds(45);
 
 /// Objects may be read well after `now` was taken.
 const AHEAD: TimeDelta = TimeDelta::minutes(30);
 
+/// Why a CronJob is not healthy.
+pub(super) struct Concern<'a> {
+    pub(super) health: Health,
+    pub(super) message: String,
+    /// The run with a Job that it is about.
+    pub(super) run: Option<&'a Run>,
+}
+
+impl From<(Health, String)> for Concern<'_> {
+    fn from((health, message): (Health, String)) -> Self {
+        Self { health, message, run: None }
+    }
+}
+
 impl Subject {
-    pub(crate) fn summary(&self, as_of: AsOf) -> Summary {
-        Analysis::new(self, as_of, &Evidence::default()).summary(self.starts(as_of).next())
+    pub(crate) fn summary(&self, as_of: AsOf, evidence: &Evidence) -> Summary {
+        Analysis::new(self, as_of, evidence).summary(self.starts(as_of).next())
     }
 }
 
 impl Analysis<'_> {
     pub(super) fn summary(&self, next_run: Option<WallTime>) -> Summary {
         let (cronjob, unrecorded) = (&self.cronjob, self.newest_unrecorded());
-        let (health, message) = self.health(unrecorded.as_ref()).unzip();
+        let concern = self.concern(unrecorded.as_ref());
+        let cause = concern.as_ref().and_then(|concern| concern.run?.cause_kind());
+        let (health, message) = concern.map(|concern| (concern.health, concern.message)).unzip();
         // A pause does not hide the last result.
         let runs = || unrecorded.iter().chain(&self.recorded);
         let last_run = runs().filter(|run| !run.is_deliberate()).rev().max_by_key(|run| run.last_time());
@@ -44,6 +59,8 @@ impl Analysis<'_> {
                 .unwrap_or(self.zone.name())
                 .to_owned(),
             controller: self.subject.cronjob.controller,
+            observed: self.subject.is_observed(),
+            cause,
             health: health.unwrap_or(Health::Healthy),
             message,
             no_leader_since: self.subject.no_leader_since(),
@@ -56,16 +73,18 @@ impl Analysis<'_> {
     }
 
     /// `None` if it is healthy.
-    fn health(&self, unrecorded: Option<&Run>) -> Option<(Health, String)> {
+    pub(super) fn concern(&self, unrecorded: Option<&Run>) -> Option<Concern<'_>> {
         self.stopped()
             .or_else(|| self.invalid().map(|message| (Health::Invalid, message)))
             .or_else(|| self.paused())
             .or_else(|| Some((Health::Blocked, text::no_leader(self.subject.no_leader_since()?, self.now, self.zone))))
+            .map(Concern::from)
+            .or_else(|| self.held_up())
             .or_else(|| self.not_starting(unrecorded))
-            .or_else(|| self.not_ready(STARTUP).map(|message| (Health::Blocked, message)))
-            .or_else(|| self.always_replaced())
+            .or_else(|| self.piling_up())
+            .or_else(|| self.always_replaced().map(Concern::from))
             .or_else(|| self.last_result())
-            .or_else(|| self.not_ready(GRACE).map(|message| (Health::Unknown, message)))
+            .or_else(|| self.unseen())
     }
 
     fn stopped(&self) -> Option<(Health, String)> {
@@ -105,41 +124,28 @@ impl Analysis<'_> {
         Some((Health::Paused, message))
     }
 
-    fn not_starting(&self, unrecorded: Option<&Run>) -> Option<(Health, String)> {
+    fn not_starting(&self, unrecorded: Option<&Run>) -> Option<Concern<'_>> {
         let agenda = self.agenda.as_ref().ok()?;
         let newest = unrecorded.or(self.scheduled().next())?;
-        let blocker_runs =
-            || self.recorded.iter().any(|it| it.outcome == Outcome::Running && it.job == newest.blocked_by);
-        if newest.cause().is_some() && (newest.outcome == Outcome::Waiting || blocker_runs()) {
-            return Some((Health::Blocked, newest.message.clone()?));
+        let blocker = self.recorded.iter().find(|it| it.outcome == Outcome::Running && it.job == newest.blocked_by);
+        if newest.skip_reason().is_some() && (newest.outcome == Outcome::Waiting || blocker.is_some()) {
+            let cause = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}"));
+            let message = newest.message.clone()? + &cause.unwrap_or_default();
+            return Some(Concern { health: Health::Blocked, message, run: blocker });
         }
         let first = agenda.runs_after(agenda.since(None)).next().map(|at| agenda.start_time(at));
         let first = first.filter(|first| unrecorded.is_some() && *first + GRACE < self.now)?;
         // Our controller would have recorded a skip.
         if newest.outcome == Outcome::Waiting || self.subject.cronjob.controller == Controller::Ours {
-            return Some((
-                Health::Overdue,
-                format!("A run was due {}, and none has started", text::relative(first, self.now)),
-            ));
+            let message = format!("A run was due {}, and none has started", text::relative(first, self.now));
+            return Some((Health::Overdue, message).into());
         }
-        Some((Health::Missed, newest.message.clone()?))
-    }
-
-    /// The oldest Job without a ready Pod, if it is older than `age`.
-    fn not_ready(&self, age: TimeDelta) -> Option<String> {
-        let mut runs = self.recorded.iter().filter(|run| run.reason.as_deref() == Some(NOT_READY));
-        let run = runs.rfind(|run| run.created() + age < self.now)?;
-        Some(format!(
-            "Job {} was created {}. {}",
-            run.job.as_ref()?,
-            text::relative(run.created(), self.now),
-            run.message.as_ref()?
-        ))
+        Some((Health::Missed, newest.message.clone()?).into())
     }
 
     /// Another controller leaves no trace of the Jobs that it replaces.
     fn always_replaced(&self) -> Option<(Health, String)> {
-        if self.cronjob.spec.policy != Policy::Replace || self.subject.cronjob.controller == Controller::Ours {
+        if self.cronjob.spec.policy != Policy::Replace || self.subject.cronjob.controller == Controller::Ours || self.subject.is_observed() {
             return None;
         }
         let mut runs = self.scheduled();
@@ -156,10 +162,10 @@ impl Analysis<'_> {
         ))
     }
 
-    fn last_result(&self) -> Option<(Health, String)> {
+    fn last_result(&self) -> Option<Concern<'_>> {
         let newest = self.recorded.iter().filter(|run| !run.is_deliberate()).rev().max_by_key(|run| run.last_time())?;
         if newest.outcome == Outcome::Skipped {
-            return Some((Health::Missed, newest.message.clone()?));
+            return Some((Health::Missed, newest.message.clone()?).into());
         }
         let last = self.recorded.iter().find(|run| run.job.is_some() && run.outcome != Outcome::Running)?;
         // A failed Job may outlive the successful ones after it.
@@ -172,9 +178,10 @@ impl Analysis<'_> {
             outcome => outcome.is_failure().then_some(Health::Failing)?,
         };
         let message = last.message.as_deref().unwrap_or("The last Job failed");
-        Some(match self.history().consecutive_failures {
-            count @ 2.. if health == Health::Failing => (health, format!("{count} failures in a row. {message}")),
-            _ => (health, message.to_owned()),
-        })
+        let message = match self.history().consecutive_failures {
+            count @ 2.. if health == Health::Failing => format!("{count} failures in a row. {message}"),
+            _ => message.to_owned(),
+        };
+        Some(Concern { health, message, run: Some(last) })
     }
 }

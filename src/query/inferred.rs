@@ -10,7 +10,7 @@ use crate::model::{Cause, Reason, WallTime};
 use crate::plan::{Agenda, Hold};
 
 /// The scheduled times that are examined between two recorded runs.
-const LONGEST_GAP: usize = 1500;
+pub(super) const LONGEST_GAP: usize = 1500;
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 
 struct Obstacle {
@@ -139,8 +139,12 @@ impl Analysis<'_> {
 
     /// The time up to which the run could have started.
     fn last_chance(&self, agenda: &Agenda, at: WallTime) -> WallTime {
-        let deadline = agenda.deadline_of(at);
-        agenda.times_after(at).take(1).map(|next| agenda.start_time(next)).chain(deadline).fold(self.now, WallTime::min)
+        self.closes_at(agenda, at).into_iter().fold(self.now, WallTime::min)
+    }
+
+    /// The start of the next run, or the starting deadline.
+    pub(super) fn closes_at(&self, agenda: &Agenda, at: WallTime) -> Option<WallTime> {
+        agenda.times_after(at).take(1).map(|next| agenda.start_time(next)).chain(agenda.deadline_of(at)).min()
     }
 
     fn concurrent(&self, agenda: &Agenda, at: WallTime) -> Option<Obstacle> {

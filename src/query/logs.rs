@@ -50,7 +50,7 @@ pub(crate) async fn find(
             bail!("{name} has no Pods left, and logs are deleted with their Pod");
         }
         if waited >= patience || job.finish.is_some() {
-            let problem = pods.iter().rev().find_map(pods::problem).map(|(_, message)| format!(". {message}"));
+            let problem = pods.iter().rev().find_map(pods::problem).map(|cause| format!(". {cause}"));
             bail!("no Pod of {name} has started{}", problem.unwrap_or_default());
         }
         tokio::time::sleep(POLL).await;
@@ -69,11 +69,8 @@ fn logs_of(pod: &Pod, containers: &Containers) -> Vec<Log> {
         Containers::Named(name) => vec![name],
         Containers::All => spec.init_containers.iter().flatten().chain(&spec.containers).map(|it| &it.name).collect(),
         Containers::Default => {
-            // A sidecar is killed when the Pod ends, which is no failure.
-            let is_sidecar =
-                |name| spec.init_containers.iter().flatten().any(|it| &it.name == name && it.restart_policy.is_some());
-            let failed =
-                pods::containers(pod).find(|it| !is_sidecar(&it.name) && pods::container_problem(it).is_some());
+            let failed = pods::problem(pod).and_then(|cause| cause.container);
+            let failed = pods::containers(pod).find(|it| Some(&*it.name) == failed.as_deref());
             let annotated =
                 pod.metadata.annotations.as_ref().and_then(|it| it.get("kubectl.kubernetes.io/default-container"));
             Vec::from_iter(failed.map(|it| &it.name).or(annotated).or(spec.containers.first().map(|it| &it.name)))

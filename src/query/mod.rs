@@ -1,4 +1,4 @@
-//! What happened to a CronJob's runs, why, and what comes next. The commands and the dashboard both use it.
+//! What happened to a CronJob's runs, why, and what comes next. The commands, the dashboard and the controller use it.
 //!
 //! Only `read`, `evidence` and `logs` send requests. The rest is a function of a [`Subject`] and a time, and uses the
 //! controller's own `Plan`. Every [`Run`] names its [`Source`], because most of this also works without a run history.
@@ -11,10 +11,13 @@ mod forecast;
 mod health;
 mod inferred;
 pub(crate) mod logs;
+mod notification;
 mod pods;
+mod progress;
 mod read;
 mod record;
 mod recorded;
+mod review;
 pub(crate) mod text;
 mod view;
 
@@ -23,6 +26,7 @@ pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
 pub(crate) use read::{add_leader, read_subjects};
 pub(crate) use record::JobRecord;
+pub(crate) use review::Watch;
 pub(crate) use view::{Advice, Explanation, Health, Outcome, Run, Source, Summary};
 
 pub(crate) use crate::client::{Controller, CronJobRecord};

@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{CronJobRecord, Evidence, JobRecord, Outcome, Run, Source, Subject, text};
-use crate::model::{FinishedRun, History, JobResult, Reason, SkippedRuns, WallTime, job_name, unix_minutes};
+use crate::model::{Diagnosis, FinishedRun, History, JobResult, JobState, Reason, SkippedRuns, WallTime, job_name, seconds_between, unix_minutes};
+use crate::diagnosis::PodStage;
 use crate::plan::RunId;
 
 /// Stands for the request id of a Job that was created by hand.
 const MANUAL: &str = "manual";
+
+/// The reason of an unfinished Job that has made no progress and has no ready Pod.
+pub(super) const NOT_READY: &str = "NoReadyPod";
 
 /// A minute of 2017. A smaller suffix, such as the date 20261224, was chosen by a user.
 const FIRST_MINUTE: i64 = 25_000_000;
@@ -46,9 +50,13 @@ fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
         .filter(|at| unix_minutes(*at) >= FIRST_MINUTE && Some(*at) <= cronjob.status.last_schedule_time)
 }
 
+/// `None` unless `job` is that of a scheduled run.
+pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobRecord) -> Option<WallTime> {
+    job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))
+}
+
 fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {
-    let scheduled = job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name));
-    let (request, at) = match (job.request.as_deref(), scheduled) {
+    let (request, at) = match (job.request.as_deref(), scheduled_time(cronjob, job)) {
         (_, Some(at)) => (None, at),
         (Some((id, at)), None) => (Some(id.clone()), *at),
         (None, None) => (Some(MANUAL.into()), job.creation_time.unwrap_or(now)),
@@ -57,10 +65,22 @@ fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Ev
         Some(run) => (outcome(run.result), run),
         None => (Outcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
     };
-    let problems = job.condition.as_deref().cloned().into_iter().chain(evidence.problem_of(job));
-    let (reason, message) =
-        problems.reduce(|(reason, first), (_, second)| (reason, format!("{first}. {second}"))).unzip();
+    let (history, findings) = (cronjob.history.get(), evidence.findings(job));
+    let is_entry = |run: &&FinishedRun| run.request == request && unix_minutes(run.at) == unix_minutes(at);
+    let entry = history.finished().chain(&history.last_failure).find(is_entry);
+    let cause = match job.finish {
+        Some(_) => best_cause(entry.and_then(|run| run.cause.as_deref()), findings.cause),
+        None if evidence.knows_pods_of(job) || findings.cause.is_some() => findings.cause,
+        None => stuck_cause(history, &job.key.name),
+    };
+    let note = evidence.note_on(job).map(|event| (event.reason.clone(), event.message.clone()));
+    let (reason, state) = state_of(job, evidence).unzip();
+    let (noted_reason, note) = note.unzip();
+    let message = cause.as_ref().map(ToString::to_string).or(state).into_iter().chain(note);
+    let (reason, message) = (reason.or(noted_reason), message.reduce(|first, second| format!("{first}. {second}")));
     Run {
+        start_seconds: entry.and_then(|run| run.start_s).or(seconds_between(job.creation_time, findings.started)),
+        cause,
         job: Some(job.key.name.clone()),
         request,
         reason,
@@ -69,6 +89,39 @@ fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Ev
         duration_seconds: times.duration_s,
         ..Run::new(at, outcome, Source::Job)
     }
+}
+
+/// The controller saw Pods that may be gone by now. Only a Pod has the termination message, unless that is stored.
+fn best_cause(stored: Option<&Diagnosis>, live: Option<Diagnosis>) -> Option<Diagnosis> {
+    let Some(stored) = stored.filter(|it| it.is_specific()) else { return live };
+    let is_same = |live: &Diagnosis| live.kind == stored.kind && live.attempts >= stored.attempts;
+    live.filter(is_same).or_else(|| Some(stored.clone()))
+}
+
+fn stuck_cause(history: &History, job: &str) -> Option<Diagnosis> {
+    history.stuck.as_ref().filter(|stuck| stuck.job.as_deref() == Some(job))?.cause.as_deref().cloned()
+}
+
+/// A reason and a message, if `job` has failed, is held or has no ready Pod.
+fn state_of(job: &JobRecord, evidence: &Evidence) -> Option<(String, String)> {
+    let progress = job.progress.as_ref()?;
+    if let Some((reason, message)) = &progress.condition {
+        return Some((reason.to_string(), message.to_string()));
+    }
+    let pod = evidence.attempts(job).iter().rfind(|pod| pod.stage < PodStage::Succeeded);
+    let message = match (progress.state, pod) {
+        (JobState::Running | JobState::Failed, _) => return None,
+        (JobState::Held, _) => "The Job is queued".to_owned(),
+        (_, Some(pod)) if pod.stage == PodStage::Queued => "Its Pod is queued by a scheduling gate".to_owned(),
+        (_, Some(pod)) => match &pod.running {
+            Some(container) => format!("Container {container} is running"),
+            None => "Its Pod is starting".to_owned(),
+        },
+        (JobState::NotReady, None) => "None of the Job's Pods is ready".to_owned(),
+        (JobState::NoPod, None) if progress.failed_pods > 0 => "The Job waits for its next attempt".to_owned(),
+        (JobState::NoPod, None) => "The Job has no active Pod".to_owned(),
+    };
+    Some((NOT_READY.to_owned(), message))
 }
 
 fn outcome(result: JobResult) -> Outcome {
@@ -91,15 +144,20 @@ fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
     let name = name_of(subject, &RunId::of_finished(run, subject.cronjob.history.get()));
     let message = match run.result {
         JobResult::Succeeded => None,
+        JobResult::Failed if run.cause.is_some() => None,
         JobResult::Failed => Some("The Job failed; the run history does not store why"),
         JobResult::Replaced => Some("concurrencyPolicy Replace deleted the unfinished Job for a newer run"),
         JobResult::TimedOut => Some("The Job exceeded max-duration and was deleted"),
         JobResult::Unknown => Some("The Job was deleted before its result was recorded"),
     };
+    let sentences = message.map(str::to_owned).into_iter().chain(run.cause.as_ref().map(ToString::to_string));
     Run {
         job: Some(name.into()),
         request: run.request.clone(),
-        message: message.map(str::to_owned),
+        reason: run.cause.as_ref().and_then(|cause| cause.job_reason.as_deref()).map(str::to_owned),
+        message: sentences.reduce(|first, second| format!("{first}. {second}")),
+        cause: run.cause.as_deref().cloned(),
+        start_seconds: run.start_s,
         delay_seconds: run.delay_s,
         duration_seconds: run.duration_s,
         ..Run::new(run.at, outcome(run.result), Source::History)
@@ -143,10 +201,10 @@ fn of_events<'a>(cronjob: &'a CronJobRecord, evidence: &'a Evidence) -> impl Ite
 
 fn of_status(subject: &Subject) -> impl Iterator<Item = Run> {
     let (cronjob, status) = (&*subject.cronjob, &subject.cronjob.status);
-    let run = |at, name: &str, outcome, message: &str| Run {
-        job: Some(name.into()),
-        message: Some(message.to_owned()),
-        ..Run::new(at, outcome, Source::Inferred)
+    let run = |at, name: &str, outcome, message: &str| {
+        let cause = stuck_cause(cronjob.history.get(), name).filter(|_| outcome == Outcome::Running);
+        let message = Some(cause.as_ref().map_or_else(|| message.to_owned(), ToString::to_string));
+        Run { job: Some(name.into()), message, cause, ..Run::new(at, outcome, Source::Inferred) }
     };
     let requested = RunId::open_in(cronjob.history.get()).map(move |(id, at)| Run {
         request: id.request().cloned(),

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::client::FIELD_MANAGER;
+use crate::diagnosis::{Attempt, Event};
 use crate::model::{Flavor, WallTime, job_name, unix_minutes};
 use crate::schedule::Zone;
 
@@ -105,10 +106,15 @@ fn health_follows_from_the_newest_runs_and_the_configuration() {
         case
     };
     let replacing = || forbid().spec("concurrencyPolicy", "Replace");
+    let piling = || Case::built_in().job("06:00", None).job("07:00", None).job("08:00", None);
     let cases = [
         (with_status(json!({"active": 1, "ready": 0})), "08:01", Health::Healthy),
         (with_status(json!({"active": 1, "ready": 0})), "08:03", Health::Unknown),
-        (with_status(json!({"active": 1, "ready": 0})), "08:06", Health::Blocked),
+        (with_status(json!({"active": 1, "ready": 0})), "08:06", Health::Unknown),
+        (with_status(json!({"failed": 2})), "08:06", Health::Healthy),
+        (Case::built_in().job("07:00", None).job("08:00", None), "08:30", Health::Healthy),
+        (piling(), "08:30", Health::Blocked),
+        (piling().job("03:00", Some(("Complete", "05:40"))), "08:30", Health::Healthy),
         (with_status(json!({})), "08:06", Health::Blocked),
         (with_status(json!({"conditions": [{"type": "Suspended", "status": "True"}]})), "08:30", Health::Healthy),
         (replacing(), "08:30", Health::Failing),
@@ -136,7 +142,7 @@ fn health_follows_from_the_newest_runs_and_the_configuration() {
         (Case::ours().history(json!([skipped("09:00", "10:00", "Paused")])), "10:30", Health::Healthy),
     ];
     for (index, (case, now, health)) in cases.into_iter().enumerate() {
-        let summary = case.subject().summary(as_of(now));
+        let summary = case.subject().summary(as_of(now), &Evidence::default());
         assert_eq!(
             (summary.health, summary.message.is_none()),
             (health, health == Health::Healthy),
@@ -192,7 +198,7 @@ fn events_speak_only_for_the_times_that_they_cover() {
     let event = |reason: &str, message: &str, time: &str| {
         let event =
             json!({"involvedObject": {"uid": "u"}, "reason": reason, "message": message, "firstTimestamp": at(time)});
-        evidence::Event::decode(&event).unwrap()
+        Arc::new(Event::decode(&event.to_string()).unwrap())
     };
     let events = vec![
         event("FailedCreate", "exceeded quota", "10:00"),
@@ -203,8 +209,10 @@ fn events_speak_only_for_the_times_that_they_cover() {
             "08:05",
         ),
     ];
+    let mut evidence = Evidence::default();
+    evidence.add_events(events);
     assert_eq!(
-        Case::built_in().runs("11:30", &Evidence { events, ..Evidence::default() }),
+        Case::built_in().runs("11:30", &evidence),
         [
             "11:00 x1 Waiting - inferred",
             "10:00 x1 Skipped CreateFailed event",
@@ -240,16 +248,49 @@ fn a_time_in_a_daylight_saving_gap_is_explained() {
     assert!(notes[0].contains("The clocks go forward to Sun 2026-03-29 03:00 +02:00"), "{notes:?}");
 }
 
-#[test]
-fn a_pod_says_why_its_job_failed() {
-    let state = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
+/// A Pod of the Job of 08:00, with one container in `state`.
+fn pod_in(phase: &str, containers: &str, state: Value) -> Evidence {
     let pod = json!({
-        "metadata": {"name": "p", "ownerReferences": [{"uid": "08:00"}]},
-        "status": {"containerStatuses": [{"name": "main", "state": state}]},
+        "metadata": {"name": "p", "creationTimestamp": at("08:00")},
+        "status": {"phase": phase, containers: [{"name": "main", "state": state}]},
     });
-    let evidence = Evidence { pods: vec![serde_json::from_value(pod).unwrap()], ..Evidence::default() };
-    let runs = Case::built_in().job("08:00", Some(("Failed", "08:05"))).subject().runs(as_of("08:30"), &evidence);
-    assert_eq!(runs[0].message.as_deref(), Some("Gave up. Pod p: container main exited with code 137 (OOMKilled)"));
+    let mut evidence = Evidence::default();
+    evidence.add_pods(&"08:00".into(), vec![Attempt::decode(&pod.to_string()).unwrap().into()]);
+    evidence
+}
+
+#[test]
+fn a_pod_says_why_its_job_failed_and_logs_are_suggested_only_while_it_exists() {
+    let state = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled", "startedAt": at("08:01")}});
+    let causes = json!({"v": 1, "uid": "u", "causes": [{"kind": "OOMKilled", "container": "main"}],
+        "runs": [{"at": at("08:00"), "result": "failed", "start": 60, "cause": 0}]});
+    let failed = Case::built_in().job("08:00", Some(("Failed", "08:05")));
+    let stored = failed.clone().annotated("history", &causes.to_string());
+    for (case, evidence, has_logs) in [(failed, pod_in("Failed", "containerStatuses", state), true), (stored, Evidence::default(), false)] {
+        let Explanation { run, advice, cron_job, .. } = case.subject().explain(as_of("08:30"), None, &evidence);
+        let run = run.unwrap();
+        assert_eq!((run.message.as_deref(), run.start_seconds), (Some("Container main was OOM-killed"), Some(60)));
+        assert_eq!((cron_job.health, cron_job.cause), (Health::Failing, Some("OOMKilled")));
+        assert_eq!(advice.iter().filter_map(|it| it.command.as_ref()).any(|it| it.starts_with("logs")), has_logs);
+    }
+}
+
+#[test]
+fn a_pod_that_cannot_start_is_blocked_within_a_minute_and_a_working_init_container_is_not() {
+    let mut case = Case::built_in().job("08:00", None);
+    case.jobs[0]["status"] = json!({"active": 1, "ready": 0});
+    let waiting = |reason: &str| pod_in("Pending", "containerStatuses", json!({"waiting": {"reason": reason}}));
+    let init = pod_in("Pending", "initContainerStatuses", json!({"running": {"startedAt": at("08:00")}}));
+    for (evidence, now, expected) in [
+        (waiting("ErrImagePull"), "08:00", (Health::Healthy, None)),
+        (waiting("ErrImagePull"), "08:01", (Health::Blocked, Some("ImagePull"))),
+        (waiting("ContainerCreating"), "08:04", (Health::Healthy, None)),
+        (waiting("ContainerCreating"), "08:06", (Health::Blocked, None)),
+        (init, "08:50", (Health::Healthy, None)),
+    ] {
+        let summary = case.subject().summary(as_of(now), &evidence);
+        assert_eq!((summary.health, summary.cause), expected, "{summary:?}");
+    }
 }
 
 #[test]

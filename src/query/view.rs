@@ -5,8 +5,9 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 use serde::Serialize;
 
+use crate::api::WireDiagnosis;
 use crate::client::Controller;
-use crate::model::{Reason, WallTime, unix_minutes};
+use crate::model::{Diagnosis, Reason, WallTime, unix_minutes};
 
 /// In the order of urgency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -76,7 +77,17 @@ pub(crate) struct Run {
     pub(crate) delay_seconds: Option<u32>,
     /// Until now, if it is running.
     pub(crate) duration_seconds: Option<u32>,
+    /// From the creation of the Job to the start of its first container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) start_seconds: Option<u32>,
+    /// Why it failed. If it is running: what holds it up, or why its last attempt failed.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_cause")]
+    pub(crate) cause: Option<Diagnosis>,
     pub(crate) source: Source,
+}
+
+fn serialize_cause<S: serde::Serializer>(cause: &Option<Diagnosis>, serializer: S) -> Result<S::Ok, S::Error> {
+    cause.as_ref().map(WireDiagnosis::of).serialize(serializer)
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -88,7 +99,12 @@ pub(crate) struct Summary {
     pub(crate) schedule: String,
     pub(crate) time_zone: String,
     pub(crate) controller: Controller,
+    /// Another controller runs it, and ours has recorded its runs.
+    pub(crate) observed: bool,
     pub(crate) health: Health,
+    /// The diagnosis behind `message` in one word, such as `OOMKilled`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cause: Option<&'static str>,
     /// Why it is not healthy.
     pub(crate) message: Option<String>,
     /// Set while our controller is in charge and its Lease shows no leader.
@@ -144,6 +160,8 @@ impl Run {
             request,
             delay_seconds,
             duration_seconds,
+            start_seconds: None,
+            cause: None,
             source,
         }
     }
@@ -162,14 +180,24 @@ impl Run {
         self.scheduled_time + TimeDelta::seconds(self.delay_seconds.unwrap_or(0).into())
     }
 
+    /// The kind of its cause, if that says more than the Job does.
+    pub(crate) fn cause_kind(&self) -> Option<&'static str> {
+        self.cause.as_ref().filter(|cause| cause.is_specific()).map(|cause| cause.kind.as_str())
+    }
+
+    /// The cause, or else the reason, in one word.
+    pub(crate) fn label(&self) -> Option<&str> {
+        self.cause_kind().or(self.reason.as_deref())
+    }
+
     /// Why it has no Job, if it has none.
-    pub(super) fn cause(&self) -> Option<Reason> {
+    pub(super) fn skip_reason(&self) -> Option<Reason> {
         self.reason.as_deref().filter(|_| self.job.is_none()).and_then(Reason::parse)
     }
 
     /// Whether a user asked for it not to start.
     pub(super) fn is_deliberate(&self) -> bool {
-        self.cause().is_some_and(|it| it.is_deliberate() || matches!(it, Reason::Suspended | Reason::ScheduleChanged))
+        self.skip_reason().is_some_and(Reason::is_wanted)
     }
 
     pub(super) fn is_problem(&self) -> bool {

@@ -17,12 +17,11 @@ pub(super) fn health(
     let blocked = history.blocked.as_ref().filter(|_| !cronjob.spec.suspend);
     CronJobHealth {
         next_run: timetable.and_then(|timetable| Some(timetable.start_time(timetable.next_run(budget)?))),
-        has_policy: cronjob.policy().is_set,
-        invalid_annotations: false,
         last_success: cronjob.status.last_successful_time,
         success_expected: timetable.and_then(|timetable| success_expected(cronjob, history, timetable, budget)),
         consecutive_failures: history.consecutive_failures,
         blocked: blocked.map(|blocked| (blocked.since, blocked.cause.reason)).or(paused),
+        ..CronJobHealth::default()
     }
 }
 

@@ -39,6 +39,10 @@ impl Journal {
         self.working.as_deref().unwrap_or(History::empty())
     }
 
+    pub(super) fn shared(&self) -> Option<Arc<History>> {
+        self.working.clone()
+    }
+
     pub(super) fn is_stored(&self) -> bool {
         self.stored.is_some()
     }
@@ -167,15 +171,19 @@ impl Journal {
     }
 
     /// The record to write, unless the API server has recently rejected one.
-    pub(super) fn snapshot(&mut self, next: Option<WallTime>, marked: bool) -> Option<Arc<History>> {
+    pub(super) fn snapshot(&mut self, next: Option<WallTime>, marked: bool, is_observed: bool, fit: impl Fn(&mut History)) -> Option<Arc<History>> {
         if self.rejected {
             return None;
         }
         let history = self.edit();
         (history.next, history.marked) = (next, marked);
+        history.observed.take_if(|_| !is_observed);
         let mut snapshot = self.working.clone()?;
         if snapshot.runs.len() > History::KEPT {
             Arc::make_mut(&mut snapshot).trim(History::KEPT);
+        }
+        if snapshot.may_need_fitting() {
+            fit(Arc::make_mut(&mut snapshot));
         }
         Some(snapshot)
     }
@@ -189,8 +197,11 @@ impl Journal {
     }
 
     /// A write with the [snapshot](Self::snapshot) succeeded. Returns false if the response lacks the record.
-    pub(super) fn on_written(&mut self, response: &StoredHistory, now: WallTime) -> bool {
+    pub(super) fn on_written(&mut self, response: &StoredHistory, now: WallTime, fit: impl Fn(&mut History)) -> bool {
         self.trim(History::KEPT);
+        if self.history().may_need_fitting() {
+            fit(self.edit());
+        }
         let is_stored = matches!(response, StoredHistory::Valid(stored) if **stored == *self.history());
         if is_stored {
             self.load(response);

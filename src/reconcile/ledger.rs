@@ -237,6 +237,11 @@ impl RunLedger {
         });
     }
 
+    /// Another controller starts the runs, so what this one knew of them becomes outdated.
+    pub(super) fn forget_open(&mut self) {
+        self.open = Vec::new();
+    }
+
     /// The deadline of the runs up to `at` passed under the previous leader.
     pub(super) fn on_failover(&mut self, at: WallTime) {
         self.counted_through = Minute::of(at);

@@ -32,6 +32,7 @@ mod rules;
 mod step;
 pub(crate) mod triggers;
 mod watch;
+mod witness;
 mod writes;
 
 pub use adapter::Step;
@@ -48,6 +49,7 @@ pub use watch::{
     Operation, Owners, Reaction, on_cronjob_added, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated,
     on_name_freed,
 };
+pub(crate) use witness::{Observed, Review, Witness};
 pub use writes::BELIEVED_FOR;
 
 pub use crate::plan::{can_run, effective_schedule};

@@ -7,6 +7,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::call::{Answer, Call, Outcome};
 use super::edits::Edit;
+use super::witness::Witness;
 use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
     RunRecord, Uid, WallTime,
@@ -24,6 +25,11 @@ pub(crate) struct Context {
     pub(crate) failover: Option<Failover>,
     /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
     pub(crate) beside_built_in: bool,
+    /// It runs no CronJob, not even a marked one.
+    pub(crate) adopts_none: bool,
+    /// If another controller runs this CronJob, its runs are recorded.
+    pub(crate) observes: bool,
+    pub(crate) witness: Option<Arc<dyn Witness>>,
     pub(crate) reads_history: bool,
     pub(crate) writes_history: bool,
     pub(crate) protection: Protection,

@@ -10,6 +10,7 @@ mod active;
 mod admission;
 mod create;
 mod entries;
+mod findings;
 mod gates;
 mod limits;
 mod outcomes;
@@ -40,6 +41,7 @@ use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
+use super::witness::Witness;
 use crate::model::{
     ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
     RunResult, Uid, WallTime, unix_minutes,
@@ -75,6 +77,9 @@ pub(crate) struct Reconcile<'a> {
     failover: Option<Failover>,
     ended_jobs: Box<[Uid]>,
     beside_built_in: bool,
+    adopts_none: bool,
+    observes: bool,
+    witness: Option<Arc<dyn Witness>>,
     /// When to reconcile again for work that has to wait.
     revisit_at: Option<WallTime>,
     reads_history: bool,
@@ -125,6 +130,9 @@ impl<'a> Reconcile<'a> {
             calendar,
             failover,
             beside_built_in,
+            adopts_none,
+            observes,
+            witness,
             reads_history,
             writes_history,
             protection,
@@ -149,6 +157,9 @@ impl<'a> Reconcile<'a> {
             failover,
             ended_jobs,
             beside_built_in,
+            adopts_none,
+            observes,
+            witness,
             revisit_at: None,
             reads_history,
             writes_history,
@@ -177,6 +188,9 @@ impl<'a> Reconcile<'a> {
     }
 
     fn prepare(&mut self) {
+        if self.is_observed() {
+            return self.observe_only();
+        }
         if !self.is_ours() {
             return self.let_go();
         }
@@ -298,20 +312,28 @@ impl<'a> Reconcile<'a> {
             timetable.deadline_of(timetable.candidate(&mut self.budget)?)?.checked_add_signed(WAKE_DELAY)
         });
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
+        let (is_recorded, observed) = (self.is_ours() || self.is_observed(), self.observed_timetable());
         let journal = &self.memory.runs.journal;
         Report {
             outcome,
             validity: self.validity,
             requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
-            health: self.is_ours().then(|| CronJobHealth {
-                invalid_annotations: self.plan.errors().next().is_some(),
-                ..health(&self.base, journal.history(), timetable.as_ref(), &mut self.budget)
+            health: is_recorded.then(|| CronJobHealth {
+                invalid_annotations: self.is_ours() && self.plan.errors().next().is_some(),
+                has_policy: self.is_ours() && self.base.policy().is_set,
+                ..health(&self.base, journal.history(), observed.or(timetable).as_ref(), &mut self.budget)
             }),
         }
     }
 
     fn valid_timetable(&self) -> Option<Agenda> {
         self.timetable().filter(|_| self.is_ours() && !self.base.deleting)
+    }
+
+    /// The agenda of the controller that runs an observed CronJob.
+    fn observed_timetable(&self) -> Option<Agenda> {
+        let cronjob = self.is_observed().then(|| Arc::new(self.base.without_policy()))?;
+        Plan::of(cronjob, None, self.local, self.now).agenda().ok().filter(|_| !self.base.deleting)
     }
 
     fn timetable(&self) -> Option<Agenda> {

@@ -93,6 +93,7 @@ impl Fields {
         };
         self.add_cell("Outcome", (outcome + &detail, color));
         self.add("Cause", &run.message);
+        self.add("Last output", run.cause.as_ref().and_then(|cause| cause.termination_message.as_ref()));
         self.add("Job", &run.job);
         self.add("Request", &run.request);
         let source = match run.source {

@@ -14,7 +14,7 @@ use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
-use crate::query::{Controller, CronJobRecord, Subject, Summary, text};
+use crate::query::{Controller, CronJobRecord, Evidence, Subject, Summary, text};
 use crate::schedule::Zone;
 
 /// Where the count of `--within` stops: more than a day has minutes.
@@ -74,9 +74,10 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
     };
     let (mut subjects, as_of) = (session.subjects(&selection).await?, session.as_of);
     session.check_leader(&args.lease, &mut subjects).await?;
+    let evidence = Evidence::read_many(&session.client, &subjects, as_of.now).await;
     let within = args.within.map(|within| TimeDelta::from_std(within).unwrap_or(TimeDelta::MAX));
     let rows = subjects.iter().map(|subject| Row {
-        summary: subject.summary(as_of),
+        summary: subject.summary(as_of, &evidence),
         runs_within: within
             .map(|within| subject.starts(as_of).take(MOST_RUNS).take_while(|at| *at - as_of.now <= within).count()),
         zone: session.zone(subject),
@@ -140,7 +141,8 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("TIMEZONE", wide, &|row| plain(&row.summary.time_zone)),
         ("ACTIVE", wide, &|row| plain(row.summary.active)),
         ("LAST SUCCESS", wide, &|row| relative(row.summary.last_successful_time)),
-        ("CONTROLLER", wide, &|row| plain(row.summary.controller)),
+        ("CONTROLLER", wide, &|row| plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))),
+        ("CAUSE", rows.iter().any(|row| row.summary.cause.is_some()), &|row| optional(row.summary.cause)),
         ("MESSAGE", wide || unhealthy, &|row| optional(row.summary.message.as_ref())),
     ];
     output::print_table(&columns, rows, headers)?;

@@ -53,6 +53,7 @@ impl Reconcile<'_> {
             Transition::Final(record) => {
                 let counted_before =
                     matches!(&record, RunRecord::Skipped(runs) if self.report_skipped(runs, previous_skip));
+                self.announce(&record);
                 self.notices.push(Notice::Final { record, counted_before });
             }
         }
@@ -61,8 +62,8 @@ impl Reconcile<'_> {
 
     /// Returns whether an earlier leader has counted the runs. That includes runs before one that it started.
     fn report_skipped(&mut self, runs: &SkippedRuns, previous: Option<WallTime>) -> bool {
-        let counted_before =
-            self.memory.runs.was_counted_before(runs.last) || Some(runs.last) < self.status.last_schedule_time;
+        let counted_before = self.memory.runs.was_counted_before(runs.last)
+            || self.is_ours() && Some(runs.last) < self.status.last_schedule_time;
         let why = match (runs.cause.reason, &runs.cause.job) {
             (Reason::Forbid, Some(job)) => format!("Job {job} was still active and concurrencyPolicy is Forbid"),
             (Reason::MaxActive, Some(job)) => format!("{PREFIX}max-active was reached; the oldest active Job is {job}"),
@@ -80,7 +81,7 @@ impl Reconcile<'_> {
             _ => format!("Skipped the runs scheduled from {first} to {last}: {why}"),
         };
         // The event is named after the minute, which a short `@every` repeats.
-        if previous.map(unix_minutes) != Some(unix_minutes(runs.last)) {
+        if self.is_ours() && previous.map(unix_minutes) != Some(unix_minutes(runs.last)) {
             self.warn("RunSkipped", message, Some(runs.last));
         }
         counted_before
@@ -108,7 +109,9 @@ impl Reconcile<'_> {
         let is_known = || !history.lacks(&run) || Some(at) <= history.trimmed_through;
         if is_listed || !is_known() && self.own_run(job).is_some() {
             let is_news = is_listed || Some(at) > self.base.status.last_schedule_time || runs.journal.is_stored();
-            self.observe(at, Observation::Ended { run, is_news });
+            self.observe(at, Observation::Ended { run: self.completed(run, job), is_news });
+        } else {
+            self.amend(run, job);
         }
     }
 
@@ -130,7 +133,7 @@ impl Reconcile<'_> {
         let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
         let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
         let run = job.and_then(|job| FinishedRun::of(at, job)).unwrap_or_else(unfinished);
-        let run = FinishedRun { request: id.request().cloned(), ..run };
+        let run = job.into_iter().fold(FinishedRun { request: id.request().cloned(), ..run }, |run, job| self.completed(run, job));
         self.observe(at, Observation::Ended { run, is_news: true });
     }
 

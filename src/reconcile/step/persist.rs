@@ -13,10 +13,8 @@ impl Reconcile<'_> {
     pub(super) fn plan_writes(&mut self) {
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
         (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
-        let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
-        if self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some()) {
-            self.memory.runs.journal.set_cutoff(cutoff);
-        }
+        self.store_cutoff();
+        self.conclude(self.review());
         // The commands know of a pause only from the stored history.
         let is_pause_stored = self.memory.runs.journal.history().paused == self.base.history.get().paused;
         if !self.requests_are_stored() || !is_pause_stored {
@@ -33,6 +31,14 @@ impl Reconcile<'_> {
             false => Task::WriteHistory,
         };
         self.todo.push_back(task);
+    }
+
+    pub(super) fn store_cutoff(&mut self) {
+        let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
+        let is_valid = || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some());
+        if self.is_observed() || is_valid() {
+            self.memory.runs.journal.set_cutoff(cutoff);
+        }
     }
 
     pub(super) fn write_status(&self, history: Option<Arc<History>>) -> Request {
@@ -83,13 +89,16 @@ impl Reconcile<'_> {
         }
         let next = self
             .valid_timetable()
+            .or_else(|| self.observed_timetable())
             .filter(|_| !self.base.spec.suspend)
             .and_then(|timetable| timetable.next_run(&mut self.budget));
-        self.memory.runs.journal.snapshot(next, self.beside_built_in)
+        let (is_observed, fit) = (self.is_observed(), self.fitter());
+        self.memory.runs.journal.snapshot(next, self.beside_built_in, is_observed, fit)
     }
 
     fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {
-        if with_history && !self.memory.runs.journal.on_written(&cronjob.history, self.now) {
+        let fit = self.fitter();
+        if with_history && !self.memory.runs.journal.on_written(&cronjob.history, self.now, fit) {
             self.on_history_rejected("the API server or a webhook removed it");
         } else if with_history && let StoredHistory::Corrupt(error) = &self.base.history {
             self.warn(

@@ -18,7 +18,7 @@ const MOST_WARNINGS: usize = 5;
 
 impl Reconcile<'_> {
     pub(super) fn is_ours(&self) -> bool {
-        !self.beside_built_in || self.base.adoption == Adoption::Marked
+        !self.beside_built_in || self.base.adoption == Adoption::Marked && !self.adopts_none
     }
 
     /// Leaves the CronJob to the built-in controller. What this actor knows of its runs would become outdated.
@@ -30,7 +30,10 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn report_problems(&mut self) {
-        let problems = self.problems();
+        let mut problems = self.problems();
+        let witness = self.witness.as_ref().filter(|_| self.is_ours() || self.is_observed());
+        let unknown = witness.map(|witness| witness.unknown_receivers(&self.base)).unwrap_or_default();
+        problems.extend(unknown.into_iter().take(MOST_WARNINGS).map(|message| ("UnknownReceiver", message)));
         if problems.is_empty() {
             self.memory.reported_problems = 0;
             return;
@@ -49,7 +52,9 @@ impl Reconcile<'_> {
             let ignores = self.base.policy().is_set && self.base.adoption == Adoption::LabelOnly;
             let effect =
                 if ignores { ". Until then its policy annotations, including any pause, are ignored" } else { "" };
-            return self.base.adoption.problem().map(|text| ("HalfAdopted", text + effect)).into_iter().collect();
+            let half = self.base.adoption.problem().map(|text| ("HalfAdopted", text + effect));
+            let warnings = self.base.policy().warnings.iter().filter(|it| self.is_observed() && it.is_about_notifications());
+            return half.into_iter().chain(warnings.take(MOST_WARNINGS).map(|it| ("AmbiguousAnnotation", it.to_string()))).collect();
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
         let errors = self

@@ -1,0 +1,59 @@
+//! The JSON of a diagnosis, in the run history and in the output of the commands.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{Diagnosis, FailureKind};
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct WireDiagnosis {
+    kind: Box<str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    job_reason: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    container: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exit_code: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory_limit: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    object: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    attempts: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    termination_message: Option<Box<str>>,
+}
+
+impl WireDiagnosis {
+    pub(crate) fn of(diagnosis: &Diagnosis) -> Self {
+        let it = diagnosis.clone();
+        Self {
+            kind: it.kind.as_str().into(),
+            job_reason: it.job_reason,
+            container: it.container,
+            exit_code: it.exit_code,
+            memory_limit: it.memory_limit,
+            object: it.object,
+            attempts: Some(it.attempts).filter(|count| *count > 0),
+            message: it.message,
+            termination_message: it.termination_message,
+        }
+    }
+
+    /// A kind of a newer release is read as a plain failure.
+    pub(super) fn into_model(self) -> Diagnosis {
+        Diagnosis {
+            kind: FailureKind::parse(&self.kind).unwrap_or(FailureKind::JobFailed),
+            job_reason: self.job_reason,
+            container: self.container,
+            exit_code: self.exit_code,
+            memory_limit: self.memory_limit,
+            object: self.object,
+            attempts: self.attempts.unwrap_or(0),
+            message: self.message,
+            termination_message: self.termination_message,
+        }
+    }
+}

@@ -1,0 +1,175 @@
+use serde_json::{Value, json};
+
+use super::*;
+use crate::model::{Job, JobProgress, ObjectKey};
+
+fn time(second: u32) -> String {
+    format!("2026-03-02T08:00:{second:02}Z")
+}
+
+/// `reason`: why it has failed.
+fn job(reason: Option<&str>) -> JobObject {
+    let job = Job {
+        key: ObjectKey::new("n", "j"),
+        uid: "job".into(),
+        resource_version: "1".into(),
+        creation_time: None,
+        start_time: None,
+        deleting: false,
+        controller: None,
+        scheduled_time: None,
+        finish: None,
+        succeeded: false,
+        completion_time: None,
+    };
+    let progress = JobProgress {
+        state: if reason.is_some() { JobState::Failed } else { JobState::NoPod },
+        failed_pods: 0,
+        condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),
+    };
+    let progress = Some(Box::new(progress));
+    JobObject { job: job.into(), finalizer: None, deletion: None, is_ours: false, request: None, progress }
+}
+
+fn pod(phase: &str, main: Value) -> Value {
+    json!({
+        "metadata": {"name": "p", "uid": "pod", "creationTimestamp": time(0)},
+        "spec": {"containers": [{"name": "main", "image": "report:v9", "resources": {"limits": {"memory": "24Mi"}}}]},
+        "status": {"phase": phase, "containerStatuses": [{"name": "main", "state": main}]},
+    })
+}
+
+fn with(mut pod: Value, part: &str, field: &str, value: Value) -> Value {
+    pod[part][field] = value;
+    pod
+}
+
+/// Its deletion was requested at second 40.
+fn deleted(pod: Value) -> Value {
+    with(with(pod, "metadata", "deletionTimestamp", json!(time(42))), "metadata", "deletionGracePeriodSeconds", json!(2))
+}
+
+fn ended(code: i32, reason: &str, second: u32) -> Value {
+    json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": time(1), "finishedAt": time(second)}})
+}
+
+fn running() -> Value {
+    json!({"running": {"startedAt": time(1)}})
+}
+
+fn waiting(reason: &str, message: &str) -> Value {
+    json!({"waiting": {"reason": reason, "message": message}})
+}
+
+fn attempt(pod: &Value) -> Attempt {
+    Attempt::decode(&pod.to_string()).unwrap()
+}
+
+fn event(object: &str, reason: &str, message: &str, count: u32) -> Arc<Event> {
+    let event = json!({"involvedObject": {"uid": object}, "reason": reason, "message": message, "count": count, "firstTimestamp": time(1)});
+    Event::decode(&event.to_string()).unwrap().into()
+}
+
+fn sentence(reason: Option<&str>, pods: &[Value], events: &[Arc<Event>]) -> String {
+    let pods: Vec<_> = pods.iter().map(attempt).map(Arc::new).collect();
+    diagnose(&job(reason), &pods, events).cause.map(|cause| cause.to_string()).unwrap_or_default()
+}
+
+fn failed(pods: &[Value]) -> String {
+    sentence(Some("BackoffLimitExceeded"), pods, &[])
+}
+
+#[test]
+fn a_native_sidecar_is_blamed_only_while_it_keeps_the_pod_from_starting() {
+    let sidecar = |pod, status: Value| {
+        let pod = with(pod, "spec", "initContainers", json!([{"name": "proxy", "restartPolicy": "Always"}]));
+        with(pod, "status", "initContainerStatuses", json!([status]))
+    };
+    let oom = sidecar(pod("Failed", ended(137, "OOMKilled", 5)), json!({"name": "proxy", "state": ended(143, "Error", 4)}));
+    assert_eq!(failed(&[oom]), "Container main was OOM-killed, memory limit 24Mi");
+    let crashing = json!({"name": "proxy", "state": waiting("CrashLoopBackOff", ""), "lastState": ended(2, "Error", 4)});
+    let starting = sidecar(pod("Pending", waiting("PodInitializing", "")), crashing.clone());
+    assert_eq!(sentence(None, &[starting], &[]), "Container proxy exited with code 2");
+    assert_eq!(sentence(None, &[sidecar(pod("Running", running()), crashing)], &[]), "");
+}
+
+#[test]
+fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() {
+    let status = json!([{"name": "main", "restartCount": 2, "state": ended(137, "Error", 42), "lastState": ended(1, "Error", 20)}]);
+    let restarted = deleted(with(pod("Failed", json!({})), "status", "containerStatuses", status));
+    assert_eq!(failed(&[restarted]), "Container main exited with code 1 (2 failed attempts)");
+    let pods = [pod("Failed", ended(3, "Error", 5)), pod("Failed", ended(4, "Error", 9)), deleted(pod("Failed", ended(143, "Error", 41)))];
+    assert_eq!(failed(&pods), "Container main exited with code 4 (2 failed attempts)");
+    assert_eq!(failed(&pods[2..]), "The Pod was deleted before it finished");
+    assert_eq!(failed(&[]), "Job has reached the specified backoff limit");
+}
+
+#[test]
+fn a_termination_message_stays_out_of_the_sentence_and_a_start_error_keeps_its_end() {
+    let mut state = ended(1, "Error", 5);
+    state["terminated"]["message"] = format!("{}\nFATAL: password\u{1b} é\n", "é".repeat(300)).into();
+    let cause = attempt(&pod("Failed", state.clone())).diagnosis.unwrap();
+    assert_eq!(cause.to_string(), "Container main exited with code 1");
+    assert!(cause.termination_message.is_some_and(|it| it.len() <= 200 && it.ends_with(" FATAL: password é")));
+    state["terminated"]["reason"] = "StartError".into();
+    state["terminated"]["message"] = format!("{}stat /app/run.sh: no such file", "failed to create task: ".repeat(20)).into();
+    let text = failed(&[pod("Failed", state)]);
+    assert!(text.starts_with("Container main could not be started: ...") && text.ends_with("run.sh: no such file"), "{text}");
+}
+
+#[test]
+fn a_disruption_wins_over_the_exit_codes_that_it_causes() {
+    let disrupted = |reason: &str| {
+        let condition = json!([{"type": "DisruptionTarget", "status": "True", "reason": reason, "message": "why"}]);
+        with(pod("Running", ended(137, "Error", 5)), "status", "conditions", condition)
+    };
+    assert_eq!(failed(&[deleted(disrupted("EvictionByEvictionAPI"))]), "The Pod was evicted: why");
+    assert_eq!(failed(&[deleted(disrupted("PreemptionByScheduler"))]), "The Pod was preempted: why");
+    assert_eq!(failed(&[disrupted("EvictionByEvictionAPI")]), "Container main exited with code 137");
+    assert_eq!(failed(&[with(pod("Failed", json!({})), "status", "reason", json!("Evicted"))]), "The Pod was evicted");
+}
+
+#[test]
+fn obstacles_come_from_the_status_or_from_events() {
+    let creating = || pod("Pending", waiting("ContainerCreating", ""));
+    let unscheduled = |reason: &str| {
+        let message = "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available";
+        let condition = json!([{"type": "PodScheduled", "status": "False", "reason": reason, "message": message}]);
+        with(pod("Pending", json!({})), "status", "conditions", condition)
+    };
+    let mount = |message, count| vec![event("pod", "FailedMount", message, count)];
+    let rejected = |why: &str| vec![event("job", "FailedCreate", &format!("Error creating: pods \"j-\" is forbidden: {why}"), 1)];
+    let both = json!([{"name": "main", "state": ended(0, "Completed", 2)}, {"name": "proxy", "state": running()}]);
+    let cases = [
+        (vec![pod("Pending", waiting("ImagePullBackOff", "refused"))], vec![], "The image report:v9 cannot be pulled: refused"),
+        (vec![pod("Pending", waiting("CreateContainerConfigError", "configmap \"env\" not found"))], vec![], "ConfigMap env does not exist"),
+        (vec![creating()], mount("MountVolume.SetUp failed for volume \"s\" : secret \"tls\" not found", 1), "Secret tls does not exist"),
+        (vec![creating()], mount("timed out", 1), ""),
+        (vec![creating()], mount("timed out", 2), "The Pod cannot be set up on its node: timed out"),
+        (vec![pod("Running", running())], mount("timed out", 2), ""),
+        (vec![unscheduled("Unschedulable")], vec![], "The Pod cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu"),
+        (vec![unscheduled("SchedulingGated")], vec![], ""),
+        (vec![], rejected("error looking up service account n/etl: serviceaccount \"etl\" not found"), "Service account etl does not exist"),
+        (vec![], rejected("exceeded quota"), "The Pod cannot be created: exceeded quota"),
+        (vec![creating()], rejected("exceeded quota"), ""),
+        (
+            vec![with(pod("Running", json!({})), "status", "containerStatuses", both)],
+            vec![],
+            "Container proxy keeps the Pod running after the main container has finished",
+        ),
+    ];
+    for (pods, events, expected) in cases {
+        assert_eq!(sentence(None, &pods, &events), expected);
+    }
+}
+
+#[test]
+fn a_deadline_names_what_the_job_was_waiting_for() {
+    let unknown = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
+    let last = attempt(&deleted(pod("Failed", unknown))).after(&attempt(&pod("Pending", waiting("ErrImagePull", ""))));
+    let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[]).cause.unwrap();
+    assert_eq!(cause.to_string(), "The Job exceeded its deadline. The image report:v9 cannot be pulled");
+    let killed = deleted(pod("Failed", ended(137, "Error", 42)));
+    assert_eq!(sentence(Some("DeadlineExceeded"), &[killed], &[]), "The deadline passed while container main was running");
+    assert_eq!(sentence(Some("DeadlineExceeded"), &[], &[]), "The Job exceeded its deadline");
+}

@@ -1,0 +1,149 @@
+//! Why a run failed, or why it makes no progress.
+
+use std::fmt;
+
+use super::run::named;
+
+named! {
+    /// The names are stored in histories and are label values of a metric.
+    FailureKind {
+        Exit "Error",
+        OomKilled "OOMKilled",
+        /// The runtime could not execute the container's command.
+        StartError "StartError",
+        Evicted "Evicted",
+        Preempted "Preempted",
+        PodDeleted "PodDeleted",
+        /// The kubelet rejected or stopped the Pod.
+        PodFailed "PodFailed",
+        ImagePull "ImagePull",
+        MissingSecret "MissingSecret",
+        MissingConfigMap "MissingConfigMap",
+        MissingServiceAccount "MissingServiceAccount",
+        ContainerConfig "ContainerConfig",
+        /// A volume or the network of the Pod cannot be set up.
+        PodSetup "PodSetup",
+        Unschedulable "Unschedulable",
+        /// The API server rejects the Pod.
+        PodRejected "PodRejected",
+        /// The main container has finished, and another keeps the Pod running.
+        Sidecar "Sidecar",
+        /// Nothing was wrong but the time that it took.
+        Deadline "DeadlineExceeded",
+        /// Only the Job's own reason is known.
+        JobFailed "JobFailed",
+    }
+}
+
+impl FailureKind {
+    /// Whether it keeps a Job from ending without failing it.
+    pub(crate) fn is_obstacle(self) -> bool {
+        self.prevents_start() || self == Self::Sidecar
+    }
+
+    pub(crate) fn prevents_start(self) -> bool {
+        matches!(
+            self,
+            Self::ImagePull
+                | Self::MissingSecret
+                | Self::MissingConfigMap
+                | Self::MissingServiceAccount
+                | Self::ContainerConfig
+                | Self::PodSetup
+                | Self::Unschedulable
+                | Self::PodRejected
+        )
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Diagnosis {
+    pub(crate) kind: FailureKind,
+    /// The reason of the Job's failure, such as `BackoffLimitExceeded`.
+    pub(crate) job_reason: Option<Box<str>>,
+    pub(crate) container: Option<Box<str>>,
+    pub(crate) exit_code: Option<i32>,
+    pub(crate) memory_limit: Option<Box<str>>,
+    /// The image, Secret, ConfigMap or service account that is missing.
+    pub(crate) object: Option<Box<str>>,
+    /// Failed Pods and restarts.
+    pub(crate) attempts: u32,
+    /// From the kubelet, the scheduler or the Job controller.
+    pub(crate) message: Option<Box<str>>,
+    /// Written by the container. It may hold secrets, so it is no part of the sentence.
+    pub(crate) termination_message: Option<Box<str>>,
+}
+
+impl From<FailureKind> for Diagnosis {
+    fn from(kind: FailureKind) -> Self {
+        let (job_reason, container, exit_code, memory_limit, object, attempts, message, termination_message) =
+            Default::default();
+        Self { kind, job_reason, container, exit_code, memory_limit, object, attempts, message, termination_message }
+    }
+}
+
+impl Diagnosis {
+    /// Whether it says more than the Job does.
+    pub(crate) fn is_specific(&self) -> bool {
+        match self.kind {
+            FailureKind::JobFailed => false,
+            FailureKind::Deadline => self.container.is_some(),
+            _ => true,
+        }
+    }
+
+    pub(crate) fn exceeded_deadline(&self) -> bool {
+        self.job_reason.as_deref() == Some(FailureKind::Deadline.as_str())
+    }
+
+    fn headline(&self) -> String {
+        let with = |prefix: &str, name: &Option<Box<str>>| name.as_ref().map(|name| format!("{prefix}{name}"));
+        let container = with("Container ", &self.container).unwrap_or_else(|| "A container".into());
+        let object = with(" ", &self.object).unwrap_or_default();
+        match self.kind {
+            FailureKind::Exit => match self.exit_code {
+                Some(code) => format!("{container} exited with code {code}"),
+                None => format!("{container} failed"),
+            },
+            FailureKind::OomKilled => {
+                format!("{container} was OOM-killed{}", with(", memory limit ", &self.memory_limit).unwrap_or_default())
+            }
+            FailureKind::StartError => format!("{container} could not be started"),
+            FailureKind::Evicted => "The Pod was evicted".into(),
+            FailureKind::Preempted => "The Pod was preempted".into(),
+            FailureKind::PodDeleted => "The Pod was deleted before it finished".into(),
+            FailureKind::PodFailed => "The Pod failed on its node".into(),
+            FailureKind::ImagePull => format!("The image{object} cannot be pulled"),
+            FailureKind::MissingSecret => format!("Secret{object} does not exist"),
+            FailureKind::MissingConfigMap => format!("ConfigMap{object} does not exist"),
+            FailureKind::MissingServiceAccount => format!("Service account{object} does not exist"),
+            FailureKind::ContainerConfig => format!("{container} cannot be created"),
+            FailureKind::PodSetup => "The Pod cannot be set up on its node".into(),
+            FailureKind::Unschedulable => "The Pod cannot be scheduled".into(),
+            FailureKind::PodRejected => "The Pod cannot be created".into(),
+            FailureKind::Sidecar => format!("{container} keeps the Pod running after the main container has finished"),
+            FailureKind::Deadline => match &self.container {
+                Some(name) => format!("The deadline passed while container {name} was running"),
+                None => "The Job exceeded its deadline".into(),
+            },
+            FailureKind::JobFailed => {
+                format!("The Job failed{}", with(" with the reason ", &self.job_reason).unwrap_or_default())
+            }
+        }
+    }
+}
+
+/// A sentence without its full stop.
+impl fmt::Display for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.exceeded_deadline() && self.kind != FailureKind::Deadline {
+            f.write_str("The Job exceeded its deadline. ")?;
+        }
+        match &self.message {
+            Some(message) if self.kind == FailureKind::JobFailed => f.write_str(message)?,
+            Some(message) => write!(f, "{}: {message}", self.headline())?,
+            None => f.write_str(&self.headline())?,
+        }
+        if self.attempts > 1 { write!(f, " ({} failed attempts)", self.attempts) } else { Ok(()) }
+    }
+}
