@@ -104,7 +104,7 @@ impl Scene {
     }
 
     fn reconcile(&mut self, settings: Settings, context: Context, memory: &mut Memory, now: DateTime<Utc>) {
-        let beside_built_in = context.beside_built_in;
+        let calendar = context.calendar.clone();
         let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
         let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
         let mut reconcile = Reconcile::begin(settings, context, live.clone(), &*self, memory, now);
@@ -112,7 +112,7 @@ impl Scene {
             requests += 1;
             assert!(requests <= self.most_requests(), "{requests} requests");
             if let Request::CreateJob(job) = &request {
-                let plan = Plan::of(reconcile.base().clone().into(), context.calendar.clone(), Zone::UTC, now);
+                let plan = Plan::of(reconcile.base().clone().into(), calendar.clone(), Zone::UTC, now);
                 self.check_creation(job, &plan, now);
             }
             let fate = fates.pop().unwrap_or(b'0');

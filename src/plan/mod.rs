@@ -15,6 +15,7 @@ mod pool;
 mod problem;
 mod request;
 mod run;
+mod subscription;
 mod times;
 mod upstream;
 mod zones;

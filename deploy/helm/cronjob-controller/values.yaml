@@ -2,8 +2,17 @@
 replicaCount: 2
 
 # "all" runs every CronJob; the built-in controller must be off. "marked" runs only adopted CronJobs beside it and, with
-# rbac.jobs, also their Jobs. values-managed.yaml sets both.
+# rbac.jobs, also their Jobs. values-managed.yaml sets both. "none" runs nothing and only observes, with roles that
+# cannot create, patch or delete a workload; see values-observe.yaml.
 cronJobs: all
+
+# Which CronJobs of the built-in controller get a run history, metrics and notifications: labelled, all or none. The label
+# is cronjob-controller.dev/observed. No effect with cronJobs: all.
+observe: labelled
+# Watch Pods and Warning events for the causes of failures, as far as rbac.diagnosis permits.
+diagnose: true
+# Store termination messages in the run history. They may hold secrets.
+storeTerminationMessages: false
 
 # Limits the installation to these existing namespaces. It gets Roles, its own Lease and no cluster-scoped object.
 namespaces: []
@@ -44,6 +53,26 @@ extraArgs: []
 # over it. It stands in an annotation of the pods, which restart when it changes. {} is no file.
 config: {}
 
+# Where CronJobs can send notifications. See docs/notifications.md. Each secretName is a Secret in the release's namespace,
+# which may be created or changed later without a restart.
+notifications:
+  # Names this cluster in messages.
+  clusterName: ""
+  # - name: team
+  #   type: slack          # slack, alertmanager, healthchecks or cloudevents
+  #   secretName: team-slack
+  #   urlKey: url          # the default; tokenKey and caKey have none
+  #   namespaces: [shop]   # also optional: default, allOutcomes, terminationMessages
+  receivers: []
+  # The URL that the leader pings each minute: secretName, and optionally urlKey, tokenKey and caKey.
+  heartbeat: {}
+
+# For requests to receivers. The API server is always reached directly.
+proxy:
+  httpsProxy: ""
+  httpProxy: ""
+  noProxy: [localhost, .svc, .cluster.local]
+
 serviceAccount:
   create: true
   # Default: the name of the release's objects. Required with create: false.
@@ -64,6 +93,11 @@ rbac:
   jobs: false
   # Permission to list and watch ConfigMaps, which hold calendars.
   calendars: false
+  # Permission to list and watch Pods and events, which hold the causes of failures.
+  diagnosis: true
+  # With cronJobs: none, permission to patch Volcano's CronJobs, which stores their run history. It would also allow
+  # changing their templates.
+  volcanoHistory: false
 
 # A FlowSchema that takes the lease's requests past our own herd of Job creations.
 priorityAndFairness:
@@ -119,6 +153,11 @@ networkPolicy:
   apiServerTo: []
   # Its own ports, not those of its Service: minikube's is 8443, MicroK8s' 16443.
   apiServerPorts: [443, 6443]
+  # Egress rules for receivers, the heartbeat or their proxy. They apply only if notifications are configured.
+  receiverEgress:
+    - ports:
+        - {port: 443, protocol: TCP}
+        - {port: 9093, protocol: TCP}
 
 resources:
   requests:

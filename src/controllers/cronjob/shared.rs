@@ -40,7 +40,7 @@ impl Shared {
     }
 
     /// Whether this controller starts the runs of `cronjob`.
-    pub(super) fn schedules(&self, cronjob: &CronJobObject) -> bool {
+    pub(super) fn runs(&self, cronjob: &CronJobObject) -> bool {
         self.options.scope == CronJobScope::All || self.beside_built_in() && cronjob.adoption == Adoption::Marked
     }
 

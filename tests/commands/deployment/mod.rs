@@ -7,7 +7,9 @@ mod managed;
 mod manifests;
 #[cfg(feature = "sandbox")]
 mod monitoring;
+mod notifications;
 mod objects;
+mod observe;
 #[cfg(feature = "sandbox")]
 mod operations;
 #[cfg(feature = "sandbox")]

@@ -136,7 +136,7 @@ impl Table {
             Change::Deleted { last } => (&last.key, None, None),
             _ => return,
         };
-        let ours = new.filter(|new| shared.schedules(new));
+        let ours = new.filter(|new| shared.runs(new));
         if ours.is_some_and(CronJobObject::is_coordinated) {
             self.needed.cancel();
         } else if !self.needed.is_cancelled() {
@@ -218,7 +218,7 @@ fn concerns_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject
     let [old_facts, new_facts] = [old, new].map(|it| {
         let history = it.history.get();
         let outcomes = (history.succeeded_through(), history.closed_through, history.cutoff);
-        (outcomes, history.skipped().next_back(), shared.schedules(it), shared.observes(it), &it.policy)
+        (outcomes, history.skipped().next_back(), shared.runs(it), shared.observes(it), &it.policy)
     });
     old_facts != new_facts || old.spec.schedule != new.spec.schedule || old.spec.time_zone != new.spec.time_zone
 }

@@ -25,7 +25,7 @@ impl Turn {
         shared: &Arc<Shared>,
         cronjob: &CronJobObject,
     ) -> Option<Box<dyn Coordinator>> {
-        if !cronjob.is_coordinated() || !shared.schedules(cronjob) {
+        if !cronjob.is_coordinated() || !shared.runs(cronjob) {
             return None;
         }
         let id = Id::new(shared.settings.flavor, &cronjob.key);
@@ -66,7 +66,7 @@ impl Turn {
     fn supply(&self, name: &Arc<str>, at: WallTime) -> Option<Supply> {
         let (Shared { table, settings, clock, .. }, (id, mut upstream)) =
             (&*self.shared, self.upstream(&self.id, name)?);
-        if !self.shared.schedules(&upstream) && upstream.policy.is_some() {
+        if !self.shared.runs(&upstream) && upstream.policy.is_some() {
             Arc::make_mut(&mut upstream).policy = None;
         }
         let jobs = table.api(id.flavor)?.jobs.children(&upstream.uid);
@@ -98,7 +98,7 @@ impl Coordinator for Turn {
         let (shared, names) = (&self.shared, &cronjob.policy().after);
         let unusable = names.iter().find_map(|name| match self.upstream(&self.id, name) {
             None => self.knows_all_cronjobs().then(|| BrokenChain::Missing(name.clone())),
-            Some((_, it)) if shared.schedules(&it) || shared.observes(&it) => None,
+            Some((_, it)) if shared.runs(&it) || shared.observes(&it) => None,
             Some(_) => Some(BrokenChain::Unobserved(name.clone())),
         });
         unusable.or_else(|| {
