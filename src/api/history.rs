@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
 use crate::model::{
-    Announcement, Diagnosis, NotificationKind, Stuck, Blocked, Cause, CreateError, Cutoff, FinishedRun, History, JobResult, Progress, Reason, RunRecord, SkippedRuns,
-    StoredHistory, Uid, shortened,
+    Announcement, Blocked, Cause, CreateError, Cutoff, Diagnosis, FinishedRun, History, JobResult, NotificationKind,
+    Progress, Reason, RunRecord, SkippedRuns, StoredHistory, Stuck, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
@@ -416,9 +416,16 @@ mod tests {
         let first = history.finished().next().unwrap().clone();
         for index in 2..30 {
             let text = || Some(format!("{index}{}", "x".repeat(198)).into());
-            let cause = Diagnosis { message: text(), termination_message: text(), ..(*first.cause.clone().unwrap()).clone() };
+            let cause =
+                Diagnosis { message: text(), termination_message: text(), ..(*first.cause.clone().unwrap()).clone() };
             let at = first.at + chrono::TimeDelta::hours(index);
-            let run = FinishedRun { at, cause: Some(cause.into()), delay_s: Some(1), duration_s: Some(9999), ..first.clone() };
+            let run = FinishedRun {
+                at,
+                cause: Some(cause.into()),
+                delay_s: Some(1),
+                duration_s: Some(9999),
+                ..first.clone()
+            };
             history.add_finished(run.clone());
             history.announce_outcome(&RunRecord::Finished(run), NotificationKind::ALL.iter().copied().collect(), false);
         }

@@ -44,5 +44,5 @@ pub(crate) use metadata_patch::{finalizer_patch, history_patch};
 pub use pod::{PodPage, decode_pod, decode_pod_list};
 pub use pod_body::{NewPod, adopt_patch, pod_body, release_patch, untrack_patch};
 pub use time::rfc3339;
-pub use wire::{ALL_PODS_PATH, Wire, pod_path, pods_path, pods_query, wire};
 pub(crate) use wire::job_name_label;
+pub use wire::{ALL_PODS_PATH, Wire, pod_path, pods_path, pods_query, wire};

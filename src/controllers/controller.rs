@@ -31,6 +31,12 @@ pub(super) trait Controller: Send + Sync {
     /// everything at once.
     fn work(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'_, ()>;
 
+    /// Sends a key through the work queue of each instance that has synced, and returns whether a worker has taken the
+    /// previous one.
+    fn probe(&self) -> Vec<bool> {
+        Vec::new()
+    }
+
     /// What is held in memory.
     fn counts(&self) -> Counts;
 }

@@ -10,7 +10,7 @@ use tokio_util::task::TaskTracker;
 use super::controller::Controller;
 use super::namespaces::{Instances, warn_of_missing};
 use super::terms::Terms;
-use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, managed_by};
+use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by};
 use crate::clock::Clock;
 use crate::cluster::{
     ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
@@ -112,6 +112,7 @@ impl Manager {
             reflectors,
             jobs: job_metrics(&registry, controllers),
         };
+        run_options.notifier.register(&registry);
         let leadership = candidate.as_ref().map(|candidate| candidate.elector.leadership());
         let deps = Deps {
             api,
@@ -159,6 +160,12 @@ impl Manager {
         let caches = readiness.clone();
         deps.health.check("caches", Scope::Live, move || caches.iter().try_for_each(|it| it.check_that_they_move()));
         background.spawn(beat(deps.health.heartbeat("loop", Scope::Live, &deps.clock, LOOP_TIMEOUT), watching.clone()));
+        let (notifier, until) = (deps.run_options.notifier.clone(), watching.clone());
+        if notifier.has_heartbeat() {
+            let probing = heartbeat::run(notifier.clone(), controllers.clone(), readiness.clone());
+            background.spawn(watching.clone().run_until_cancelled_owned(probing));
+        }
+        background.spawn(async move { notifier.run(until).await });
         if needs_managed_by {
             background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(deps.watches.clone())));
         }

@@ -12,6 +12,7 @@ mod calendars;
 mod controller;
 mod cronjob;
 mod expiry;
+mod heartbeat;
 mod job;
 pub(crate) mod managed_by;
 mod manager;

@@ -83,6 +83,10 @@ impl Controller for Instances {
         join_all(self.all.iter().map(|(_, it)| it.work(stop.clone(), budget, cut.clone()))).map(drop).boxed()
     }
 
+    fn probe(&self) -> Vec<bool> {
+        self.all.iter().flat_map(|(_, it)| it.probe()).collect()
+    }
+
     fn counts(&self) -> Counts {
         self.all.iter().map(|(_, it)| it.counts()).fold(Counts::default(), |sum, it| Counts {
             engine: sum.engine + it.engine,

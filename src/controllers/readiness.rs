@@ -60,6 +60,12 @@ impl Readiness {
         self.caches.iter().filter(|cache| !one_is_ready || cache.health.report().trouble.is_none()).try_for_each(check)
     }
 
+    /// Whether every cache that has synced is still being updated.
+    pub(super) fn is_current(&self) -> bool {
+        let is_watching = |cache: &Cache| !(cache.synced)() || cache.health.report().trouble.is_none();
+        self.check().is_ok() && self.check_that_they_move().is_ok() && self.caches.iter().all(is_watching)
+    }
+
     /// Fails when what fills one of the caches has come to a standstill.
     pub(super) fn check_that_they_move(&self) -> Result<(), String> {
         let now = self.clock.mono();

@@ -7,10 +7,12 @@ use serde_json::value::RawValue;
 use super::Deps;
 use super::namespaces::qualified;
 use crate::api::{
-    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_cronjob_object, decode_pod, pods_path, wire,
+    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_cronjob_object, decode_pod, job_name_label,
+    pods_path, wire,
 };
 use crate::clock::Clock;
 use crate::cluster::{Cached, Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
+use crate::diagnosis::{Attempt, Event};
 use crate::model::{BatchJob, Flavor, Pod, PodTemplate};
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 
@@ -97,6 +99,40 @@ impl<'a> Source<'a> {
             .filling(store.clone())
     }
 
+    /// The reflector of the Pods of one API's Jobs, reduced to what a diagnosis needs.
+    pub(super) fn attempts<S: Sink<Attempt>>(
+        &self,
+        flavor: Flavor,
+        store: &Store<Attempt>,
+        sink: S,
+    ) -> Reflector<Attempt, S> {
+        let path = self.core_path(&format!("pods?labelSelector={}", job_name_label(flavor)));
+        let options = self.options(path, &format!("pods of {}", wire(flavor).jobs_resource), self.seed.wrapping_add(5));
+        let decode = |raw: &RawValue| Attempt::decode(raw.get());
+        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+            .filling(store.clone())
+    }
+
+    /// The reflector of the Warning events that can explain a run.
+    pub(super) fn warnings<S: Sink<Event>>(
+        &self,
+        flavor: Flavor,
+        store: &Store<Event>,
+        sink: S,
+    ) -> Reflector<Event, S> {
+        let path = self.core_path("events?fieldSelector=type%3DWarning");
+        let options =
+            self.options(path, &format!("events of {}", wire(flavor).jobs_resource), self.seed.wrapping_add(6));
+        let decode = |raw: &RawValue| Event::decode(raw.get());
+        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+            .filling(store.clone())
+    }
+
+    fn core_path(&self, resource: &str) -> String {
+        let scope = self.namespace.map(|namespace| format!("/namespaces/{namespace}")).unwrap_or_default();
+        format!("/api/v1{scope}/{resource}")
+    }
+
     /// The reflector of the ConfigMaps that are labelled as calendars.
     pub(super) fn calendars<S: Sink<Calendar>>(
         &self,
@@ -104,8 +140,7 @@ impl<'a> Source<'a> {
         store: &Store<Calendar>,
         sink: S,
     ) -> Reflector<Calendar, S> {
-        let scope = self.namespace.map(|namespace| format!("/namespaces/{namespace}")).unwrap_or_default();
-        let path = format!("/api/v1{scope}/configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue");
+        let path = self.core_path(&format!("configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue"));
         let options = self.options(path, &format!("calendars of {controller}"), self.seed.wrapping_add(4));
         let decode = |raw: &RawValue| decode_calendar(raw.get()).map_err(|error| error.told());
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)

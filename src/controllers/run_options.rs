@@ -89,6 +89,12 @@ pub enum MetricsSelection {
     None,
 }
 
+impl Observe {
+    pub(super) fn selects(self, label: Option<bool>) -> bool {
+        self != Self::None && label.unwrap_or(self == Self::All)
+    }
+}
+
 impl MetricsSelection {
     pub(super) fn selects(self, label: Option<bool>) -> bool {
         self != Self::None && label.unwrap_or(self == Self::All)

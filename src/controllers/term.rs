@@ -1,7 +1,7 @@
 //! The supervisor of the present term. Its actors hold what one leader knew and did; with the next term come others, built
 //! from the caches.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak};
 
 use super::namespaces::qualified;
 use super::{Deps, Options, Registration};
@@ -96,7 +96,26 @@ impl<B: Blueprint> Clone for Term<B> {
     }
 }
 
+/// For parts that the supervisor itself owns.
+pub(super) struct WeakTerm<B: Blueprint>(Weak<RwLock<Supervisor<B::Reconciler>>>);
+
+impl<B: Blueprint> WeakTerm<B> {
+    pub(super) fn send(
+        &self,
+        key: <B::Reconciler as Reconciler>::Key,
+        message: <B::Reconciler as Reconciler>::Message,
+    ) {
+        if let Some(present) = self.0.upgrade() {
+            present.read().unwrap_or_else(PoisonError::into_inner).send(key, message);
+        }
+    }
+}
+
 impl<B: Blueprint> Term<B> {
+    pub(super) fn downgrade(&self) -> WeakTerm<B> {
+        WeakTerm(Arc::downgrade(&self.present))
+    }
+
     pub(super) fn new(blueprint: B) -> Self {
         let present = Arc::new(RwLock::new(blueprint.supervisor()));
         Self { blueprint: Arc::new(blueprint), present }

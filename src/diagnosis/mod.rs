@@ -44,10 +44,13 @@ pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Eve
         }
         // Suspending a Job deletes its Pods.
         None if progress.state == JobState::Held => (None, None),
-        None => match obstacle(job, pods, events, |pod| pod.stage < PodStage::Succeeded && (job.deleting || !pod.deleting)) {
-            Some((cause, since)) => (Some(cause), since),
-            None => (failure.filter(|cause| !job.deleting || cause.kind != FailureKind::PodDeleted), None),
-        },
+        None => {
+            match obstacle(job, pods, events, |pod| pod.stage < PodStage::Succeeded && (job.deleting || !pod.deleting))
+            {
+                Some((cause, since)) => (Some(cause), since),
+                None => (failure.filter(|cause| !job.deleting || cause.kind != FailureKind::PodDeleted), None),
+            }
+        }
     };
     let attempts = pods.iter().map(|pod| pod.failures).fold(0, u32::saturating_add);
     let complete = |cause: Diagnosis| {

@@ -31,7 +31,8 @@ pub(crate) struct Attempt {
     pub(crate) diagnosis: Option<Diagnosis>,
     /// When a container last ended, or else when the Pod was created.
     pub(super) since: Option<WallTime>,
-    pub(super) failures: u32,
+    /// How often its containers have failed.
+    pub(crate) failures: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +50,9 @@ impl Attempt {
     /// Reads a Pod.
     pub(crate) fn decode(text: &str) -> serde_json::Result<Self> {
         let pod: Pod = serde_json::from_str(text)?;
-        let states = || pod.statuses().flat_map(|it| [&it.state.running, &it.state.terminated, &it.last_state.terminated]).flatten();
+        let states = || {
+            pod.statuses().flat_map(|it| [&it.state.running, &it.state.terminated, &it.last_state.terminated]).flatten()
+        };
         // A container that never ran has the time zero.
         let started = states().filter_map(|it| it.started_at).filter(|at| at.timestamp() > 0).min();
         let last_end = states().filter_map(|it| it.finished_at).max();
@@ -64,7 +67,9 @@ impl Attempt {
         let restarts = pod.workers().map(|it| it.restart_count).fold(0, u32::saturating_add);
         let has_failed = |it: &ContainerStatus| match &it.state.terminated {
             Some(end) => pod.is_failure(end),
-            None => it.state.waiting.is_some() && it.last_state.terminated.as_ref().is_some_and(|end| pod.is_failure(end)),
+            None => {
+                it.state.waiting.is_some() && it.last_state.terminated.as_ref().is_some_and(|end| pod.is_failure(end))
+            }
         };
         let is_running = |it: &&ContainerStatus| {
             it.state.running.is_some() || it.state.terminated.as_ref().is_some_and(|end| pod.was_stopped(end))
@@ -105,6 +110,10 @@ impl Attempt {
         merged
     }
 
+    pub(crate) fn job_key(&self) -> ObjectKey {
+        ObjectKey::new(self.pod.namespace.clone(), &*self.job_name)
+    }
+
     /// What keeps it from starting or ending.
     pub(crate) fn obstacle(&self, events: &[Arc<Event>]) -> Option<Diagnosis> {
         let own = self.diagnosis.clone().filter(|it| it.kind.is_obstacle());
@@ -121,7 +130,8 @@ impl Pod {
     /// All but the native sidecars, which are killed when the others have ended.
     fn workers(&self) -> impl Iterator<Item = &ContainerStatus> {
         let is_sidecar = |it: &Container| it.restart_policy.as_deref() == Some("Always");
-        self.statuses().filter(move |status| !self.spec.init_containers.iter().any(|it| it.name == status.name && is_sidecar(it)))
+        self.statuses()
+            .filter(move |status| !self.spec.init_containers.iter().any(|it| it.name == status.name && is_sidecar(it)))
     }
 
     fn container(&self, name: &str) -> Option<&Container> {
@@ -140,7 +150,8 @@ impl Pod {
     fn was_stopped(&self, end: &Detail) -> bool {
         let grace = TimeDelta::seconds(self.metadata.deletion_grace_period_seconds.unwrap_or(0).into());
         let requested = self.metadata.deletion_timestamp.and_then(|at| at.checked_sub_signed(grace));
-        let is_later = |(ended, requested)| ended > requested || ended == requested && SIGNALLED.contains(&end.exit_code);
+        let is_later =
+            |(ended, requested)| ended > requested || ended == requested && SIGNALLED.contains(&end.exit_code);
         &*end.reason != "OOMKilled" && end.finished_at.zip(requested).is_some_and(is_later)
     }
 
@@ -154,7 +165,9 @@ impl Pod {
             .or_else(|| self.statuses().find_map(|it| self.waiting(it)))
             .or_else(|| self.lingering_sidecar())
             .or_else(|| self.termination(self.workers()))
-            .or_else(|| unschedulable.map(|it| with_message(FailureKind::Unschedulable, without_preemption(&it.message))))
+            .or_else(|| {
+                unschedulable.map(|it| with_message(FailureKind::Unschedulable, without_preemption(&it.message)))
+            })
             .or_else(|| self.failing_sidecar())
             .or_else(|| self.metadata.deletion_timestamp.map(|_| FailureKind::PodDeleted.into()))
     }
@@ -169,10 +182,16 @@ impl Pod {
         let (reason, message) = own.or(condition.map(|it| (&*it.reason, &*it.message)))?;
         Some(match reason {
             "Preempting" | "PreemptionByScheduler" => with_message(FailureKind::Preempted, message),
-            "Evicted" | "EvictionByEvictionAPI" | "DeletionByTaintManager" => with_message(FailureKind::Evicted, message),
+            "Evicted" | "EvictionByEvictionAPI" | "DeletionByTaintManager" => {
+                with_message(FailureKind::Evicted, message)
+            }
             "DeadlineExceeded" => {
-                let killed = self.workers().find(|it| it.state.terminated.as_ref().is_some_and(|end| end.exit_code != 0));
-                Diagnosis { container: killed.map(|it| it.name.clone()), ..with_message(FailureKind::Deadline, message) }
+                let killed =
+                    self.workers().find(|it| it.state.terminated.as_ref().is_some_and(|end| end.exit_code != 0));
+                Diagnosis {
+                    container: killed.map(|it| it.name.clone()),
+                    ..with_message(FailureKind::Deadline, message)
+                }
             }
             _ => with_message(FailureKind::PodFailed, &format!("{reason}: {message}")),
         })
@@ -182,8 +201,13 @@ impl Pod {
         let waiting = status.state.waiting.as_ref()?;
         let message = (!waiting.message.is_empty()).then(|| text::tail(&waiting.message));
         let diagnosis = match &*waiting.reason {
-            "ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull" | "ImageInspectError"
-            | "RegistryUnavailable" | "SignatureValidationFailed" => {
+            "ErrImagePull"
+            | "ImagePullBackOff"
+            | "InvalidImageName"
+            | "ErrImageNeverPull"
+            | "ImageInspectError"
+            | "RegistryUnavailable"
+            | "SignatureValidationFailed" => {
                 let object = self.container(&status.name).and_then(|it| it.image.as_deref()).map(text::head);
                 Diagnosis { object, message, ..FailureKind::ImagePull.into() }
             }
@@ -222,7 +246,9 @@ impl Pod {
     /// A native sidecar matters only while it keeps the main containers from starting.
     fn failing_sidecar(&self) -> Option<Diagnosis> {
         let are_waiting = self.status.container_statuses.iter().all(|it| it.state.waiting.is_some());
-        self.termination(self.status.init_container_statuses.iter().filter(|it| are_waiting && it.state.waiting.is_some()))
+        self.termination(
+            self.status.init_container_statuses.iter().filter(|it| are_waiting && it.state.waiting.is_some()),
+        )
     }
 
     /// The main container is kubectl's default one.
@@ -245,5 +271,7 @@ fn with_message(kind: FailureKind, message: &str) -> Diagnosis {
 
 /// The scheduler appends why preemption does not help.
 fn without_preemption(message: &str) -> &str {
-    [" no new claims to deallocate", " preemption:"].into_iter().fold(message, |it, rest| it.split(rest).next().unwrap_or(it))
+    [" no new claims to deallocate", " preemption:"]
+        .into_iter()
+        .fold(message, |it, rest| it.split(rest).next().unwrap_or(it))
 }

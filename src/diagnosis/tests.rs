@@ -46,7 +46,12 @@ fn with(mut pod: Value, part: &str, field: &str, value: Value) -> Value {
 
 /// Its deletion was requested at second 40.
 fn deleted(pod: Value) -> Value {
-    with(with(pod, "metadata", "deletionTimestamp", json!(time(42))), "metadata", "deletionGracePeriodSeconds", json!(2))
+    with(
+        with(pod, "metadata", "deletionTimestamp", json!(time(42))),
+        "metadata",
+        "deletionGracePeriodSeconds",
+        json!(2),
+    )
 }
 
 fn ended(code: i32, reason: &str, second: u32) -> Value {
@@ -85,9 +90,11 @@ fn a_native_sidecar_is_blamed_only_while_it_keeps_the_pod_from_starting() {
         let pod = with(pod, "spec", "initContainers", json!([{"name": "proxy", "restartPolicy": "Always"}]));
         with(pod, "status", "initContainerStatuses", json!([status]))
     };
-    let oom = sidecar(pod("Failed", ended(137, "OOMKilled", 5)), json!({"name": "proxy", "state": ended(143, "Error", 4)}));
+    let oom =
+        sidecar(pod("Failed", ended(137, "OOMKilled", 5)), json!({"name": "proxy", "state": ended(143, "Error", 4)}));
     assert_eq!(failed(&[oom]), "Container main was OOM-killed, memory limit 24Mi");
-    let crashing = json!({"name": "proxy", "state": waiting("CrashLoopBackOff", ""), "lastState": ended(2, "Error", 4)});
+    let crashing =
+        json!({"name": "proxy", "state": waiting("CrashLoopBackOff", ""), "lastState": ended(2, "Error", 4)});
     let starting = sidecar(pod("Pending", waiting("PodInitializing", "")), crashing.clone());
     assert_eq!(sentence(None, &[starting], &[]), "Container proxy exited with code 2");
     assert_eq!(sentence(None, &[sidecar(pod("Running", running()), crashing)], &[]), "");
@@ -98,7 +105,11 @@ fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() 
     let status = json!([{"name": "main", "restartCount": 2, "state": ended(137, "Error", 42), "lastState": ended(1, "Error", 20)}]);
     let restarted = deleted(with(pod("Failed", json!({})), "status", "containerStatuses", status));
     assert_eq!(failed(&[restarted]), "Container main exited with code 1 (2 failed attempts)");
-    let pods = [pod("Failed", ended(3, "Error", 5)), pod("Failed", ended(4, "Error", 9)), deleted(pod("Failed", ended(143, "Error", 41)))];
+    let pods = [
+        pod("Failed", ended(3, "Error", 5)),
+        pod("Failed", ended(4, "Error", 9)),
+        deleted(pod("Failed", ended(143, "Error", 41))),
+    ];
     assert_eq!(failed(&pods), "Container main exited with code 4 (2 failed attempts)");
     assert_eq!(failed(&pods[2..]), "The Pod was deleted before it finished");
     assert_eq!(failed(&[]), "Job has reached the specified backoff limit");
@@ -112,9 +123,13 @@ fn a_termination_message_stays_out_of_the_sentence_and_a_start_error_keeps_its_e
     assert_eq!(cause.to_string(), "Container main exited with code 1");
     assert!(cause.termination_message.is_some_and(|it| it.len() <= 200 && it.ends_with(" FATAL: password é")));
     state["terminated"]["reason"] = "StartError".into();
-    state["terminated"]["message"] = format!("{}stat /app/run.sh: no such file", "failed to create task: ".repeat(20)).into();
+    state["terminated"]["message"] =
+        format!("{}stat /app/run.sh: no such file", "failed to create task: ".repeat(20)).into();
     let text = failed(&[pod("Failed", state)]);
-    assert!(text.starts_with("Container main could not be started: ...") && text.ends_with("run.sh: no such file"), "{text}");
+    assert!(
+        text.starts_with("Container main could not be started: ...") && text.ends_with("run.sh: no such file"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -138,18 +153,39 @@ fn obstacles_come_from_the_status_or_from_events() {
         with(pod("Pending", json!({})), "status", "conditions", condition)
     };
     let mount = |message, count| vec![event("pod", "FailedMount", message, count)];
-    let rejected = |why: &str| vec![event("job", "FailedCreate", &format!("Error creating: pods \"j-\" is forbidden: {why}"), 1)];
+    let rejected =
+        |why: &str| vec![event("job", "FailedCreate", &format!("Error creating: pods \"j-\" is forbidden: {why}"), 1)];
     let both = json!([{"name": "main", "state": ended(0, "Completed", 2)}, {"name": "proxy", "state": running()}]);
     let cases = [
-        (vec![pod("Pending", waiting("ImagePullBackOff", "refused"))], vec![], "The image report:v9 cannot be pulled: refused"),
-        (vec![pod("Pending", waiting("CreateContainerConfigError", "configmap \"env\" not found"))], vec![], "ConfigMap env does not exist"),
-        (vec![creating()], mount("MountVolume.SetUp failed for volume \"s\" : secret \"tls\" not found", 1), "Secret tls does not exist"),
+        (
+            vec![pod("Pending", waiting("ImagePullBackOff", "refused"))],
+            vec![],
+            "The image report:v9 cannot be pulled: refused",
+        ),
+        (
+            vec![pod("Pending", waiting("CreateContainerConfigError", "configmap \"env\" not found"))],
+            vec![],
+            "ConfigMap env does not exist",
+        ),
+        (
+            vec![creating()],
+            mount("MountVolume.SetUp failed for volume \"s\" : secret \"tls\" not found", 1),
+            "Secret tls does not exist",
+        ),
         (vec![creating()], mount("timed out", 1), ""),
         (vec![creating()], mount("timed out", 2), "The Pod cannot be set up on its node: timed out"),
         (vec![pod("Running", running())], mount("timed out", 2), ""),
-        (vec![unscheduled("Unschedulable")], vec![], "The Pod cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu"),
+        (
+            vec![unscheduled("Unschedulable")],
+            vec![],
+            "The Pod cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu",
+        ),
         (vec![unscheduled("SchedulingGated")], vec![], ""),
-        (vec![], rejected("error looking up service account n/etl: serviceaccount \"etl\" not found"), "Service account etl does not exist"),
+        (
+            vec![],
+            rejected("error looking up service account n/etl: serviceaccount \"etl\" not found"),
+            "Service account etl does not exist",
+        ),
         (vec![], rejected("exceeded quota"), "The Pod cannot be created: exceeded quota"),
         (vec![creating()], rejected("exceeded quota"), ""),
         (
@@ -170,6 +206,9 @@ fn a_deadline_names_what_the_job_was_waiting_for() {
     let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[]).cause.unwrap();
     assert_eq!(cause.to_string(), "The Job exceeded its deadline. The image report:v9 cannot be pulled");
     let killed = deleted(pod("Failed", ended(137, "Error", 42)));
-    assert_eq!(sentence(Some("DeadlineExceeded"), &[killed], &[]), "The deadline passed while container main was running");
+    assert_eq!(
+        sentence(Some("DeadlineExceeded"), &[killed], &[]),
+        "The deadline passed while container main was running"
+    );
     assert_eq!(sentence(Some("DeadlineExceeded"), &[], &[]), "The Job exceeded its deadline");
 }

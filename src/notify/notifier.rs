@@ -148,6 +148,10 @@ impl Notifier {
         self.update(State::end_term);
     }
 
+    pub(crate) fn has_heartbeat(&self) -> bool {
+        self.shared.as_ref().is_some_and(|shared| shared.config.heartbeat.is_some())
+    }
+
     /// Reports that the leader is reconciling. This pings the heartbeat URL if the last ping is a minute old.
     pub(crate) fn beat(&self) {
         let Some(shared) = &self.shared else { return };

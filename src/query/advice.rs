@@ -75,7 +75,10 @@ impl Analysis<'_> {
         if let Some(Concern { run: Some(Run { job: Some(job), .. }), .. }) = self.piling_up()
             && let Some(job) = self.subject.job(job)
         {
-            advice.push(suggest("Find out why the oldest Job does not end", format!("{} --job {}", self.command("logs"), job.key.name)));
+            advice.push(suggest(
+                "Find out why the oldest Job does not end",
+                format!("{} --job {}", self.command("logs"), job.key.name),
+            ));
             advice.push(say("Limit the runs with concurrencyPolicy Forbid or with activeDeadlineSeconds."));
         }
         advice
@@ -174,15 +177,20 @@ impl Analysis<'_> {
 
     fn for_job(&self, run: &Run) -> Option<Advice> {
         let job = run.job.as_deref().and_then(|name| self.subject.job(name));
-        let has_no_logs = run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError);
+        let has_no_logs =
+            run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError);
         Some(match (run.outcome, job) {
             (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
             (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
-            (Outcome::Failed | Outcome::Running, Some(job)) if self.evidence.attempts(job).iter().any(|pod| pod.started.is_some()) => {
+            (Outcome::Failed | Outcome::Running, Some(job))
+                if self.evidence.attempts(job).iter().any(|pod| pod.started.is_some()) =>
+            {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
             (Outcome::Failed, _) if has_no_logs => return None,
-            (Outcome::Failed, Some(job)) if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() => {
+            (Outcome::Failed, Some(job))
+                if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() =>
+            {
                 say("Its Pods are deleted, and their logs with them. Failed Pods stay with restartPolicy Never.")
             }
             (Outcome::Failed | Outcome::Running, Some(job)) => {
@@ -205,7 +213,12 @@ impl Analysis<'_> {
         if let Some(Run { job: Some(job), outcome, .. }) = self.recorded.iter().find(makes_up) {
             return say(format!("It has been run on request since: Job {job} ({outcome})."));
         }
-        let active = self.recorded.iter().rev().filter(|run| run.outcome == Outcome::Running).filter_map(|run| run.job.as_deref());
+        let active = self
+            .recorded
+            .iter()
+            .rev()
+            .filter(|run| run.outcome == Outcome::Running)
+            .filter_map(|run| run.job.as_deref());
         if let Some(job) = self.plan.blocker(active).and_then(|cause| cause.job) {
             return say(format!("It can be run again once Job {job} has ended."));
         }

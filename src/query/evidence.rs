@@ -53,7 +53,8 @@ impl Evidence {
     /// The Pods of one Job, and all events about it and its newest Pods.
     pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobRecord) -> Self {
         const MOST_PODS: usize = 6;
-        let (flavor, namespace, about) = (cronjob.flavor, &job.key.namespace, |uid: &Uid| format!("involvedObject.uid={uid}"));
+        let (flavor, namespace, about) =
+            (cronjob.flavor, &job.key.namespace, |uid: &Uid| format!("involvedObject.uid={uid}"));
         let mut evidence = Self::list(client, flavor, namespace, &[job], &[about(&job.uid)]).await;
         let pods: Vec<_> = evidence.attempts(job).iter().rev().take(MOST_PODS).map(|pod| about(&pod.uid)).collect();
         evidence.absorb(Self::list(client, flavor, namespace, &[], &pods).await);
@@ -174,7 +175,8 @@ impl Subject {
         let last = jobs().filter(|job| job.finish.is_some()).max_by_key(|job| job.creation_time);
         let failed = last.filter(|job| {
             let stored = history.scheduled().find(|run| Some(run.at) == job.scheduled_time);
-            job.finish != Some(Finish::Complete) && !stored.and_then(|run| run.cause.as_ref()).is_some_and(|it| it.is_specific())
+            job.finish != Some(Finish::Complete)
+                && !stored.and_then(|run| run.cause.as_ref()).is_some_and(|it| it.is_specific())
         });
         slow.into_iter().chain(failed)
     }

@@ -145,7 +145,10 @@ impl Analysis<'_> {
 
     /// Another controller leaves no trace of the Jobs that it replaces.
     fn always_replaced(&self) -> Option<(Health, String)> {
-        if self.cronjob.spec.policy != Policy::Replace || self.subject.cronjob.controller == Controller::Ours || self.subject.is_observed() {
+        if self.cronjob.spec.policy != Policy::Replace
+            || self.subject.cronjob.controller == Controller::Ours
+            || self.subject.is_observed()
+        {
             return None;
         }
         let mut runs = self.scheduled();

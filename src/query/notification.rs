@@ -17,10 +17,16 @@ impl Subject {
             NotificationKind::Stuck => Outcome::Waiting,
             NotificationKind::Recovered | NotificationKind::Succeeded => Outcome::Succeeded,
         };
-        let is_its_run = |run: &&Run| run.request == request && run.covers(at) && (run.outcome == Outcome::Skipped) == (outcome == Outcome::Skipped);
+        let is_its_run = |run: &&Run| {
+            run.request == request
+                && run.covers(at)
+                && (run.outcome == Outcome::Skipped) == (outcome == Outcome::Skipped)
+        };
         let run = analysis.recorded.iter().find(is_its_run).cloned().unwrap_or(Run::new(at, outcome, Source::History));
         let unrecorded = analysis.newest_unrecorded();
-        let block = analysis.concern(unrecorded.as_ref()).filter(|it| kind == NotificationKind::Stuck && it.health.is_unhealthy());
+        let block = analysis
+            .concern(unrecorded.as_ref())
+            .filter(|it| kind == NotificationKind::Stuck && it.health.is_unhealthy());
         let cause = match kind {
             NotificationKind::Stuck => run.cause_kind().or(unrecorded.as_ref().and_then(Run::label)),
             _ => run.label(),
@@ -28,7 +34,9 @@ impl Subject {
         let duration_s = run.duration_seconds.filter(|_| run.outcome != Outcome::Running);
         let time = at.to_rfc3339_opts(SecondsFormat::Secs, true);
         let command = match kind {
-            NotificationKind::Failed | NotificationKind::Missed => format!("explain {} --at {time}", self.cronjob.arguments()),
+            NotificationKind::Failed | NotificationKind::Missed => {
+                format!("explain {} --at {time}", self.cronjob.arguments())
+            }
             NotificationKind::Stuck => format!("explain {}", self.cronjob.arguments()),
             _ => format!("history {}", self.cronjob.arguments()),
         };

@@ -35,7 +35,9 @@ impl Analysis<'_> {
         let (job, progress) = (job?, job?.progress.as_ref()?);
         let starting = self.evidence.attempts(job).iter().find(|pod| pod.stage == PodStage::Starting && !pod.deleting);
         match progress.state {
-            JobState::NoPod if progress.failed_pods == 0 && self.evidence.attempts(job).is_empty() => Some(run.created()),
+            JobState::NoPod if progress.failed_pods == 0 && self.evidence.attempts(job).is_empty() => {
+                Some(run.created())
+            }
             JobState::NotReady => starting?.created,
             _ => None,
         }
@@ -58,7 +60,8 @@ impl Analysis<'_> {
             Some(progress) if progress.state == JobState::NoPod => progress.failed_pods == 0,
             _ => job.state() == Some(JobState::NotReady) && !self.evidence.knows_pods_of(job),
         };
-        let (run, _) = self.active().find(|(run, job)| job.is_some_and(is_unseen) && run.created() + GRACE < self.now)?;
+        let (run, _) =
+            self.active().find(|(run, job)| job.is_some_and(is_unseen) && run.created() + GRACE < self.now)?;
         self.about_active(run, Health::Unknown)
     }
 
@@ -74,7 +77,9 @@ impl Analysis<'_> {
         let mut active = self.active().filter(|(run, job)| run.request.is_none() && is_working(*job));
         let ((oldest, _), count) = (active.next()?, 1 + active.count());
         let is_long = self.longest_success().is_none_or(|usual| oldest.created() + usual * 2 < self.now);
-        let has_ended = |run: &Run| run.scheduled_time > oldest.scheduled_time && run.job.is_some() && run.outcome != Outcome::Running;
+        let has_ended = |run: &Run| {
+            run.scheduled_time > oldest.scheduled_time && run.job.is_some() && run.outcome != Outcome::Running
+        };
         if count < PILE || !is_long || self.scheduled().any(has_ended) {
             return None;
         }

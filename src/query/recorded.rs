@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{CronJobRecord, Evidence, JobRecord, Outcome, Run, Source, Subject, text};
-use crate::model::{Diagnosis, FinishedRun, History, JobResult, JobState, Reason, SkippedRuns, WallTime, job_name, seconds_between, unix_minutes};
 use crate::diagnosis::PodStage;
+use crate::model::{
+    Diagnosis, FinishedRun, History, JobResult, JobState, Reason, SkippedRuns, WallTime, job_name, seconds_between,
+    unix_minutes,
+};
 use crate::plan::RunId;
 
 /// Stands for the request id of a Job that was created by hand.

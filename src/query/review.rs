@@ -42,19 +42,25 @@ impl Subject {
 impl Analysis<'_> {
     fn review_jobs(&self, watch: &Watch, review: &mut Review) {
         let (cronjob, history) = (&self.subject.cronjob, self.history());
-        let finished = self.subject.jobs.iter().flatten().filter_map(|job| {
-            Some((job, FinishedRun::of(recorded::scheduled_time(cronjob, job)?, job)?))
-        });
+        let finished = self
+            .subject
+            .jobs
+            .iter()
+            .flatten()
+            .filter_map(|job| Some((job, FinishedRun::of(recorded::scheduled_time(cronjob, job)?, job)?)));
         let deleted = watch.unfinished.iter().filter_map(|(job, gone)| {
             let at = recorded::scheduled_time(cronjob, job)?;
             let next = self.agenda.as_ref().ok().and_then(|agenda| agenda.times_after(at).next());
-            let is_replaced = cronjob.spec.policy == Policy::Replace && next.is_some_and(|next| next <= *gone + SETTLED_AFTER);
+            let is_replaced =
+                cronjob.spec.policy == Policy::Replace && next.is_some_and(|next| next <= *gone + SETTLED_AFTER);
             let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
             Some((job, FinishedRun::new(at, result, job.creation_time, is_replaced.then_some(*gone))))
         });
         // An entry may have been trimmed, unless a run that ended earlier is still there.
         let oldest_end = history.finished().filter_map(FinishedRun::end).min();
-        let is_new = |run: &FinishedRun| Some(run.at) > history.trimmed_through || oldest_end.is_some() && run.end() > oldest_end;
+        let is_new = |run: &FinishedRun| {
+            Some(run.at) > history.trimmed_through || oldest_end.is_some() && run.end() > oldest_end
+        };
         let mut runs: Vec<_> = finished.chain(deleted).collect();
         runs.retain(|(_, run)| history.lacks(run) && is_new(run) || history.lacks_cause(run));
         runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
@@ -84,8 +90,10 @@ impl Analysis<'_> {
             let settled = self.closes_at(agenda, at).map(|end| end + SETTLED_AFTER);
             if settled.is_none_or(|settled| settled > self.now) {
                 let reason = run.skip_reason().filter(|reason| !reason.is_wanted());
-                let since = |reason| history.blocked.as_ref().filter(|it| it.cause.reason == reason).map_or(at, |it| it.since);
-                review.blocked = reason.map(|it| Blocked { since: since(it), cause: Cause::with_job(it, run.blocked_by) });
+                let since =
+                    |reason| history.blocked.as_ref().filter(|it| it.cause.reason == reason).map_or(at, |it| it.since);
+                review.blocked =
+                    reason.map(|it| Blocked { since: since(it), cause: Cause::with_job(it, run.blocked_by) });
                 return settled.into_iter().for_each(|settled| review.revisit(settled));
             }
             // Its Job may have come and gone while nothing was watching.
@@ -96,7 +104,9 @@ impl Analysis<'_> {
             let reason = run.skip_reason().unwrap_or(if is_expired { Reason::Deadline } else { Reason::Superseded });
             let skipped = SkippedRuns::one(at, Cause::with_job(reason, run.blocked_by));
             match review.outcomes.last_mut() {
-                Some(Observed::Skipped(runs, _)) if Some(runs.last) == before && runs.cause == skipped.cause => runs.extend(&skipped),
+                Some(Observed::Skipped(runs, _)) if Some(runs.last) == before && runs.cause == skipped.cause => {
+                    runs.extend(&skipped)
+                }
                 _ => review.outcomes.push(Observed::Skipped(skipped, before)),
             }
         }
@@ -120,7 +130,9 @@ impl Analysis<'_> {
             lasts.then(|| Stuck { at, job: concern.run.and_then(|run| run.job.clone()), cause: None })
         };
         review.stuck = match held {
-            Some(run) => Some(Stuck { at: run.scheduled_time, job: run.job.clone(), cause: run.cause.clone().map(Arc::new) }),
+            Some(run) => {
+                Some(Stuck { at: run.scheduled_time, job: run.job.clone(), cause: run.cause.clone().map(Arc::new) })
+            }
             None => all_blocks.then(blocked).flatten(),
         };
     }

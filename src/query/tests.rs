@@ -266,7 +266,9 @@ fn a_pod_says_why_its_job_failed_and_logs_are_suggested_only_while_it_exists() {
         "runs": [{"at": at("08:00"), "result": "failed", "start": 60, "cause": 0}]});
     let failed = Case::built_in().job("08:00", Some(("Failed", "08:05")));
     let stored = failed.clone().annotated("history", &causes.to_string());
-    for (case, evidence, has_logs) in [(failed, pod_in("Failed", "containerStatuses", state), true), (stored, Evidence::default(), false)] {
+    for (case, evidence, has_logs) in
+        [(failed, pod_in("Failed", "containerStatuses", state), true), (stored, Evidence::default(), false)]
+    {
         let Explanation { run, advice, cron_job, .. } = case.subject().explain(as_of("08:30"), None, &evidence);
         let run = run.unwrap();
         assert_eq!((run.message.as_deref(), run.start_seconds), (Some("Container main was OOM-killed"), Some(60)));

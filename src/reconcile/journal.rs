@@ -171,7 +171,13 @@ impl Journal {
     }
 
     /// The record to write, unless the API server has recently rejected one.
-    pub(super) fn snapshot(&mut self, next: Option<WallTime>, marked: bool, is_observed: bool, fit: impl Fn(&mut History)) -> Option<Arc<History>> {
+    pub(super) fn snapshot(
+        &mut self,
+        next: Option<WallTime>,
+        marked: bool,
+        is_observed: bool,
+        fit: impl Fn(&mut History),
+    ) -> Option<Arc<History>> {
         if self.rejected {
             return None;
         }

@@ -313,14 +313,14 @@ impl<'a> Reconcile<'a> {
         });
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
         let (is_recorded, observed) = (self.is_ours() || self.is_observed(), self.observed_timetable());
-        let journal = &self.memory.runs.journal;
+        let (journal, is_ours) = (&self.memory.runs.journal, self.is_ours());
         Report {
             outcome,
             validity: self.validity,
             requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
             health: is_recorded.then(|| CronJobHealth {
-                invalid_annotations: self.is_ours() && self.plan.errors().next().is_some(),
-                has_policy: self.is_ours() && self.base.policy().is_set,
+                invalid_annotations: is_ours && self.plan.errors().next().is_some(),
+                has_policy: is_ours && self.base.policy().is_set,
                 ..health(&self.base, journal.history(), observed.or(timetable).as_ref(), &mut self.budget)
             }),
         }

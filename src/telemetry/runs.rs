@@ -13,7 +13,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 use crate::clock::Clock;
-use crate::model::{CronJobHealth, JobResult, ObjectKey, Reason, RunRecord};
+use crate::model::{CronJobHealth, FailureKind, JobResult, ObjectKey, Reason, RunRecord};
 
 type Controller = &'static str;
 type Healths = BTreeMap<(Controller, ObjectKey), CronJobHealth>;
@@ -44,6 +44,7 @@ const GAUGES: [(&str, &str, Value); 7] = [
 #[derive(Clone, Debug)]
 pub(crate) struct RunMetrics {
     outcomes: Family<[(&'static str, &'static str); 3], Counter>,
+    failures: Family<[(&'static str, &'static str); 2], Counter>,
     healths: Arc<Mutex<Healths>>,
     limit: usize,
     clock: Clock,
@@ -52,23 +53,40 @@ pub(crate) struct RunMetrics {
 impl RunMetrics {
     /// At most `limit` CronJobs are exported, unhealthy ones first.
     pub(crate) fn register(registry: &mut Registry, clock: Clock, limit: usize) -> Self {
-        let metrics = Self { outcomes: Family::default(), healths: Arc::default(), limit, clock };
+        let metrics =
+            Self { outcomes: Family::default(), failures: Family::default(), healths: Arc::default(), limit, clock };
         registry.register("cron_run_outcomes", "Runs by final outcome; each counts once", metrics.outcomes.clone());
+        registry.register(
+            "cron_run_failures",
+            "Runs that failed, timed out or were replaced, by cause",
+            metrics.failures.clone(),
+        );
         registry.register_collector(Box::new(metrics.clone()));
         metrics
     }
 
     /// Creates the counters at zero, so that `increase()` sees the first outcome.
     pub(crate) fn add_controller(&self, controller: Controller) {
+        FailureKind::ALL.iter().for_each(|kind| self.add_failure(controller, *kind, 0));
         JobResult::ALL.iter().for_each(|result| self.add(controller, result.as_str(), "", 0));
         Reason::ALL.iter().for_each(|reason| self.add(controller, "skipped", reason.as_str(), 0));
     }
 
     pub(crate) fn count(&self, controller: Controller, record: &RunRecord) {
+        if let RunRecord::Finished(run) = record
+            && !matches!(run.result, JobResult::Succeeded | JobResult::Unknown)
+        {
+            // A Job that was deleted with nothing wrong had only taken too long.
+            self.add_failure(controller, run.cause.as_ref().map_or(FailureKind::Deadline, |cause| cause.kind), 1);
+        }
         match record {
             RunRecord::Finished(run) => self.add(controller, run.result.as_str(), "", 1),
             RunRecord::Skipped(runs) => self.add(controller, "skipped", runs.cause.reason.as_str(), runs.count),
         }
+    }
+
+    fn add_failure(&self, controller: Controller, kind: FailureKind, count: u64) {
+        self.failures.get_or_create(&[("controller", controller), ("cause", kind.as_str())]).inc_by(count);
     }
 
     fn add(&self, controller: Controller, outcome: &'static str, reason: &'static str, count: u32) {

@@ -33,6 +33,7 @@ const ROOMS: &[Room] = &[
     Room { name: "schema", may_use: &[], never: &RUNTIMES },
     Room { name: "schedule", may_use: &["model::WallTime"], never: &RUNTIMES },
     Room { name: "plan", may_use: &["model", "schedule"], never: &RUNTIMES },
+    Room { name: "diagnosis", may_use: &["model"], never: &RUNTIMES },
     Room { name: "workqueue", may_use: &["clock"], never: &KUBERNETES },
     Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file", "escape"], never: &KUBERNETES },
     Room {
@@ -66,6 +67,12 @@ const ROOMS: &[Room] = &[
         never: &[],
     },
     Room { name: "sandbox", may_use: &["model", "latest", "clock", "schema", "schedule"], never: &[] },
+    Room { name: "client", may_use: &["model", "plan", "api", "cluster"], never: &["axum", "clap"] },
+    Room {
+        name: "query",
+        may_use: &["model", "schedule", "plan", "api", "reconcile", "diagnosis", "client"],
+        never: &["axum", "clap"],
+    },
     Room {
         name: "controllers",
         may_use: &[
@@ -81,21 +88,9 @@ const ROOMS: &[Room] = &[
             "jobs",
             "engine",
             "cluster",
-        ],
-        never: &["axum", "clap"],
-    },
-    Room { name: "client", may_use: &["model", "plan", "api", "cluster"], never: &["axum", "clap"] },
-    Room {
-        name: "query",
-        may_use: &[
-            "model",
-            "schedule",
-            "plan",
-            "api",
-            "reconcile",
-            "cluster::Cached",
-            "cluster::cached_as_target",
-            "client",
+            "diagnosis",
+            "query",
+            "notify",
         ],
         never: &["axum", "clap"],
     },

@@ -141,7 +141,9 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("TIMEZONE", wide, &|row| plain(&row.summary.time_zone)),
         ("ACTIVE", wide, &|row| plain(row.summary.active)),
         ("LAST SUCCESS", wide, &|row| relative(row.summary.last_successful_time)),
-        ("CONTROLLER", wide, &|row| plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))),
+        ("CONTROLLER", wide, &|row| {
+            plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
+        }),
         ("CAUSE", rows.iter().any(|row| row.summary.cause.is_some()), &|row| optional(row.summary.cause)),
         ("MESSAGE", wide || unhealthy, &|row| optional(row.summary.message.as_ref())),
     ];

@@ -1,6 +1,7 @@
 //! The actor of one CronJob: collects the inputs of a reconcile, sends its requests and reports its result.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use chrono::TimeDelta;
 
@@ -8,6 +9,7 @@ use super::checks::breach_of;
 use super::failover::FailoverState;
 use super::permissions::Patch;
 use super::shared::Shared;
+use crate::controllers::CronJobScope;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, ObjectKey, WallTime};
@@ -39,6 +41,8 @@ pub(super) struct Actor {
     invalid: Option<InvalidReason>,
     /// Whether `cron_crowded` counts it.
     crowded: bool,
+    /// Whether the notifier has an alert for it.
+    has_alarm: bool,
 }
 
 impl Actor {
@@ -53,7 +57,8 @@ impl CronJobs {
         let Shared { options, permissions, settings, .. } = &*self.shared;
         let beside_built_in = self.shared.beside_built_in();
         let is_own_namespace = options.own_namespace.as_ref() == Some(&cronjob.key.namespace);
-        let protection = match Protection::is_needed(cronjob, options.hold_jobs_below_ttl, beside_built_in) {
+        let creates = options.scope != CronJobScope::None;
+        let protection = match creates && Protection::is_needed(cronjob, options.hold_jobs_below_ttl, beside_built_in) {
             false => Protection::None,
             true if !is_own_namespace && permissions.allows(Patch::Jobs).await => Protection::Finalizer,
             true => Protection::RecordAtOnce,
@@ -67,6 +72,9 @@ impl CronJobs {
             calendar,
             failover,
             beside_built_in,
+            adopts_none: options.scope == CronJobScope::None,
+            observes: self.shared.observes(cronjob),
+            witness: Some(self.shared.clone()),
             reads_history: options.history,
             writes_history,
             protection,
@@ -187,6 +195,8 @@ impl Reconciler for CronJobs {
         let Some(cronjob) = shared.cronjobs.get(key) else {
             actor.recount(shared.reporter.metrics(), None, false);
             shared.reporter.set_health(key, None);
+            shared.resolve(key);
+            shared.probed.fetch_or(key.name.is_empty(), Ordering::Relaxed);
             return Next::gone();
         };
         if !shared.jobs.store.has_synced() {
@@ -198,6 +208,7 @@ impl Reconciler for CronJobs {
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
         self.drive(&mut reconcile, step).await;
+        self.shared.notify(&reconcile, &mut actor.has_alarm, step.now);
         let report = reconcile.finish();
         self.conclude(&cronjob, actor, report)
     }

@@ -7,6 +7,7 @@ use super::finalizers::needs_work;
 use super::shared::Shared;
 use super::term::{CronJobBlueprint, FinalizerBlueprint};
 use crate::cluster::Change;
+use crate::controllers::CronJobScope;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
 use crate::model::{CronJob, JobObject, ObjectKey};
@@ -37,6 +38,9 @@ impl Feed {
             }
             Change::Applied { old, new, initial } => {
                 self.shared.calendars.prepare(&new);
+                if self.shared.runs(&new) || self.shared.observes(&new) {
+                    self.shared.pods.prepare();
+                }
                 let edit = old.and_then(|old| {
                     if is_leader() {
                         reporter.report_events(&new, &on_cronjob_updated(*settings, &old, &new, clock.wall()).events);
@@ -58,6 +62,9 @@ impl Feed {
     pub(super) fn on_job(&self, change: Change<JobObject>) {
         let Shared { settings, cronjobs, .. } = &*self.shared;
         let owners = |key: &ObjectKey| cronjobs.get(key).map(|cronjob| cronjob.uid.clone());
+        if matches!(change, Change::Synced | Change::Relisted) {
+            self.shared.jobs.on_listed(self.shared.clock.wall());
+        }
         match change {
             Change::Relisted => self.enqueue_if(cronjobs.list(), needs_relist_check, Wake::Listed),
             Change::UnreadableGone { key } => {
@@ -88,6 +95,14 @@ impl Feed {
         }
     }
 
+    /// The diagnosis of the Job may have changed.
+    pub(super) fn on_findings(&self, job: &ObjectKey) {
+        let owner = self.shared.jobs.store.get(job).and_then(|job| self.shared.owner(&job));
+        if let Some(owner) = owner.filter(|owner| self.shared.runs(owner) || self.shared.observes(owner)) {
+            self.term.send(owner.key.clone(), Message::Changed(Wake::Listed));
+        }
+    }
+
     pub(super) fn check_finalizer(&self, job: &JobObject) {
         if needs_work(&self.shared, job) && !self.finalizers.is_standing_by() {
             self.finalizers.send(job.key.clone(), ());
@@ -95,7 +110,7 @@ impl Feed {
     }
 
     fn check_creator(&self, job: &JobObject) {
-        if self.shared.beside_built_in()
+        if self.shared.options.scope == CronJobScope::Marked
             && !self.term.is_standing_by()
             && let Some(cronjob) = self.shared.owner(job)
             && let Some(event) = started_by_another(&cronjob, job, self.shared.clock.wall())
@@ -106,13 +121,18 @@ impl Feed {
     }
 
     /// Keeps a deleted Job whose start or end its CronJob may not have recorded.
-    fn remember_deleted(&self, job: &JobObject) {
+    fn remember_deleted(&self, job: &Arc<JobObject>) {
         let Shared { cronjobs, jobs, clock, .. } = &*self.shared;
-        let owner = self.shared.owner(job).map(|owner| owner.cronjob.clone());
+        let owner = self.shared.owner(job);
+        let is_owner = |it: &&Arc<CronJobObject>| job.controller.as_ref().is_some_and(|owner| owner.uid == it.uid);
+        if let Some(owner) = owner.as_ref().filter(is_owner).filter(|owner| self.shared.observes(owner)) {
+            jobs.on_observed_deleted(job, owner, clock.wall());
+        }
+        let owner = owner.map(|owner| owner.cronjob.clone());
         let unrecorded = unrecorded_run(job, owner.as_deref(), cronjobs.has_synced(), clock.wall());
         let is_listed = owner.is_some_and(|owner| owner.status.active.iter().any(|entry| entry.uid == job.uid));
         if is_listed || job.is_ours || unrecorded.is_some() {
-            jobs.on_deleted(&job.job, unrecorded);
+            jobs.on_deleted(job, unrecorded);
         }
     }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::shared::Shared;
+use crate::controllers::CronJobScope;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Uid, WallTime};
@@ -30,6 +31,7 @@ pub(super) struct Progress {
 /// Whether the caches show that `job` no longer needs its finalizer, or that the finalizer may keep its Pods running.
 pub(super) fn needs_work(shared: &Shared, job: &JobObject) -> bool {
     job.finalizer.is_some()
+        && shared.options.scope != CronJobScope::None
         && (job.deleting && job.finish.is_none() || can_release_run(job, shared.owner(job).as_deref()))
 }
 

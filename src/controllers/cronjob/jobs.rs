@@ -4,7 +4,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::cluster::Store;
 use crate::lru::Lru;
-use crate::model::{CronJob, Deletion, Job, JobObject, ObjectKey, Uid, WallTime};
+use crate::model::{CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
+use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
 
 /// How many CronJobs with a vanished run are remembered. Each needs a status that could not be written for as long as its Job lived.
@@ -16,7 +17,11 @@ pub(super) struct Jobs {
     /// By the uid of the CronJob.
     vanished: Mutex<Lru<Uid, WallTime>>,
     /// The last state of Jobs that were deleted before their end was recorded.
-    deleted: Mutex<Lru<ObjectKey, Arc<Job>>>,
+    deleted: Mutex<Lru<ObjectKey, Arc<JobObject>>>,
+    /// The same for observed CronJobs, by their uid and with the time of the deletion.
+    observed: Mutex<Lru<Uid, Vec<(Arc<JobObject>, WallTime)>>>,
+    /// When the last full list ended.
+    listed: Mutex<WallTime>,
 }
 
 impl Default for Jobs {
@@ -25,6 +30,8 @@ impl Default for Jobs {
             store: Store::default(),
             vanished: Mutex::new(Lru::new(REMEMBERED)),
             deleted: Mutex::new(Lru::new(REMEMBERED)),
+            observed: Mutex::new(Lru::new(4 * REMEMBERED)),
+            listed: Mutex::new(WallTime::MAX_UTC),
         }
     }
 }
@@ -37,13 +44,49 @@ impl Jobs {
     }
 
     /// `unrecorded` is the scheduled time of `job` if the status of its CronJob does not cover it.
-    pub(super) fn on_deleted(&self, job: &Arc<Job>, unrecorded: Option<WallTime>) {
+    pub(super) fn on_deleted(&self, job: &Arc<JobObject>, unrecorded: Option<WallTime>) {
         let mut deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner);
         deleted.get_or_put(job.key.clone(), || job.clone()).clone_from(job);
         let Some((owner, at)) = job.controller.as_ref().zip(unrecorded) else { return };
         let mut vanished = self.vanished.lock().unwrap_or_else(PoisonError::into_inner);
         let newest = vanished.get_or_put(owner.uid.clone(), || at);
         *newest = at.max(*newest);
+    }
+
+    /// Keeps a deleted Job of the observed `owner` until its history has the run.
+    pub(super) fn on_observed_deleted(&self, job: &Arc<JobObject>, owner: &CronJobObject, now: WallTime) {
+        let is_recorded =
+            |job: &JobObject| owner.history.get().scheduled().any(|run| Some(run.at) == job.scheduled_time);
+        if is_recorded(job) {
+            return;
+        }
+        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        let jobs = observed.get_or_put(owner.uid.clone(), || Vec::with_capacity(1));
+        jobs.retain(|(job, _)| !is_recorded(job));
+        jobs.drain(..(jobs.len() + 1).saturating_sub(History::KEPT));
+        jobs.push((job.clone(), now));
+    }
+
+    pub(super) fn deleted_of(&self, observed: &Uid) -> Vec<(Arc<JobObject>, WallTime)> {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).get(observed).cloned().unwrap_or_default()
+    }
+
+    /// The cached or last state of `job`.
+    pub(super) fn find(&self, job: &Job) -> Option<Arc<JobObject>> {
+        let is_same = |it: &Arc<JobObject>| it.uid == job.uid;
+        let deleted =
+            || self.deleted.lock().unwrap_or_else(PoisonError::into_inner).get(&job.key).cloned().filter(is_same);
+        let observed = || self.deleted_of(&job.controller.as_ref()?.uid).into_iter().map(|(job, _)| job).find(is_same);
+        self.store.get(&job.key).filter(is_same).or_else(deleted).or_else(observed)
+    }
+
+    pub(super) fn on_listed(&self, now: WallTime) {
+        *self.listed.lock().unwrap_or_else(PoisonError::into_inner) = now;
+    }
+
+    /// Every Job that has existed since then was seen.
+    pub(super) fn watched_since(&self) -> WallTime {
+        *self.listed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -65,7 +108,7 @@ impl JobCache for Jobs {
     }
 
     fn last_state(&self, key: &ObjectKey) -> Option<Arc<Job>> {
-        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).get(key).map(|object| object.job.clone())
     }
 
     fn vanished(&self, owner: &Uid) -> Option<WallTime> {

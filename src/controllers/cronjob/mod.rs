@@ -14,12 +14,16 @@ mod failover;
 mod finalizers;
 mod jobs;
 mod managed_by;
+mod notifications;
 mod permissions;
+mod pods;
 mod reporter;
 mod shared;
 mod term;
+mod witness;
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -33,6 +37,7 @@ pub(super) use self::calls::Calls;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 use self::permissions::Permissions;
+use self::pods::Pods;
 use self::reporter::Reporter;
 use self::shared::Shared;
 use self::term::{CronJobBlueprint, FinalizerBlueprint};
@@ -63,6 +68,9 @@ impl CronJobController {
             namespace: deps.namespace.clone(),
             cronjobs: Store::default(),
             jobs: Jobs::default(),
+            pods: Pods::default(),
+            enqueue: OnceLock::new(),
+            probed: AtomicBool::new(false),
             calls: Calls::new(
                 deps.api.clone(),
                 deps.clock.clone(),
@@ -77,6 +85,8 @@ impl CronJobController {
         });
         let engine = EngineSetup::new(registration, deps, options);
         let term = Term::new(CronJobBlueprint(shared.clone(), engine.clone()));
+        let weak = term.downgrade();
+        shared.enqueue.get_or_init(|| Box::new(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed))));
         let queue = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
             Flavor::Volcano => "volcano-cronjob-finalizers",
@@ -111,6 +121,11 @@ impl Controller for CronJobController {
         let term = self.feed.term.clone();
         let enqueue = move |key: &ObjectKey| term.send(key.clone(), Message::Changed(Wake::Now));
         tasks.spawn(calendars.watch(&source, self.name, cronjobs.clone(), enqueue, stop.clone()));
+        if deps.run_options.diagnose {
+            let feed = self.feed.clone();
+            let enqueue = move |job: &ObjectKey| feed.on_findings(job);
+            tasks.spawn(self.feed.shared.pods.watch(&source, settings.flavor, enqueue, stop.clone()));
+        }
         let feed = self.feed.clone();
         let cronjobs = source.cronjobs(settings.flavor, cronjobs, move |change| feed.on_cronjob(change));
         let feed = self.feed.clone();
@@ -127,6 +142,7 @@ impl Controller for CronJobController {
     }
 
     fn end_term(&self) {
+        self.feed.shared.options.notifier.end_term();
         self.feed.term.replace();
         self.feed.finalizers.replace();
     }
@@ -140,6 +156,17 @@ impl Controller for CronJobController {
             tracing::info!(controller = self.name, cut_off, "stopped");
         }
         .boxed()
+    }
+
+    fn probe(&self) -> Vec<bool> {
+        let Feed { shared, term, .. } = &self.feed;
+        if !shared.cronjobs.has_synced() {
+            return Vec::new();
+        }
+        let was_taken = shared.probed.swap(false, Ordering::Relaxed);
+        // No CronJob has an empty name.
+        term.send(ObjectKey::new("", ""), Message::Changed(Wake::Now));
+        vec![was_taken && !term.is_standing_by()]
     }
 
     fn counts(&self) -> Counts {

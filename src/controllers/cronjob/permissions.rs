@@ -20,6 +20,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// Runs wait for the review.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
+const WATCH_REVIEW_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The resource to patch.
 #[derive(Clone, Copy)]
 pub(super) enum Patch {
@@ -70,15 +72,38 @@ impl Permissions {
     }
 
     async fn review(&self, resource: &str, namespace: Option<&str>) -> Option<bool> {
-        let namespace = namespace.unwrap_or_default();
-        let attributes = json!({"verb": "patch", "group": self.group, "resource": resource, "namespace": namespace});
-        let body = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
-            "spec": {"resourceAttributes": attributes}});
-        let request = request(Method::POST, PATH.to_owned(), JSON, body.to_string().into_bytes()).ok()?;
+        let request =
+            request(Method::POST, PATH.to_owned(), JSON, review_body("patch", self.group, resource, namespace)).ok()?;
         let urgency = Urgency { lane: Lane::Create, due: Some(WallTime::UNIX_EPOCH), tenant: "".into() };
         let response = self.api.send(urgency, request).await;
         let response =
             response.inspect_err(|error| tracing::warn!(resource, %error, "cannot check a permission")).ok()?;
         serde_json::from_slice::<Value>(&response).ok()?["status"]["allowed"].as_bool()
+    }
+}
+
+fn review_body(verb: &str, group: &str, resource: &str, namespace: Option<&str>) -> Vec<u8> {
+    let attributes =
+        json!({"verb": verb, "group": group, "resource": resource, "namespace": namespace.unwrap_or_default()});
+    let body = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+        "spec": {"resourceAttributes": attributes}});
+    body.to_string().into_bytes()
+}
+
+/// Returns once a core `resource` may be watched. It uses the client of watches, because a standby replica needs it too.
+pub(super) async fn await_watch_permission(client: &kube::Client, resource: &str, namespace: Option<&str>) {
+    let mut is_reported = false;
+    loop {
+        let request = http::Request::post(PATH).header(http::header::CONTENT_TYPE, JSON);
+        let Ok(request) = request.body(review_body("watch", "", resource, namespace)) else { return };
+        let response = timeout(WATCH_REVIEW_TIMEOUT, client.request_text(request)).await.ok().and_then(Result::ok);
+        let allowed = response.and_then(|text| text.parse::<Value>().ok()?["status"]["allowed"].as_bool());
+        if allowed == Some(true) {
+            return;
+        }
+        if allowed.is_some() && !std::mem::replace(&mut is_reported, true) {
+            tracing::warn!(namespace, "no permission to watch {resource}: the causes of failures are less specific");
+        }
+        tokio::time::sleep(if allowed.is_some() { VALID_FOR } else { RETRY_AFTER }).await;
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct Reporter {
 impl Reporter {
     pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps) -> Self {
         let component = match flavor {
-            _ if deps.run_options.scope == CronJobScope::Marked => "cronjob-controller.dev/cronjob-controller",
+            _ if deps.run_options.scope != CronJobScope::All => "cronjob-controller.dev/cronjob-controller",
             Flavor::Kubernetes => "cronjob-controller",
             Flavor::Volcano => "vc-controller-manager",
         };
@@ -78,6 +78,9 @@ impl Reporter {
                 request = run.request.as_deref(),
                 delay_s = run.delay_s,
                 duration_s = run.duration_s,
+                start_s = run.start_s,
+                cause = run.cause.as_ref().map(|cause| cause.kind.as_str()),
+                detail = run.cause.as_ref().map(ToString::to_string),
                 "run finished"
             ),
             RunRecord::Skipped(runs) => tracing::info!(

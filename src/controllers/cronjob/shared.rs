@@ -1,16 +1,19 @@
 //! The parts of a CronJob controller that live as long as the process.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use super::calls::Calls;
 use super::jobs::Jobs;
+use super::notifications::Enqueue;
 use super::permissions::Permissions;
+use super::pods::Pods;
 use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
 use crate::controllers::calendars::Calendars;
 use crate::controllers::{CronJobScope, RunOptions};
-use crate::model::Job;
+use crate::model::{Adoption, Job};
 use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
@@ -22,6 +25,10 @@ pub(super) struct Shared {
     pub(super) namespace: Option<Arc<str>>,
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
+    pub(super) pods: Pods,
+    pub(super) enqueue: Enqueue,
+    /// A worker has taken the last probe.
+    pub(super) probed: AtomicBool,
     pub(super) calendars: Calendars,
     pub(super) calls: Calls,
     pub(super) permissions: Permissions,
@@ -33,7 +40,17 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn beside_built_in(&self) -> bool {
-        self.options.scope == CronJobScope::Marked
+        self.options.scope != CronJobScope::All
+    }
+
+    /// Whether this controller starts the runs of `cronjob`.
+    pub(super) fn runs(&self, cronjob: &CronJobObject) -> bool {
+        !self.beside_built_in() || self.options.scope == CronJobScope::Marked && cronjob.adoption == Adoption::Marked
+    }
+
+    /// Whether it records the runs that another controller starts. Whoever runs a marked CronJob records it too.
+    pub(super) fn observes(&self, cronjob: &CronJobObject) -> bool {
+        self.beside_built_in() && cronjob.adoption != Adoption::Marked && self.options.observe.selects(cronjob.observed)
     }
 
     /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.

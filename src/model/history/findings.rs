@@ -20,7 +20,8 @@ impl History {
 
     /// Gives the entry of `run` its cause.
     pub(crate) fn amend(&mut self, run: &FinishedRun) {
-        let entries = self.runs.iter_mut().filter_map(|it| if let RunRecord::Finished(run) = it { Some(run) } else { None });
+        let entries =
+            self.runs.iter_mut().filter_map(|it| if let RunRecord::Finished(run) = it { Some(run) } else { None });
         for old in entries.chain(&mut self.last_failure).filter(|old| old.is_same(run)) {
             (old.cause, old.start_s) = (run.cause.clone(), old.start_s.or(run.start_s));
         }
@@ -89,7 +90,9 @@ impl History {
     }
 
     pub(crate) fn may_need_fitting(&self) -> bool {
-        self.stuck.is_some() || !self.unsent.is_empty() || self.finished().chain(&self.last_failure).any(|run| run.cause.is_some())
+        self.stuck.is_some()
+            || !self.unsent.is_empty()
+            || self.finished().chain(&self.last_failure).any(|run| run.cause.is_some())
     }
 
     /// Drops detail until `size` is within the limit: the messages of older causes, then all but their kinds, then the
@@ -99,7 +102,8 @@ impl History {
         let reductions: [&dyn Fn(&Diagnosis) -> Diagnosis; 2] = [&without_messages, &|it| it.kind.into()];
         // Successes matter least.
         while self.unsent.len() > MOST_UNSENT {
-            let is_routine = |it: &Announcement| matches!(it.kind, NotificationKind::Succeeded | NotificationKind::Skipped);
+            let is_routine =
+                |it: &Announcement| matches!(it.kind, NotificationKind::Succeeded | NotificationKind::Skipped);
             self.unsent.remove(self.unsent.iter().position(is_routine).unwrap_or(0));
         }
         let newest = self.last_failure.as_ref().and_then(|run| run.cause.clone());

@@ -6,7 +6,7 @@ use chrono::SubsecRound;
 
 use super::{ActiveList, Reconcile, Task};
 use crate::model::{CronJob, CronJobStatus, FinishedRun, History, Job, RunRecord, StoredHistory};
-use crate::plan::CronJobObject;
+use crate::plan::{Calendar, CronJobObject};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::Validity;
 use crate::reconcile::witness::{Observed, Review};
@@ -37,7 +37,9 @@ impl Reconcile<'_> {
                     self.observe(run.at, Observation::Ended { run, is_news });
                 }
                 Observed::Finished(run, job) => self.amend(run, &job),
-                Observed::Skipped(runs, previous) => _ = self.observe(runs.last, Observation::Skipped { runs, previous }),
+                Observed::Skipped(runs, previous) => {
+                    _ = self.observe(runs.last, Observation::Skipped { runs, previous })
+                }
             }
         }
         self.memory.runs.journal.set_blocked(review.blocked.clone());
@@ -59,6 +61,10 @@ impl Reconcile<'_> {
             history: self.memory.runs.journal.shared().map_or(StoredHistory::Missing, StoredHistory::Valid),
             ..CronJobObject::clone(&self.base)
         }
+    }
+
+    pub(crate) fn calendar(&self) -> Option<Arc<Calendar>> {
+        self.plan.calendar().cloned()
     }
 
     pub(crate) fn history(&self) -> &History {

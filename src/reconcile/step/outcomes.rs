@@ -133,7 +133,9 @@ impl Reconcile<'_> {
         let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
         let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
         let run = job.and_then(|job| FinishedRun::of(at, job)).unwrap_or_else(unfinished);
-        let run = job.into_iter().fold(FinishedRun { request: id.request().cloned(), ..run }, |run, job| self.completed(run, job));
+        let run = job
+            .into_iter()
+            .fold(FinishedRun { request: id.request().cloned(), ..run }, |run, job| self.completed(run, job));
         self.observe(at, Observation::Ended { run, is_news: true });
     }
 

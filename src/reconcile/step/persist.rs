@@ -35,7 +35,8 @@ impl Reconcile<'_> {
 
     pub(super) fn store_cutoff(&mut self) {
         let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
-        let is_valid = || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some());
+        let is_valid =
+            || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some());
         if self.is_observed() || is_valid() {
             self.memory.runs.journal.set_cutoff(cutoff);
         }

@@ -53,8 +53,12 @@ impl Reconcile<'_> {
             let effect =
                 if ignores { ". Until then its policy annotations, including any pause, are ignored" } else { "" };
             let half = self.base.adoption.problem().map(|text| ("HalfAdopted", text + effect));
-            let warnings = self.base.policy().warnings.iter().filter(|it| self.is_observed() && it.is_about_notifications());
-            return half.into_iter().chain(warnings.take(MOST_WARNINGS).map(|it| ("AmbiguousAnnotation", it.to_string()))).collect();
+            let warnings =
+                self.base.policy().warnings.iter().filter(|it| self.is_observed() && it.is_about_notifications());
+            return half
+                .into_iter()
+                .chain(warnings.take(MOST_WARNINGS).map(|it| ("AmbiguousAnnotation", it.to_string())))
+                .collect();
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
         let errors = self
