@@ -4,6 +4,7 @@
 //! the old one without knowing the cause.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,6 +51,7 @@ pub(super) struct Alerts {
     /// The alerts to send, with [`Update::is_change`].
     due: BTreeMap<Key, bool>,
     repeat_at: Option<Instant>,
+    last_sent: Option<Key>,
 }
 
 fn key_of(notification: &Notification) -> Key {
@@ -68,8 +70,10 @@ impl Alerts {
     pub(super) fn fire(&mut self, problem: &Arc<Notification>) {
         let Some(alert) = self.alerts.get_mut(&key_of(problem)) else { return self.insert(problem, None) };
         let old = std::mem::replace(&mut alert.notification, Arc::clone(problem));
-        let may_be_resolved = alert.ended.take().is_some() && alert.shown && alert.fires_until.is_none();
+        let had_ended = alert.ended.take().is_some();
+        let may_be_resolved = had_ended && alert.shown && alert.fires_until.is_none();
         alert.fires_until = None;
+        alert.shown &= !had_ended || old.id == problem.id;
         if may_be_resolved || old.id != problem.id || old.cause != problem.cause {
             self.due.insert(key_of(problem), true);
         }
@@ -121,15 +125,21 @@ impl Alerts {
     }
 
     pub(super) fn next(&mut self, now: Instant) -> Vec<Update> {
-        // Only once all are sent, or a slow Alertmanager would never get the last ones.
-        if self.due.is_empty() && self.repeat_at.take_if(|at| *at <= now).is_some() {
-            self.due = self.alerts.keys().map(|key| (key.clone(), false)).collect();
+        if self.repeat_at.take_if(|at| *at <= now).is_some() {
+            for key in self.alerts.keys() {
+                self.due.entry(key.clone()).or_default();
+            }
         }
         if !self.alerts.is_empty() {
             self.repeat_at.get_or_insert(now + REPEAT);
         }
-        let due = std::iter::from_fn(|| self.due.pop_first()).take(BATCH);
-        let updates = due.filter_map(|(key, is_change)| {
+        // Each batch goes on where the last one ended, so that a slow Alertmanager gets every namespace's alerts.
+        let later = self.due.range((self.last_sent.as_ref().map_or(Unbounded, Excluded), Unbounded));
+        let turn = later.chain(&self.due).take(BATCH.min(self.due.len()));
+        let keys: Vec<Key> = turn.map(|(key, _)| key.clone()).collect();
+        self.last_sent = keys.last().cloned();
+        let updates = keys.into_iter().filter_map(|key| {
+            let is_change = self.due.remove(&key)?;
             let alert = self.alerts.get(&key)?;
             let late = alert.ended.is_some() && !alert.shown;
             let firing = alert.ended.is_none() || late || alert.fires_until.is_some_and(|until| now < until);

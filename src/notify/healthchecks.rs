@@ -23,7 +23,7 @@ pub(super) fn slug(notification: &Notification) -> String {
     let key = &notification.cronjob;
     let prefix = if notification.flavor == Flavor::Volcano { "volcano:" } else { "" };
     let hash = digest(&SHA256, format!("{prefix}{key}").as_bytes());
-    let hash = hash.as_ref().iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
+    let hash = hash.as_ref().iter().take(8).fold(0, |hash, byte| (hash << 8) | u64::from(*byte));
     let allowed = |c: char| if c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' { c } else { '_' };
     let readable: String = key.to_string().chars().map(allowed).take(33).collect();
     format!("{readable}-{hash:016x}")
