@@ -1,1 +1,208 @@
-//! Tests of delivery.
+//! Tests of delivery: on paused time with a fake transport, and over real HTTP on loopback.
+
+mod alerts;
+mod configuration;
+mod formats;
+mod loopback;
+mod queues;
+mod real_alertmanager;
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
+
+use super::*;
+use crate::clock::Clock;
+use crate::model::NotificationKind::{self, Failed, Missed, Recovered, Skipped, Stuck, Succeeded};
+use crate::model::{Flavor, Notification, ObjectKey, Subscription, WallTime};
+use crate::telemetry::{Exposition, Registry};
+
+fn start() -> WallTime {
+    "2026-03-01T02:00:00Z".parse().unwrap()
+}
+
+async fn pass(seconds: u64) {
+    tokio::time::sleep(Duration::from_secs(seconds)).await;
+}
+
+fn config(value: Value) -> NotificationConfig {
+    serde_json::from_value(value).unwrap()
+}
+
+/// Default receivers, each named after its type.
+fn receivers(types: &[&str]) -> Value {
+    let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "/unused", "default": true});
+    json!({"receivers": types.iter().map(receiver).collect::<Vec<_>>()})
+}
+
+/// A response, or `None` to hang.
+type Reply = Option<Result<Response, DeliveryError>>;
+
+type Script = Box<dyn FnMut(&Request) -> Reply + Send>;
+
+fn status(status: u16) -> Reply {
+    Some(Ok(Response::new(status, "")))
+}
+
+struct Fake {
+    clock: Clock,
+    reply: Mutex<Script>,
+    attempts: Mutex<Vec<Attempt>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Attempt {
+    at_ms: i64,
+    request: Request,
+    accepted: bool,
+}
+
+impl Attempt {
+    fn json(&self) -> Value {
+        serde_json::from_str(&self.request.body).unwrap()
+    }
+
+    fn text(&self, pointer: &str) -> String {
+        self.json().pointer(pointer).unwrap().as_str().unwrap().to_owned()
+    }
+}
+
+impl Transport for Fake {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+        let reply = self.reply.lock().unwrap()(&request);
+        let accepted = matches!(&reply, Some(Ok(response)) if response.is_success());
+        let at_ms = (self.clock.wall() - start()).num_milliseconds();
+        self.attempts.lock().unwrap().push(Attempt { at_ms, request, accepted });
+        match reply {
+            Some(result) => Box::pin(std::future::ready(result)),
+            None => Box::pin(std::future::pending()),
+        }
+    }
+}
+
+/// A running notifier.
+struct Rig {
+    notifier: Notifier,
+    fake: Arc<Fake>,
+    clock: Clock,
+    registry: Registry,
+    callbacks: Arc<AtomicUsize>,
+    stop: CancellationToken,
+    task: AbortOnDropHandle<()>,
+}
+
+impl Rig {
+    fn new(value: Value) -> Self {
+        Self::build(Clock::starting_at(start()), |clock, fake| Notifier::with_transport(&config(value), clock, 7, fake))
+    }
+
+    fn over_http(value: Value) -> Self {
+        Self::build(Clock::system(), |clock, _| Notifier::new(&config(value), clock, 7))
+    }
+
+    fn build(clock: Clock, notifier: impl FnOnce(Clock, Arc<Fake>) -> Notifier) -> Self {
+        let fake =
+            Fake { clock: clock.clone(), reply: Mutex::new(Box::new(|_| status(200))), attempts: Mutex::default() };
+        let (fake, registry, stop) = (Arc::new(fake), Registry::new(), CancellationToken::new());
+        let notifier = notifier(clock.clone(), Arc::clone(&fake));
+        notifier.register(&registry);
+        let (running, token) = (notifier.clone(), stop.clone());
+        let task = AbortOnDropHandle::new(TaskTracker::new().spawn(async move { running.run(token).await }));
+        Self { notifier, fake, clock, registry, callbacks: Arc::default(), stop, task }
+    }
+
+    fn reply(&self, reply: impl FnMut(&Request) -> Reply + Send + 'static) {
+        *self.fake.reply.lock().unwrap() = Box::new(reply);
+    }
+
+    /// The notification of run number `run` of the CronJob `namespace/name`.
+    fn event(&self, cronjob: &str, run: u32, kind: NotificationKind) -> Notification {
+        let (namespace, name) = cronjob.split_once('/').unwrap();
+        let problem = kind.is_problem();
+        Notification {
+            id: format!("{cronjob}/{run}/{}", kind.as_str()).into(),
+            kind,
+            flavor: Flavor::Kubernetes,
+            cronjob: ObjectKey::new(namespace, name),
+            uid: format!("uid-{namespace}-{name}").into(),
+            scheduled_time: start(),
+            time: self.clock.wall(),
+            request: None,
+            job: Some(format!("{name}-{run}").into()),
+            outcome: if problem { "Failed" } else { "Succeeded" }.to_owned(),
+            cause: problem.then(|| "OOMKilled".to_owned()),
+            message: problem.then(|| "container main ran out of memory".to_owned()),
+            exit_code: problem.then_some(137),
+            termination_message: problem.then(|| "password=hunter2".to_owned()),
+            duration_s: Some(12),
+            failures_in_a_row: if problem { run } else { 0 },
+            command: format!("kubectl cron logs {name} -n {namespace}"),
+        }
+    }
+
+    fn route(&self, notification: &Notification) -> Route {
+        self.notifier.route(&notification.cronjob.namespace, &Subscription::default())
+    }
+
+    fn submit(&self, notification: Notification) -> bool {
+        let callbacks = Arc::clone(&self.callbacks);
+        let on_settled = Arc::new(move || _ = callbacks.fetch_add(1, Ordering::Relaxed));
+        self.notifier.submit(&self.route(&notification), &Arc::new(notification), on_settled)
+    }
+
+    fn send(&self, cronjob: &str, run: u32, kind: NotificationKind) -> bool {
+        self.submit(self.event(cronjob, run, kind))
+    }
+
+    fn set_alert(&self, cronjob: &str, problem: Option<NotificationKind>) {
+        let event = self.event(cronjob, 1, problem.unwrap_or(Recovered));
+        let alert = problem.map(|_| Arc::new(event.clone()));
+        self.notifier.set_alert(&self.route(&event), event.flavor, &event.cronjob, alert);
+    }
+
+    fn callbacks(&self) -> usize {
+        self.callbacks.load(Ordering::Relaxed)
+    }
+
+    fn attempts(&self) -> Vec<Attempt> {
+        self.fake.attempts.lock().unwrap().clone()
+    }
+
+    fn accepted(&self, receiver: &str) -> Vec<Attempt> {
+        self.attempts().into_iter().filter(|attempt| attempt.accepted && attempt.request.receiver == receiver).collect()
+    }
+
+    fn metric(&self, series: &str) -> usize {
+        let text = self.registry.encode(Exposition::OpenMetrics).unwrap();
+        let value = text.lines().find_map(|line| line.strip_prefix(series));
+        value.unwrap_or_else(|| panic!("no {series} in {text}")).trim().parse().unwrap()
+    }
+
+    /// Sent, dropped and queued.
+    fn counts(&self, receiver: &str) -> [usize; 3] {
+        let total =
+            |result| self.metric(&format!(r#"cron_notifications_total{{receiver="{receiver}",result="{result}"}}"#));
+        let depth = self.metric(&format!(r#"cron_notification_queue_depth{{receiver="{receiver}"}}"#));
+        [total("sent"), total("dropped"), depth]
+    }
+
+    fn errors(&self, receiver: &str) -> usize {
+        self.metric(&format!(r#"cron_notification_errors_total{{receiver="{receiver}"}}"#))
+    }
+}
+
+/// Waits in real time, for tests with sockets.
+async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    for _ in 0..6000 {
+        if holds().await {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    panic!("waited in vain until {what}");
+}

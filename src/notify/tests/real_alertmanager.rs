@@ -1,0 +1,71 @@
+//! A real Alertmanager on loopback, which forwards to a webhook of the test.
+
+use std::process::Stdio;
+
+use tokio::process::Command;
+
+use super::loopback::{Secret, Server};
+use super::*;
+
+#[path = "../../../tests/support/skip.rs"]
+#[expect(dead_code, reason = "the integration tests use the rest")]
+mod skip;
+
+const PROGRAM: &str = "prometheus-alertmanager";
+/// If set to 1, the test fails instead of being skipped.
+const REQUIRE: &str = "CRONJOB_REQUIRE_ALERTMANAGER";
+
+/// The alert with this name and status, if Alertmanager has forwarded it.
+fn forwarded(webhook: &Server, name: &str, status: &str) -> Option<Value> {
+    let alerts = |request: String| {
+        let body: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
+        body["alerts"].as_array().unwrap().clone()
+    };
+    let mut alerts = webhook.requests().into_iter().flat_map(alerts);
+    alerts.find(|alert| alert["labels"]["alertname"] == name && alert["status"] == status)
+}
+
+#[tokio::test]
+async fn an_alert_fires_with_its_cause_and_the_next_leader_resolves_it() {
+    let (webhook, folder) = (Server::accepting().await, Secret::new());
+    let routing = json!({
+        "route": {"receiver": "test", "group_by": ["..."], "group_wait": "0s", "group_interval": "1s"},
+        "receivers": [{"name": "test", "webhook_configs": [{"url": format!("http://127.0.0.1:{}/", webhook.port)}]}],
+    });
+    let mut command = Command::new(PROGRAM);
+    command.arg("--config.file").arg(folder.write("config.yml", &routing.to_string()));
+    command.arg("--storage.path").arg(folder.path("data"));
+    command.args(["--web.listen-address=127.0.0.1:0", "--cluster.listen-address="]).stdout(Stdio::null());
+    let _process = match command.stderr(std::fs::File::create(folder.path("log")).unwrap()).kill_on_drop(true).spawn() {
+        Ok(process) => process,
+        Err(error) => {
+            assert!(std::env::var(REQUIRE).as_deref() != Ok("1"), "{REQUIRE} is set, but {PROGRAM}: {error}");
+            return skip::skip("notify::tests::real_alertmanager", &format!("cannot start {PROGRAM}: {error}"));
+        }
+    };
+    eventually("Alertmanager listens", async || {
+        let log = std::fs::read_to_string(folder.path("log")).unwrap();
+        assert!(!log.to_lowercase().contains("level=error"), "{log}");
+        let port = log.split_once("address=127.0.0.1:").and_then(|(_, rest)| rest.split_once(char::is_whitespace));
+        port.map(|(port, _)| folder.write("url", &format!("http://127.0.0.1:{port}"))).is_some()
+    })
+    .await;
+
+    let leader = folder.rig("alertmanager", &["url"]);
+    assert_eq!(leader.notifier.send_test("team", leader.clock.wall()).await.unwrap().status, 200);
+    eventually("the test alert fires", async || forwarded(&webhook, "CronJobControllerTest", "firing").is_some()).await;
+
+    leader.set_alert("shop/report", Some(Failed));
+    eventually("the alert fires", async || forwarded(&webhook, "CronJobUnhealthy", "firing").is_some()).await;
+    let alert = forwarded(&webhook, "CronJobUnhealthy", "firing").unwrap();
+    assert_eq!([&alert["labels"]["namespace"], &alert["labels"]["cronjob"]], ["shop", "report"]);
+    assert_eq!(alert["annotations"]["summary"], "CronJob shop/report failed: OOMKilled");
+    assert_eq!(alert["annotations"]["cause"], "OOMKilled");
+    assert_eq!(forwarded(&webhook, "CronJobUnhealthy", "resolved"), None);
+
+    leader.notifier.end_term();
+    let next = folder.rig("alertmanager", &["url"]);
+    next.send("shop/report", 2, Recovered);
+    eventually("the alert resolves", async || forwarded(&webhook, "CronJobUnhealthy", "resolved").is_some()).await;
+    assert_eq!((leader.errors("team"), next.errors("team")), (0, 0));
+}
