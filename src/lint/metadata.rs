@@ -6,10 +6,10 @@ use super::finding::{Check, IGNORE_ANNOTATION, annotation_field};
 use super::structure::pod_templates;
 use super::{Finding, Rule, Severity};
 use crate::manifest::has_placeholder;
-use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, MANAGED_LABEL, METRICS_LABEL};
+use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL};
 use crate::plan::{CronJobObject, PREFIX, Problem, ProblemKind, is_policy_key};
 
-const LABELS: [&str; 2] = [MANAGED_LABEL, METRICS_LABEL];
+const LABELS: [&str; 3] = [MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL];
 
 fn entries<'a>(check: &Check<'a>, field: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
     check.entries(field).filter_map(|(key, value)| Some((key, value.as_str()?)))

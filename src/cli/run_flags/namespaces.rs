@@ -10,7 +10,8 @@ use ring::digest::{SHA256, digest};
 use crate::cluster::Protocol;
 
 /// The watches of this many namespaces stay below 100, a common limit on the streams of an HTTP/2 connection.
-const MAX_ON_ONE_CONNECTION: usize = 8;
+/// Each namespace has up to 13: five for each CronJob controller, two for the Job controller and one for the TTL controller.
+const MAX_ON_ONE_CONNECTION: usize = 7;
 
 /// At least one namespace. An empty value is an error, so that an unset shell variable cannot select the whole cluster.
 #[derive(Clone, Debug)]

@@ -3,6 +3,16 @@
 use crate::notifications::{Directory, RECEIVERS, cronjob};
 
 #[test]
+fn the_label_observed_is_known_and_its_value_is_checked() {
+    let (directory, mut task) = (Directory::new(""), cronjob(None, "team"));
+    for (value, code) in [("true", 0), ("all", 1)] {
+        task["metadata"]["labels"]["cronjob-controller.dev/observed"] = value.into();
+        directory.write("task.json", &task);
+        directory.check("lint task.json", code, &[]);
+    }
+}
+
+#[test]
 fn a_receiver_must_exist_for_the_namespace_if_the_manifest_has_one() {
     let directory = Directory::new(RECEIVERS);
     for (namespace, notify, finding) in [

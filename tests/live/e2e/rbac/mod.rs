@@ -18,16 +18,19 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use futures::future::join_all;
 use http::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::e2e::api::K8S;
 use crate::e2e::cluster::Cluster;
+use crate::e2e::objects::cronjob;
 use crate::e2e::plane::Plane;
 use crate::e2e::stage::Stage;
 use crate::e2e::suite::{self, named};
+use crate::support::process::port_in;
 use crate::support::request::request;
+use crate::support::web;
 use rights::{Right, Roles};
-use table::{METRICS_READ, NEEDED_BY, Need};
+use table::{METRICS_READ, NEEDED_BY, Need, WARNING_CACHED};
 
 /// Control planes at work at the same time; a round is mostly waiting.
 const LANES: usize = 3;
@@ -127,7 +130,7 @@ impl Lane {
     /// One round with fresh controllers. An error is one of the test's own.
     async fn play(&self, need: &Need) -> anyhow::Result<anyhow::Result<()>> {
         self.round.set(self.round.get() + 1);
-        let scenario = (need.scenario != METRICS_READ).then(|| named(need.scenario));
+        let scenario = (![METRICS_READ, WARNING_CACHED].contains(&need.scenario)).then(|| named(need.scenario));
         let namespace = format!("{}-{}", need.scenario, self.round.get());
         let stage = Stage::open(self.plane.clone(), scenario.map_or(&K8S, |scenario| scenario.api), namespace).await?;
         need.start.set_up(&stage).await?;
@@ -136,10 +139,30 @@ impl Lane {
         self.plane.until_at_work(Duration::from_secs(4)).await;
         let outcome = match scenario {
             Some(scenario) => suite::play(scenario, &stage).await,
+            None if need.scenario == WARNING_CACHED => self.warning_is_cached(&stage).await,
             None => self.metrics_are_read(&stage).await,
         };
         Plane::kill(controllers)?;
         Ok(outcome)
+    }
+
+    async fn warning_is_cached(&self, stage: &Stage) -> anyhow::Result<()> {
+        let created = stage.create_cronjob(&cronjob(stage.api, "c", "@yearly", &json!({"suspend": true}))).await?;
+        let about =
+            json!({"kind": "CronJob", "namespace": stage.namespace, "name": "c", "uid": created["metadata"]["uid"]});
+        let event = json!({
+            "metadata": {"name": "c"}, "involvedObject": about,
+            "type": "Warning", "reason": "FailedCreate", "message": "exceeded quota",
+        });
+        stage.post(&format!("/api/v1/namespaces/{}/events", stage.namespace), &event).await?;
+        let token = self.plane.metrics_readers_token(&stage.namespace);
+        let is_filled =
+            |line: &str| line.starts_with("reflector_objects{resource=\"events of ") && !line.ends_with(" 0");
+        let is_cached = async || {
+            let Some(port) = port_in(&self.plane.log(), "metrics-bind-address") else { return Ok(false) };
+            Ok(web::get_secure(port, "/metrics", Some(&token)).await?.1.lines().any(is_filled))
+        };
+        stage.until_true("the Warning is cached", is_cached).await
     }
 
     async fn metrics_are_read(&self, stage: &Stage) -> anyhow::Result<()> {

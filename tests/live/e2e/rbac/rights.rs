@@ -39,6 +39,9 @@ impl Right {
             // The controller checks these optional permissions before it uses them.
             return format!("no permission to patch {resource}.{group}:");
         }
+        if verb == "watch" && resource == "events" {
+            return "no permission to watch events".to_owned();
+        }
         format!(r#"cannot {verb} resource \"{resource}\" in API group \"{group}\""#)
     }
 }

@@ -41,6 +41,8 @@ const VOLCANO: &str = "batch.volcano.sh";
 
 /// Played by this test itself, since the sandbox has no such port: somebody who may read the metrics reads them.
 pub(super) const METRICS_READ: &str = "metrics-read";
+/// Also played by this test: a Warning event reaches the cache from which causes are found.
+pub(super) const WARNING_CACHED: &str = "warning-cached";
 
 /// Every right, with a scenario that fails without it. None of them waits for a minute to begin.
 pub(super) static NEEDED_BY: &[Need] = &[
@@ -76,6 +78,8 @@ pub(super) static NEEDED_BY: &[Need] = &[
     need("", "pods", "delete", "job-fail-job"),
     need("", "events", "create", "k8s-starts"),
     need("", "events", "patch", "k8s-quota-full"),
+    need("", "events", "list", WARNING_CACHED),
+    need("", "events", "watch", WARNING_CACHED),
     need_at(Start::Alone, "create"),
     need_at(Start::AfterRelease, "get"),
     need_at(Start::AfterRelease, "update"),
