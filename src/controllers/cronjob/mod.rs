@@ -15,12 +15,16 @@ mod failover;
 mod finalizers;
 mod jobs;
 mod managed_by;
+mod notifications;
 mod permissions;
+mod pods;
 mod reporter;
 mod shared;
 mod term;
+mod witness;
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -35,6 +39,7 @@ pub(super) use self::coordination::Tables;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 use self::permissions::Permissions;
+use self::pods::Pods;
 use self::reporter::Reporter;
 use self::shared::Shared;
 use self::term::{CronJobBlueprint, FinalizerBlueprint};
@@ -65,6 +70,9 @@ impl CronJobController {
             namespace: deps.namespace.clone(),
             cronjobs: Store::default(),
             jobs: Jobs::default(),
+            pods: Pods::default(),
+            enqueue: OnceLock::new(),
+            probed: AtomicBool::new(false),
             calls: Calls::new(
                 deps.api.clone(),
                 deps.clock.clone(),
@@ -81,6 +89,8 @@ impl CronJobController {
         shared.table.add_api(&shared);
         let engine = EngineSetup::new(registration, deps, options);
         let term = Term::new(CronJobBlueprint(shared.clone(), engine.clone()));
+        let weak = term.downgrade();
+        shared.enqueue.get_or_init(|| Box::new(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed))));
         let queue = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
             Flavor::Volcano => "volcano-cronjob-finalizers",
@@ -115,6 +125,11 @@ impl Controller for CronJobController {
         let term = self.feed.term.clone();
         let enqueue = move |key: &ObjectKey| term.send(key.clone(), Message::Changed(Wake::Now));
         tasks.spawn(calendars.watch(&source, self.name, cronjobs.clone(), enqueue, stop.clone()));
+        if deps.run_options.diagnose {
+            let feed = self.feed.clone();
+            let enqueue = move |job: &ObjectKey| feed.on_findings(job);
+            tasks.spawn(self.feed.shared.pods.watch(&source, settings.flavor, enqueue, stop.clone()));
+        }
         let feed = self.feed.clone();
         let cronjobs = source.cronjobs(settings.flavor, cronjobs, move |change| feed.on_cronjob(change));
         let feed = self.feed.clone();
@@ -132,6 +147,7 @@ impl Controller for CronJobController {
 
     fn end_term(&self) {
         self.feed.shared.table.end_term();
+        self.feed.shared.options.notifier.end_term();
         self.feed.term.replace();
         self.feed.finalizers.replace();
     }
@@ -147,6 +163,17 @@ impl Controller for CronJobController {
             tracing::info!(controller = self.name, cut_off, "stopped");
         }
         .boxed()
+    }
+
+    fn probe(&self) -> Vec<bool> {
+        let Feed { shared, term, .. } = &self.feed;
+        if !shared.cronjobs.has_synced() {
+            return Vec::new();
+        }
+        let was_taken = shared.probed.swap(false, Ordering::Relaxed);
+        // No CronJob has an empty name.
+        term.send(ObjectKey::new("", ""), Message::Changed(Wake::Now));
+        vec![was_taken && !term.is_standing_by()]
     }
 
     fn counts(&self) -> Counts {

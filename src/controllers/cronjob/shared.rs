@@ -1,11 +1,14 @@
 //! The parts of a CronJob controller that live as long as the process.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use super::calls::Calls;
 use super::coordination::Table;
 use super::jobs::Jobs;
+use super::notifications::Enqueue;
 use super::permissions::Permissions;
+use super::pods::Pods;
 use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
@@ -23,6 +26,10 @@ pub(super) struct Shared {
     pub(super) namespace: Option<Arc<str>>,
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
+    pub(super) pods: Pods,
+    pub(super) enqueue: Enqueue,
+    /// A worker has taken the last probe.
+    pub(super) probed: AtomicBool,
     pub(super) calendars: Calendars,
     /// Shared with the controller of the other API.
     pub(super) table: Arc<Table>,
@@ -36,16 +43,17 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn beside_built_in(&self) -> bool {
-        self.options.scope == CronJobScope::Marked
+        self.options.scope != CronJobScope::All
     }
 
     /// Whether this controller starts the runs of `cronjob`.
     pub(super) fn runs(&self, cronjob: &CronJobObject) -> bool {
-        self.options.scope == CronJobScope::All || self.beside_built_in() && cronjob.adoption == Adoption::Marked
+        !self.beside_built_in() || self.options.scope == CronJobScope::Marked && cronjob.adoption == Adoption::Marked
     }
 
-    pub(super) fn observes(&self, _cronjob: &CronJobObject) -> bool {
-        false
+    /// Whether it records the runs that another controller starts. Whoever runs a marked CronJob records it too.
+    pub(super) fn observes(&self, cronjob: &CronJobObject) -> bool {
+        self.beside_built_in() && cronjob.adoption != Adoption::Marked && self.options.observe.selects(cronjob.observed)
     }
 
     /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.
