@@ -10,7 +10,8 @@ use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, JobProgress, JobState, POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
+    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, JobProgress, JobState, POOL_LABEL,
+    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
 };
 
 const LONGEST_REASON_BYTES: usize = 64;

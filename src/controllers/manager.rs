@@ -114,6 +114,11 @@ impl Manager {
         };
         run_options.notifier.register(&registry);
         let leadership = candidate.as_ref().map(|candidate| candidate.elector.leadership());
+        let tables = super::cronjob::Tables::default();
+        let pools = tables.clone();
+        registry.register(|to| {
+            crate::telemetry::PoolMetrics::register(to, run_options.metrics_limit, move || pools.usage())
+        });
         let deps = Deps {
             api,
             watches: clients.watches,
@@ -126,7 +131,7 @@ impl Manager {
             health,
             observer,
             leadership,
-            tables: Default::default(),
+            tables,
         };
         let needs_managed_by = managed_by::is_needed(&options, controllers);
         let controllers = controllers.iter().map(|r| Arc::new(Instances::new(r, &deps, &options)) as _).collect();

@@ -173,6 +173,7 @@ impl View<'_> {
             calendar: cronjob.calendar().filter(|_| self.calendars.is_readable()).map(calendar),
             cronjob,
             leader: self.leader.clone(),
+            neighbours: None,
         })
     }
 }

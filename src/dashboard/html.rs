@@ -41,6 +41,7 @@ impl Tone for Health {
             Self::Invalid | Self::Overdue | Self::Failing => "bad",
             Self::Blocked | Self::Missed => "warn",
             Self::Suspended | Self::Paused | Self::Unknown => "idle",
+            Self::Waiting => "busy",
             Self::Healthy => "good",
         }
     }

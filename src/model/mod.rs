@@ -41,8 +41,9 @@ pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, jo
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use notification::{Announcement, Kinds, Notification, NotificationKind, Subscription};
 pub(crate) use object::{
-    CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState, METRICS_LABEL, NewJob, OBSERVED_LABEL,
-    POOL_LABEL, PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS, RUN_FINALIZER,
+    CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,
+    METRICS_LABEL, NewJob, OBSERVED_LABEL, POOL_LABEL, PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS,
+    RUN_FINALIZER,
 };
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,

@@ -166,6 +166,8 @@ pub(crate) struct CronJobHealth {
     pub(crate) invalid_annotations: bool,
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<(WallTime, Reason)>,
+    /// The pool or the upstream that it is blocked by.
+    pub(crate) waits_for: Option<Arc<str>>,
 }
 
 impl CronJobHealth {

@@ -7,8 +7,8 @@ use chrono::TimeDelta;
 
 use super::moment::unquoted;
 use super::{
-    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, Pool, ProblemKind, RunPolicy, RunRequest, duration,
-    stable_hash, subscription, upstream,
+    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, Pool, ProblemKind, RunPolicy, RunRequest,
+    duration, stable_hash, subscription, upstream,
 };
 use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
 use crate::schedule::Zone;

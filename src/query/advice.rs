@@ -7,7 +7,7 @@ use super::health::Concern;
 use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
 use crate::api::wire;
 use crate::client::Invocation;
-use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, Reason, job_name};
+use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, POOL_LABEL, Reason, job_name};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
 fn say(text: impl Into<String>) -> Advice {
@@ -127,6 +127,12 @@ impl Analysis<'_> {
         };
         match run.skip_reason() {
             Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run),
+            Some(Reason::Dependency) => self.for_upstream(run),
+            Some(Reason::Pool) => Vec::from_iter(self.cronjob.pool().map(|pool| {
+                let group = wire(self.subject.cronjob.flavor).group;
+                let jobs = format!("get jobs.{group} -n {} -l {POOL_LABEL}={}", key.namespace, pool.name);
+                suggest_kubectl("List the Jobs of the pool", jobs)
+            })),
             Some(Reason::CreateFailed) => {
                 vec![say("Fix the quota, admission policy or field that rejected the Job."), admission]
             }
@@ -149,6 +155,17 @@ impl Analysis<'_> {
             }
             _ => Vec::new(),
         }
+    }
+
+    fn for_upstream(&self, run: &Run) -> Vec<Advice> {
+        let root = self.subject.neighbours.as_deref().zip(run.waits_for.last()).filter(|_| run.root_cause.is_some());
+        let Some(root) = root.and_then(|(neighbours, name)| self.subject.upstream(neighbours, name)) else {
+            return Vec::new();
+        };
+        let arguments = root.cronjob.arguments();
+        let repair = suggest("Once that is fixed, a successful run releases this one", format!("trigger {arguments}"));
+        let repair = (run.outcome == Outcome::Waiting).then_some(repair);
+        [suggest("Look into the root cause", format!("explain {arguments}"))].into_iter().chain(repair).collect()
     }
 
     fn for_blocker(&self, run: &Run) -> Vec<Advice> {

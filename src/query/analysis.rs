@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Controller, CronJobRecord, Evidence, JobRecord, Run, recorded};
+use super::{Controller, CronJobRecord, Evidence, JobRecord, Neighbours, Outcome, Run, recorded};
 use crate::client::Leader;
 use crate::model::{Adoption, History, WallTime};
 use crate::plan::{Agenda, Budget, Calendar, CronJobObject, InvalidSchedule, Plan};
@@ -24,6 +24,8 @@ pub(crate) struct Subject {
     pub(crate) calendar: Option<Arc<Calendar>>,
     /// `None` if no Lease could be read, or none was asked for.
     pub(crate) leader: Option<Leader>,
+    /// `None` unless it is [coordinated](Self::is_coordinated) and they could be read.
+    pub(crate) neighbours: Option<Arc<dyn Neighbours>>,
 }
 
 impl Subject {
@@ -46,7 +48,9 @@ impl Subject {
     pub(crate) fn plan(&self, as_of: AsOf) -> Plan {
         let policy = self.cronjob.policy.clone().filter(|_| self.cronjob.controller != Controller::Other);
         let cronjob = Arc::new(CronJobObject { policy, ..CronJobObject::clone(&self.cronjob) });
-        Plan::of(cronjob, self.calendar.clone(), as_of.local, as_of.now)
+        let mut plan = Plan::of(cronjob, self.calendar.clone(), as_of.local, as_of.now);
+        self.broken_chain().inspect(|broken| plan.set_broken(broken));
+        plan
     }
 
     pub(crate) fn zone(&self, as_of: AsOf) -> Zone {
@@ -70,6 +74,7 @@ pub(super) struct Analysis<'a> {
     pub(super) plan: Plan,
     /// That of the plan.
     pub(super) cronjob: CronJobObject,
+    pub(super) local: Zone,
     pub(super) now: WallTime,
     pub(super) zone: Zone,
     /// Only the times after the `recorded` ones are pending in it.
@@ -88,7 +93,8 @@ impl<'a> Analysis<'a> {
         let agenda = plan.agenda().map(|it| it.after_run(newest).closed(trimmed)).map_err(Clone::clone);
         let candidate = agenda.as_ref().ok().and_then(|agenda| agenda.candidate(&mut Budget::full()));
         let zone = agenda.as_ref().map_or(as_of.local, Agenda::zone);
-        Self {
+        let mut analysis = Self {
+            local: as_of.local,
             subject,
             evidence,
             cronjob: plan.cronjob().clone(),
@@ -98,7 +104,18 @@ impl<'a> Analysis<'a> {
             agenda,
             candidate,
             recorded,
+        };
+        // A summary shows only the newest skip.
+        if let Some(index) = analysis.recorded.iter().position(|run| run.outcome == Outcome::Skipped)
+            && subject.neighbours.is_some()
+        {
+            analysis.recorded[index] = analysis.with_root_cause(analysis.recorded[index].clone());
         }
+        analysis
+    }
+
+    pub(super) fn as_of(&self) -> AsOf {
+        AsOf { now: self.now, local: self.local }
     }
 
     pub(super) fn history(&self) -> &History {

@@ -31,7 +31,7 @@ impl Subject {
         };
         let last_problem = runs.iter().find(|run| period.is_none() && run.is_problem());
         let last_problem = last_problem.filter(|run| Some(*run) != chosen.as_ref()).cloned();
-        let run = chosen.map(|run| analysis.with_delay_cause(run));
+        let run = chosen.map(|run| analysis.with_delay_cause(analysis.with_root_cause(run)));
         let cron_job = analysis.summary(self.starts(as_of).next());
         notes.extend(self.notes(as_of, evidence));
         Explanation { advice: analysis.advice(cron_job.health, run.as_ref()), cron_job, run, last_problem, notes }
@@ -74,6 +74,11 @@ impl Subject {
         notes.extend(
             cronjob.open_requests().map(|request| format!("The request run.{} has runs left to start.", request.id)),
         );
+        if self.is_coordinated() && self.neighbours.as_ref().is_none_or(|it| !it.is_complete()) {
+            notes.push(
+                "Not all CronJobs of its namespace could be read, so what it waits for may be incomplete.".into(),
+            );
+        }
         notes.extend(self.plan(as_of).warnings().map(|it| it.to_string()).chain(evidence.failures.iter().cloned()));
         notes
     }
@@ -168,6 +173,9 @@ impl Analysis<'_> {
         let cause = match (error, outage.or_else(|| self.at_capacity(due, run.created() - GRACE))) {
             (Some(error), _) => format!("{}: {}", text::cause(&Reason::CreateFailed.into(), false), error.message),
             (None, Some(cause)) => text::cause(&cause, false),
+            (None, None) if self.subject.is_coordinated() => {
+                "It may have waited for its pool or an upstream".to_owned()
+            }
             (None, None) => "No record says why; a suspension or a controller outage would do that".to_owned(),
         };
         let late = format!("It started {} late. {cause}", text::duration((run.created() - due).num_seconds()));

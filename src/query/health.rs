@@ -41,7 +41,9 @@ impl Analysis<'_> {
     pub(super) fn summary(&self, next_run: Option<WallTime>) -> Summary {
         let (cronjob, unrecorded) = (&self.cronjob, self.newest_unrecorded());
         let concern = self.concern(unrecorded.as_ref());
-        let cause = concern.as_ref().and_then(|concern| concern.run?.cause_kind());
+        let cause = concern.as_ref().and_then(|concern| concern.run?.cause_kind()).map(str::to_owned);
+        let is_explained = |run: &&Run| concern.as_ref().is_some_and(|it| run.message.as_ref() == Some(&it.message));
+        let cause = cause.or_else(|| unrecorded.iter().chain(&self.recorded).find(is_explained)?.root_cause.clone());
         let (health, message) = concern.map(|concern| (concern.health, concern.message)).unzip();
         // A pause does not hide the last result.
         let runs = || unrecorded.iter().chain(&self.recorded);
@@ -84,6 +86,7 @@ impl Analysis<'_> {
             .or_else(|| self.piling_up())
             .or_else(|| self.always_replaced().map(Concern::from))
             .or_else(|| self.last_result())
+            .or_else(|| self.waiting(unrecorded))
             .or_else(|| self.unseen())
     }
 
@@ -126,7 +129,7 @@ impl Analysis<'_> {
 
     fn not_starting(&self, unrecorded: Option<&Run>) -> Option<Concern<'_>> {
         let agenda = self.agenda.as_ref().ok()?;
-        let newest = unrecorded.or(self.scheduled().next())?;
+        let newest = unrecorded.or(self.scheduled().next()).filter(|run| !run.is_routine_wait())?;
         let blocker = self.recorded.iter().find(|it| it.outcome == Outcome::Running && it.job == newest.blocked_by);
         if newest.skip_reason().is_some() && (newest.outcome == Outcome::Waiting || blocker.is_some()) {
             let cause = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}"));

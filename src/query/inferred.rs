@@ -46,14 +46,14 @@ impl Analysis<'_> {
             runs.push(newest);
         }
         runs.sort_by_key(|run| Reverse(run.scheduled_time));
-        runs
+        runs.into_iter().map(|run| self.with_root_cause(run)).collect()
     }
 
     /// The newest scheduled time, if it has passed without a trace.
     pub(super) fn newest_unrecorded(&self) -> Option<Run> {
         let agenda = self.agenda.as_ref().ok()?;
         let at = agenda.newest().filter(|at| !self.scheduled().any(|run| run.covers(*at)))?;
-        Some(self.infer(agenda, at))
+        Some(self.with_root_cause(self.infer(agenda, at)))
     }
 
     /// Both ends are excluded. Neighbours with the same conclusion become one range.
@@ -89,8 +89,10 @@ impl Analysis<'_> {
                 && !self.cronjob.is_paused_after_failures();
             let obstacle = (self.configured(agenda, at))
                 .or_else(|| self.outage(agenda, at, can_start))
+                .or_else(|| Some(Obstacle::new(self.stored_wait(at)?, None, Source::History)))
                 .or_else(|| self.concurrent(agenda, at))
                 .or_else(|| self.rejected(agenda, at))
+                .or_else(|| Some(Obstacle::new(can_start.then(|| self.implied_wait(at))??, None, Source::Inferred)))
                 .or_else(|| self.reported_miss(at));
             (if can_start { Outcome::Waiting } else { Outcome::Skipped }, obstacle)
         };
@@ -108,7 +110,8 @@ impl Analysis<'_> {
             reason: Some(cause.reason.as_str().to_owned())
                 .filter(|_| outcome == Outcome::Skipped || cause.no_leader_since.is_none()),
             message: Some(detail.into_iter().fold(message, |message, detail| format!("{message}: {detail}"))),
-            blocked_by: cause.job,
+            blocked_by: cause.blocking_job().cloned(),
+            waits_for: cause.upstream().cloned().into_iter().collect(),
             no_leader_since: cause.no_leader_since,
             ..Run::new(at, outcome, source)
         }

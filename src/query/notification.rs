@@ -28,7 +28,9 @@ impl Subject {
             .concern(unrecorded.as_ref())
             .filter(|it| kind == NotificationKind::Stuck && it.health.is_unhealthy());
         let cause = match kind {
-            NotificationKind::Stuck => run.cause_kind().or(unrecorded.as_ref().and_then(Run::label)),
+            NotificationKind::Stuck => {
+                run.cause_kind().or(unrecorded.as_ref().and_then(|run| run.root_cause.as_deref().or(run.label())))
+            }
             _ => run.label(),
         };
         let duration_s = run.duration_seconds.filter(|_| run.outcome != Outcome::Running);

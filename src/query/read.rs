@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, bail};
 use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
-use super::{Controller, CronJobRecord, JobRecord, Subject};
+use super::{Controller, CronJobRecord, JobRecord, Snapshot, Subject};
 use crate::api::wire;
 use crate::client::{Client, Purpose, Report, Scope, Selection, find_leader, read_calendars};
 use crate::model::{ApiFailure, Flavor, ObjectKey, Uid, WallTime};
@@ -18,8 +19,46 @@ const MOST_LISTS: usize = 8;
 /// An owner reference holds only within its namespace.
 type JobsByOwner = FxHashMap<(Arc<str>, Uid), Vec<Arc<JobRecord>>>;
 
-/// Jobs are read after the CronJobs, so that a Job in `status.active` is among them unless it was deleted.
+/// Notes that something could not be read, without a message.
+#[derive(Default)]
+struct Gaps(AtomicBool);
+
+impl Report for Gaps {
+    fn info(&self, _: String) {}
+
+    fn warning(&self, _: String) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    fn error(&self, text: String) {
+        self.warning(text);
+    }
+}
+
+/// If one of them has `pool` or `after`, the other CronJobs of its namespace are read too.
 pub(crate) async fn read_subjects(
+    client: &Client,
+    scope: &Scope,
+    selection: &Selection,
+    report: &dyn Report,
+) -> anyhow::Result<Vec<Subject>> {
+    let subjects = read_selected(client, scope, selection, report).await?;
+    let coordinated = subjects.iter().filter(|subject| subject.is_coordinated());
+    let namespaces: BTreeSet<_> = coordinated.map(|it| Some(it.cronjob.key.namespace.to_string())).collect();
+    if namespaces.is_empty() {
+        return Ok(subjects);
+    }
+    let namespaces = if namespaces.len() > MOST_LISTS { scope.namespaces.clone() } else { Vec::from_iter(namespaces) };
+    let gaps = Gaps::default();
+    let Ok(all) = read_selected(client, &Scope { api: None, namespaces }, &Selection::All, &gaps).await else {
+        return Ok(subjects);
+    };
+    let snapshot = Snapshot::new(all, !gaps.0.into_inner());
+    Ok(subjects.into_iter().map(|subject| subject.among(&snapshot)).collect())
+}
+
+/// Jobs are read after the CronJobs, so that a Job in `status.active` is among them unless it was deleted.
+async fn read_selected(
     client: &Client,
     scope: &Scope,
     selection: &Selection,
@@ -45,6 +84,7 @@ pub(crate) async fn read_subjects(
         calendar: cronjob.calendar().and_then(|key| calendars.get(&key).cloned()),
         cronjob: Arc::new(cronjob),
         leader: None,
+        neighbours: None,
     };
     Ok(cronjobs.into_iter().map(subject).collect())
 }

@@ -184,7 +184,8 @@ fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
         count_is_lower_bound: runs.at_least,
         reason: Some(runs.cause.reason.as_str().to_owned()),
         message: Some(message),
-        blocked_by: runs.cause.job.clone(),
+        blocked_by: runs.cause.blocking_job().cloned(),
+        waits_for: runs.cause.upstream().cloned().into_iter().collect(),
         no_leader_since: runs.cause.no_leader_since,
         ..Run::new(runs.first, Outcome::Skipped, Source::History)
     }

@@ -1,3 +1,5 @@
+mod waiting;
+
 use std::sync::Arc;
 
 use chrono::TimeDelta;
@@ -75,7 +77,13 @@ impl Case {
     fn subject(&self) -> Subject {
         let job = |job: &Value| Arc::new(JobRecord::decode(Flavor::Kubernetes, &job.to_string()).unwrap());
         let cronjob = Arc::new(CronJobRecord::decode(Flavor::Kubernetes, &self.cronjob.to_string()).unwrap());
-        Subject { cronjob, jobs: Some(self.jobs.iter().map(job).collect()), calendar: None, leader: None }
+        Subject {
+            cronjob,
+            jobs: Some(self.jobs.iter().map(job).collect()),
+            calendar: None,
+            leader: None,
+            neighbours: None,
+        }
     }
 
     fn runs(&self, now: &str, evidence: &Evidence) -> Vec<String> {
@@ -272,7 +280,7 @@ fn a_pod_says_why_its_job_failed_and_logs_are_suggested_only_while_it_exists() {
         let Explanation { run, advice, cron_job, .. } = case.subject().explain(as_of("08:30"), None, &evidence);
         let run = run.unwrap();
         assert_eq!((run.message.as_deref(), run.start_seconds), (Some("Container main was OOM-killed"), Some(60)));
-        assert_eq!((cron_job.health, cron_job.cause), (Health::Failing, Some("OOMKilled")));
+        assert_eq!((cron_job.health, cron_job.cause.as_deref()), (Health::Failing, Some("OOMKilled")));
         assert_eq!(advice.iter().filter_map(|it| it.command.as_ref()).any(|it| it.starts_with("logs")), has_logs);
     }
 }
@@ -291,7 +299,7 @@ fn a_pod_that_cannot_start_is_blocked_within_a_minute_and_a_working_init_contain
         (init, "08:50", (Health::Healthy, None)),
     ] {
         let summary = case.subject().summary(as_of(now), &evidence);
-        assert_eq!((summary.health, summary.cause), expected, "{summary:?}");
+        assert_eq!((summary.health, summary.cause.as_deref()), expected, "{summary:?}");
     }
 }
 

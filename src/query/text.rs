@@ -47,9 +47,13 @@ pub(super) fn cause(cause: &Cause, is_current: bool) -> String {
         return format!("cronjob-controller {is} down, with no leader since {}", time(since, Zone::UTC));
     }
     let job = cause.job.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
+    let upstream = cause.upstream().map_or("", |name| name);
     match cause.reason {
         Reason::Forbid => format!("{job} {is} still active, and concurrencyPolicy {is} Forbid"),
-        Reason::Pool | Reason::Dependency | Reason::UpstreamSkipped => String::new(),
+        Reason::Pool if cause.job.is_none() => format!("The run {is} waiting for a slot in its pool"),
+        Reason::Pool => format!("The run {is} waiting for a slot in its pool, where {job} held one"),
+        Reason::Dependency => format!("The run {is} waiting for CronJob {upstream} to succeed"),
+        Reason::UpstreamSkipped => format!("A policy skipped the run of its upstream {upstream}"),
         Reason::MaxActive => format!("{job} {is} still active, and max-active {is} reached"),
         Reason::Suspended => format!("The CronJob {is} suspended"),
         Reason::CreateFailed => "The Job could not be created".to_owned(),

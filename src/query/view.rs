@@ -22,6 +22,8 @@ pub(crate) enum Health {
     Missed,
     Suspended,
     Paused,
+    /// A run waits for its pool or an upstream, and those make progress.
+    Waiting,
     /// The result of its newest run cannot be seen.
     Unknown,
     Healthy,
@@ -69,6 +71,12 @@ pub(crate) struct Run {
     pub(crate) message: Option<String>,
     pub(crate) job: Option<Arc<str>>,
     pub(crate) blocked_by: Option<Arc<str>>,
+    /// The upstream that it waits or waited for, then the one that this waits for, and so on.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) waits_for: Vec<Arc<str>>,
+    /// In one word, what is wrong with the last of them or with the holders of its pool.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) root_cause: Option<String>,
     /// When the outage began that keeps or kept it from starting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,
@@ -104,7 +112,7 @@ pub(crate) struct Summary {
     pub(crate) health: Health,
     /// The diagnosis behind `message` in one word, such as `OOMKilled`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) cause: Option<&'static str>,
+    pub(crate) cause: Option<String>,
     /// Why it is not healthy.
     pub(crate) message: Option<String>,
     /// Set while our controller is in charge and its Lease shows no leader.
@@ -156,6 +164,8 @@ impl Run {
             message,
             job,
             blocked_by,
+            waits_for: Vec::new(),
+            root_cause: None,
             no_leader_since: None,
             request,
             delay_seconds,
@@ -193,6 +203,15 @@ impl Run {
     /// Why it has no Job, if it has none.
     pub(super) fn skip_reason(&self) -> Option<Reason> {
         self.reason.as_deref().filter(|_| self.job.is_none()).and_then(Reason::parse)
+    }
+
+    /// Whether it waits for other CronJobs, and nothing is known to be wrong with them.
+    pub(super) fn is_routine_wait(&self) -> bool {
+        self.is_waiting_for_others() && self.root_cause.is_none()
+    }
+
+    pub(crate) fn is_waiting_for_others(&self) -> bool {
+        self.outcome == Outcome::Waiting && self.skip_reason().is_some_and(Reason::is_wait)
     }
 
     /// Whether a user asked for it not to start.

@@ -19,6 +19,10 @@ pub(super) fn health(
         next_run: timetable.and_then(|timetable| Some(timetable.start_time(timetable.next_run(budget)?))),
         last_success: cronjob.status.last_successful_time,
         success_expected: timetable.and_then(|timetable| success_expected(cronjob, history, timetable, budget)),
+        waits_for: blocked.and_then(|blocked| match blocked.cause.reason {
+            Reason::Pool => Some(cronjob.pool()?.name.clone()),
+            _ => blocked.cause.upstream().cloned(),
+        }),
         consecutive_failures: history.consecutive_failures,
         blocked: blocked.map(|blocked| (blocked.since, blocked.cause.reason)).or(paused),
         ..CronJobHealth::default()

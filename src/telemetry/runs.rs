@@ -130,6 +130,7 @@ impl Collector for RunMetrics {
                     vec![("controller", *controller), ("cronjob_namespace", &key.namespace), ("cronjob", &key.name)];
                 let blocked = health.blocked.as_ref().filter(|_| name == BLOCKED_SINCE);
                 labels.extend(blocked.map(|(_, reason)| ("reason", reason.as_str())));
+                labels.extend(blocked.and(health.waits_for.as_deref()).map(|name| ("waits_for", name)));
                 ConstGauge::new(value).encode(family.encode_family(&labels)?)?;
             }
         }

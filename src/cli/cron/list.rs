@@ -14,7 +14,7 @@ use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
-use crate::query::{Controller, CronJobRecord, Evidence, Subject, Summary, text};
+use crate::query::{Controller, CronJobRecord, Evidence, Run, Subject, Summary, text};
 use crate::schedule::Zone;
 
 /// Where the count of `--within` stops: more than a day has minutes.
@@ -63,6 +63,13 @@ struct Row {
     zone: Zone,
     #[serde(skip)]
     flavor: Flavor,
+}
+
+impl Row {
+    /// Whether only its message can say what it waits for.
+    fn waits(&self) -> bool {
+        self.summary.last_run.as_ref().is_some_and(Run::is_waiting_for_others)
+    }
 }
 
 pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
@@ -144,8 +151,8 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("CONTROLLER", wide, &|row| {
             plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
         }),
-        ("CAUSE", rows.iter().any(|row| row.summary.cause.is_some()), &|row| optional(row.summary.cause)),
-        ("MESSAGE", wide || unhealthy, &|row| optional(row.summary.message.as_ref())),
+        ("CAUSE", rows.iter().any(|row| row.summary.cause.is_some()), &|row| optional(row.summary.cause.as_ref())),
+        ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
     ];
     output::print_table(&columns, rows, headers)?;
     output::print_legend(rows.iter().filter_map(|row| row.summary.last_run.as_ref()));

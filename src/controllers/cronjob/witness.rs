@@ -27,8 +27,9 @@ impl Shared {
         let evidence =
             self.pods.evidence(Some(&cronjob.uid), jobs.iter().filter(|job| !job.succeeded).map(|job| &**job));
         let controller = if self.runs(&cronjob) { Controller::Ours } else { Controller::Other };
+        let neighbours = self.neighbours(&cronjob);
         let cronjob = Arc::new(CronJobRecord::of(self.settings.flavor, cronjob, controller));
-        (Subject { cronjob, jobs: Some(jobs), calendar, leader: None }, evidence)
+        (Subject { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)
     }
 
     pub(super) fn as_of(&self, now: WallTime) -> AsOf {

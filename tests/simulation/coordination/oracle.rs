@@ -172,11 +172,9 @@ impl Oracle<'_> {
             self.blame(ORDER, at, index, format!("{name} started before {upstream} had succeeded"));
         }
         let holders = self.holders(index);
-        if let Some((pool, limit)) = pool.filter(|(_, limit)| holders.len() > *limit) {
-            match holders.iter().filter(|(_, is_exception)| !**is_exception).count() > limit {
-                true => self.blame(LIMIT, at, index, format!("pool {pool} has {holders:?}")),
-                false => self.tally.again += 1,
-            }
+        let counted = holders.iter().filter(|(_, is_exception)| !**is_exception).count();
+        if let Some((pool, _)) = pool.filter(|(_, limit)| counted > *limit) {
+            self.blame(LIMIT, at, index, format!("pool {pool} has {holders:?}"));
         }
         // A member that has had its turn goes to the end of the queue.
         let Some(now) = self.calm_wall(at).filter(|_| !inherits) else { return };

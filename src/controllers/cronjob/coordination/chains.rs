@@ -28,6 +28,15 @@ impl Chains {
         self.dependents.get(upstream).into_iter().flatten().cloned()
     }
 
+    /// The dependents of `upstream`, and theirs.
+    pub(super) fn descendants(&self, upstream: &ObjectKey) -> BTreeSet<Id> {
+        let (mut found, mut open) = (BTreeSet::new(), vec![upstream.clone()]);
+        while let Some(key) = open.pop() {
+            open.extend(self.dependents(&key).filter(|id| found.insert(id.clone())).map(|id| id.key));
+        }
+        found
+    }
+
     pub(super) fn all_dependents(&self) -> BTreeSet<Id> {
         self.upstreams.keys().cloned().collect()
     }

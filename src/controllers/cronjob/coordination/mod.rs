@@ -8,6 +8,7 @@
 
 mod chains;
 mod leader;
+mod neighbours;
 mod pools;
 mod turn;
 
@@ -117,6 +118,12 @@ impl Table {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether a CronJob that no cache shows does not exist.
+    fn knows_all_cronjobs(&self) -> bool {
+        let mut apis = self.apis.iter().zip(self.lock().is_listed);
+        apis.all(|(api, is_listed)| is_listed || api.get().is_none_or(|api| api.cronjobs.has_synced()))
+    }
+
     /// Changes the state, and passes on the wake-ups that follow.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.lock();
@@ -156,6 +163,9 @@ impl Table {
             }
             if has_dependents && old.zip(new).is_none_or(|(old, new)| concerns_dependents(shared, old, new)) {
                 state.wake_dependents(key);
+            }
+            if has_dependents && old.zip(new).is_some_and(|(old, new)| changes_root_cause(old, new)) {
+                state.wake(state.chains.descendants(key));
             }
         });
     }
@@ -221,4 +231,13 @@ fn concerns_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject
         (outcomes, history.skipped().next_back(), shared.runs(it), shared.observes(it), &it.policy)
     });
     old_facts != new_facts || old.spec.schedule != new.spec.schedule || old.spec.time_zone != new.spec.time_zone
+}
+
+/// Whether the update can begin or end a problem that the notifications of all CronJobs down the chain report.
+fn changes_root_cause(old: &CronJobObject, new: &CronJobObject) -> bool {
+    let [old, new] = [old, new].map(|it| {
+        let history = it.history.get();
+        (it.spec.suspend, history.last_failure.as_ref().map(|run| run.at), history.stuck.is_some())
+    });
+    old != new
 }

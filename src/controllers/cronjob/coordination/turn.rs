@@ -40,13 +40,6 @@ impl Turn {
             .find_map(|flavor| Some((Id::new(flavor, &key), self.shared.table.api(flavor)?.cronjobs.get(&key)?)))
     }
 
-    /// Whether a CronJob that no cache shows does not exist.
-    fn knows_all_cronjobs(&self) -> bool {
-        let table = &self.shared.table;
-        let mut apis = table.apis.iter().zip(table.lock().is_listed);
-        apis.all(|(api, is_listed)| is_listed || api.get().is_none_or(|api| api.cronjobs.has_synced()))
-    }
-
     /// The result is kept until a link in the namespace changes, so that a run does not cost the length of its chain.
     fn cycle(&self) -> Option<Vec<Id>> {
         self.shared.table.change(|state| {
@@ -97,7 +90,7 @@ impl Coordinator for Turn {
     fn broken_chain(&self, cronjob: &CronJobObject) -> Option<BrokenChain> {
         let (shared, names) = (&self.shared, &cronjob.policy().after);
         let unusable = names.iter().find_map(|name| match self.upstream(&self.id, name) {
-            None => self.knows_all_cronjobs().then(|| BrokenChain::Missing(name.clone())),
+            None => shared.table.knows_all_cronjobs().then(|| BrokenChain::Missing(name.clone())),
             Some((_, it)) if shared.runs(&it) || shared.observes(&it) => None,
             Some(_) => Some(BrokenChain::Unobserved(name.clone())),
         });

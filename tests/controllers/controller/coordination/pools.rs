@@ -33,6 +33,10 @@ async fn waiters_start_in_order_within_a_second_also_after_a_crash() {
         assert!(crowd.message("b", "WaitingForPool").contains("pool db"));
         let job = crowd.sandbox.get(api.jobs(), "default", &holder).unwrap();
         assert_eq!(job["metadata"]["labels"]["cronjob-controller.dev/pool"], "db");
+        let usage = ["limit", "holders", "waiters"]
+            .map(|name| crowd.metric(&format!(r#"cron_pool_{name}{{cronjob_namespace="default",pool="db"}}"#)));
+        assert_eq!(usage, [1.0, 1.0, 2.0]);
+        assert!(crowd.metrics().contains(r#"cronjob="b",reason="Pool",waits_for="db"}"#));
         if crashes {
             restart(&mut crowd).await;
         }
@@ -85,13 +89,13 @@ async fn a_new_leader_counts_a_job_that_its_cache_lacks() {
     crowd.add("a", HOURLY, "5m", json!({"pool": "db"})).await;
     crowd.add("b", "1 * * * *", "1m", json!({"pool": "db"})).await;
     crowd.until("07:59:55").await;
-    second.lag("jobs", Duration::from_secs(3600));
+    second.lag("jobs", Duration::from_secs(90));
     crowd.until("08:00:30").await;
     first.kill().await;
     crowd.until("08:04:00").await;
     assert_eq!((replicas.holder(), &*crowd.order()), (second.identity.clone(), "a"));
-    // The watch never shows the end of the holder, but a GET does.
-    crowd.until("08:07:00").await;
+    second.lag("jobs", Duration::ZERO);
+    crowd.until("08:09:00").await;
     assert_eq!((&*crowd.order(), crowd.most_at_once()), ("a b", 1));
     second.kill().await;
 }

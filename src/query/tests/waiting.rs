@@ -1,0 +1,114 @@
+use super::*;
+use crate::model::{Announcement, NotificationKind};
+
+/// A CronJob of ours that last started at 08:00 and is named `name`.
+fn named(name: &str, mut history: Value) -> Case {
+    let mut case = Case::run_by(FIELD_MANAGER);
+    (case.cronjob["metadata"]["name"], case.cronjob["metadata"]["uid"]) = (name.into(), name.into());
+    (history["v"], history["uid"]) = (1.into(), name.into());
+    history["runs"] = history["runs"].as_array().cloned().unwrap_or_default().into();
+    history["runs"].as_array_mut().unwrap().insert(0, json!({"at": at("08:00"), "result": "succeeded"}));
+    case.annotated("history", &history.to_string())
+}
+
+fn waiting(name: &str, upstream: &str) -> Case {
+    let blocked = json!({"at": at("09:00"), "reason": "Dependency", "after": upstream});
+    named(name, json!({"blocked": blocked})).annotated("after", upstream)
+}
+
+fn started(mut case: Case, time: &str, is_running: bool) -> Case {
+    case.cronjob["status"]["lastScheduleTime"] = json!(at(time));
+    if is_running {
+        let name = job_name(case.cronjob["metadata"]["name"].as_str().unwrap(), at(time));
+        case.cronjob["status"]["active"] = json!([{"name": name}]);
+        let metadata = json!({"name": name, "uid": name, "creationTimestamp": at(time)});
+        case.jobs.push(json!({"metadata": metadata, "status": {"active": 1, "ready": 1}}));
+    }
+    case
+}
+
+fn oom_killed() -> Case {
+    let causes = json!([{"kind": "OOMKilled", "container": "main"}]);
+    let history = json!({"causes": causes, "runs": [{"at": at("09:00"), "result": "failed", "cause": 0}]});
+    started(named("extract", history), "09:00", false)
+}
+
+/// The first of `cases` among all of them.
+fn first_of(cases: &[Case]) -> Subject {
+    cases[0].subject().among(&Snapshot::new(cases.iter().map(Case::subject), true))
+}
+
+fn summary(cases: &[Case]) -> (Health, String) {
+    let summary = first_of(cases).summary(as_of("09:30"), &Evidence::default());
+    (summary.health, summary.message.unwrap_or_default())
+}
+
+#[test]
+fn a_chain_is_followed_to_its_root_cause() {
+    let subject = first_of(&[waiting("load", "clean"), waiting("clean", "extract"), oom_killed()]);
+    let Explanation { cron_job, run, advice, .. } = subject.explain(as_of("09:30"), None, &Evidence::default());
+    let message = cron_job.message.unwrap();
+    assert!(message.starts_with("load waits for clean, which waits for extract, which failed: "), "{message}");
+    assert!(message.contains("OOM"), "{message}");
+    assert_eq!((cron_job.health, cron_job.cause.as_deref()), (Health::Blocked, Some("OOMKilled")));
+    assert_eq!(run.unwrap().waits_for, ["clean", "extract"].map(Arc::from));
+    assert!(advice.iter().any(|it| it.command.as_ref().is_some_and(|it| it.starts_with("trigger extract"))));
+
+    assert!(subject.review(as_of("09:30"), &Evidence::default(), None, true).stuck.is_some());
+    let stuck = Announcement { kind: NotificationKind::Stuck, at: at("09:00"), request: None, failures_in_a_row: 0 };
+    let notification = subject.notification(as_of("09:30"), &Evidence::default(), &stuck);
+    assert_eq!((notification.message, notification.cause.as_deref()), (Some(message), Some("OOMKilled")));
+}
+
+#[test]
+fn a_wait_for_a_running_upstream_is_routine_also_without_a_stored_cause() {
+    let running = started(named("extract", json!({})), "09:00", true);
+    for load in [waiting("load", "extract"), named("load", json!({})).annotated("after", "extract")] {
+        let cases = [load, running.clone()];
+        assert_eq!(summary(&cases), (Health::Waiting, "load waits for extract, which is still running".into()));
+        assert_eq!(first_of(&cases).review(as_of("09:30"), &Evidence::default(), None, true).stuck, None);
+    }
+    let alone = waiting("load", "extract").subject().summary(as_of("09:30"), &Evidence::default());
+    assert_eq!(alone.message.as_deref(), Some("The run is waiting for CronJob extract to succeed"));
+}
+
+#[test]
+fn a_long_chain_is_shortened_and_a_broken_one_is_invalid() {
+    let mut chain: Vec<_> = (0..50).map(|index| waiting(&format!("c{index}"), &format!("c{}", index + 1))).collect();
+    assert!(summary(&chain[49..]).1.contains("CronJob c50 does not exist"));
+    chain.push(named("c50", json!({})).spec("suspend", true));
+    let expected =
+        "c0 waits for c1, which waits for c2, and through 47 more for c50, which is suspended: spec.suspend is true";
+    assert_eq!(summary(&chain), (Health::Blocked, expected.into()));
+    let (health, message) = summary(&[waiting("a", "b"), waiting("b", "a")]);
+    assert!(health == Health::Invalid && message.contains("a after b after a"), "{message}");
+}
+
+#[test]
+fn a_skipped_run_names_the_run_that_it_waited_for() {
+    let skip = json!({"at": at("09:00"), "result": "skipped", "reason": "Superseded", "waited": "Dependency", "after": "extract"});
+    let (health, message) =
+        summary(&[named("load", json!({"runs": [skip]})).annotated("after", "extract"), oom_killed()]);
+    assert!(health == Health::Missed && message.starts_with("load waited for extract, which failed: "), "{message}");
+}
+
+#[test]
+fn a_waiter_knows_its_place_and_is_blocked_only_by_stuck_holders() {
+    let waiter = |name, since| {
+        let history = json!({"blocked": {"at": at("09:00"), "reason": "Pool"}, "queued": at(since)});
+        named(name, history).annotated("pool", "db=2")
+    };
+    let job = job_name("a", at("09:00"));
+    let cases = |history| {
+        [
+            waiter("b", "09:02"),
+            waiter("c", "09:01"),
+            started(named("a", history), "09:00", true).annotated("pool", "db"),
+        ]
+    };
+    let expected = format!("b waits for a slot in pool db (limit 1, place 2 of 2 in the queue), held by Job {job}");
+    assert_eq!(summary(&cases(json!({}))), (Health::Waiting, expected));
+    let stuck = json!({"stuck": {"at": at("09:00"), "job": job, "cause": 0}, "causes": [{"kind": "ImagePull"}]});
+    let (health, message) = summary(&cases(stuck));
+    assert!(health == Health::Blocked && message.contains("is stuck"), "{message}");
+}
