@@ -8,6 +8,7 @@
 mod deeds;
 mod engine;
 mod manifests;
+mod notifications;
 mod oracle;
 mod people;
 mod policies;
@@ -15,13 +16,15 @@ mod policies;
 use std::fmt::Write;
 use std::time::Duration;
 
+use cronjob_controller::clock::Clock;
 use cronjob_controller::controllers::{CronJobScope, Options, Registration, RunOptions};
+use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::Value;
 
 use deeds::Deed;
-use engine::{Dice, Entry, Ms, Plan, Setting, Subject, Tally, Violation, World, seeds};
+use engine::{Dice, Entry, Ms, Plan, Recorder, Setting, Subject, Tally, Violation, World, seeds};
 
 /// Half of the time went to the system's allocator; this one takes a third of that.
 #[global_allocator]
@@ -53,6 +56,10 @@ impl Subject for CronJobs {
         }
     }
 
+    fn notifier(seed: u64, chaos: Ms, clock: Clock, recorder: Recorder) -> Notifier {
+        notifications::notifier(seed, chaos, clock, recorder)
+    }
+
     fn draw(dice: &mut Dice, plan: &Plan<Self>) -> Vec<(Ms, Deed)> {
         [people::draw(dice, plan), policies::deeds(plan)].concat()
     }
@@ -78,7 +85,8 @@ impl Subject for CronJobs {
     }
 
     fn judge(plan: &Plan<Self>, entries: &[Entry]) -> (Vec<Violation>, Tally) {
-        oracle::judge(plan, entries)
+        let (violations, tally) = oracle::judge(plan, entries);
+        ([violations, notifications::judge(plan.seed, entries)].concat(), tally)
     }
 }
 

@@ -83,13 +83,18 @@ impl CronJobs {
     }
 
     /// Sends the requests of `reconcile` until it is done.
-    async fn drive(&self, reconcile: &mut Reconcile<'_>, step: &StepContext) {
+    async fn drive(&self, reconcile: &mut Reconcile<'_>, has_alarm: &mut bool, step: &StepContext) {
         let shared = &*self.shared;
-        let mut started = reconcile.started();
+        let (mut started, mut has_notified) = (reconcile.started(), false);
         reconcile.set_time(shared.clock.wall());
         let mut next = reconcile.advance(None);
         loop {
             shared.reporter.report_progress(reconcile);
+            // Before the write, which may leave notifications out of a full history.
+            let is_decided = matches!(next, None | Some(Request::PatchStatus { .. } | Request::PatchHistory { .. }));
+            if is_decided && !std::mem::replace(&mut has_notified, true) {
+                self.shared.notify(reconcile, has_alarm, step.now);
+            }
             let Some(request) = &next else { return };
             self.check(request, reconcile, step.now, started);
             let priority = reconcile.priority();
@@ -207,8 +212,7 @@ impl Reconciler for CronJobs {
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
-        self.drive(&mut reconcile, step).await;
-        self.shared.notify(&reconcile, &mut actor.has_alarm, step.now);
+        self.drive(&mut reconcile, &mut actor.has_alarm, step).await;
         let report = reconcile.finish();
         self.conclude(&cronjob, actor, report)
     }

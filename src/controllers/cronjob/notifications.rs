@@ -11,8 +11,7 @@ use crate::reconcile::Reconcile;
 pub(super) type Enqueue = OnceLock<Box<dyn Fn(&ObjectKey) + Send + Sync>>;
 
 impl Shared {
-    /// Called after the write of the history, whether or not that succeeded. Once a notification is settled, the CronJob
-    /// is reconciled to remove it. `had_alarm` is updated for the next call.
+    /// Once a notification is settled, the CronJob is reconciled to remove it. `had_alarm` is updated for the next call.
     pub(super) fn notify(self: &Arc<Self>, reconcile: &Reconcile<'_>, had_alarm: &mut bool, now: WallTime) {
         let (history, notifier) = (reconcile.history(), &self.options.notifier);
         if !std::mem::replace(had_alarm, history.alarm.is_some())

@@ -3,6 +3,7 @@
 mod apis;
 mod basics;
 mod blocked;
+mod causes;
 mod cleanup;
 mod clock_changes;
 mod crowds;
@@ -15,6 +16,8 @@ mod history;
 mod hostile;
 mod marked;
 mod missed;
+mod notifications;
+mod observed;
 mod policies;
 mod policy_oracle;
 mod policy_state;

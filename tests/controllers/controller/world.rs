@@ -223,6 +223,39 @@ impl World {
         self.tasks.spawn(async move { server.run_jobs(RunnerOptions::default(), 5, cancel).await });
     }
 
+    /// The same with a Pod for each Job.
+    pub(crate) fn run_jobs_with_pods(&self) {
+        let (server, cancel) = (self.sandbox.clone(), self.background.clone());
+        let options = RunnerOptions { pods: true, ..RunnerOptions::default() };
+        self.tasks.spawn(async move { server.run_jobs(options, 5, cancel).await });
+    }
+
+    /// Starts a controller that keeps no history, in place of the built-in one. It runs until the token is cancelled.
+    pub(crate) fn start_built_in(&self) -> CancellationToken {
+        let client = self.sandbox.client();
+        let setup = Setup {
+            clients: Clients {
+                requests: client.clone(),
+                watches: client.clone(),
+                leases: client,
+                host: "sandbox".into(),
+            },
+            client_options: ApiClientOptions::default(),
+            clock: self.clock.clone(),
+            seed: 12,
+            registry: Registry::new(),
+            health: Health::default(),
+            observer: None,
+            election: None,
+        };
+        let mut run_options = RunOptions::default();
+        (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
+        let stop = self.background.child_token();
+        let manager = Manager::with_run_options(setup, Options::default(), run_options, &Registration::by_default());
+        self.tasks.spawn(manager.run(stop.clone()));
+        stop
+    }
+
     /// Starts the controllers.
     pub(crate) fn start(&mut self) {
         let (line, silent) = (CancellationToken::new(), Latest::new(Silent::Nothing));

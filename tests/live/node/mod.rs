@@ -3,6 +3,7 @@
 //! `.ci/run controlplane node` starts the node and runs this test. The cases share one installation, because a second
 //! would compete for the same CronJobs. `CRONJOB_NODE_CASES=NAME,NAME` selects some of them.
 
+mod causes;
 mod client;
 mod helm_ownership;
 mod installation;
@@ -19,7 +20,8 @@ use crate::node::client::Node;
 type Case = fn(&Node);
 
 /// Cases that run side by side, each in the namespace of its name. Each needs a leader and leaves nothing adopted.
-const CASES: [(&str, Case); 4] = [
+const CASES: [(&str, Case); 5] = [
+    ("causes", causes::a_cause_outlasts_its_pod_job_and_events),
     ("max-duration", max_duration::forbid_waits_for_the_pod_of_a_timed_out_run),
     ("helm-adopt", helm_ownership::helm_owns_the_deadline_again_after_release),
     ("helm-pause", helm_ownership::helm_owns_suspend_again_after_resume),

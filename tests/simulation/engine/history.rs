@@ -30,6 +30,8 @@ pub(crate) enum What {
     Served { replica: usize, request: Asked },
     /// A replica said something about an object.
     Said(Said),
+    /// A receiver accepted the notification with this id.
+    Notified(String),
     /// A replica started.
     Started { replica: usize, process: u32 },
     /// It is gone.

@@ -22,13 +22,15 @@ mod world;
 
 use std::fmt::Debug;
 
+use cronjob_controller::clock::Clock;
 use cronjob_controller::controllers::{Options, Registration, RunOptions};
+use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::Value;
 
 pub(crate) use self::dice::Dice;
-pub(crate) use self::history::{Asked, Changed, Entry, Said, What, text_of};
+pub(crate) use self::history::{Asked, Changed, Entry, Recorder, Said, What, text_of};
 pub(crate) use self::pace::Pace;
 pub(crate) use self::plan::{HOUR, MINUTE, Ms, Plan, SECOND};
 pub(crate) use self::times::{Times, Wall};
@@ -56,6 +58,11 @@ pub(crate) trait Subject: Clone + Debug {
 
     /// What runs.
     fn setting(seed: u64) -> Setting;
+
+    /// The notifier of one process.
+    fn notifier(_seed: u64, _chaos: Ms, _clock: Clock, _recorder: Recorder) -> Notifier {
+        Notifier::default()
+    }
 
     /// What users do in a run, of which all but this has been drawn. In the order in which it happens where two times are the same.
     fn draw(dice: &mut Dice, plan: &Plan<Self>) -> Vec<(Ms, Self::Deed)>;

@@ -57,6 +57,7 @@ fn push_line<S: Subject>(text: &mut String, plan: &Plan<S>, entry: &Entry) {
         What::Ended { replica, process } => writeln!(text, "r{replica}.{process} ends"),
         What::Clock { replica, off_ms } => writeln!(text, "r{replica} clock off by {off_ms} ms"),
         What::Unsettled { until } => writeln!(text, "~ until {until}"),
+        What::Notified(id) => writeln!(text, "notified: {id}"),
         What::Note(note) => writeln!(text, "# {note}"),
         What::Breach(what) => writeln!(text, "breach: {what}"),
         What::Leftovers(what) => writeln!(text, "left over: {what}"),

@@ -7,6 +7,7 @@ use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{ApiClientOptions, Clients, Concurrency, Election};
 use cronjob_controller::controllers::{Counts, Manager, Options, Setup};
+use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::service::SandboxService;
 use cronjob_controller::sandbox::{self, Sandbox};
@@ -54,6 +55,7 @@ pub(crate) struct World {
     timing: Option<cronjob_controller::cluster::Timing>,
     seed: u64,
     setting: Setting,
+    notifier: Box<dyn Fn(Clock, Recorder) -> Notifier>,
 }
 
 impl World {
@@ -76,6 +78,7 @@ impl World {
         let setting = S::setting(plan.seed);
         let running = setting.runner;
         tasks.spawn(async move { server.run_jobs(running, seed, cancel).await });
+        let (notifier, chaos): (fn(_, _, _, _) -> _, _) = (S::notifier, plan.chaos);
         let replica = |_| Replica { clock: Clock::starting_at(plan.start), off_ms: 0, processes: 0, running: None };
         Self {
             users: sandbox.service_without_faults("users"),
@@ -89,6 +92,7 @@ impl World {
             timing: plan.timing,
             seed: plan.seed,
             setting,
+            notifier: Box::new(move |clock, recorder| notifier(seed, chaos, clock, recorder)),
         }
     }
 
@@ -130,8 +134,9 @@ impl World {
             election,
         };
         let options = Options { shards: 2, concurrent_syncs: 32, ..self.setting.options.clone() };
-        let manager =
-            Manager::with_run_options(setup, options, self.setting.run_options.clone(), &self.setting.controllers);
+        let mut run_options = self.setting.run_options.clone();
+        run_options.notifier = (self.notifier)(replica.clock.clone(), self.recorder.clone());
+        let manager = Manager::with_run_options(setup, options, run_options, &self.setting.controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();
         let task = self.tasks.spawn(manager.run(stop.clone()));

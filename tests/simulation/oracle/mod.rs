@@ -128,6 +128,7 @@ impl Oracle {
             What::Changed(changed) => self.on_changed(at, changed),
             What::Served { replica, request } => self.on_served(at, *replica, request),
             What::Said(said) => self.on_said(at, said),
+            What::Notified(_) => {}
             What::Clock { .. } => {
                 self.scene.see_late(at, 0);
                 self.look_at_all(at);

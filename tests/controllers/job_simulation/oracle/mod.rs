@@ -84,7 +84,7 @@ impl Oracle {
             What::Unsettled { until } => self.wake_all(until + PATIENCE),
             What::Breach(text) => self.blame_memory(10, at, text),
             What::Leftovers(text) => self.blame_memory(9, at, text),
-            What::Said(_) | What::Started { .. } | What::Ended { .. } | What::Note(_) => {}
+            What::Said(_) | What::Notified(_) | What::Started { .. } | What::Ended { .. } | What::Note(_) => {}
         }
     }
 

@@ -1,0 +1,57 @@
+//! The causes of real failures, for an adopted and an observed CronJob each.
+
+use serde_json::{Value, json};
+
+use crate::node::client::Node;
+use crate::node::workload::{cronjob, history, mark_adopted, pod_spec};
+
+/// The CronJob, the cause and a part of its message.
+fn cases() -> [(Value, &'static str, &'static str); 3] {
+    let mut oom = cronjob("oom", "sleep 1; exec tail /dev/zero");
+    pod_spec(&mut oom)["containers"][0]["resources"] = json!({"limits": {"memory": "24Mi"}});
+    pod_spec(&mut oom)["initContainers"] = json!([{"name": "proxy", "image": "localhost/busybox:1",
+        "restartPolicy": "Always", "command": ["sh", "-c", "trap 'exit 143' TERM; sleep 999 & wait"]}]);
+    let mut retried = cronjob("retried", "exit 3");
+    pod_spec(&mut retried)["restartPolicy"] = json!("OnFailure");
+    retried["spec"]["jobTemplate"]["spec"]["backoffLimit"] = json!(1);
+    let mut secret = cronjob("secret", "true");
+    pod_spec(&mut secret)["volumes"] = json!([{"name": "tls", "secret": {"secretName": "tls"}}]);
+    pod_spec(&mut secret)["containers"][0]["volumeMounts"] = json!([{"name": "tls", "mountPath": "/tls"}]);
+    secret["spec"]["jobTemplate"]["spec"]["activeDeadlineSeconds"] = json!(25);
+    [
+        (oom, "OOMKilled", "Container main was OOM-killed, memory limit 24Mi"),
+        (retried, "Error", "Container main exited with code 3"),
+        (secret, "MissingSecret", "exceeded its deadline. Secret tls does not exist"),
+    ]
+}
+
+pub(crate) fn a_cause_outlasts_its_pod_job_and_events(node: &Node) {
+    let mut expected = Vec::new();
+    for mode in ["adopted", "observed"] {
+        for (mut cronjob, kind, message) in cases() {
+            let name = format!("{}-{mode}", cronjob["metadata"]["name"].as_str().unwrap());
+            cronjob["metadata"] = json!({"name": name, "labels": {"cronjob-controller.dev/observed": "true"}});
+            cronjob["spec"]["concurrencyPolicy"] = json!("Forbid");
+            pod_spec(&mut cronjob)["terminationGracePeriodSeconds"] = json!(2);
+            if mode == "adopted" {
+                mark_adopted(&mut cronjob, 300);
+            }
+            node.create(&cronjob);
+            expected.push((name, kind, message));
+        }
+    }
+    let first_failure = |(name, ..): &(String, _, _)| {
+        let run = node.wait_for("a failure", || history(node, name).into_iter().find(|run| run["result"] == "failed"));
+        node.kubectl(&["patch", "cronjob", name, "--patch", r#"{"spec":{"suspend":true}}"#]);
+        run["at"].as_str().unwrap().to_owned()
+    };
+    let times: Vec<_> = expected.iter().map(first_failure).collect();
+    node.kubectl(&["delete", "jobs,pods,events", "--all", "--cascade=foreground", "--timeout=3m"]);
+    for ((name, kind, message), at) in expected.iter().zip(times) {
+        let (output, _) = node.cron(&["explain", name, "--at", &at, "--output=json"]);
+        let run = &serde_json::from_str::<Value>(&output).unwrap()["run"];
+        assert_eq!((&run["cause"]["kind"], &run["source"]), (&json!(kind), &json!("history")), "{name}: {run}");
+        assert!(run["message"].as_str().unwrap().contains(message), "{name}: {run}");
+    }
+    node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
+}
