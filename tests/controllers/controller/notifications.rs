@@ -67,7 +67,7 @@ async fn failures_and_the_recovery_are_sent_for_adopted_and_observed_cronjobs() 
             world.start_built_in();
         }
         receivers.start(&mut world);
-        for (time, outcome) in [("08:00:30", "fail"), ("08:02:30", "succeed")] {
+        for (time, outcome) in [("08:00:30", "fail"), ("08:02:30", "complete")] {
             world.pass_until(&today(time)).await;
             api.set_job_outcome(&world, outcome).await;
         }
