@@ -12,13 +12,13 @@ const API: Api = APIS[0];
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
 /// Creates the Pod `p` of the only Job, with its container in `state`.
-pub(crate) async fn create_pod(world: &World, phase: &str, state: Value) {
-    let job = world.list(API.jobs()).await.pop().unwrap()["metadata"].take();
-    let owner =
-        json!({"apiVersion": "batch/v1", "kind": "Job", "name": job["name"], "uid": job["uid"], "controller": true});
+pub(crate) async fn create_pod(world: &World, api: Api, phase: &str, state: Value) {
+    let job = world.list(api.jobs()).await.pop().unwrap()["metadata"].take();
+    let label = if api.group == "batch" { "job-name" } else { "volcano.sh/job-name" };
+    let owner = json!({"apiVersion": api.jobs().api_version(), "kind": "Job", "name": job["name"], "uid": job["uid"], "controller": true});
     let container = json!({"name": "main", "image": "report:v9", "resources": {"limits": {"memory": "24Mi"}}});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {"restartPolicy": "Never", "containers": [container]},
-        "metadata": {"name": "p", "labels": {"job-name": job["name"]}, "ownerReferences": [owner]}});
+        "metadata": {"name": "p", "labels": {label: job["name"]}, "ownerReferences": [owner]}});
     world.request(Method::POST, PODS, &pod).await.unwrap();
     set_pod(world, phase, state).await;
 }
@@ -63,7 +63,7 @@ async fn started(configure: impl FnOnce(&mut World)) -> World {
 async fn the_cause_of_a_deleted_pod_is_stored_with_the_outcome_and_its_output_only_on_request() {
     for stores_output in [false, true] {
         let world = started(|world| world.run_options.termination_messages = stores_output).await;
-        create_pod(&world, "Failed", oom_killed()).await;
+        create_pod(&world, API, "Failed", oom_killed()).await;
         delete_pod(&world).await;
         let version =
             || world.sandbox.get(API.cronjobs(), "default", "c").unwrap()["metadata"]["resourceVersion"].take();
@@ -86,7 +86,7 @@ async fn the_cause_of_a_deleted_pod_is_stored_with_the_outcome_and_its_output_on
 #[tokio::test(start_paused = true)]
 async fn a_pod_status_that_arrives_after_the_failure_corrects_the_entry() {
     let world = started(|_| {}).await;
-    create_pod(&world, "Running", json!({"running": {"startedAt": today("08:00:03")}})).await;
+    create_pod(&world, API, "Running", json!({"running": {"startedAt": today("08:00:03")}})).await;
     fail_job(&world).await;
     assert_eq!(API.history(&world)["causes"][0]["kind"], "JobFailed");
     set_pod(&world, "Failed", oom_killed()).await;
@@ -98,7 +98,7 @@ async fn a_pod_status_that_arrives_after_the_failure_corrects_the_entry() {
 #[tokio::test(start_paused = true)]
 async fn without_the_permission_to_watch_pods_the_reason_of_the_job_is_stored() {
     let world = started(|world| world.denies_reviews = true).await;
-    create_pod(&world, "Failed", oom_killed()).await;
+    create_pod(&world, API, "Failed", oom_killed()).await;
     fail_job(&world).await;
     assert_eq!(
         API.history(&world)["causes"],
@@ -110,7 +110,7 @@ async fn without_the_permission_to_watch_pods_the_reason_of_the_job_is_stored() 
 #[tokio::test(start_paused = true)]
 async fn an_obstacle_is_stored_within_a_minute_outlasts_a_restart_and_ends_with_the_start() {
     let mut world = started(|_| {}).await;
-    create_pod(&world, "Pending", no_image()).await;
+    create_pod(&world, API, "Pending", no_image()).await;
     world.pass_until(&today("08:00:40")).await;
     assert_eq!(API.history(&world)["stuck"], Value::Null);
     world.pass_until(&today("08:00:55")).await;
@@ -126,23 +126,33 @@ async fn an_obstacle_is_stored_within_a_minute_outlasts_a_restart_and_ends_with_
 }
 
 #[tokio::test(start_paused = true)]
-async fn both_apis_store_exit_codes_and_start_times() {
+async fn the_pods_of_both_apis_are_watched() {
     for api in APIS {
         let mut world = World::new(&today("07:59:30"));
-        world.create(&api.cronjob("* * * * *", "5s", json!({}))).await;
-        world.run_jobs_with_pods();
-        world.start();
-        world.pass_until(&today("08:00:30")).await;
+        world.create(&api.cronjob("0 * * * *", "20s", json!({}))).await;
         api.set_job_outcome(&world, "fail").await;
-        world.pass_until(&today("08:02:30")).await;
-        let history = api.history(&world);
-        assert_eq!(api.outcomes(&world), ["08:00 succeeded", "08:01 failed", "08:02 failed"]);
-        assert!(history["runs"][0]["start"].is_u64(), "{history}");
-        assert_eq!(
-            (history["causes"].as_array().map(Vec::len), &history["causes"][0]["exitCode"]),
-            (Some(1), &json!(1)),
-            "{history}"
-        );
+        world.run_jobs();
+        world.start();
+        world.pass_until(&today("08:00:05")).await;
+        create_pod(&world, api, "Failed", oom_killed()).await;
+        world.pass_until(&today("08:00:30")).await;
+        assert_eq!(api.history(&world)["causes"][0]["kind"], "OOMKilled");
         world.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_has_a_start_time_and_equal_causes_are_stored_once() {
+    let mut world = World::new(&today("07:59:30"));
+    world.create(&API.cronjob("* * * * *", "5s", json!({}))).await;
+    world.run_jobs_with_pods();
+    world.start();
+    world.pass_until(&today("08:00:30")).await;
+    API.set_job_outcome(&world, "fail").await;
+    world.pass_until(&today("08:02:30")).await;
+    let history = API.history(&world);
+    assert_eq!(API.outcomes(&world), ["08:00 succeeded", "08:01 failed", "08:02 failed"]);
+    assert!(history["runs"][0]["start"].is_u64(), "{history}");
+    assert_eq!((history["causes"].as_array().map(Vec::len), &history["causes"][0]["exitCode"]), (Some(1), &json!(1)));
+    world.end().await;
 }

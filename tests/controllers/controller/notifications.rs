@@ -8,7 +8,7 @@ use cronjob_controller::notify::{DeliveryError, HEARTBEAT, Notifier, Request, Re
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use crate::controller::apis::{APIS, today};
+use crate::controller::apis::{APIS, Api, today};
 use crate::controller::causes::{create_pod, no_image};
 use crate::controller::world::{Silent, World};
 
@@ -56,6 +56,11 @@ impl Receivers {
     }
 }
 
+/// The sandbox creates no Pods for Volcano's Jobs.
+fn failed(api: Api, time: &str) -> String {
+    format!("{time} failed {}", if api.group == "batch" { "Error" } else { "Failed" })
+}
+
 #[tokio::test(start_paused = true)]
 async fn failures_and_the_recovery_are_sent_for_adopted_and_observed_cronjobs() {
     for (api, is_observed) in APIS.into_iter().flat_map(|api| [(api, false), (api, true)]) {
@@ -72,9 +77,9 @@ async fn failures_and_the_recovery_are_sent_for_adopted_and_observed_cronjobs() 
             api.set_job_outcome(&world, outcome).await;
         }
         world.pass_until(&today("08:05:30")).await;
-        assert_eq!(receivers.events(), ["08:01 failed Error", "08:02 failed Error", "08:03 recovered -"]);
+        assert_eq!(receivers.events(), [failed(api, "08:01"), failed(api, "08:02"), "08:03 recovered -".into()]);
         let second = &receivers.bodies("team")[1]["data"];
-        assert_eq!((&second["failuresInARow"], &second["exitCode"]), (&json!(2), &json!(1)));
+        assert_eq!((&second["failuresInARow"], second["exitCode"] == 1), (&json!(2), api.group == "batch"));
         assert!(second["command"].as_str().unwrap().ends_with("--at 2026-03-01T08:02:00Z"), "{second}");
         let resolved = receivers.bodies("alerts").pop().unwrap();
         assert!(resolved[0]["endsAt"].as_str().unwrap() < today("08:03:30").as_str(), "{resolved}");
@@ -99,7 +104,7 @@ async fn a_hanging_receiver_delays_no_run_and_the_next_process_sends_what_was_le
         receivers.hang.store(false, Ordering::Relaxed);
         receivers.start(&mut world);
         world.pass_until(&today("08:01:40")).await;
-        assert_eq!(receivers.events(), ["08:00 failed Error", "08:01 failed Error"]);
+        assert_eq!(receivers.events(), [failed(api, "08:00"), failed(api, "08:01")]);
         assert_eq!(api.history(&world)["unsent"], Value::Null);
         world.end().await;
     }
@@ -111,7 +116,7 @@ async fn a_stuck_run_is_sent_once_with_its_cause_and_the_runs_behind_it_as_misse
     world.create(&api.cronjob("*/5 * * * *", "1h", json!({"concurrencyPolicy": "Forbid"}))).await;
     receivers.start(&mut world);
     world.pass_until(&today("08:00:02")).await;
-    create_pod(&world, "Pending", no_image()).await;
+    create_pod(&world, api, "Pending", no_image()).await;
     world.pass_until(&today("08:01:00")).await;
     assert_eq!(receivers.events(), ["08:00 stuck ImagePull"]);
     world.pass_until(&today("08:12:00")).await;

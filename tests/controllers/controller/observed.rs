@@ -65,10 +65,9 @@ async fn results_and_causes_are_recorded_although_the_jobs_are_deleted_at_once()
         api.set_job_outcome(&world, "fail").await;
         world.pass_until(&today("08:02:30")).await;
         assert_eq!(api.outcomes(&world), ["08:00 succeeded", "08:01 failed", "08:02 failed"]);
-        assert_eq!(
-            (&api.history(&world)["causes"][0]["kind"], world.list(api.jobs()).await.len()),
-            (&json!("Error"), 0)
-        );
+        // The sandbox creates no Pods for Volcano's Jobs.
+        let cause = if api.group == "batch" { "Error" } else { "JobFailed" };
+        assert_eq!((&api.history(&world)["causes"][0]["kind"], world.list(api.jobs()).await.len()), (&json!(cause), 0));
         assert_eq!((api.gauge(&world, "cron_consecutive_failures"), api.counted(&world, "failed", "")), (2.0, 2.0));
         world.end().await;
     }
