@@ -5,12 +5,14 @@
 mod direct;
 mod pause;
 mod ping;
+mod progress;
 mod request;
 mod target;
 mod trigger;
 mod wait;
 
 pub(crate) use pause::{pause_until, resume, suspend};
+pub(crate) use progress::progress;
 pub(crate) use request::{Requested, backfill};
 pub(crate) use target::Target;
 pub(crate) use trigger::trigger;

@@ -36,7 +36,7 @@ impl Target<'_> {
         self.subject.cronjob.clone()
     }
 
-    pub(super) fn is_dry_run(&self) -> bool {
+    pub(crate) fn is_dry_run(&self) -> bool {
         self.client.dry_run != DryRun::None
     }
 

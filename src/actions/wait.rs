@@ -7,20 +7,20 @@ use anyhow::{bail, ensure};
 
 use super::target::{POLL, Target};
 use crate::api::wire;
-use crate::model::{ApiFailure, JobResult};
+use crate::model::{Diagnosis, JobResult};
 use crate::plan::RunId;
+use crate::query::follow::is_transient;
 use crate::query::{Evidence, JobRecord, Outcome, Run, text};
 
-/// Fails unless all runs succeed. `job` names the Job of a manual run.
-pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::Result<()> {
+/// Fails unless all runs succeed. `job` names the Job of a manual run, and `seen` is its last known cause.
+pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Option<Diagnosis>) -> anyhow::Result<()> {
     if target.is_dry_run() {
         return Ok(());
     }
     let (id, mut reported, mut unsuccessful) = (target.request_id(), BTreeSet::new(), 0);
     loop {
         match target.refresh().await {
-            // A long run outlasts a restart of the API server.
-            Err(error) if error.downcast_ref().is_some_and(|it: &ApiFailure| matches!(it.code, 0 | 429 | 500..)) => {
+            Err(error) if is_transient(&error) => {
                 target.warn(&format!("still waiting: {error}"));
                 tokio::time::sleep(5 * POLL).await;
                 continue;
@@ -48,7 +48,7 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::
         runs.retain(|run| run.request.as_deref() == Some(&id));
         for run in runs.iter().rev().filter(|run| run.outcome != Outcome::Running && reported.insert(run.job.clone())) {
             unsuccessful += usize::from(run.outcome != Outcome::Succeeded);
-            report(target, run);
+            report(target, run, seen.as_ref());
         }
         if !cronjob.open_requests().any(|it| *it.id == id) && runs.iter().all(|run| run.outcome != Outcome::Running) {
             if job.is_none() {
@@ -72,18 +72,17 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>) -> anyhow::
 async fn read_jobs(target: &Target<'_>, names: &BTreeSet<String>) -> anyhow::Result<Vec<Arc<JobRecord>>> {
     let (cronjob, mut jobs) = (&target.subject.cronjob, Vec::new());
     for name in names {
-        let object = target.client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
-        jobs.extend(
-            object.map(|object| JobRecord::decode(cronjob.flavor, &object.to_string())).transpose()?.map(Arc::new),
-        );
+        jobs.extend(JobRecord::read(target.client, cronjob, name).await?.map(Arc::new));
     }
     Ok(jobs)
 }
 
-fn report(target: &Target<'_>, run: &Run) {
+fn report(target: &Target<'_>, run: &Run, seen: Option<&Diagnosis>) {
     let (group, name) = (wire(target.subject.cronjob.flavor).group, run.job.as_deref().unwrap_or_default());
     let at = text::time(run.scheduled_time, target.subject.zone(target.as_of));
     let after = run.duration_seconds.map(|it| format!(" after {}", text::duration(it.into()))).unwrap_or_default();
     let why = run.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
-    target.report.info(format!("job.{group}/{name} ({at}) {}{after}{why}", run.outcome));
+    let seen = seen.filter(|_| run.outcome.is_failure() && run.cause_kind().is_none());
+    let seen = seen.map(|cause| format!(". Last seen: {cause}")).unwrap_or_default();
+    target.report.info(format!("job.{group}/{name} ({at}) {}{after}{why}{seen}", run.outcome));
 }

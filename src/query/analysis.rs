@@ -58,7 +58,7 @@ impl Subject {
         self.cronjob.adoption == Adoption::DeadlineOnly && self.cronjob.controller != Controller::Ours
     }
 
-    pub(super) fn job(&self, name: &str) -> Option<&Arc<JobRecord>> {
+    pub(crate) fn job(&self, name: &str) -> Option<&Arc<JobRecord>> {
         self.jobs.iter().flatten().find(|job| *job.key.name == *name)
     }
 }

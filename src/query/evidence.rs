@@ -31,7 +31,7 @@ pub(crate) struct Evidence {
     /// By Job, oldest first. A Job has an entry if its Pods could be read.
     pods: FxHashMap<Uid, Vec<Arc<Attempt>>>,
     /// What could not be read.
-    pub(super) failures: Vec<String>,
+    pub(crate) failures: Vec<String>,
 }
 
 impl Evidence {

@@ -7,6 +7,7 @@ mod advice;
 mod analysis;
 mod evidence;
 mod explain;
+pub(crate) mod follow;
 mod forecast;
 mod health;
 mod inferred;
@@ -30,6 +31,7 @@ pub(crate) use review::Watch;
 pub(crate) use view::{Advice, Explanation, Health, Outcome, Run, Source, Summary};
 
 pub(crate) use crate::client::{Controller, CronJobRecord};
+pub(crate) use crate::diagnosis::{Attempt, Event, PodStage};
 
 #[cfg(test)]
 mod tests;

@@ -4,17 +4,23 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
+use futures::future::OptionFuture;
 use futures::{StreamExt, stream};
+use kube::core::subresource::LogParams;
 use tokio::sync::OnceCell;
 
+use super::logs::Printer;
 use super::session::{CommonArgs, Session};
 use super::when::{Direction, When};
 use crate::actions::{self, Requested, Target};
 use crate::cli::connection::{Targets, WriteArgs};
 use crate::cli::process::any_seed;
 use crate::cli::values::parse_positive_duration;
-use crate::cli::with_causes;
+use crate::cli::{terminal, with_causes};
 use crate::client::{Report, Selection};
+use crate::query::JobRecord;
+use crate::query::follow::Reader;
+use crate::query::logs::Containers;
 
 /// The CronJobs that are changed at once.
 const CONCURRENCY: usize = 32;
@@ -47,13 +53,16 @@ struct ChangeArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  cronjob-controller trigger backup --env MODE=full --wait")]
+#[command(after_help = "Example:\n  cronjob-controller trigger backup --env MODE=full --wait --logs")]
 pub(in crate::cli) struct TriggerArgs {
     #[command(flatten)]
     request: RequestArgs,
     /// Create the Job yourself, as is the default without cronjob-controller. A scheduled run can overlap it.
     #[arg(long)]
     direct: bool,
+    /// With --wait, stream the logs of all containers, including those of retries.
+    #[arg(long, requires = "wait")]
+    logs: bool,
     #[command(flatten)]
     change: ChangeArgs,
 }
@@ -108,11 +117,11 @@ impl RequestArgs {
         Requested { force: self.force, env: self.env.iter().cloned().collect() }
     }
 
-    async fn wait(&self, target: &mut Target<'_>, job: Option<&str>) -> anyhow::Result<()> {
+    async fn wait(&self, end: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
         if !self.wait {
             return Ok(());
         }
-        let ended = tokio::time::timeout(self.timeout.unwrap_or(Duration::MAX), actions::wait(target, job)).await;
+        let ended = tokio::time::timeout(self.timeout.unwrap_or(Duration::MAX), end).await;
         ended.map_err(|_elapsed| anyhow!("not finished within --timeout; nothing was stopped"))?
     }
 }
@@ -144,12 +153,35 @@ impl ChangeArgs {
     }
 }
 
-pub(super) async fn trigger(TriggerArgs { request, direct, change }: TriggerArgs) -> anyhow::Result<()> {
+pub(super) async fn trigger(TriggerArgs { request, direct, logs, change }: TriggerArgs) -> anyhow::Result<()> {
     let action = async |_: &Session, target: &mut Target<'_>| {
         let job = actions::trigger(target, &request.requested(), direct).await?;
-        request.wait(target, Some(&job)).await
+        let end = async {
+            if target.is_dry_run() {
+                return Ok(());
+            }
+            let logs = OptionFuture::from(logs.then(|| stream_logs(target, &job)));
+            let (cause, _) =
+                futures::future::join(actions::progress(target, &job, |text| terminal::note(text)), logs).await;
+            actions::wait(target, Some(&job), cause).await
+        };
+        request.wait(end).await
     };
     change.apply(request.selection(), action).await
+}
+
+/// Only the run decides the exit code, so a log that cannot be read is a warning.
+async fn stream_logs(target: &Target<'_>, job: &str) {
+    let (client, cronjob, warn) = (target.client, &*target.subject.cronjob, |text| target.report.warning(text));
+    let (options, sink) =
+        (LogParams { follow: true, ..LogParams::default() }, &Printer { is_raw: false, on_error: &warn });
+    let follow = async {
+        let job = JobRecord::read(client, cronjob, job).await?.context("the Job was deleted")?;
+        Reader { client, cronjob, containers: Containers::All, options, sink }.follow(&job, Duration::MAX).await
+    };
+    if let Err(error) = follow.await {
+        warn(format!("no logs: {}", with_causes(&error)));
+    }
 }
 
 pub(super) async fn backfill(BackfillArgs { from, to, request, change }: BackfillArgs) -> anyhow::Result<()> {
@@ -158,7 +190,7 @@ pub(super) async fn backfill(BackfillArgs { from, to, request, change }: Backfil
         let [(from, _), (_, to)] = [from, to].map(|when| when.period(session.as_of.now, zone, Direction::Past));
         ensure!(from <= to.min(session.as_of.now), "--from must be in the past, and not after --to");
         actions::backfill(target, (from, to), &request.requested()).await?;
-        request.wait(target, None).await
+        request.wait(actions::wait(target, None, None)).await
     };
     change.apply(request.selection(), action).await
 }

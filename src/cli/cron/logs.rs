@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
-use futures::{StreamExt, stream};
 use kube::core::subresource::LogParams;
 
 use super::session::{CommonArgs, Session};
@@ -12,7 +11,8 @@ use super::when::{Direction, When};
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Report;
-use crate::query::logs::{self, Containers, Log};
+use crate::query::follow::{Reader, Sink};
+use crate::query::logs::{Containers, Log, ReadError};
 use crate::query::{Evidence, JobRecord, Subject, text};
 
 #[derive(Debug, Args)]
@@ -28,16 +28,16 @@ pub(in crate::cli) struct LogsArgs {
     /// The run with this Job.
     #[arg(long, value_name = "NAME", conflicts_with = "at")]
     job: Option<String>,
-    /// Container. Default: one that has failed, or else the Pod's default.
+    /// Container. Default: one that has failed, or else the Pod's default, or the init container that it waits for.
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,
     /// All containers, including init containers.
     #[arg(long, conflicts_with = "container")]
     all_containers: bool,
-    /// Stream the logs until the containers end.
+    /// Stream the logs, including those of retries, until the Job ends.
     #[arg(short, long)]
     follow: bool,
-    /// With --follow, how long to wait for a Pod to start.
+    /// With --follow, how long to wait for the first container to start.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_positive_duration)]
     pod_running_timeout: Duration,
     /// The logs from before the container's last restart.
@@ -68,10 +68,8 @@ pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
         None if args.all_containers => Containers::All,
         None => Containers::Default,
     };
-    let patience = if args.follow { args.pod_running_timeout } else { Duration::ZERO };
-    let logs = &logs::find(&session.client, &subject.cronjob, job, &containers, patience).await?;
-    let options = &LogParams {
-        follow: args.follow,
+    let options = LogParams {
+        follow: args.follow && !args.previous,
         previous: args.previous,
         timestamps: args.timestamps,
         tail_lines: Some(args.tail).filter(|lines| *lines >= 0),
@@ -80,16 +78,37 @@ pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
     };
     let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(&subject))));
     terminal::note(format!("Job {}{}", job.key.name, created.unwrap_or_default()));
-    let print = async |log: &Log| {
-        let source = format!("pod/{}/{}", log.pod, log.container);
-        let prefix = if logs.len() > 1 { format!("[{source}] ") } else { String::new() };
-        let write = |line: &[u8]| terminal::log_line(&[prefix.as_bytes(), line].concat(), args.raw).is_ok();
-        if let Err(error) = log.read(&session.client, options, write).await {
-            session.report.error(format!("{source}: {error:#}"));
-        }
-    };
-    stream::iter(logs).for_each_concurrent((!args.follow).then_some(1), &print).await;
+    let sink = &Printer { is_raw: args.raw, on_error: &|text| session.report.error(text) };
+    let is_following = options.follow;
+    let reader = Reader { client: &session.client, cronjob: &subject.cronjob, containers, options, sink };
+    match is_following {
+        true => reader.follow(job, args.pod_running_timeout).await?,
+        false => reader.read(job).await?,
+    }
     session.report.finish()
+}
+
+/// Writes logs to standard output.
+pub(super) struct Printer<'a> {
+    pub(super) is_raw: bool,
+    pub(super) on_error: &'a dyn Fn(String),
+}
+
+impl Sink for Printer<'_> {
+    fn on_start(&self, log: &Log) {
+        if log.restart > 0 {
+            terminal::note(format!("{}: restart {}", log.source(), log.restart));
+        }
+    }
+
+    fn on_line(&self, log: &Log, is_one_of_many: bool, line: &[u8]) -> bool {
+        let prefix = if is_one_of_many { format!("[{}] ", log.source()) } else { String::new() };
+        terminal::log_line(&[prefix.as_bytes(), line].concat(), self.is_raw).is_ok()
+    }
+
+    fn on_error(&self, log: &Log, error: ReadError) {
+        (self.on_error)(format!("{}: {error}", log.source()));
+    }
 }
 
 fn select<'a>(

@@ -1,0 +1,67 @@
+//! Reports what a Job waits for and how its attempts end.
+
+use std::collections::HashSet;
+
+use super::target::{POLL, Target};
+use crate::model::{Diagnosis, FailureKind, JobState};
+use crate::query::follow::is_transient;
+use crate::query::{Evidence, JobRecord, PodStage};
+
+/// After this many polls, Pods and events are read only at every [`SLOW`]th one, and when the Job changes.
+const FAST_POLLS: u64 = 30;
+const SLOW: u64 = 5;
+
+/// Passes each new fact to `report`, until the Job is over or cannot be read. `wait` reports its outcome.
+///
+/// Returns the last cause, since a Job that fails under `OnFailure` or by its deadline deletes its Pods.
+pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&str)) -> Option<Diagnosis> {
+    let (cronjob, mut reported, mut version) = (target.cronjob(), HashSet::new(), None);
+    let mut cause = None;
+    report(&format!("Job {name} was created; waiting for its Pod to start"));
+    for poll in 0_u64.. {
+        match JobRecord::read(target.client, &cronjob, name).await {
+            Ok(Some(job)) => {
+                let is_changed = version.replace(job.resource_version.clone()).as_ref() != Some(&job.resource_version);
+                if is_changed || poll < FAST_POLLS || poll.is_multiple_of(SLOW) {
+                    let evidence = Evidence::read_job(target.client, &cronjob, &job).await;
+                    cause = evidence
+                        .diagnosis(&job)
+                        .filter(|it| it.is_specific() && it.kind != FailureKind::PodDeleted)
+                        .or(cause);
+                    facts(&evidence, &job)
+                        .into_iter()
+                        .filter(|it| reported.insert(it.clone()))
+                        .for_each(|it| report(&it));
+                }
+                if job.is_over() {
+                    break;
+                }
+            }
+            Err(error) if is_transient(&error) => {
+                target.warn(&format!("still waiting: {error}"));
+                tokio::time::sleep(4 * POLL).await;
+            }
+            Ok(None) | Err(_) => break,
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    cause
+}
+
+fn facts(evidence: &Evidence, job: &JobRecord) -> Vec<String> {
+    let (events, mut facts) = (evidence.events_of(job), Vec::new());
+    for attempt in evidence.attempts(job) {
+        let pod = &attempt.pod.name;
+        facts.extend((attempt.stage == PodStage::Queued).then(|| format!("Pod {pod} is held by a scheduling gate")));
+        facts.extend(attempt.started.map(|_| format!("Pod {pod} started")));
+        if let Some(cause) = attempt.diagnosis.as_ref().filter(|cause| !cause.kind.is_obstacle()) {
+            let times = if attempt.failures > 1 { format!(" {} times", attempt.failures) } else { String::new() };
+            facts.push(format!("Pod {pod} failed{times}: {cause}"));
+        }
+        facts.extend(attempt.obstacle(&events).map(|cause| format!("Pod {pod} is waiting: {cause}")));
+    }
+    let rejection = evidence.diagnosis(job).filter(|cause| cause.kind == FailureKind::PodRejected);
+    facts.extend(rejection.map(|cause| cause.to_string()));
+    facts.extend((job.state() == Some(JobState::Held)).then(|| "The Job is suspended or queued".to_owned()));
+    facts
+}

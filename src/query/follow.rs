@@ -1,0 +1,157 @@
+//! Follows the logs of a Job through its init containers, restarts and further Pods.
+
+use std::cell::Cell;
+use std::collections::HashSet;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use k8s_openapi::api::core::v1::Pod;
+use kube::core::subresource::LogParams;
+
+use super::logs::{self, Containers, Log, Pods, ReadError};
+use super::{CronJobRecord, JobRecord};
+use crate::api::wire;
+use crate::client::Client;
+use crate::model::ApiFailure;
+
+const POLL: Duration = Duration::from_secs(1);
+
+/// Whether polling should go on after `error`. A long run outlasts a restart of the API server.
+pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
+    error.downcast_ref().is_some_and(|it: &ApiFailure| matches!(it.code, 0 | 429 | 500..))
+}
+
+impl JobRecord {
+    /// `None` if it does not exist.
+    pub(crate) async fn read(client: &Client, cronjob: &CronJobRecord, name: &str) -> anyhow::Result<Option<Self>> {
+        let object = client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
+        Ok(object.map(|object| Self::decode(cronjob.flavor, &object.to_string())).transpose()?)
+    }
+
+    /// Whether it will start no further container.
+    pub(crate) fn is_over(&self) -> bool {
+        self.finish.is_some() || self.deleting
+    }
+}
+
+/// Receives logs. `is_one_of_many`: other Pods or containers are printed too.
+pub(crate) trait Sink {
+    fn on_start(&self, log: &Log);
+    /// Returns false to stop.
+    fn on_line(&self, log: &Log, is_one_of_many: bool, line: &[u8]) -> bool;
+    fn on_error(&self, log: &Log, error: ReadError);
+}
+
+pub(crate) struct Reader<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) cronjob: &'a CronJobRecord,
+    pub(crate) containers: Containers,
+    pub(crate) options: LogParams,
+    pub(crate) sink: &'a dyn Sink,
+}
+
+impl Reader<'_> {
+    /// Reads the latest log of each chosen container.
+    pub(crate) async fn read(&self, job: &JobRecord) -> anyhow::Result<()> {
+        let pods = Pods::read(self.client, self.cronjob, job).await?;
+        pods.check(&self.containers)?;
+        let logs: Vec<_> = pods.logs(&self.containers).into_iter().filter(|log| log.is_latest).collect();
+        let state = State { is_many: Cell::new(logs.len() > 1), ..State::default() };
+        for log in &logs {
+            self.copy(log.clone(), &state).await;
+        }
+        if logs.is_empty() { Err(pods.no_logs(self.cronjob, job, &self.containers)) } else { Ok(()) }
+    }
+
+    /// Reads each log once, until no retry can follow. Waits up to `patience` for the first one.
+    pub(crate) async fn follow(&self, job: &JobRecord, patience: Duration) -> anyhow::Result<()> {
+        let (state, mut seen, mut sources) = (State::default(), HashSet::new(), HashSet::new());
+        let (mut streams, mut waited) = (FuturesUnordered::new(), Duration::ZERO);
+        while !state.is_closed.get() {
+            let (pods, is_last) = match alongside(&mut streams, self.poll(job)).await {
+                Err(error) if is_transient(&error) && !seen.is_empty() => (Pods::default(), false),
+                result => result?,
+            };
+            pods.check(&self.containers)?;
+            let mut logs = pods.logs(&self.containers);
+            logs.retain(|log| seen.insert(log.id()));
+            sources.extend(logs.iter().map(Log::source));
+            let expects_more =
+                matches!(self.containers, Containers::All) && pods.0.iter().flat_map(logs::names).nth(1).is_some();
+            state.is_many.set(state.is_many.get() || expects_more || sources.len() > 1);
+            for log in logs {
+                match log.is_running {
+                    true => streams.push(self.copy(log, &state)),
+                    // One at a time, so that attempts stay in order.
+                    false => alongside(&mut streams, self.copy(log, &state)).await,
+                }
+            }
+            if seen.is_empty() && (is_last || waited >= patience) {
+                return Err(pods.no_logs(self.cronjob, job, &self.containers));
+            }
+            if is_last {
+                while !state.is_closed.get() && streams.next().await.is_some() {}
+                break;
+            }
+            alongside(&mut streams, tokio::time::sleep(POLL)).await;
+            waited += POLL;
+        }
+        Ok(())
+    }
+
+    /// The Pods, and whether they have the last logs. The Job is read first, so that no Pod falls in between.
+    async fn poll(&self, job: &JobRecord) -> anyhow::Result<(Pods, bool)> {
+        let is_over = job.is_over()
+            || match JobRecord::read(self.client, self.cronjob, &job.key.name).await {
+                Ok(live) => live.is_none_or(|live| live.uid != job.uid || live.is_over()),
+                Err(error) if is_transient(&error) => false,
+                // Without the permission to get the Job, only its present Pods are followed.
+                Err(_) => return self.poll_pods(job).await,
+            };
+        let pods = Pods::read(self.client, self.cronjob, job).await?;
+        let active: Vec<_> = pods.0.iter().filter(|pod| is_active(pod)).collect();
+        let are_done = !active.is_empty() && active.iter().all(|pod| self.containers.are_outlived_in(pod));
+        Ok((pods, is_over || are_done))
+    }
+
+    async fn poll_pods(&self, job: &JobRecord) -> anyhow::Result<(Pods, bool)> {
+        let pods = Pods::read(self.client, self.cronjob, job).await?;
+        let has_logs = !pods.logs(&self.containers).is_empty();
+        Ok((pods, has_logs))
+    }
+
+    async fn copy(&self, log: Log, state: &State) {
+        if state.is_closed.get() {
+            return;
+        }
+        self.sink.on_start(&log);
+        let visit = |line: &[u8]| {
+            let is_open = self.sink.on_line(&log, state.is_many.get(), line);
+            state.is_closed.set(!is_open);
+            is_open
+        };
+        if let Err(error) = log.read(self.client, &self.options, visit).await {
+            self.sink.on_error(&log, error);
+        }
+    }
+}
+
+#[derive(Default)]
+struct State {
+    is_many: Cell<bool>,
+    is_closed: Cell<bool>,
+}
+
+fn is_active(pod: &Pod) -> bool {
+    !matches!(pod.status.as_ref().and_then(|it| it.phase.as_deref()), Some("Succeeded" | "Failed"))
+}
+
+/// Keeps `streams` flowing until `work` is done.
+async fn alongside<T>(streams: &mut FuturesUnordered<impl Future>, work: impl Future<Output = T>) -> T {
+    let drain = async {
+        while streams.next().await.is_some() {}
+        std::future::pending().await
+    };
+    tokio::select! { biased; value = work => value, value = drain => value }
+}
