@@ -52,7 +52,8 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
     let stop = stop_on_signals()?;
     // A closed pipe, as after `| head -1`, does not stop the server.
     let _unread = terminal::line(dashboard.url())
-        .and_then(|()| terminal::line("Open this address in a browser. Ctrl-C stops the dashboard."));
+        .and_then(|()| terminal::line(format_args!("With logs: {}", dashboard.url_with_token())))
+        .and_then(|()| terminal::line("Open one of these addresses in a browser. Ctrl-C stops the dashboard."));
     dashboard.serve(stop).await;
     Ok(())
 }

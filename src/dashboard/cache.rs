@@ -107,6 +107,10 @@ impl Cache {
 }
 
 impl View<'_> {
+    pub(super) fn covers(&self, group: &str, key: &ObjectKey) -> bool {
+        self.group() == group && self.namespace().is_none_or(|name| *name == *key.namespace)
+    }
+
     pub(super) fn group(&self) -> &'static str {
         wire(self.partition.flavor).group
     }

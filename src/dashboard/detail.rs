@@ -2,21 +2,39 @@
 
 use askama::Template;
 use axum::response::Response;
+use futures::future::OptionFuture;
 use http::StatusCode;
 
 use super::app::App;
 use super::frame::Frame;
-use super::html::{RunText, Tone, grouped, respond, rfc3339};
+use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
+use super::job::JobPanel;
+use super::trend::{Durations, Figure, caption, figures, series};
+use crate::client::Invocation;
 use crate::model::{ObjectKey, WallTime};
 use crate::query::{Controller, Explanation, Run, Subject, Summary, text};
 
 const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
 
+/// The run that the URL asks about.
+pub(super) struct Choice {
+    pub(super) at: Option<WallTime>,
+    pub(super) job: Option<String>,
+}
+
 #[derive(Template)]
 #[template(path = "detail.html")]
 struct Detail<'a> {
     frame: Frame,
+    path: String,
+    invocation: &'a Invocation,
+    has_token: bool,
+    figures: [Figure; 4],
+    durations: Durations<'a>,
+    job: Option<JobPanel<'a>>,
+    /// Whether the run had a Job that no longer exists.
+    is_job_deleted: bool,
     summary: &'a Summary,
     explanation: &'a Explanation,
     /// The time that the URL asks about.
@@ -28,9 +46,9 @@ struct Detail<'a> {
     facts: Vec<(&'static str, String)>,
 }
 
-pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<WallTime>) -> Response {
+pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice, has_token: bool) -> Response {
     let mut views = app.cache.views(&app.options);
-    views.retain(|view| view.group() == group && view.namespace().is_none_or(|name| *name == *key.namespace));
+    views.retain(|view| view.covers(group, key));
     let found = views.iter().find_map(|view| view.find(key).map(|subject| (view.as_of(&subject), subject)));
     let zone = found.as_ref().map_or(app.options.local, |(as_of, subject)| subject.zone(*as_of));
     let frame = Frame::new(&app.options, &views, zone);
@@ -41,18 +59,36 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<Wal
         let text = format!("{key} ({group}) does not exist, or is outside this dashboard’s scope: {}.", frame.scope);
         return frame.message(StatusCode::NOT_FOUND, "CronJob not found", &text);
     };
-    let evidence = app.evidence.get(&app.options, &subject).await;
+    let evidence = app.evidence.of_cronjob(&app.options, &subject).latest().await;
     let awaits_evidence = evidence.is_none();
     let evidence = evidence.unwrap_or_default();
-    let explanation = subject.explain(as_of, at, &evidence).with_invocation(&app.options.client.invocation);
-    let runs = subject.runs(as_of, &evidence);
+    let (runs, invocation) = (subject.runs(as_of, &evidence), &app.options.client.invocation);
+    let named = choice.job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(&name)));
+    let at = named.map(|run| run.scheduled_time).or(choice.at);
+    let mut explanation = subject.explain(as_of, at, &evidence).with_invocation(invocation);
+    if let Some(run) = named.filter(|run| explanation.run.as_ref().is_none_or(|it| it.job != run.job)) {
+        // The advice is about another run of the same time.
+        (explanation.run, explanation.advice) = (Some(run.clone()), Vec::new());
+    }
+    let run = explanation.run.as_ref();
+    let job = run.and_then(|run| subject.job(run.job.as_ref().or(run.blocked_by.as_ref())?));
+    let read = job.map(|job| app.evidence.of_job(&app.options, &subject, job));
+    let job_facts = OptionFuture::from(read.as_ref().map(|read| read.latest())).await.flatten();
+    let series = series(&subject, &runs);
     let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
     let page = Detail {
         frame,
+        path: cronjob_path(group, &explanation.cron_job),
+        invocation,
+        has_token,
+        figures: figures(&series),
+        durations: Durations::new(&series),
+        job: job.zip(job_facts.as_deref()).map(|(job, facts)| JobPanel::new(job, facts)),
+        is_job_deleted: job.is_none() && subject.jobs.is_some() && run.is_some_and(|run| run.job.is_some()),
         summary: &explanation.cron_job,
         explanation: &explanation,
         at,
-        awaits_evidence,
+        awaits_evidence: awaits_evidence || (job.is_some() && job_facts.is_none()),
         runs,
         omitted_runs: omitted.len(),
         next: subject.starts(as_of).take(NEXT_RUNS).collect(),
@@ -64,6 +100,7 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, at: Option<Wal
 fn facts(subject: &Subject, summary: &Summary) -> Vec<(&'static str, String)> {
     let spec = &subject.cronjob.spec;
     let controller = match summary.controller {
+        _ if summary.observed => "another controller, observed".to_owned(),
         Controller::Other => "another controller".to_owned(),
         controller => controller.to_string(),
     };
@@ -85,8 +122,19 @@ impl Detail<'_> {
         format!("{:.1}%", (100.0 * share).max(2.0))
     }
 
-    fn is_selected(&self, run: &Run) -> bool {
-        self.at == Some(run.scheduled_time)
+    fn is_shown(&self, run: &Run) -> bool {
+        let shown = self.explanation.run.as_ref();
+        shown.is_some_and(|it| it.job == run.job && (run.scheduled_time..=run.last_time()).contains(&it.scheduled_time))
+    }
+
+    fn shows_blocker(&self) -> bool {
+        self.explanation.run.as_ref().is_some_and(|run| run.job.is_none())
+    }
+
+    fn logs_command(&self, job: &str) -> String {
+        let Summary { namespace, name, api_version, .. } = self.summary;
+        let api = if *api_version == "batch/v1" { "" } else { " --api volcano" };
+        self.invocation.own(&format!("logs {name} -n {namespace}{api} --job {job}"))
     }
 
     /// Whether the cause of the health already says this about the newest run.

@@ -10,10 +10,10 @@ use crate::query::{Health, Summary};
 use crate::schedule::Zone;
 
 const HEALTHS: [Health; 9] = [
+    Health::Failing,
     Health::Invalid,
     Health::Overdue,
     Health::Blocked,
-    Health::Failing,
     Health::Missed,
     Health::Suspended,
     Health::Paused,
@@ -131,10 +131,10 @@ impl Filter {
     /// A predicate for the namespace and the search words.
     pub(super) fn matcher(&self) -> impl Fn(&Summary) -> bool {
         let words: Vec<_> = self.search.split_whitespace().map(str::to_lowercase).collect();
-        move |Summary { namespace, name, schedule, message, .. }| {
+        move |Summary { namespace, name, schedule, message, cause, .. }| {
             let has_words = || {
-                let message = message.as_deref().unwrap_or_default();
-                let text = format!("{namespace}/{name} {schedule} {message}").to_lowercase();
+                let (message, cause) = (message.as_deref().unwrap_or_default(), cause.unwrap_or_default());
+                let text = format!("{namespace}/{name} {schedule} {cause} {message}").to_lowercase();
                 words.iter().all(|word| text.contains(word))
             };
             (self.namespace.is_empty() || *self.namespace == **namespace) && (words.is_empty() || has_words())
@@ -189,9 +189,13 @@ impl Sort {
         let directed = |order: Ordering| if self.descending { order.reverse() } else { order };
         let times = |a: Option<WallTime>, b: Option<WallTime>| a.is_none().cmp(&b.is_none()).then(directed(a.cmp(&b)));
         let last = |summary: &Summary| summary.last_run.as_ref().map(|run| run.scheduled_time);
+        let urgency = |summary: &Summary| {
+            let has_failed = summary.last_run.as_ref().is_some_and(|run| run.outcome.is_failure());
+            (summary.health != Health::Failing, summary.health, !has_failed)
+        };
         let names = || (&a.namespace, &a.name, a.api_version).cmp(&(&b.namespace, &b.name, b.api_version));
         match self.column {
-            Column::Health => directed(a.health.cmp(&b.health)),
+            Column::Health => directed(urgency(a).cmp(&urgency(b))),
             Column::Name => directed(names()),
             Column::Schedule => directed(a.schedule.cmp(&b.schedule)),
             Column::Last => times(last(a), last(b)),

@@ -6,11 +6,14 @@ use askama::Template;
 use axum::response::{Html, IntoResponse, Response};
 use chrono::{NaiveDateTime, SecondsFormat, TimeDelta};
 use http::StatusCode;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::escape;
 use crate::model::WallTime;
-use crate::query::{Health, Outcome, Run, Source, text};
+use crate::query::{Health, Outcome, Run, Source, Summary, text};
 use crate::schedule::Zone;
+
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
 /// Escapes HTML, and makes control and bidirectional characters visible. `askama.toml` applies it to every value.
 #[derive(Clone, Copy)]
@@ -60,11 +63,23 @@ impl Tone for Outcome {
 
 pub(super) trait RunText {
     fn is_inferred(&self) -> bool;
+    /// The query that selects it on its CronJob's page.
+    fn link(&self) -> String;
     fn duration(&self) -> Option<String>;
     fn delay(&self) -> Option<String>;
 }
 
 impl RunText for Run {
+    fn link(&self) -> String {
+        // A requested run can share its time with a scheduled one.
+        let job = self
+            .job
+            .as_ref()
+            .filter(|_| self.request.is_some())
+            .map(|job| format!("&job={}", utf8_percent_encode(job, RESERVED)));
+        format!("?at={}{}", rfc3339(&self.scheduled_time), job.unwrap_or_default())
+    }
+
     fn is_inferred(&self) -> bool {
         self.source == Source::Inferred
     }
@@ -105,6 +120,11 @@ impl Times {
     pub(super) fn civil(&self, at: &WallTime) -> NaiveDateTime {
         at.checked_add_signed(TimeDelta::seconds(self.zone.offset_s(*at).into())).unwrap_or(*at).naive_utc()
     }
+}
+
+pub(super) fn cronjob_path(group: &str, summary: &Summary) -> String {
+    let [namespace, name] = [&summary.namespace, &summary.name].map(|it| utf8_percent_encode(it, RESERVED));
+    format!("/cronjobs/{group}/{namespace}/{name}")
 }
 
 pub(super) fn rfc3339(at: &WallTime) -> String {

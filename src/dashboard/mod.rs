@@ -10,9 +10,13 @@ mod filter;
 mod frame;
 mod guard;
 mod html;
+mod job;
+mod logs;
 mod overview;
 mod routes;
 mod tasks;
+mod token;
+mod trend;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -24,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::app::App;
 use self::tasks::Tasks;
+use self::token::Token;
 use crate::api::wire;
 use crate::client::{Client, Scope, encoded};
 use crate::clock::Clock;
@@ -59,6 +64,7 @@ pub(crate) struct Dashboard {
     flavors: Vec<Flavor>,
     listener: TcpListener,
     address: SocketAddr,
+    token: Token,
 }
 
 impl Dashboard {
@@ -70,17 +76,22 @@ impl Dashboard {
         let listener = TcpListener::bind(&*addresses)
             .await
             .with_context(|| format!("cannot listen on port {} of 127.0.0.1", ports.first().unwrap_or(&0)))?;
-        Ok(Self { options, flavors, address: listener.local_addr()?, listener })
+        Ok(Self { options, flavors, address: listener.local_addr()?, listener, token: Token::random()? })
     }
 
     pub(crate) fn url(&self) -> String {
         format!("http://{}/", self.address)
     }
 
+    /// The address that also unlocks logs.
+    pub(crate) fn url_with_token(&self) -> String {
+        format!("{}#token={}", self.url(), self.token.text)
+    }
+
     /// Watches the cluster and serves pages until `stop`.
     pub(crate) async fn serve(self, stop: CancellationToken) {
         let tasks = Tasks::new(stop);
-        let app = Arc::new(App::start(self.options, &self.flavors, &tasks));
+        let app = Arc::new(App::start(self.options, self.token, &self.flavors, &tasks));
         tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
         tasks
             .spawn(async move { futures::join!(app.cache.probe(&app.options), app.cache.follow_leader(&app.options)) });

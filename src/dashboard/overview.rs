@@ -12,9 +12,10 @@ use super::app::App;
 use super::chart::{Chart, MINUTES};
 use super::filter::{Column, Filter, HealthFilter, Sort};
 use super::frame::Frame;
-use super::html::{RunText, Tone, grouped, respond, rfc3339};
+use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
+use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
-use crate::query::{AsOf, Subject, Summary, starts_per_minute};
+use crate::query::{AsOf, Evidence, Subject, Summary, starts_per_minute};
 use crate::schedule::Zone;
 
 const PAGE_SIZE: usize = 50;
@@ -24,8 +25,9 @@ const PAGE_SIZE: usize = 50;
 struct Overview<'a> {
     frame: Frame,
     filter: Filter,
-    /// The counts of the headline, which no filter changes.
     total: usize,
+    /// The counts of the headline, which follow the same filters as `counts`.
+    found: usize,
     unhealthy: usize,
     namespaces: BTreeSet<Arc<str>>,
     local: Zone,
@@ -34,12 +36,13 @@ struct Overview<'a> {
     counts: Vec<Count>,
     chart: Chart,
     matches: usize,
-    rows: &'a [&'a Row],
+    rows: Vec<(&'a Row, Strip)>,
 }
 
 struct Row {
     group: &'static str,
     subject: Subject,
+    as_of: AsOf,
     summary: Summary,
 }
 
@@ -52,7 +55,7 @@ struct Count {
     is_current: bool,
 }
 
-pub(super) fn page(app: &App, mut filter: Filter) -> Response {
+pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Response {
     let (views, local) = (app.cache.views(&app.options), app.options.local);
     let frame = Frame::new(&app.options, &views, filter.zone.unwrap_or(local));
     if let Some(placeholder) = frame.placeholder() {
@@ -60,10 +63,9 @@ pub(super) fn page(app: &App, mut filter: Filter) -> Response {
     }
     let mut all = Vec::new();
     for view in &views {
-        all.extend(view.subjects().map(|it| Row {
-            group: view.group(),
-            summary: it.summary(view.as_of(&it), &crate::query::Evidence::default()),
-            subject: it,
+        all.extend(view.subjects().map(|subject| {
+            let as_of = view.as_of(&subject);
+            Row { group: view.group(), summary: subject.summary(as_of, evidence), subject, as_of }
         }));
     }
     if all.is_empty() {
@@ -85,15 +87,18 @@ pub(super) fn page(app: &App, mut filter: Filter) -> Response {
     let chart = Chart::new(&starts_per_minute(&charted, as_of, MINUTES), frame.times);
     rows.retain(|row| filter.minute.is_none_or(|minute| starts_in(&row.subject, minute, as_of)));
     let counts = counts(&rows, &filter);
+    let (found, unhealthy) = (rows.len(), rows.iter().filter(|row| row.summary.health.is_unhealthy()).count());
     rows.retain(|row| has_health(row));
     rows.sort_by(|a, b| filter.sort.compare(&a.summary, &b.summary));
     filter.page = filter.page.min(rows.len().saturating_sub(1) / PAGE_SIZE);
 
     let chosen = (!filter.namespace.is_empty()).then(|| filter.namespace.as_str().into());
     let zones = all.iter().filter_map(|row| Zone::load(&row.summary.time_zone, local).ok());
+    let strip = |row: &Row| Strip::new(&series(&row.subject, &row.subject.runs(row.as_of, evidence)));
     let page = Overview {
         total: all.len(),
-        unhealthy: all.iter().filter(|row| row.summary.health.is_unhealthy()).count(),
+        found,
+        unhealthy,
         namespaces: all.iter().map(|row| row.summary.namespace.clone()).chain(chosen).collect(),
         local,
         zones: zones
@@ -104,7 +109,7 @@ pub(super) fn page(app: &App, mut filter: Filter) -> Response {
         counts,
         chart,
         matches: rows.len(),
-        rows: rows.chunks(PAGE_SIZE).nth(filter.page).unwrap_or_default(),
+        rows: rows.iter().skip(filter.page * PAGE_SIZE).take(PAGE_SIZE).map(|row| (*row, strip(row))).collect(),
         frame,
         filter,
     };

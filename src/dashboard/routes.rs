@@ -6,23 +6,27 @@ use axum::extract::{Path, RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
 use axum::{Router, middleware};
-use http::StatusCode;
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
+use http::{HeaderMap, StatusCode};
 
 use super::app::App;
+use super::detail::Choice;
 use super::filter::{Filter, parameters, parse_time};
 use super::frame::{Frame, Status};
 use super::guard::guard;
-use super::{detail, feed, overview};
+use super::{detail, feed, logs, overview};
 use crate::model::ObjectKey;
 
 pub(super) fn router(app: Arc<App>) -> Router {
     Router::new()
         .route("/", get(list))
         .route("/cronjobs/{group}/{namespace}/{name}", get(cronjob))
+        .route("/cronjobs/{group}/{namespace}/{name}/logs", get(log))
         .route("/readyz", get(ready))
         .route("/assets/style.css", asset("text/css; charset=utf-8", include_str!("assets/style.css")))
         .route("/assets/live.js", asset("text/javascript; charset=utf-8", include_str!("assets/live.js")))
+        .route("/assets/logs.js", asset("text/javascript; charset=utf-8", include_str!("assets/logs.js")))
+        .route("/assets/token.js", asset("text/javascript; charset=utf-8", include_str!("assets/token.js")))
         .route("/assets/patch.js", asset("text/javascript; charset=utf-8", include_str!("assets/patch.js")))
         .route("/assets/icon.svg", asset("image/svg+xml", include_str!("assets/icon.svg")))
         .fallback(not_found)
@@ -35,24 +39,57 @@ fn asset(content_type: &'static str, body: &'static str) -> MethodRouter<Arc<App
 }
 
 async fn list(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Response {
-    match Filter::parse(query.as_deref()) {
-        // Judging thousands of CronJobs must not hold up the watches.
-        Ok(filter) => tokio::task::spawn_blocking(move || overview::page(&app, filter))
-            .await
-            .unwrap_or_else(|_panic| StatusCode::INTERNAL_SERVER_ERROR.into_response()),
-        Err(error) => bad_request(&app, &error),
-    }
+    let filter = match Filter::parse(query.as_deref()) {
+        Ok(filter) => filter,
+        Err(error) => return bad_request(&app, &error),
+    };
+    let is_loading = Status::of(&app.cache.views(&app.options)).is_loading();
+    let evidence = if is_loading { None } else { app.evidence.of_all(app.clone()).latest().await };
+    // Judging thousands of CronJobs must not hold up the watches.
+    tokio::task::spawn_blocking(move || overview::page(&app, filter, &evidence.unwrap_or_default()))
+        .await
+        .unwrap_or_else(|_panic| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+}
+
+fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
+    parameters(query).find_map(|(name, value)| (name == wanted).then_some(value))
 }
 
 async fn cronjob(
     State(app): State<Arc<App>>,
     Path((group, namespace, name)): Path<(String, String, String)>,
     RawQuery(query): RawQuery,
+    headers: HeaderMap,
 ) -> Response {
-    let at = parameters(query.as_deref()).find(|(name, _)| name == "at");
-    match at.map(|(name, value)| parse_time(&name, &value)).transpose() {
-        Ok(at) => detail::page(&app, &group, &ObjectKey::new(namespace, name), at).await,
+    let [at, job] = ["at", "job"].map(|name| parameter(query.as_deref(), name));
+    match at.map(|value| parse_time("at", &value)).transpose() {
+        Ok(at) => {
+            detail::page(&app, &group, &ObjectKey::new(namespace, name), Choice { at, job }, app.token.is_in(&headers))
+                .await
+        }
         Err(error) => bad_request(&app, &error),
+    }
+}
+
+async fn log(
+    State(app): State<Arc<App>>,
+    Path((group, namespace, name)): Path<(String, String, String)>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    if !app.token.is_in(&headers) {
+        let text = "Logs need the token that the command printed at its start, as Authorization: Bearer TOKEN.\n";
+        return (StatusCode::UNAUTHORIZED, [(WWW_AUTHENTICATE, "Bearer")], text).into_response();
+    }
+    let [Some(job), Some(id)] = ["job", "log"].map(|name| parameter(query.as_deref(), name)) else {
+        return (StatusCode::BAD_REQUEST, "Expected the parameters job=NAME and log=POD/CONTAINER/RESTART.\n")
+            .into_response();
+    };
+    let key = ObjectKey::new(namespace, name);
+    let views = app.cache.views(&app.options);
+    match views.iter().filter(|view| view.covers(&group, &key)).find_map(|view| view.find(&key)) {
+        Some(subject) => logs::tail(&app, &subject, &job, &id).await.into_response(),
+        None => (StatusCode::NOT_FOUND, "CronJob not found.\n").into_response(),
     }
 }
 

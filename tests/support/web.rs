@@ -31,7 +31,11 @@ fn trusting() -> ClientConfig {
     config.rustls_client_config().unwrap()
 }
 
-async fn get<S: AsyncRead + AsyncWrite + Unpin>(mut to: S, path: &str, token: Option<&str>) -> std::io::Result<Answer> {
+pub(crate) async fn get<S: AsyncRead + AsyncWrite + Unpin>(
+    mut to: S,
+    path: &str,
+    token: Option<&str>,
+) -> std::io::Result<Answer> {
     let authorization = token.map(|token| format!("authorization: Bearer {token}\r\n")).unwrap_or_default();
     let request = format!("GET {path} HTTP/1.0\r\nhost: localhost\r\n{authorization}\r\n");
     to.write_all(request.as_bytes()).await?;

@@ -1,6 +1,8 @@
 // Adds live updates, search while typing and keyboard shortcuts. The pages work without it.
 
+import { updateLog } from "./logs.js";
 import { patch } from "./patch.js";
+import { authorization, takeToken } from "./token.js";
 
 const INTERVAL_MS = 2000;
 const TYPING_MS = 150;
@@ -42,6 +44,7 @@ async function update() {
   if (page) {
     document.title = page.title;
     patch(document.body, page.body);
+    updateLog();
   } else {
     element("stopped").hidden = false;
     showStatus("Stopped", "bad");
@@ -56,7 +59,10 @@ async function update() {
  */
 async function load(signal) {
   try {
-    const response = await fetch(location.href, { signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]) });
+    const response = await fetch(location.href, {
+      headers: authorization(),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+    });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     return page.getElementById("stopped") ? page : undefined;
   } catch {
@@ -124,4 +130,9 @@ document.addEventListener("visibilitychange", () => {
 });
 element("pause").addEventListener("click", onPause);
 element("pause").hidden = false;
-schedule(INTERVAL_MS);
+window.addEventListener("hashchange", () => {
+  if (takeToken()) schedule(0);
+});
+takeToken();
+// A navigation cannot carry the token, so the page of a run is loaded again at once.
+schedule(document.getElementById("run") ? 0 : INTERVAL_MS);

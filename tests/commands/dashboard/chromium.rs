@@ -32,6 +32,8 @@ async fn the_pages_work_in_a_browser() {
     offline.disconnect();
     let cluster = Cluster::start().await;
     cluster.add_bulk().await;
+    let failures = Cluster::start().await;
+    failures.add_export().await;
     let restricted = Cluster::start().await;
     for fault in [
         Fault::refuse(403, None).namespace("ml"),
@@ -47,6 +49,7 @@ async fn the_pages_work_in_a_browser() {
         "api": format!("http://{}", cluster.address),
         "kubeconfig": cluster.kubeconfig.path(),
         "restricted": restricted.kubeconfig.path(),
+        "failures": failures.kubeconfig.path(),
         "stale": stale.url,
     });
     let mut command = Command::new(node);

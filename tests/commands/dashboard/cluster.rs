@@ -69,7 +69,7 @@ impl Cluster {
         }
     }
 
-    async fn create(&self, namespace: &str, plural: &str, object: Value, patch: Value) -> Value {
+    pub(crate) async fn create(&self, namespace: &str, plural: &str, object: Value, patch: Value) -> Value {
         let path = format!("/apis/batch/v1/namespaces/{namespace}/{plural}");
         let mut object = self.send(Method::POST, &path, object).await;
         json_patch::merge(&mut object, &patch);
@@ -77,7 +77,7 @@ impl Cluster {
         object
     }
 
-    async fn add_job(&self, cronjob: &Value, at: WallTime, condition: Value, minutes: i64) {
+    pub(crate) async fn add_job(&self, cronjob: &Value, at: WallTime, condition: Value, minutes: i64) -> Value {
         let Value::String(name) = &cronjob["metadata"]["name"] else { panic!("{cronjob}") };
         let uid = &cronjob["metadata"]["uid"];
         let metadata = json!({
@@ -91,7 +91,7 @@ impl Cluster {
         let completed = (finish["type"] == "Complete").then_some(end);
         let status = json!({"startTime": at, "completionTime": completed, "conditions": [finish]});
         let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": job_spec()});
-        self.create("shop", "jobs", job, json!({"metadata": {"creationTimestamp": at}, "status": status})).await;
+        self.create("shop", "jobs", job, json!({"metadata": {"creationTimestamp": at}, "status": status})).await
     }
 
     async fn add_samples(&self) {
@@ -123,7 +123,7 @@ fn daily(at: WallTime) -> String {
     at.format("%-M %-H * * *").to_string()
 }
 
-fn job_spec() -> Value {
+pub(crate) fn job_spec() -> Value {
     let container = json!({"name": "work", "image": "busybox", "env": [{"name": "TOKEN", "value": SECRET}]});
     json!({"template": {"spec": {"restartPolicy": "Never", "containers": [container]}}})
 }

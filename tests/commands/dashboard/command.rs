@@ -34,7 +34,7 @@ async fn only_reads_addressed_to_loopback_are_served() {
 async fn flags_select_what_is_shown() {
     let cluster = Cluster::start().await;
     for (flags, names, shown) in [
-        (&["-A", "-l", "tier in (gold)"][..], "report backup", "all namespaces · tier in (gold)"),
+        (&["-A", "-l", "tier in (gold)"][..], "backup report", "all namespaces · tier in (gold)"),
         (&["-n", "ml", "--api=volcano", "--default-time-zone=Asia/Tokyo"], "train", "<small>Asia/Tokyo"),
         (&[], "", "None found in namespace default"),
     ] {

@@ -1,8 +1,10 @@
 //! The `dashboard` command, over HTTP and in a browser.
 
 mod chromium;
-mod cluster;
+pub(crate) mod cluster;
 mod command;
 mod pages;
-mod served;
+pub(crate) mod pods;
+mod runs;
+pub(crate) mod served;
 mod states;

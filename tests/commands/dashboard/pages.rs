@@ -14,8 +14,8 @@ async fn the_overview_lists_unhealthy_cronjobs_first_and_filters_by_its_url() {
     let page = served.get("/", 200).await;
     assert_shows(&page, &["3 of 6 CronJobs need attention", "The disk is full", &cluster.address, "all namespaces"]);
     for (query, names) in [
-        ("", "markup report backup cleanup train archive"),
-        ("health=unhealthy", "markup report backup"),
+        ("", "backup markup report cleanup train archive"),
+        ("health=unhealthy", "backup markup report"),
         ("health=suspended", "cleanup"),
         ("namespace=ml&q=&tz=", "markup train"),
         ("q=SHOP/+disk", "backup"),
@@ -27,7 +27,10 @@ async fn the_overview_lists_unhealthy_cronjobs_first_and_filters_by_its_url() {
         assert_eq!(served.names(&format!("/?{query}")).await.join(" "), names, "{query}");
     }
     let page = served.get("/?namespace=shop&health=failing", 200).await;
-    assert_shows(&page, &["All</span> <b>4<", "Unhealthy</span> <b>2<", "Healthy</span> <b>1<"]);
+    assert_shows(
+        &page,
+        &["2 of 4 CronJobs need attention", "All</span> <b>4<", "Unhealthy</span> <b>2<", "Healthy</span> <b>1<"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +41,7 @@ async fn the_busiest_minutes_link_to_their_cronjobs_in_any_time_zone() {
     let peak = (cluster.due + TimeDelta::hours(9)).format("%R <b>×3<").to_string();
     assert_shows(&page, &["4 in the next 24 hours · Asia/Tokyo", &peak]);
     let minutes = between(&page, "minute=", "\"");
-    assert_eq!(served.names(&format!("/?minute={}", minutes[0])).await, ["report", "backup", "train"]);
+    assert_eq!(served.names(&format!("/?minute={}", minutes[0])).await, ["backup", "report", "train"]);
     assert_eq!(served.names(&format!("/?minute={}", minutes[1])).await, ["archive"]);
     assert_shows(&served.get("/?minute=2020-01-01T00:00:00Z", 200).await, &["That time has passed"]);
 }
@@ -63,7 +66,7 @@ async fn the_page_of_a_cronjob_explains_its_runs_until_it_is_deleted() {
     let next = (cluster.due + TimeDelta::days(5)).format("%FT%TZ").to_string();
     assert_shows(
         &page,
-        &["Failing", "BackoffLimitExceeded", "/cronjob-controller logs backup", " --kubeconfig=", &next],
+        &["Failing", "BackoffLimitExceeded", "/cronjob-controller trigger backup", " --kubeconfig=", &next],
     );
     assert_eq!(between(&page, "<rect width=\"", "\""), ["25.0%", "100.0%"]);
     assert!(!page.contains("tag inferred"));

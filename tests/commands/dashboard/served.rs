@@ -5,13 +5,16 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use tokio::net::TcpStream;
+
 use crate::support::process::{KillOnDrop, binary};
-use crate::support::web::get_plain;
+use crate::support::web::{get, get_plain};
 
 pub(crate) struct Served {
     _process: KillOnDrop,
     pub(crate) url: String,
     pub(crate) port: u16,
+    pub(crate) token: String,
 }
 
 pub(crate) fn command(kubeconfig: &Path) -> Command {
@@ -31,7 +34,8 @@ impl Served {
         let mut lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
         let url = lines.find_map(|line| line.unwrap().strip_prefix(prefix).map(str::to_owned)).unwrap();
         let port = url.strip_prefix("http://127.0.0.1:").unwrap().trim_end_matches('/').parse().unwrap();
-        Self { _process: process, url, port }
+        let token = lines.next().unwrap().unwrap().split_once("#token=").map(|(_, token)| token.to_owned());
+        Self { _process: process, url, port, token: token.unwrap_or_default() }
     }
 
     pub(crate) async fn synced(self) -> Self {
@@ -47,6 +51,14 @@ impl Served {
 
     pub(crate) async fn get(&self, path: &str, code: u16) -> String {
         let response = self.request(path).await;
+        assert_eq!(response.0, code, "{path}: {}", response.1);
+        response.1
+    }
+
+    /// The unchanged body of a request with a bearer token.
+    pub(crate) async fn get_as(&self, path: &str, token: &str, code: u16) -> String {
+        let response =
+            get(TcpStream::connect(("127.0.0.1", self.port)).await.unwrap(), path, Some(token)).await.unwrap();
         assert_eq!(response.0, code, "{path}: {}", response.1);
         response.1
     }

@@ -11,7 +11,7 @@ import { chromium } from "playwright-core";
 /** @import { TestContext } from "node:test" */
 /** @import { BrowserContextOptions, Page } from "playwright-core" */
 
-/** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "stale", string>} */
+/** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "failures" | "stale", string>} */
 export const setup = JSON.parse(
   process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands dashboard::"),
 );
@@ -31,7 +31,8 @@ after(() => browser.close());
 /**
  * @param {TestContext} t
  * @param {{ flags?: string[], kubeconfig?: string, port?: string }} options
- * @returns {Promise<{ url: string, stop: () => Promise<unknown[]> }>} `stop` resolves to the exit code and signal.
+ * @returns {Promise<{ url: string, urlWithToken: string, stop: () => Promise<unknown[]> }>}
+ *   `stop` resolves to the exit code and signal.
  */
 export async function serve(t, { flags = ["-A"], kubeconfig = setup.kubeconfig, port = "0" } = {}) {
   const args = ["dashboard", "--kubeconfig", kubeconfig, "--port", port, ...flags];
@@ -43,7 +44,11 @@ export async function serve(t, { flags = ["-A"], kubeconfig = setup.kubeconfig, 
     return exit;
   };
   t.after(stop);
-  for await (const url of createInterface(child.stdout)) return { url, stop };
+  let url = "";
+  for await (const line of createInterface(child.stdout)) {
+    if (url) return { url, urlWithToken: line.replace("With logs: ", ""), stop };
+    url = line;
+  }
   return assert.fail("the dashboard printed no URL");
 }
 

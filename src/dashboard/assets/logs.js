@@ -1,0 +1,58 @@
+// Loads the chosen log: once if its container has ended, and with every update while it runs.
+
+import { authorization } from "./token.js";
+
+/** The option that the user has chosen. Until then, the page's default applies. */
+let chosen = "";
+/** @type {{ view: Element, url: string, isFinal: boolean } | undefined} */
+let shown;
+/** @type {AbortController | undefined} */
+let request;
+
+/** @returns {Promise<void>} */
+export async function updateLog() {
+  const select = document.getElementById("log-source");
+  const view = document.getElementById("log");
+  if (!(select instanceof HTMLSelectElement) || !view) return;
+  const options = [...select.options];
+  const option = options.find((it) => it.id === chosen) ?? options.find((it) => it.defaultSelected) ?? options[0];
+  option.selected = true;
+  const isSame = shown?.view === view && shown.url === option.value;
+  if (isSame && (shown?.isFinal || request)) return;
+  if (!isSame) show(view, "", "Loading…");
+  request?.abort();
+  request = new AbortController();
+  const { signal } = request;
+  const current = { view, url: option.value, isFinal: false };
+  const hasEnded = option.dataset.running === "false";
+  shown = current;
+  try {
+    const response = await fetch(current.url, { headers: authorization(), signal });
+    const text = await response.text();
+    const hasSelection = isSame && getSelection()?.isCollapsed === false && getSelection()?.containsNode(view, true);
+    if (!hasSelection) show(view, response.ok ? text : "", response.ok ? "The log is empty." : text);
+    current.isFinal = response.ok && hasEnded && !hasSelection;
+  } catch {
+    // The next update tries again, and reports a stopped command.
+  }
+  if (!signal.aborted) request = undefined;
+}
+
+/**
+ * Stays at the end of the log, unless the user has scrolled up.
+ * @param {HTMLElement} view
+ * @param {string} text
+ * @param {string} placeholder Shown if there is no text.
+ */
+function show(view, text, placeholder) {
+  const isAtEnd = view.scrollHeight - view.scrollTop - view.clientHeight < 4;
+  view.classList.toggle("muted", !text);
+  if (view.textContent !== (text || placeholder)) view.textContent = text || placeholder;
+  if (isAtEnd) view.scrollTop = view.scrollHeight;
+}
+
+document.addEventListener("change", ({ target }) => {
+  if (!(target instanceof HTMLSelectElement) || target.id !== "log-source") return;
+  chosen = target.selectedOptions[0].id;
+  updateLog();
+});

@@ -1,0 +1,78 @@
+//! The attempts, events and logs of the Job that a CronJob's page shows.
+
+use std::sync::Arc;
+
+use super::evidence::JobFacts;
+use crate::model::Diagnosis;
+use crate::query::logs::{Containers, Log};
+use crate::query::{Attempt, Event, JobRecord, PodStage, text};
+
+const MOST_ATTEMPTS: usize = 20;
+const MOST_EVENTS: usize = 30;
+const MOST_LOGS: usize = 100;
+
+pub(super) struct JobPanel<'a> {
+    pub(super) name: Arc<str>,
+    /// The newest ones, oldest first.
+    pub(super) attempts: &'a [Arc<Attempt>],
+    pub(super) omitted_attempts: usize,
+    /// Newest first.
+    pub(super) events: Vec<Arc<Event>>,
+    pub(super) logs: Vec<Log>,
+    /// What `logs` would print last.
+    pub(super) default_log: Option<Log>,
+    /// What could not be read.
+    pub(super) failures: &'a [String],
+}
+
+impl<'a> JobPanel<'a> {
+    pub(super) fn new(job: &'a JobRecord, JobFacts { evidence, pods }: &'a JobFacts) -> Self {
+        let (attempts, mut logs) = (evidence.attempts(job), pods.logs(&Containers::All));
+        let (omitted, attempts) = attempts.split_at(attempts.len().saturating_sub(MOST_ATTEMPTS));
+        logs.drain(..logs.len().saturating_sub(MOST_LOGS));
+        Self {
+            name: job.key.name.clone(),
+            attempts,
+            omitted_attempts: omitted.len(),
+            events: evidence.events_of(job),
+            logs,
+            default_log: pods.logs(&Containers::Default).pop(),
+            failures: &evidence.failures,
+        }
+    }
+
+    pub(super) fn newest_events(&self) -> &[Arc<Event>] {
+        &self.events[..self.events.len().min(MOST_EVENTS)]
+    }
+
+    pub(super) fn cause(&self, attempt: &Attempt) -> Option<Diagnosis> {
+        attempt.obstacle(&self.events).or_else(|| attempt.diagnosis.clone())
+    }
+
+    /// The label and the tone.
+    pub(super) fn badge(&self, attempt: &Attempt) -> (&'static str, &'static str) {
+        match (attempt.stage, self.cause(attempt)) {
+            (PodStage::Succeeded, _) => ("Succeeded", "good"),
+            (PodStage::Failed, _) => ("Failed", "bad"),
+            _ if attempt.deleting => ("Stopping", "idle"),
+            (_, Some(cause)) if cause.kind.is_obstacle() => ("Stuck", "warn"),
+            (_, Some(_)) => ("Retrying", "warn"),
+            (PodStage::Started, None) => ("Running", "busy"),
+            (PodStage::Starting, None) => ("Starting", "idle"),
+            (PodStage::Queued, None) => ("Queued", "idle"),
+        }
+    }
+
+    pub(super) fn duration(&self, attempt: &Attempt) -> Option<String> {
+        Some(text::duration((attempt.ended? - attempt.started?).num_seconds()))
+    }
+
+    pub(super) fn is_default(&self, log: &Log) -> bool {
+        self.default_log.as_ref() == Some(log)
+    }
+
+    pub(super) fn label(&self, log: &Log) -> String {
+        let restart = if log.restart > 0 { format!(" · restart {}", log.restart) } else { String::new() };
+        format!("{} · {}{restart}", log.container, log.pod)
+    }
+}

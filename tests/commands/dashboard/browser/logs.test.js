@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inspect, open, serve, setup } from "./harness.js";
+
+const EXPORT = "cronjobs/batch/shop/export";
+
+test("the printed address unlocks logs, for this port only", async (t) => {
+  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, url + EXPORT);
+  await page.getByText("Logs are locked").waitFor();
+  await inspect(page, "locked");
+
+  await page.goto(urlWithToken);
+  await page.getByText("OOMKilled").waitFor();
+  assert.equal(page.url(), url);
+  await inspect(page, "causes");
+  await page.getByRole("link", { name: "shop/export" }).click();
+  const log = page.getByRole("region", { name: "Log", exact: true });
+  await log.getByText('red <img src=x onerror="alert(1)">\\u202e').waitFor();
+  assert.equal(await log.locator("*").count(), 0);
+  assert.ok(await log.evaluate((it) => it.scrollTop > 0), "it starts at the end");
+  await inspect(page, "logs");
+
+  const other = await serve(t, { kubeconfig: setup.failures });
+  const request = page.waitForRequest((it) => it.resourceType() === "fetch" && it.url() === other.url + EXPORT);
+  await page.goto(other.url + EXPORT);
+  const headers = await (await request).allHeaders();
+  assert.deepEqual([headers.authorization, headers.cookie, headers.referer], [undefined, undefined, undefined]);
+});
+
+test("the keyboard chooses a log, and updates keep it", async (t) => {
+  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, urlWithToken.replace(url, url + EXPORT));
+  await page.getByText("exported row 1200").waitFor();
+  await page.getByLabel("Container").focus();
+  await page.keyboard.press("ArrowUp");
+  await page.getByText("The log is empty").waitFor();
+  await page.keyboard.press("ArrowUp");
+  await page.getByText("the first attempt").waitFor();
+  const clock = await page.locator("#clock").innerText();
+  await page.locator("#clock", { hasNotText: clock }).waitFor();
+  await page.keyboard.press("Tab");
+  assert.equal(await page.locator(":focus").innerText(), "the first attempt\n");
+});
