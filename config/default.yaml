@@ -79,6 +79,8 @@ metrics:
   # tlsCertFile:
   # PEM file with the private key for --tls-cert-file
   # tlsPrivateKeyFile:
+# Receivers and the heartbeat; see docs/notifications.md
+# notifications:
 shadow:
   # Write nothing to the cluster, and report where the active controller behaves differently from this one
   enabled: false
