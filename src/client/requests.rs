@@ -8,7 +8,7 @@ use chrono::DateTime;
 use http::header::{CONTENT_TYPE, DATE};
 use http::{Method, Request};
 use kube::api::{ListMeta, ListParams, Resource};
-use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -58,7 +58,9 @@ pub(crate) enum Identity {
 }
 
 pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
-    utf8_percent_encode(text, NON_ALPHANUMERIC)
+    // Names are full of dashes, and the sandbox does not decode paths.
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
+    utf8_percent_encode(text, RESERVED)
 }
 
 /// The path of the objects of a built-in kind, in one namespace or in all.
