@@ -3,6 +3,7 @@
 mod apis;
 mod basics;
 mod blocked;
+mod causes;
 mod cleanup;
 mod clock_changes;
 mod coordination;
@@ -16,6 +17,8 @@ mod history;
 mod hostile;
 mod marked;
 mod missed;
+mod notifications;
+mod observed;
 mod policies;
 mod policy_oracle;
 mod policy_state;
