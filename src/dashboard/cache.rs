@@ -159,7 +159,16 @@ impl View<'_> {
     }
 
     pub(super) fn subjects(&self) -> impl Iterator<Item = Subject> {
-        self.partition.cronjobs.store.list().into_iter().filter_map(|cronjob| self.subject(cronjob))
+        self.subjects_in(None)
+    }
+
+    pub(super) fn cronjobs_in(&self, namespace: Option<&Arc<str>>) -> Vec<Arc<CronJobRecord>> {
+        let store = &self.partition.cronjobs.store;
+        namespace.map_or_else(|| store.list(), |namespace| store.in_namespace(namespace))
+    }
+
+    pub(super) fn subjects_in(&self, namespace: Option<&Arc<str>>) -> impl Iterator<Item = Subject> {
+        self.cronjobs_in(namespace).into_iter().filter_map(|cronjob| self.subject(cronjob))
     }
 
     pub(super) fn find(&self, key: &ObjectKey) -> Option<Subject> {

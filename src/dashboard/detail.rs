@@ -6,6 +6,7 @@ use futures::future::OptionFuture;
 use http::StatusCode;
 
 use super::app::App;
+use super::coordination::{Coordination, snapshot};
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::job::JobPanel;
@@ -31,6 +32,7 @@ struct Detail<'a> {
     invocation: &'a Invocation,
     has_token: bool,
     figures: [Figure; 4],
+    coordination: Coordination,
     durations: Durations<'a>,
     job: Option<JobPanel<'a>>,
     /// Whether the run had a Job that no longer exists.
@@ -48,8 +50,10 @@ struct Detail<'a> {
 
 pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice, has_token: bool) -> Response {
     let mut views = app.cache.views(&app.options);
+    let snapshot = snapshot(&views, Some(&key.namespace), &app.options);
     views.retain(|view| view.covers(group, key));
-    let found = views.iter().find_map(|view| view.find(key).map(|subject| (view.as_of(&subject), subject)));
+    let found =
+        views.iter().find_map(|view| view.find(key).map(|subject| (view.as_of(&subject), subject.among(&snapshot))));
     let zone = found.as_ref().map_or(app.options.local, |(as_of, subject)| subject.zone(*as_of));
     let frame = Frame::new(&app.options, &views, zone);
     if let Some(placeholder) = frame.placeholder() {
@@ -82,6 +86,7 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice
         invocation,
         has_token,
         figures: figures(&series),
+        coordination: Coordination::new(&subject, &snapshot, as_of),
         durations: Durations::new(&series),
         job: job.zip(job_facts.as_deref()).map(|(job, facts)| JobPanel::new(job, facts)),
         is_job_deleted: job.is_none() && subject.jobs.is_some() && run.is_some_and(|run| run.job.is_some()),

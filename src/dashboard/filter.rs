@@ -9,7 +9,7 @@ use crate::model::WallTime;
 use crate::query::{Health, Summary};
 use crate::schedule::Zone;
 
-const HEALTHS: [Health; 9] = [
+const HEALTHS: [Health; 10] = [
     Health::Failing,
     Health::Invalid,
     Health::Overdue,
@@ -17,6 +17,7 @@ const HEALTHS: [Health; 9] = [
     Health::Missed,
     Health::Suspended,
     Health::Paused,
+    Health::Waiting,
     Health::Unknown,
     Health::Healthy,
 ];
@@ -133,7 +134,7 @@ impl Filter {
         let words: Vec<_> = self.search.split_whitespace().map(str::to_lowercase).collect();
         move |Summary { namespace, name, schedule, message, cause, .. }| {
             let has_words = || {
-                let (message, cause) = (message.as_deref().unwrap_or_default(), cause.unwrap_or_default());
+                let (message, cause) = (message.as_deref().unwrap_or_default(), cause.as_deref().unwrap_or_default());
                 let text = format!("{namespace}/{name} {schedule} {cause} {message}").to_lowercase();
                 words.iter().all(|word| text.contains(word))
             };

@@ -124,7 +124,11 @@ impl Times {
 }
 
 pub(super) fn cronjob_path(group: &str, summary: &Summary) -> String {
-    let [namespace, name] = [&summary.namespace, &summary.name].map(|it| utf8_percent_encode(it, RESERVED));
+    path_of(group, &summary.namespace, &summary.name)
+}
+
+pub(super) fn path_of(group: &str, namespace: &str, name: &str) -> String {
+    let [namespace, name] = [namespace, name].map(|it| utf8_percent_encode(it, RESERVED));
     format!("/cronjobs/{group}/{namespace}/{name}")
 }
 

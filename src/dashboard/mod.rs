@@ -3,6 +3,7 @@
 mod app;
 mod cache;
 mod chart;
+mod coordination;
 mod detail;
 mod evidence;
 mod feed;

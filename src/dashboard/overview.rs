@@ -10,6 +10,7 @@ use http::StatusCode;
 
 use super::app::App;
 use super::chart::{Chart, MINUTES};
+use super::coordination::snapshot;
 use super::filter::{Column, Filter, HealthFilter, Sort};
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
@@ -61,10 +62,10 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
-    let mut all = Vec::new();
+    let (mut all, snapshot) = (Vec::new(), snapshot(&views, None, &app.options));
     for view in &views {
         all.extend(view.subjects().map(|subject| {
-            let as_of = view.as_of(&subject);
+            let (as_of, subject) = (view.as_of(&subject), subject.among(&snapshot));
             Row { group: view.group(), summary: subject.summary(as_of, evidence), subject, as_of }
         }));
     }

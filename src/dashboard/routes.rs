@@ -17,13 +17,15 @@ use super::guard::guard;
 use super::{detail, feed, logs, overview};
 use crate::model::ObjectKey;
 
+const STYLE: &str = concat!(include_str!("assets/style.css"), include_str!("assets/coordination.css"));
+
 pub(super) fn router(app: Arc<App>) -> Router {
     Router::new()
         .route("/", get(list))
         .route("/cronjobs/{group}/{namespace}/{name}", get(cronjob))
         .route("/cronjobs/{group}/{namespace}/{name}/logs", get(log))
         .route("/readyz", get(ready))
-        .route("/assets/style.css", asset("text/css; charset=utf-8", include_str!("assets/style.css")))
+        .route("/assets/style.css", asset("text/css; charset=utf-8", STYLE))
         .route("/assets/live.js", asset("text/javascript; charset=utf-8", include_str!("assets/live.js")))
         .route("/assets/logs.js", asset("text/javascript; charset=utf-8", include_str!("assets/logs.js")))
         .route("/assets/token.js", asset("text/javascript; charset=utf-8", include_str!("assets/token.js")))

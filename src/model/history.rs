@@ -275,6 +275,7 @@ impl History {
             }
         }
         self.closed_through = self.closed_through.max(local.closed_through);
+        self.dropped_success = self.dropped_success.max(local.dropped_success);
         self.merge_findings(local);
         // An older copy of the record must not end a pause.
         if local.paused.is_some() && self.paused.is_none() {

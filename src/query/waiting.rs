@@ -103,7 +103,11 @@ impl Analysis<'_> {
             let counts =
                 |run: &&Run| if is_current { run.last_time() >= at } else { run.request.is_none() && run.covers(at) };
             let pending = upstream.newest_unrecorded();
-            let run = pending.iter().filter(|_| is_current).chain(&upstream.recorded).find(counts);
+            // Its own skip may not be recorded yet.
+            let agenda =
+                upstream.agenda.as_ref().ok().filter(|_| !is_current && Some(at) > subject.cronjob.creation_time);
+            let inferred = agenda.map(|agenda| upstream.infer(agenda, at));
+            let run = pending.iter().filter(|_| is_current).chain(&upstream.recorded).chain(&inferred).find(counts);
             let implied = || {
                 let is_pending = run.is_some_and(|run| run.outcome == Outcome::Waiting && run.reason.is_none());
                 subject.upstream_obstacle(neighbours, at, self.as_of()).filter(|_| is_pending)?.job

@@ -3,6 +3,7 @@
 mod chromium;
 pub(crate) mod cluster;
 mod command;
+mod coordination;
 mod pages;
 pub(crate) mod pods;
 mod runs;

@@ -13,7 +13,7 @@ use crate::controller::causes::{create_pod, no_image};
 use crate::controller::world::{Silent, World};
 
 #[derive(Default)]
-struct Receivers {
+pub(crate) struct Receivers {
     hang: AtomicBool,
     accepted: Mutex<Vec<Request>>,
 }
@@ -30,7 +30,7 @@ impl Transport for Receivers {
 
 impl Receivers {
     /// Starts a process with a notifier of its own.
-    fn start(self: &Arc<Self>, world: &mut World) {
+    pub(crate) fn start(self: &Arc<Self>, world: &mut World) {
         let config = json!({"heartbeat": {"urlFile": "unused"}, "receivers": [
             {"name": "team", "type": "cloudevents", "urlFile": "unused", "default": true},
             {"name": "alerts", "type": "alertmanager", "urlFile": "unused", "default": true},
@@ -41,7 +41,7 @@ impl Receivers {
         world.start();
     }
 
-    fn bodies(&self, receiver: &str) -> Vec<Value> {
+    pub(crate) fn bodies(&self, receiver: &str) -> Vec<Value> {
         let accepted = self.accepted.lock().unwrap();
         accepted.iter().filter(|it| it.receiver == receiver).map(|it| it.body.parse().unwrap_or_default()).collect()
     }

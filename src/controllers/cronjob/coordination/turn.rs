@@ -139,8 +139,8 @@ impl Coordinator for Turn {
     }
 
     fn on_decided(&mut self, has_failed: bool) {
-        // A failure costs a waiter no place, but it must not keep a slot idle during its backoff.
-        let leaves = if has_failed { self.had_grant } else { !self.is_waiting };
+        // A failure costs a waiter no place, but a slot that it could not use must not stay idle.
+        let leaves = self.had_grant || !has_failed && !self.is_waiting;
         self.had_grant = false;
         if leaves {
             self.shared.table.change(|state| state.pools.leave_queue(&self.id));

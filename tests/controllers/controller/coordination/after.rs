@@ -1,8 +1,11 @@
+use std::sync::Arc;
+
 use cronjob_controller::controllers::CronJobScope;
 use serde_json::{Value, json};
 
 use super::{Crowd, HOURLY};
 use crate::controller::apis::{APIS, Api, today};
+use crate::controller::notifications::Receivers;
 use crate::controller::policies::restart;
 
 /// `load` runs after `extract`, which takes 10 minutes. Both are due hourly.
@@ -168,5 +171,28 @@ async fn a_dependent_holds_no_slot_and_replaces_no_job_while_it_waits_and_reques
     crowd.until("09:30:00").await;
     assert_eq!(crowd.outcomes("load"), ["08:00 succeeded", "09:01 succeeded", "09:00 succeeded"]);
     crowd.assert_follows(4, 2);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_routine_wait_sends_no_notification_and_a_failure_is_reported_down_the_chain() {
+    let (mut crowd, receivers) = (pair(APIS[0], json!({})).await, Arc::new(Receivers::default()));
+    crowd.add("report", HOURLY, "1m", json!({"after": "load"})).await;
+    crowd.set_outcome("extract", "fail").await;
+    crowd.kill().await;
+    receivers.start(&mut crowd);
+    let about_report = || {
+        let texts =
+            receivers.bodies("team").into_iter().map(|it| format!("{} {}", it["data"]["kind"], it["data"]["message"]));
+        texts.filter(|text| text.contains("report wait")).collect::<Vec<_>>()
+    };
+    crowd.until("08:09:00").await;
+    assert_eq!(receivers.bodies("team"), [] as [Value; 0]);
+    crowd.until("08:10:10").await;
+    let expected = r#""stuck" "report waits for load, which waits for extract, which failed"#;
+    assert!(about_report()[0].starts_with(expected), "{:?}", about_report());
+    crowd.until("09:00:10").await;
+    let expected = r#""missed" "report waited for load, which waited for extract, which failed"#;
+    assert!(about_report().len() == 2 && about_report()[1].starts_with(expected), "{:?}", about_report());
     crowd.end().await;
 }
