@@ -13,7 +13,7 @@ use super::volcano_defaults::without_zero_values;
 use super::wire::wire;
 use crate::model::{
     CREATED_BY_ANNOTATION, CronJob, CronJobStatus, Flavor, HISTORY_ANNOTATION, History, NewJob, ObjectReference,
-    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime,
+    REQUEST_ANNOTATIONS, RUN_FINALIZER, Uid, WallTime,
 };
 
 /// The Job that a CronJob starts for the due instant `at` (POST to [`super::Wire::jobs_path`]). `offset_s` is the offset of the zone
@@ -221,6 +221,16 @@ pub fn delete_body(uid: &str, propagation: Option<&str>) -> Vec<u8> {
         options["propagationPolicy"] = policy.into();
     }
     options.to_string().into_bytes()
+}
+
+/// The body that deletes the only item of `list` as it is now, if `owner` is its only owner.
+pub(crate) fn delete_body_if_owned_only_by(list: &[u8], owner: &Uid) -> Option<Vec<u8>> {
+    let list: serde_json::Value = serde_json::from_slice(list).ok()?;
+    let metadata = &list["items"][0]["metadata"];
+    let is_only = matches!(&metadata["ownerReferences"].as_array()?[..], [only] if only["uid"] == owner.as_str());
+    let preconditions = serde_json::json!({"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]});
+    let options = serde_json::json!({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": preconditions});
+    (is_only && metadata["deletionTimestamp"].is_null()).then(|| options.to_string().into_bytes())
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ mod wire;
 
 pub use batch_job::decode_batch_job;
 pub use body::{delete_body, job_body, status_patch};
-pub(crate) use body::{new_job_body, status_and_history_patch};
+pub(crate) use body::{delete_body_if_owned_only_by, new_job_body, status_and_history_patch};
 pub(crate) use calendar::decode_calendar;
 pub(crate) use cronjob::decode_cronjob_object;
 pub use cronjob::{decode_cronjob, decode_list_version};

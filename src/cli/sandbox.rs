@@ -175,6 +175,7 @@ pub(super) async fn run(args: SandboxArgs, MoreFlags { recursive, config }: More
     if !args.server_only {
         let dashboard = bind_dashboard(&cluster, &kubeconfig.path, &args.controller, clock.clone(), seed).await?;
         say(format_args!("Dashboard at {}", dashboard.url()));
+        say(format_args!("With logs: {}", dashboard.url_with_token()));
         tasks.spawn(dashboard.serve(stop.clone()));
     }
     if args.files.is_empty() && !objects.is_empty() {

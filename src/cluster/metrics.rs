@@ -275,6 +275,7 @@ pub struct EventMetrics {
     pub(crate) recorded: Counter,
     pub(crate) dropped_full: Counter,
     pub(crate) dropped_spam: Counter,
+    pub(crate) dropped_budget: Counter,
     pub(crate) failed: Counter,
 }
 
@@ -289,6 +290,11 @@ impl EventMetrics {
             it.dropped_full.clone(),
         );
         registry.register("events_dropped_spam", "Events dropped by the spam filter", it.dropped_spam.clone());
+        registry.register(
+            "events_dropped_budget",
+            "Normal events dropped because their budget was used up",
+            it.dropped_budget.clone(),
+        );
         registry.register("events_failed", "Events that could not be written to the API server", it.failed.clone());
         it
     }

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::controller::Controller;
+use super::created_jobs::CreatedJobs;
 use super::namespaces::{Instances, warn_of_missing};
 use super::terms::Terms;
 use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by};
@@ -117,7 +118,8 @@ impl Manager {
         let deps = Deps {
             api,
             watches: clients.watches,
-            recorder,
+            recorder: recorder.with_budget(),
+            created_jobs: CreatedJobs::default(),
             clock,
             seed,
             run_options,

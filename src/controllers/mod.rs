@@ -10,6 +10,7 @@
 
 mod calendars;
 mod controller;
+mod created_jobs;
 mod cronjob;
 mod expiry;
 mod heartbeat;
@@ -53,6 +54,7 @@ struct Deps {
     /// For lists and watches.
     watches: kube::Client,
     recorder: EventRecorder,
+    created_jobs: created_jobs::CreatedJobs,
     clock: Clock,
     seed: u64,
     run_options: RunOptions,

@@ -10,6 +10,7 @@
 //! core/v1 rather than events.k8s.io, and not kube's recorder: `docs/adr/0021-own-event-recorder.md`.
 
 mod backlog;
+mod budget;
 mod correlate;
 mod messages;
 mod wire;
@@ -28,6 +29,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use self::backlog::Backlog;
+use self::budget::Budget;
 use self::correlate::{Correlator, RecordedEvent};
 use self::write::{WAIT, Writer};
 use super::api_client::ApiClient;
@@ -35,7 +37,7 @@ use super::lanes::{Lane, Lanes, Slot, Urgency};
 use super::limit::Limit;
 use super::metrics::{EventMetrics, LaneMetrics};
 use crate::clock::Clock;
-use crate::model::{EventContent, LONGEST_MESSAGE_BYTES, ObjectReference, shortened};
+use crate::model::{EventContent, EventType, LONGEST_MESSAGE_BYTES, ObjectReference, shortened};
 
 /// Options of the recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,12 +70,24 @@ pub struct EventRecorder {
     queue: mpsc::Sender<RecordedEvent>,
     clock: Clock,
     metrics: EventMetrics,
+    budget: Option<Arc<Budget>>,
 }
 
 impl EventRecorder {
+    /// Drops Normal events beyond a [`Budget`].
+    pub(crate) fn with_budget(self) -> Self {
+        Self { budget: Some(Arc::new(Budget::new(&self.clock))), ..self }
+    }
+
     /// Says that `event` happened to `about` just now; `component` (`source.component`) is who noticed.
     pub fn record(&self, component: &'static str, about: ObjectReference, mut event: EventContent) {
         self.metrics.recorded.inc();
+        // An event about one scheduled time says why a run did not start.
+        let is_routine = event.event_type == EventType::Normal && event.due_minutes.is_none();
+        if is_routine && self.budget.as_ref().is_some_and(|budget| !budget.take(&about.namespace)) {
+            self.metrics.dropped_budget.inc();
+            return;
+        }
         // A refusal may quote megabytes of what it refuses; more than this is never written, and thousands may wait.
         event.message = shortened(event.message, LONGEST_MESSAGE_BYTES);
         let recorded = RecordedEvent { component, about, event, at: self.clock.wall() };
@@ -105,7 +119,7 @@ pub fn event_recorder(
     metrics: EventMetrics,
 ) -> (EventRecorder, EventTask) {
     let (send, receive) = mpsc::channel(options.queue.max(1));
-    let recorder = EventRecorder { queue: send, clock: clock.clone(), metrics: metrics.clone() };
+    let recorder = EventRecorder { queue: send, clock: clock.clone(), metrics: metrics.clone(), budget: None };
     let task = EventTask {
         queue: receive,
         backlog: Backlog::default(),

@@ -102,6 +102,12 @@ impl CronJobs {
                 step.give_way();
             }
             let response = shared.calls.perform(&reconcile.base().key.namespace, priority, request).await;
+            if let (Request::CreateJob(_), Response::Job(Ok(job))) = (request, &response)
+                && shared.calls.managed_by.is_own
+                && shared.leadership.is_some()
+            {
+                shared.created_jobs.add(&job.uid);
+            }
             match (request, &response) {
                 (Request::CreateJob(job), Response::Job(Ok(_)))
                     if job.request.is_none() && !reconcile.was_held_back(job.at) =>

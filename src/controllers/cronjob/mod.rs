@@ -69,6 +69,7 @@ impl CronJobController {
             cronjobs: Store::default(),
             jobs: Jobs::default(),
             pods: Pods::default(),
+            created_jobs: deps.created_jobs.clone(),
             enqueue: OnceLock::new(),
             probed: AtomicBool::new(false),
             calls: Calls::new(
@@ -143,6 +144,7 @@ impl Controller for CronJobController {
 
     fn end_term(&self) {
         self.feed.shared.options.notifier.end_term();
+        self.feed.shared.created_jobs.end_term();
         self.feed.term.replace();
         self.feed.finalizers.replace();
     }

@@ -12,6 +12,7 @@ use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
 use crate::controllers::calendars::Calendars;
+use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::{CronJobScope, RunOptions};
 use crate::model::{Adoption, Job};
 use crate::plan::CronJobObject;
@@ -26,6 +27,7 @@ pub(super) struct Shared {
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
     pub(super) pods: Pods,
+    pub(super) created_jobs: CreatedJobs,
     pub(super) enqueue: Enqueue,
     /// A worker has taken the last probe.
     pub(super) probed: AtomicBool,

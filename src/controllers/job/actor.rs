@@ -10,6 +10,7 @@ use super::calls::Calls;
 use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::Store;
+use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::jobs::{self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, PodCache, Step, StepError, deadline};
@@ -39,6 +40,7 @@ pub(super) struct BatchJobs {
     pub(super) clock: Clock,
     /// When these actors took over from another leader, if they did.
     pub(super) taken_over: OnceLock<WallTime>,
+    pub(super) created: CreatedJobs,
 }
 
 impl BatchJobs {
@@ -121,7 +123,8 @@ impl Reconciler for BatchJobs {
             // Somebody answered that there are no Pods at all, server or not: what runs is not known, and would be made again.
             return Next::failed(Retry::Backoff, None);
         }
-        if let Some(at) = self.taken_over.get() {
+        // The first status write settles the trust in a Job of this term. If it fails, the next reconcile reads.
+        if let Some(at) = self.taken_over.get().filter(|_| !self.created.take(&job.uid)) {
             memory.on_taken_over(*at);
         }
         let begun = self.clock.mono();

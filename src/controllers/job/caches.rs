@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::leftovers::COLLECTED_WITHIN;
 use super::orphans::Suspect;
 use super::reporter::Reporter;
 use super::term::{JobBlueprint, OrphanBlueprint};
@@ -64,6 +65,8 @@ impl Feed {
     fn on_job_gone(&self, last: &BatchJob) {
         if self.mandate.covers(last) {
             self.term.send_gone(last.key.clone(), Wake::Now);
+            let (job, uid, version) = (last.key.clone(), last.uid.clone(), last.resource_version.clone());
+            self.suspect(Suspect::Leftovers { job, uid, version }, Wake::After(COLLECTED_WITHIN));
         }
         self.send(on_job_deleted(last), false);
     }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use http::Method;
 
 use crate::api::{
-    NewPod, adopt_patch, decode_batch_job, decode_pod, decode_pod_list, delete_body, job_status_patch, pod_body,
-    pod_path, pods_path, pods_query, release_patch, untrack_patch, wire,
+    NewPod, adopt_patch, decode_batch_job, decode_pod, decode_pod_list, delete_body, delete_body_if_owned_only_by,
+    job_status_patch, pod_body, pod_path, pods_path, pods_query, release_patch, untrack_patch, wire,
 };
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
 use crate::controllers::requests::{
@@ -101,6 +101,21 @@ impl Calls {
             if next.is_none() {
                 return Ok(all);
             }
+        }
+    }
+
+    /// The cache does not know all owners of a Pod, and may not show yet that it was orphaned. So the Pod is read, by a
+    /// list, which needs no further permission, and is deleted only at that version.
+    pub(super) async fn delete_if_owned_only_by(&self, pod: &Pod, job: &Uid) -> Result<(), ApiFailure> {
+        let ObjectKey { namespace, name } = &pod.key;
+        let query = format!("{}?fieldSelector=metadata.name%3D{name}", pods_path(namespace));
+        let urgency = Urgency { lane: Lane::Delete, due: None, tenant: namespace.clone() };
+        let list = self.api.send(urgency, request(Method::GET, query, JSON, Vec::new())?).await?;
+        let Some(body) = delete_body_if_owned_only_by(&list, job) else { return Ok(()) };
+        let delete = || request(Method::DELETE, pod_path(namespace, name), JSON, body);
+        match self.write(Lane::Delete, Some(WriteKind::DeletePod), namespace, delete).await {
+            Err(failure) if !failure.is_not_found() && !failure.is_conflict() => Err(failure),
+            _ => Ok(()),
         }
     }
 

@@ -10,6 +10,7 @@
 mod actor;
 mod caches;
 mod calls;
+mod leftovers;
 mod orphans;
 mod reporter;
 mod term;
@@ -55,6 +56,7 @@ impl JobController {
             reporter: Reporter::new(name, deps),
             clock: deps.clock.clone(),
             engine,
+            created: deps.created_jobs.clone(),
         };
         let of_orphans = Parts { engine: parts.engine.clone().named(ORPHANS), ..parts.clone() };
         let Parts { mandate, jobs, pods, reporter, .. } = parts.clone();

@@ -40,12 +40,14 @@ pub(super) enum Suspect {
     Pod(ObjectKey),
     /// The Pods of a Job, and those without a controller that its selector matches.
     Of { namespace: Arc<str>, uid: Uid, selector: LabelSelector },
+    /// The finished Pods of a deleted Job, which was last seen at `version`.
+    Leftovers { job: ObjectKey, uid: Uid, version: Box<str> },
 }
 
 impl Suspect {
     fn namespace(&self) -> &Arc<str> {
         match self {
-            Self::Pod(key) => &key.namespace,
+            Self::Pod(key) | Self::Leftovers { job: key, .. } => &key.namespace,
             Self::Of { namespace, .. } => namespace,
         }
     }
@@ -55,6 +57,7 @@ impl fmt::Display for Suspect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Pod(key) => key.fmt(f),
+            Self::Leftovers { job, .. } => write!(f, "Pods of the deleted Job {job}"),
             Self::Of { namespace, uid, .. } => write!(f, "Pods of the Job {uid} in {namespace}"),
         }
     }
@@ -93,6 +96,7 @@ impl Orphans {
     fn suspected(&self, suspect: &Suspect) -> Vec<Arc<Pod>> {
         match suspect {
             Suspect::Pod(key) => self.pods.get(key).into_iter().collect(),
+            Suspect::Leftovers { .. } => Vec::new(),
             Suspect::Of { namespace, uid, selector } => {
                 let unowned = self.pods.unowned(namespace).into_iter().filter(|pod| selector.matches(&pod.labels));
                 self.pods.children(uid).into_iter().chain(unowned).collect()
@@ -159,6 +163,11 @@ impl Reconciler for Orphans {
     fn new_state(&self, _suspect: &Suspect) {}
 
     async fn step(&self, suspect: &Suspect, _state: &mut (), _mail: (), _context: &StepContext) -> Next {
+        if let Suspect::Leftovers { job, uid, version } = suspect
+            && let Err(error) = self.delete_leftovers(job, uid, version).await
+        {
+            tracing::debug!(%job, %error, "the Pods of a deleted Job are left to the garbage collector");
+        }
         let pods = self.suspected(suspect);
         match self.free_all(suspect.namespace(), &pods).await {
             Ok(()) => Next::gone(),

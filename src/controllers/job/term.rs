@@ -8,6 +8,7 @@ use super::orphans::{Gone, Orphans};
 use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::Store;
+use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::term::{Blueprint, EngineSetup};
 use crate::engine::{Supervisor, Wake};
 use crate::jobs::Mandate;
@@ -23,6 +24,7 @@ pub(super) struct Parts {
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,
     pub(super) engine: EngineSetup,
+    pub(super) created: CreatedJobs,
 }
 
 /// For the supervisor of Jobs.
@@ -32,9 +34,12 @@ impl Blueprint for JobBlueprint {
     type Reconciler = BatchJobs;
 
     fn supervisor(&self) -> Supervisor<BatchJobs> {
-        let Parts { mandate, jobs, pods, calls, reporter, clock, engine } = self.0.clone();
+        let Parts { mandate, jobs, pods, calls, reporter, clock, engine, created } = self.0.clone();
         let options = engine.options();
-        Supervisor::new(BatchJobs { mandate, jobs, pods, calls, reporter, clock, taken_over: OnceLock::new() }, options)
+        Supervisor::new(
+            BatchJobs { mandate, jobs, pods, calls, reporter, clock, taken_over: OnceLock::new(), created },
+            options,
+        )
     }
 
     fn refill(&self, _last: &Supervisor<BatchJobs>, next: &Supervisor<BatchJobs>) {
@@ -58,7 +63,7 @@ impl Blueprint for OrphanBlueprint {
     type Reconciler = Orphans;
 
     fn supervisor(&self) -> Supervisor<Orphans> {
-        let Parts { mandate, jobs, pods, calls, reporter, clock: _, engine } = self.0.clone();
+        let Parts { mandate, jobs, pods, calls, reporter, engine, .. } = self.0.clone();
         let options = engine.options();
         Supervisor::new(Orphans { mandate, jobs, pods, calls, reporter, gone: Gone::default() }, options)
     }

@@ -13,8 +13,10 @@ use crate::reconcile::due::CLOCKS_DIFFER_BY;
 use crate::reconcile::profile::Stage;
 use crate::reconcile::request::{Request, Response};
 
-/// How long the built-in controller gets to delete a Job beyond the history limits. It warns if the Job is already gone.
-const HISTORY_GRACE: TimeDelta = TimeDelta::minutes(5);
+/// An idle built-in controller deletes a Job beyond the history limits at once, and warns if it is already gone. A busy
+/// one must not be left this work: its other CronJobs would wait behind it. `completionTime` is rounded down, so this is
+/// one to two seconds.
+const HEAD_START: TimeDelta = TimeDelta::seconds(2);
 
 impl Reconcile<'_> {
     /// Puts the tasks of a stage in front of what is still to do.
@@ -57,8 +59,7 @@ impl Reconcile<'_> {
                 jobs.sort_by(|a, b| self.history_order(a).cmp(&self.history_order(b)));
                 // A Job exceeds the limit from when the Job `limit` places after it finished.
                 let in_grace = jobs.iter().skip(jobs.len() - excess).enumerate().find_map(|(index, job)| {
-                    let end =
-                        job.completion_time.filter(|_| self.beside_built_in)?.checked_add_signed(HISTORY_GRACE)?;
+                    let end = job.completion_time.filter(|_| self.beside_built_in)?.checked_add_signed(HEAD_START)?;
                     (self.now < end).then_some((index, end))
                 });
                 grace_ends.extend(in_grace.map(|(_, end)| end));

@@ -61,16 +61,14 @@ async fn the_annotation_is_the_deadline_in_both_modes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_with_history_limit_zero_is_held_and_left_to_the_built_in_controller_for_a_while() {
+async fn a_job_with_history_limit_zero_is_held_and_deleted_within_seconds() {
     for api in APIS {
         let cronjob = api.cronjob("0 * * * *", "20s", json!({"successfulJobsHistoryLimit": 0}));
         let mut world = world_with(cronjob, "true", Some(0)).await;
         world.start();
         world.pass_until(&today("08:00:10")).await;
         assert_eq!(world.list(api.jobs()).await[0]["metadata"]["finalizers"][0], "cronjob-controller.dev/record-run");
-        world.pass_until(&today("08:05:00")).await;
-        assert_eq!(world.list(api.jobs()).await[0]["metadata"]["finalizers"].get(0), None);
-        world.pass_until(&today("08:05:30")).await;
+        world.pass_until(&today("08:00:25")).await;
         assert_eq!((world.list(api.jobs()).await.len(), api.outcomes(&world)), (0, vec!["08:00 succeeded".into()]));
         world.end().await;
     }

@@ -1,6 +1,7 @@
 //! Suspended and resumed, managed by others, adopted and released, deleted after its end, refused and unreadable.
 
-use cronjob_controller::controllers::Registration;
+use cronjob_controller::cluster::{Election, Timing};
+use cronjob_controller::controllers::{REGISTRY, Registration};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::{Action, Fault, Hold, Release};
@@ -483,4 +484,47 @@ async fn a_pod_that_ended_unseen_keeps_no_job_from_ending() {
         assert_eq!(world.conditions("late"), ["FailureTarget", "Failed"], "{lost_answers}");
         world.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leftover_pods_deleted() {
+    let world = World::collecting_every(seconds(3600));
+    let other = world.create("other", json!({"suspend": true})).await;
+    world.create("gone", json!({"completions": 3, "parallelism": 3})).await;
+    world.settle().await;
+    let pods = world.active("gone").await;
+    let second = json!({"apiVersion": "batch/v1", "kind": "Job", "name": "other", "uid": other["metadata"]["uid"]});
+    let owners = json!([pods[1]["metadata"]["ownerReferences"][0], second]);
+    world.patch_pod(&pods[1], json!({"metadata": {"ownerReferences": owners}})).await;
+    world.succeed(&pods[0]).await;
+    world.succeed(&pods[1]).await;
+    world.settle().await;
+    world.delete("gone", "Background").await;
+    world.pass(8).await;
+    assert_eq!(world.all_pods().await.len(), 3);
+    world.pass(4).await;
+    let left = world.all_pods().await;
+    assert_eq!(left.iter().map(name_of).collect::<Vec<_>>(), [name_of(&pods[1]), name_of(&pods[2])]);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_an_election_only_the_jobs_of_others_are_read_before_their_first_pod() {
+    let mut world = World::new();
+    world.pass(40).await;
+    world.stop().await;
+    let (namespace, name, identity) = ("default".into(), "lease".into(), "one".into());
+    world.election = Some(Election { namespace, name, identity, timing: Timing::default() });
+    world.options.job_managed_by = Some(OURS.into());
+    world.start_these(&REGISTRY.iter().collect::<Vec<_>>());
+    let spec = json!({"schedule": "* * * * *", "jobTemplate": {"spec": job("", json!({}))["spec"]}});
+    let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "c"}, "spec": spec});
+    world.request(http::Method::POST, "/apis/batch/v1/namespaces/default/cronjobs", &cronjob).await.unwrap();
+    world.pass(5).await;
+    world.sandbox.faults().install(Fault::refuse(500, None).on(Verb::Get).resource("batch", "jobs"));
+    world.create("manual", json!({})).await;
+    world.pass(20).await;
+    let pods = world.all_pods().await;
+    assert!(matches!(&pods[..], [pod] if name_of(pod).starts_with("c-")), "{pods:?}");
+    world.end().await;
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
+use cronjob_controller::cluster::{ApiClientOptions, Clients, Election};
 use cronjob_controller::controllers::{Counts, Manager, Options, REGISTRY, Registration, Serves, Setup};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::resources::{Resource, find};
@@ -40,6 +40,7 @@ pub(crate) struct World {
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
+    pub(crate) election: Option<Election>,
     pub(crate) registry: Registry,
     background: CancellationToken,
     tasks: TaskTracker,
@@ -55,14 +56,28 @@ struct Running {
 impl World {
     /// A server, and our Job controller in the place of the built-in one.
     pub(crate) fn new() -> Self {
+        Self::collecting_every(Duration::from_secs(1))
+    }
+
+    /// The garbage collector runs only at this interval.
+    pub(crate) fn collecting_every(gc_every: Duration) -> Self {
         let clock = Clock::starting_at("2026-03-02T10:00:00Z".parse().unwrap());
-        let options = sandbox::Options { gc_every: Duration::from_secs(1), ..Default::default() };
+        let options = sandbox::Options { gc_every, ..Default::default() };
         let sandbox = Sandbox::new(clock.clone(), 7, options);
         let (background, tasks) = (CancellationToken::new(), TaskTracker::new());
         let (server, cancel) = (sandbox.clone(), background.clone());
         tasks.spawn(async move { server.run_background(cancel).await });
         let options = Options { mandate: Mandate::all(OURS), ..Options::default() };
-        let mut world = Self { sandbox, clock, options, registry: Registry::new(), background, tasks, running: None };
+        let mut world = Self {
+            sandbox,
+            clock,
+            options,
+            election: None,
+            registry: Registry::new(),
+            background,
+            tasks,
+            running: None,
+        };
         world.start();
         world
     }
@@ -95,7 +110,7 @@ impl World {
             registry: self.registry.clone(),
             health: Health::default(),
             observer: None,
-            election: None,
+            election: self.election.clone(),
         };
         let manager = Manager::new(setup, self.options.clone(), controllers);
         let counter = Box::new(manager.counter());

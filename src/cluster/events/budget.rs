@@ -1,0 +1,47 @@
+//! Limits Normal events, which are a quarter of the requests of a run.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use crate::bucket::Bucket;
+use crate::clock::Clock;
+use crate::lru::Lru;
+
+const NAMESPACES: usize = 4096;
+
+/// Each namespace has a small allowance of its own, so that a busy one does not silence the others.
+#[derive(Debug)]
+pub(super) struct Budget {
+    clock: Clock,
+    own: Mutex<Lru<Arc<str>, Bucket>>,
+    shared: Bucket,
+}
+
+impl Budget {
+    pub(super) fn new(clock: &Clock) -> Self {
+        let shared = Bucket::new(clock, 2000, Duration::from_millis(250));
+        Self { clock: clock.clone(), own: Mutex::new(Lru::new(NAMESPACES)), shared }
+    }
+
+    pub(super) fn take(&self, namespace: &str) -> bool {
+        let mut own = self.own.lock().unwrap_or_else(PoisonError::into_inner);
+        let own = own.get_or_put(namespace.into(), || Bucket::new(&self.clock, 60, Duration::from_secs(3)));
+        own.take().is_ok() || self.shared.take().is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn sixty_runs_a_minute_fit_and_a_busy_namespace_leaves_the_others_their_share() {
+        let budget = Budget::new(&Clock::system());
+        let granted = |namespace, wanted| (0..wanted).filter(|_| budget.take(namespace)).count();
+        for _ in 0..100 {
+            assert_eq!(granted("small", 240), 240);
+            tokio::time::advance(Duration::from_secs(60)).await;
+        }
+        assert_eq!((granted("busy", 10_000), granted("quiet", 100)), (2060, 60));
+    }
+}

@@ -1,0 +1,29 @@
+//! Rule `leftover-pods-deleted`. The garbage collector has a rate limit, and Pods pile up while it is behind.
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+
+use super::orphans::Orphans;
+use crate::jobs::MAX_PODS_PER_STEP;
+use crate::model::{ApiFailure, ObjectKey, PodPhase, Uid};
+
+/// How long the garbage collector gets.
+pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(10);
+
+impl Orphans {
+    /// Deletes the finished Pods of a Job that was last seen at `version`. There is no retry: the garbage collector
+    /// gets to them in the end.
+    pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> Result<(), ApiFailure> {
+        let mut pods = self.pods.children(uid);
+        pods.retain(|pod| matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed) && !pod.deleting());
+        // A Job that has become unreadable is also reported as deleted.
+        if pods.is_empty() || !self.jobs.knows_gone(job, uid, version) {
+            return Ok(());
+        }
+        for batch in pods.chunks(MAX_PODS_PER_STEP) {
+            try_join_all(batch.iter().map(|pod| self.calls.delete_if_owned_only_by(pod, uid))).await?;
+        }
+        Ok(())
+    }
+}
