@@ -10,8 +10,8 @@ use super::decode::{DecodeError, Meta, Time, decode};
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, JobProgress, JobState, REQUEST_ANNOTATIONS,
-    RUN_FINALIZER, WallTime, shortened,
+    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, JobProgress, JobState, POOL_LABEL,
+    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
 };
 
 const LONGEST_REASON_BYTES: usize = 64;
@@ -56,8 +56,9 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
     let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
     let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
     let deletion = job.deleting.then(|| deletion(&job, &metadata, text));
+    let pool = metadata.label(POOL_LABEL).map(Arc::from);
     let (finalizer, progress) = (metadata.finalizer_index(RUN_FINALIZER), end.progress.map(Box::new));
-    Ok(JobObject { job: Arc::new(job), request, is_ours, deletion, finalizer, progress })
+    Ok(JobObject { job: Arc::new(job), request, pool, is_ours, deletion, finalizer, progress })
 }
 
 fn deletion(job: &Job, metadata: &Meta, text: &str) -> Deletion {

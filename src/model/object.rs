@@ -12,6 +12,8 @@ pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
 pub(crate) const PREVIOUS_MANAGERS_ANNOTATION: &str = "cronjob-controller.dev/previous-managers";
 /// The label that includes a CronJob in the per-CronJob metrics, or excludes it.
 pub(crate) const METRICS_LABEL: &str = "cronjob-controller.dev/metrics";
+/// The label with the pool in which a Job holds a slot.
+pub(crate) const POOL_LABEL: &str = "cronjob-controller.dev/pool";
 /// The label that selects a CronJob of another controller for observation, or excludes it.
 pub(crate) const OBSERVED_LABEL: &str = "cronjob-controller.dev/observed";
 /// The finalizer that keeps a Job until its CronJob has recorded the run.
@@ -28,6 +30,8 @@ pub(crate) struct JobObject {
     pub(crate) finalizer: Option<u32>,
     /// `None` unless it is being deleted.
     pub(crate) deletion: Option<Deletion>,
+    /// The value of [`POOL_LABEL`].
+    pub(crate) pool: Option<Arc<str>>,
     /// Whether it has [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) is_ours: bool,
     /// From [`REQUEST_ANNOTATIONS`].
@@ -85,6 +89,12 @@ impl JobController {
 }
 
 impl JobObject {
+    /// The time that it has succeeded for: its scheduled time, or the creation of a manual run.
+    pub(crate) fn succeeded_for(&self) -> Option<WallTime> {
+        let requested = self.request.as_deref().map(|(_, at)| *at);
+        self.scheduled_time.or(requested).or(self.creation_time).filter(|_| self.succeeded)
+    }
+
     pub(crate) fn state(&self) -> Option<JobState> {
         self.progress.as_ref().map(|progress| progress.state)
     }
@@ -122,6 +132,8 @@ pub(crate) struct NewJob {
     /// Whether its containers get the scheduled time and `env`.
     pub(crate) exposes_time: bool,
     pub(crate) env: Environment,
+    /// The value of its [`POOL_LABEL`].
+    pub(crate) pool: Option<Arc<str>>,
 }
 
 impl NewJob {
@@ -138,6 +150,7 @@ impl NewJob {
             request: None,
             exposes_time: false,
             env: Environment::new(),
+            pool: None,
         }
     }
 }
@@ -153,6 +166,8 @@ pub(crate) struct CronJobHealth {
     pub(crate) invalid_annotations: bool,
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<(WallTime, Reason)>,
+    /// The pool or the upstream that it is blocked by.
+    pub(crate) waits_for: Option<Arc<str>>,
 }
 
 impl CronJobHealth {

@@ -8,6 +8,7 @@
 
 mod active;
 mod admission;
+mod coordination;
 mod create;
 mod entries;
 mod findings;
@@ -34,6 +35,7 @@ use self::portion::Portion;
 use self::tasks::Task;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
+use super::coordinator::Coordinator;
 use super::due::WAKE_DELAY;
 use super::edits::Edit;
 use super::health::health;
@@ -86,6 +88,7 @@ pub(crate) struct Reconcile<'a> {
     writes_history: bool,
     protection: Protection,
     memory: &'a mut Memory,
+    coordinator: Option<Box<dyn Coordinator>>,
     cache: &'a dyn JobCache,
     /// The CronJob as the watch shows it.
     cached: Arc<CronJobObject>,
@@ -128,6 +131,7 @@ impl<'a> Reconcile<'a> {
         let Context {
             edit,
             calendar,
+            coordinator,
             failover,
             beside_built_in,
             adopts_none,
@@ -164,6 +168,7 @@ impl<'a> Reconcile<'a> {
             reads_history,
             writes_history,
             protection,
+            coordinator,
             cache,
             active: ActiveList::default(),
             status: CronJobStatus::default(),
@@ -183,6 +188,7 @@ impl<'a> Reconcile<'a> {
             base,
             memory,
         };
+        reconcile.check_chain();
         reconcile.load_base();
         reconcile
     }
@@ -246,9 +252,10 @@ impl<'a> Reconcile<'a> {
         &self.base
     }
 
-    /// Whether the concurrency policy made the run wait.
+    /// Whether the concurrency policy, the pool or an upstream made the run wait.
     pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
-        [Reason::Forbid, Reason::MaxActive].into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
+        let reasons = [Reason::Forbid, Reason::MaxActive, Reason::Pool, Reason::Dependency];
+        reasons.into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
     }
 
     /// When the run scheduled at `at` is meant to start.
@@ -345,6 +352,7 @@ impl<'a> Reconcile<'a> {
     fn replan(&mut self, base: Arc<CronJobObject>) {
         *self.plan = plan_of(&base, self.plan.calendar().cloned(), self.local, self.now);
         (self.base, self.requested) = (base, Box::default());
+        self.check_chain();
         self.keep_jitter();
     }
 

@@ -30,6 +30,7 @@ impl Feed {
     /// Every change is reconciled at once. That includes an edit of the schedule, whose cutoff has to be stored.
     pub(super) fn on_cronjob(&self, change: Change<CronJobObject>) {
         let Shared { settings, reporter, clock, jobs, .. } = &*self.shared;
+        self.shared.table.on_cronjob(&self.shared, &change);
         // Standby replicas emit no events; the leader reports the same object.
         let is_leader = || !self.term.is_standing_by();
         let changed = match change {
@@ -61,6 +62,7 @@ impl Feed {
 
     pub(super) fn on_job(&self, change: Change<JobObject>) {
         let Shared { settings, cronjobs, .. } = &*self.shared;
+        self.shared.table.on_job(settings.flavor, &change);
         let owners = |key: &ObjectKey| cronjobs.get(key).map(|cronjob| cronjob.uid.clone());
         if matches!(change, Change::Synced | Change::Relisted) {
             self.shared.jobs.on_listed(self.shared.clock.wall());

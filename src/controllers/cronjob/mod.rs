@@ -10,6 +10,7 @@ mod actor;
 mod caches;
 mod calls;
 mod checks;
+mod coordination;
 mod failover;
 mod finalizers;
 mod jobs;
@@ -34,6 +35,7 @@ use tokio_util::task::TaskTracker;
 use self::actor::Message;
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
+pub(super) use self::coordination::Tables;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 use self::permissions::Permissions;
@@ -82,8 +84,10 @@ impl CronJobController {
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
             calendars: Calendars::default(),
+            table: deps.tables.of(&deps.namespace),
             leadership: deps.leadership.clone(),
         });
+        shared.table.add_api(&shared);
         let engine = EngineSetup::new(registration, deps, options);
         let term = Term::new(CronJobBlueprint(shared.clone(), engine.clone()));
         let weak = term.downgrade();
@@ -143,6 +147,7 @@ impl Controller for CronJobController {
     }
 
     fn end_term(&self) {
+        self.feed.shared.table.end_term();
         self.feed.shared.options.notifier.end_term();
         self.feed.shared.created_jobs.end_term();
         self.feed.term.replace();
@@ -154,7 +159,9 @@ impl Controller for CronJobController {
         async move {
             let cronjobs = cronjobs.run_until_cut(stop.clone(), budget, cut.clone());
             let steps = join(cronjobs, finalizers.run_until_cut(stop, budget, cut)).map(|(one, other)| one + other);
-            let cut_off = run_once_begun(steps, self.begin_when_synced()).await;
+            let enqueue = |key| self.feed.term.send(key, Message::Changed(Wake::Now));
+            let beside = join(self.begin_when_synced(), coordination::lead(&self.feed.shared, enqueue));
+            let cut_off = run_once_begun(steps, beside.map(drop)).await;
             tracing::info!(controller = self.name, cut_off, "stopped");
         }
         .boxed()

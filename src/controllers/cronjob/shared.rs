@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use super::calls::Calls;
+use super::coordination::Table;
 use super::jobs::Jobs;
 use super::notifications::Enqueue;
 use super::permissions::Permissions;
@@ -32,6 +33,8 @@ pub(super) struct Shared {
     /// A worker has taken the last probe.
     pub(super) probed: AtomicBool,
     pub(super) calendars: Calendars,
+    /// Shared with the controller of the other API.
+    pub(super) table: Arc<Table>,
     pub(super) calls: Calls,
     pub(super) permissions: Permissions,
     pub(super) reporter: Reporter,

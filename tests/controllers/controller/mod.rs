@@ -6,6 +6,7 @@ mod blocked;
 mod causes;
 mod cleanup;
 mod clock_changes;
+mod coordination;
 mod crowds;
 mod edges;
 mod edits;
