@@ -53,9 +53,11 @@ impl Shared {
         !self.beside_built_in() || self.options.scope == CronJobScope::Marked && cronjob.adoption == Adoption::Marked
     }
 
-    /// Whether it records the runs that another controller starts. Whoever runs a marked CronJob records it too.
+    /// Whether it records the runs that another controller starts. With a deadline of 0, the built-in one starts none.
     pub(super) fn observes(&self, cronjob: &CronJobObject) -> bool {
-        self.beside_built_in() && cronjob.adoption != Adoption::Marked && self.options.observe.selects(cronjob.observed)
+        self.beside_built_in()
+            && matches!(cronjob.adoption, Adoption::Unmarked | Adoption::LabelOnly)
+            && self.options.observe.selects(cronjob.observed)
     }
 
     /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.
