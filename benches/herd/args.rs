@@ -10,6 +10,7 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
 
 use super::jobs::Sizes;
+use super::sustained;
 
 /// What to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -32,6 +33,8 @@ pub(crate) enum Scenario {
     Idle,
     /// Jobs whose Pods end at once: the Job controller.
     Jobs,
+    /// Every-minute CronJobs for many minutes on a real control plane, with the garbage collector and other CronJobs beside.
+    Sustained,
 }
 
 /// Which API server.
@@ -68,8 +71,9 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) cronjobs: Option<usize>,
 
-    /// Namespaces that they are spread over.
+    /// Namespaces that they are spread over; 10 in `sustained`.
     #[arg(long, value_name = "K", default_value_t = 1, value_parser = at_least_one)]
+    #[arg(default_value_if("scenario", "sustained", "10"))]
     pub(crate) namespaces: usize,
 
     /// Finished Jobs that each CronJob has at the beginning. Default: none in `herd` and `alone`, else 4.
@@ -83,6 +87,7 @@ pub(crate) struct Args {
     /// `sandbox` (the binary's own, in a process of its own), `real` (etcd and kube-apiserver, started here) or the URL of one
     /// for tests, whose own CronJob controller is off. What the benchmark left there it removes, at the latest in its next run.
     #[arg(long, value_name = "SERVER", default_value = "sandbox")]
+    #[arg(default_value_if("scenario", "sustained", "real"))]
     pub(crate) server: Choice,
 
     /// Kubeconfig for --server URL. Default: no credentials.
@@ -119,7 +124,8 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) run_history: bool,
 
-    /// Processes of ours; of several one leads and the others stand by.
+    /// Processes of ours; of several one leads and the others stand by. In `sustained` 2, as in the install.
+    #[arg(default_value_if("scenario", "sustained", "2"))]
     #[arg(long, value_name = "R", default_value_t = 1, value_parser = at_least_one)]
     pub(crate) replicas: usize,
 
@@ -144,6 +150,9 @@ pub(crate) struct Args {
     #[command(flatten)]
     pub(crate) sizes: Sizes,
 
+    #[command(flatten)]
+    pub(crate) sustained: sustained::Options,
+
     /// Let each CronJob be due every so many seconds from its creation on, instead of all at one minute (herd) or each once a
     /// minute (alone): for a quick try, without waiting for rest before. Jobs are named after their minute, so of more runs in
     /// one minute the first starts and a Warning tells of the others.
@@ -154,7 +163,7 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// In `herd`, `pods` and `alone`: where to draw the arrivals over time, as SVG.
+    /// In `herd`, `pods` and `alone`: where to draw the arrivals over time, as SVG. In `sustained`: stored Jobs and lateness.
     #[arg(long, value_name = "FILE")]
     pub(crate) plot: Option<PathBuf>,
 
@@ -168,12 +177,12 @@ pub(crate) struct Args {
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 23] = {
-    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Query, Steady};
+const HEEDED: [(&str, &[Scenario]); 30] = {
+    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Query, Steady, Sustained};
     const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query];
     [
         ("cronjobs", &[Herd, Pods, Alone, ColdStart, Memory, Idle, Steady, Query]),
-        ("namespaces", &[Herd, Pods, ColdStart, Memory, Idle, Query]),
+        ("namespaces", &[Sustained, Herd, Pods, ColdStart, Memory, Idle, Query]),
         ("history", &[Herd, Alone, ColdStart, Memory, Idle, Query]),
         ("against", &[Herd]),
         ("jitter", &[Herd, Query]),
@@ -183,8 +192,8 @@ const HEEDED: [(&str, &[Scenario]); 23] = {
         ("server", WITH_SERVER),
         ("kubeconfig", WITH_SERVER),
         ("peer", &[Herd, Pods, Jobs]),
-        ("binary", WITH_SERVER),
-        ("replicas", &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods]),
+        ("binary", &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query, Sustained]),
+        ("replicas", &[Sustained, Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods]),
         ("service_account", &[Herd, Alone, ColdStart, Memory, Idle]),
         ("pairs", &[Herd, Pods, ColdStart, Jobs, Query]),
         ("length", &[Alone, Memory, Idle, Steady]),
@@ -194,7 +203,14 @@ const HEEDED: [(&str, &[Scenario]); 23] = {
         ("completions", &[Jobs]),
         ("parallelism", &[Jobs]),
         ("every", &[Herd, Alone]),
-        ("plot", &[Herd, Pods, Alone]),
+        ("plot", &[Herd, Pods, Alone, Sustained]),
+        ("subjects", &[Sustained]),
+        ("rates", &[Sustained]),
+        ("minutes", &[Sustained]),
+        ("scheduler", &[Sustained]),
+        ("manifest", &[Sustained]),
+        ("save", &[Sustained]),
+        ("from", &[Sustained]),
     ]
 };
 
@@ -240,7 +256,7 @@ impl Args {
             Scenario::ColdStart | Scenario::Query => 20_000,
             Scenario::Memory | Scenario::Idle => 100_000,
             Scenario::Steady => 1_000,
-            Scenario::Jobs => 0,
+            Scenario::Jobs | Scenario::Sustained => 0,
         })
     }
 

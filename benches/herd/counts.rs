@@ -15,12 +15,21 @@ const RESOURCES: [&str; 4] = ["cronjobs", "jobs", "pods", "events"];
 impl Counts {
     /// Asks the server.
     pub(crate) async fn of(client: &Client) -> anyhow::Result<Self> {
-        let request = http::Request::get("/metrics").body(Vec::new())?;
-        let text = client.request_text(request).await.context("the server shows no metrics")?;
-        Ok(Self::parse(&text))
+        Self::read(client, |resource, _| RESOURCES.contains(&resource)).await
     }
 
-    fn parse(text: &str) -> Self {
+    /// Also Leases, discovery and all else, except the requests for these counts.
+    pub(crate) async fn of_everything(client: &Client) -> anyhow::Result<Self> {
+        Self::read(client, |_, subresource| subresource != "/metrics").await
+    }
+
+    async fn read(client: &Client, wanted: fn(&str, &str) -> bool) -> anyhow::Result<Self> {
+        let request = http::Request::get("/metrics").body(Vec::new())?;
+        let text = client.request_text(request).await.context("the server shows no metrics")?;
+        Ok(Self::parse(&text, wanted))
+    }
+
+    fn parse(text: &str, wanted: fn(&str, &str) -> bool) -> Self {
         let mut counts = BTreeMap::new();
         for line in text.lines() {
             let Some((labels, value)) =
@@ -29,8 +38,8 @@ impl Counts {
                 continue;
             };
             let (resource, subresource) = (label(labels, "resource"), label(labels, "subresource"));
-            if RESOURCES.contains(&resource) && label(labels, "dry_run").is_empty() {
-                let slash = if subresource.is_empty() { "" } else { "/" };
+            if wanted(resource, subresource) && label(labels, "dry_run").is_empty() {
+                let slash = if resource.is_empty() || subresource.is_empty() { "" } else { "/" };
                 let row = format!("{} {resource}{slash}{subresource} {}", label(labels, "verb"), label(labels, "code"));
                 // The real server writes 1e+06 from a million on.
                 *counts.entry(row).or_default() += value.parse::<f64>().unwrap_or_default() as u64;

@@ -2,7 +2,7 @@
 //! peer. `docs/performance.md` says what the numbers mean.
 //!
 //! One way through the files: [`args`] says what is wanted; a scenario ([`herd`], [`alone`], [`cold`], [`idle`], [`steady`], [`jobs`],
-//! [`pods`]) starts a [`server`], fills it with a [`world`], starts a [`subject`] (us or the peer) or the [`floor`], and listens with an
+//! [`pods`], [`sustained`]) starts a [`server`], fills it with a [`world`], starts a [`subject`] (us or the peer) or the [`floor`], and listens with an
 //! [`observer`]; what it finds are [`figures`], which [`report`] and [`turns`] print and [`plot`] draws.
 //!
 //! Invariants
@@ -35,6 +35,7 @@ pub(crate) mod report;
 mod server;
 mod steady;
 mod subject;
+pub(crate) mod sustained;
 pub(crate) mod target;
 mod template;
 mod turns;
@@ -97,6 +98,7 @@ pub(crate) fn measure(args: &Args) -> anyhow::Result<Report> {
                 (None, None) => herd::run(args).await,
             },
             Scenario::Pods => pods::run(args).await,
+            Scenario::Sustained => sustained::run(args).await,
             Scenario::Alone => alone::run(args).await,
             Scenario::ColdStart => cold::run(args).await,
             Scenario::Query => query::run(args).await,

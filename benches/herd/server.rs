@@ -24,8 +24,8 @@ use super::world::{JSON, MARK, send};
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_cronjob-controller");
 
 /// The account of deploy/install.yaml, and its namespace.
-const ACCOUNT: &str = "cronjob-controller";
-const SYSTEM: &str = "cronjob-controller-system";
+pub(crate) const ACCOUNT: &str = "cronjob-controller";
+pub(crate) const SYSTEM: &str = "cronjob-controller-system";
 
 /// How long a server that was given may take for its first answer.
 const PATIENCE: Duration = Duration::from_secs(15);

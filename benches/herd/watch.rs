@@ -21,7 +21,7 @@ pub(crate) async fn watch(
     accept: &'static str,
     mut take: impl FnMut(Bytes) + Send + 'static,
 ) -> anyhow::Result<DropGuard> {
-    let first = http::Request::get(format!("{path}?limit=1")).header("accept", WHOLE);
+    let first = http::Request::get(with_query(path, "limit=1")).header("accept", WHOLE);
     let list: Value = client.request(first.body(Vec::new())?).await?;
     let mut version = version(&list["metadata"]).context("a list without resourceVersion")?;
     let (stop, client, path) = (CancellationToken::new(), client.clone(), path.to_owned());
@@ -44,9 +44,13 @@ pub(crate) async fn watch(
 }
 
 async fn open(client: &Client, path: &str, accept: &str, version: &str) -> anyhow::Result<Body> {
-    let path = format!("{path}?watch=true&timeoutSeconds=36000&resourceVersion={version}");
+    let path = with_query(path, &format!("watch=true&timeoutSeconds=36000&resourceVersion={version}"));
     let request = http::Request::get(path).header("accept", accept).body(Body::empty())?;
     Ok(client.send(request).await?.into_body())
+}
+
+fn with_query(path: &str, query: &str) -> String {
+    format!("{path}{}{query}", if path.contains('?') { '&' } else { '?' })
 }
 
 /// Hands on what comes until the end of `body`; the version of the last object.

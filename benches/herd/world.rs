@@ -60,6 +60,8 @@ pub(crate) enum Schedule {
     At(WallTime),
     /// All at this second: `@every 1h`, last scheduled an hour earlier. This needs no wait for a full minute.
     Hourly(WallTime),
+    /// Each minute, with `Forbid` and history limits of 1.
+    EveryMinute,
     /// Each so many seconds after its creation, and so on.
     EverySeconds(u32),
     /// CronJob number n at minute n modulo 60 of each hour, last recorded three hours ago.
@@ -136,6 +138,7 @@ impl World {
             Schedule::At(at) => at.format("%-M %-H %-d %-m *").to_string(),
             Schedule::Far(now) => (now + TimeDelta::days(182)).format("%-M %-H %-d %-m *").to_string(),
             Schedule::EverySeconds(seconds) => format!("@every {seconds}s"),
+            Schedule::EveryMinute => "* * * * *".to_owned(),
             Schedule::Hourly(_) => "@every 1h".to_owned(),
             Schedule::Varied => match (number % 4, number / 4 % 60, number / 240 % 24) {
                 (0, minute, _) => format!("*/{} * * * *", minute % 15 + 1),
@@ -163,6 +166,11 @@ impl World {
                 },
             },
         });
+        if matches!(self.schedule, Schedule::EveryMinute) {
+            cronjob["spec"]["concurrencyPolicy"] = "Forbid".into();
+            cronjob["spec"]["successfulJobsHistoryLimit"] = 1.into();
+            cronjob["spec"]["failedJobsHistoryLimit"] = 1.into();
+        }
         if self.extras.marked {
             cronjob["metadata"]["labels"]["cronjob-controller.dev/managed"] = "true".into();
             cronjob["spec"]["startingDeadlineSeconds"] = 0.into();

@@ -68,7 +68,8 @@ impl Analysis<'_> {
         let mut advice = Vec::from_iter(self.for_state(health));
         // A run that has only just begun says less than the failure before it.
         let is_plain = run.is_some_and(|run| run.outcome == Outcome::Running && run.cause.is_none());
-        let failure = self.recorded.iter().find(|run| is_plain && health == Health::Failing && run.outcome.is_failure());
+        let failure =
+            self.recorded.iter().find(|run| is_plain && health == Health::Failing && run.outcome.is_failure());
         if let Some(run) = failure.or(run).filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
             advice.extend(run.cause.as_ref().and_then(remedy));

@@ -87,6 +87,48 @@ fn jobs_are_run_to_their_end() {
     }
 }
 
+/// A record of 100 runs a minute, from the runs started and the Jobs stored in each minute.
+fn sustained(minutes: &[(usize, usize)]) -> bench::sustained::record::Record {
+    use bench::sustained::record::{Minute, Record};
+    let minute = |&(started, jobs): &(usize, usize)| {
+        let mut minute = Minute::default();
+        (minute.load.started, minute.others.started, minute.jobs.end) = (started, 5, jobs);
+        minute
+    };
+    Record {
+        subject: bench::sustained::Subject::Ours,
+        rate: 100,
+        scheduler: false,
+        setup: String::new(),
+        planned_minutes: minutes.len(),
+        minutes: minutes.iter().map(minute).collect(),
+    }
+}
+
+#[test]
+fn a_rate_holds_if_all_runs_start_and_stored_objects_level_off() {
+    let level = sustained(&[105, 150, 200, 201, 199, 202].map(|jobs| (100, jobs)));
+    assert_eq!((level.failure(), level.is_hopeless()), (None, false));
+    let growing = sustained(&[105, 125, 145, 165].map(|jobs| (100, jobs)));
+    assert_eq!((growing.failure().unwrap().as_str(), growing.is_hopeless()), ("Jobs grow by 20 a minute", true));
+    let late = sustained(&[(100, 105), (99, 105)]);
+    assert!(late.failure().is_some() && !late.is_hopeless());
+    assert!(sustained(&[(99, 105), (100, 105)]).is_hopeless());
+}
+
+#[test]
+fn saved_sustained_runs_are_reported_and_plotted_together() {
+    let folder = tempfile::tempdir().unwrap();
+    let [a, b, plot] = ["a.json", "b.json", "plot.svg"].map(|name| folder.path().join(name).display().to_string());
+    for (path, started) in [(&a, 100), (&b, 50)] {
+        std::fs::write(path, serde_json::to_vec(&[sustained(&[(started, 105); 2])]).unwrap()).unwrap();
+    }
+    let report = measure(&["sustained", "--plot", &plot, "--from", &a, &b]);
+    let started = &report["tables"]["whole run; times of the worst minute"]["started %"];
+    assert_eq!(*started, serde_json::json!({"ours 100": 100.0, "ours 100 #2": 50.0}));
+    assert_eq!(std::fs::read_to_string(plot).unwrap().matches("<polyline").count(), 4);
+}
+
 #[test]
 fn curves_are_drawn_within_the_frame() {
     let curve = bench::report::Curve { name: "ours".into(), at_s: vec![0.1, 0.2, 0.4] };
@@ -117,6 +159,9 @@ fn options_without_effect_are_refused() {
         ["herd", "--binary=/no"],
         ["pods", "--marked"],
         ["pods", "--jitter=5"],
+        ["pods", "--rates=5"],
+        ["sustained", "--cronjobs=5"],
+        ["sustained", "--minutes=0"],
     ] {
         assert!(bench::args::Args::read(["herd"].iter().chain(&wrong)).is_err(), "{wrong:?}");
     }

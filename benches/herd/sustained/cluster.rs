@@ -1,0 +1,196 @@
+//! The processes of one run, and what the kernel and the API server count of them.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use cronjob_controller::cluster::{Clients, Protocol, Timing, clients, load_config};
+use http::Method;
+use kube::Client;
+use serde_json::{Value, json};
+
+use super::super::args::Args;
+use super::super::counts::Counts;
+use super::super::process::{Usage, usage};
+use super::super::server::{ACCOUNT, BINARY, SYSTEM};
+use super::super::support::binaries::find;
+use super::super::support::controlplane::{ControlPlane, Options, free_ports};
+use super::super::support::web::get_plain;
+use super::super::world::{JSON, MERGE, each, send};
+use super::Subject;
+use super::ledger::Observer;
+use super::record::{Minute, OTHERS, OURS};
+
+const WHO: &str = "the benchmark";
+const CONTROLLERS: &str = "cronjob-controller,job-controller,garbage-collector-controller";
+const UNTHROTTLED: [&str; 5] = [
+    "--kube-api-qps=1000000",
+    "--kube-api-burst=1000000",
+    "--concurrent-cron-job-syncs=64",
+    "--concurrent-job-syncs=64",
+    "--concurrent-gc-syncs=64",
+];
+/// Half of what a Node holds.
+const RUNS_PER_NODE: usize = 55;
+const POLL: Duration = Duration::from_millis(200);
+/// Two minutes.
+const POLLS: usize = 600;
+
+pub(super) struct Cluster {
+    plane: ControlPlane,
+    admin: Client,
+    /// By the name of the log.
+    processes: Vec<(String, u32)>,
+}
+
+/// Totals since the start.
+pub(super) struct Sample {
+    requests: Counts,
+    kubelet: Counts,
+    usage: BTreeMap<String, Usage>,
+}
+
+impl Cluster {
+    /// Returns when the garbage collector works and our first replica leads.
+    pub(super) async fn start(args: &Args, subject: Subject, rate: usize) -> anyhow::Result<Self> {
+        let plane = ControlPlane::start(WHO, Options::without_accounts()).await;
+        let mut plane = plane.context("`sustained` needs etcd, kube-apiserver and kubectl")?;
+        let flags: &[&str] = if subject == Subject::Unthrottled { &UNTHROTTLED } else { &[] };
+        plane.start_controller_manager(WHO, CONTROLLERS, flags).context("`sustained` needs kube-controller-manager")?;
+        let names = ["etcd", "kube-apiserver", "kube-controller-manager"].map(str::to_owned);
+        let processes = names.into_iter().zip(plane.pids()).collect();
+        let mut this = Self { admin: plane.client().await, plane, processes };
+        if args.sustained.scheduler {
+            this.start_scheduler((rate + OTHERS).div_ceil(RUNS_PER_NODE)).await?;
+        }
+        if subject == Subject::Ours {
+            this.install(args).await?;
+        }
+        this.wait_for_garbage_collector().await?;
+        Ok(this)
+    }
+
+    /// New connections of an administrator, whom API Priority and Fairness exempts.
+    pub(super) async fn clients(&self) -> anyhow::Result<Clients> {
+        Ok(clients(load_config(Some(&self.plane.admin_kubeconfig())).await?, Protocol::default(), Timing::default())?)
+    }
+
+    fn spawn(&mut self, name: &str, command: &mut Command) {
+        self.processes.push((name.to_owned(), self.plane.spawn(name, command)));
+    }
+
+    async fn start_scheduler(&mut self, nodes: usize) -> anyhow::Result<()> {
+        let mut command = Command::new(find(WHO, "kube-scheduler").context("--scheduler needs kube-scheduler")?);
+        command.args(["--leader-elect=false", "--secure-port=0", "--kubeconfig"]);
+        command.arg(self.plane.kubeconfig("scheduler", "system:kube-scheduler", None));
+        self.spawn("kube-scheduler", &mut command);
+        let client = self.admin.clone();
+        each(nodes, 16, |number| create_node(client.clone(), format!("node-{number}"))).await
+    }
+
+    /// Applies the manifest, and runs the container of its Deployment as processes with its service account.
+    async fn install(&mut self, args: &Args) -> anyhow::Result<()> {
+        let manifest = args.sustained.manifest.display().to_string();
+        let applied = self.plane.kubectl(&["create", "--validate=false", "-f", &manifest]);
+        ensure!(applied.status.success(), "--manifest {manifest}: {}", String::from_utf8_lossy(&applied.stderr));
+        let deployment = get(&self.admin, &format!("/apis/apps/v1/namespaces/{SYSTEM}/deployments/{ACCOUNT}")).await?;
+        let flags = deployment["spec"]["template"]["spec"]["containers"][0]["args"].clone();
+        let flags: Vec<String> = serde_json::from_value(flags).context("the Deployment has no args")?;
+        let kubeconfig = self.plane.service_account_kubeconfig("account", SYSTEM, ACCOUNT);
+        for replica in 0..args.replicas {
+            let [probes, metrics] = free_ports();
+            let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
+            command.args(&flags).arg("--kubeconfig").arg(&kubeconfig).args([
+                format!("--leader-elect-resource-namespace={SYSTEM}"),
+                format!("--health-probe-bind-address=127.0.0.1:{probes}"),
+                format!("--metrics-bind-address=127.0.0.1:{metrics}"),
+            ]);
+            let name = if replica == 0 { OURS.to_owned() } else { format!("standby-{replica}") };
+            self.spawn(&name, &mut command);
+            let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{SYSTEM}/leases/{ACCOUNT}");
+            let is_ready = async |client: &Client| {
+                matches!(get_plain(probes, "/readyz").await, Ok((200, _))) && get(client, &leases).await.is_ok()
+            };
+            self.wait_until(&format!("{name} is ready and the Lease is held"), is_ready).await?;
+        }
+        Ok(())
+    }
+
+    /// The garbage collector is the last controller to start. It works once it deletes an object whose owner is missing.
+    async fn wait_for_garbage_collector(&mut self) -> anyhow::Result<()> {
+        const PATH: &str = "/api/v1/namespaces/kube-system/configmaps";
+        let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "missing", "uid": "missing"});
+        let orphan = json!({"metadata": {"name": "orphan", "ownerReferences": [owner]}});
+        send(&self.admin, Method::POST, PATH, JSON, orphan.to_string()).await?;
+        let path = format!("{PATH}?fieldSelector=metadata.name%3Dorphan");
+        let is_gone = async |client: &Client| get(client, &path).await.is_ok_and(|list| list["items"][0].is_null());
+        self.wait_until("the garbage collector works", is_gone).await
+    }
+
+    async fn wait_until(&mut self, what: &str, holds: impl AsyncFn(&Client) -> bool) -> anyhow::Result<()> {
+        for _ in 0..POLLS {
+            self.check()?;
+            if holds(&self.admin).await {
+                return Ok(());
+            }
+            tokio::time::sleep(POLL).await;
+        }
+        bail!("timed out waiting until {what}")
+    }
+
+    /// Fails when a process has ended.
+    pub(super) fn check(&mut self) -> anyhow::Result<()> {
+        for (name, pid) in &self.processes {
+            if self.plane.has_ended(*pid) {
+                let log = self.plane.logged(name);
+                let lines: Vec<_> = log.lines().collect();
+                bail!("{name} has ended: {}", lines[lines.len().saturating_sub(20)..].join("\n"));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn sample(&self, observer: &Observer) -> anyhow::Result<Sample> {
+        let processes = self.processes.iter().cloned().chain([("benchmark".to_owned(), std::process::id())]);
+        let usage = processes.map(|(name, pid)| Ok((name, usage(&[pid])?))).collect::<anyhow::Result<_>>()?;
+        let kubelet = observer.kubelet_requests();
+        Ok(Sample { requests: Counts::of_everything(&self.admin).await?, kubelet, usage })
+    }
+
+    pub(super) fn keep_logs(&self, folder: &Path) -> anyhow::Result<()> {
+        std::fs::create_dir_all(folder)?;
+        for (name, _) in &self.processes {
+            std::fs::copy(self.plane.log(name), folder.join(format!("{name}.log")))?;
+        }
+        Ok(())
+    }
+}
+
+impl Sample {
+    /// Enters in `minute` what was spent since `before`.
+    pub(super) fn charge(&self, before: &Self, minute: &mut Minute) {
+        minute.requests = self.requests.since(&before.requests).0;
+        minute.kubelet_requests = self.kubelet.since(&before.kubelet).0;
+        for ((name, now), before) in self.usage.iter().zip(before.usage.values()) {
+            minute.cpu_s.insert(name.clone(), now.cpu_s - before.cpu_s);
+            minute.resident_mib.insert(name.clone(), now.resident_mib);
+        }
+    }
+}
+
+async fn get(client: &Client, path: &str) -> anyhow::Result<Value> {
+    Ok(serde_json::from_slice(&send(client, Method::GET, path, JSON, "").await?)?)
+}
+
+async fn create_node(client: Client, name: String) -> anyhow::Result<()> {
+    let resources = json!({"cpu": "64", "memory": "256Gi", "pods": "110"});
+    let node = json!({
+        "metadata": {"name": name, "labels": {"kubernetes.io/os": "linux", "kubernetes.io/hostname": name}},
+        "status": {"capacity": resources, "allocatable": resources, "conditions": [{"type": "Ready", "status": "True"}]},
+    });
+    send(&client, Method::POST, "/api/v1/nodes", JSON, node.to_string()).await?;
+    // Admission taints a new Node as not ready, and no node controller runs.
+    send(&client, Method::PATCH, &format!("/api/v1/nodes/{name}"), MERGE, r#"{"spec":{"taints":null}}"#).await.map(drop)
+}
