@@ -11,6 +11,7 @@
 
 mod calendars;
 mod controller;
+mod created_jobs;
 mod cronjob;
 mod expiry;
 mod heartbeat;
@@ -54,6 +55,7 @@ struct Deps {
     /// For lists and watches.
     watches: kube::Client,
     recorder: EventRecorder,
+    created_jobs: created_jobs::CreatedJobs,
     clock: Clock,
     seed: u64,
     run_options: RunOptions,

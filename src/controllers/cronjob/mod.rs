@@ -71,6 +71,7 @@ impl CronJobController {
             cronjobs: Store::default(),
             jobs: Jobs::default(),
             pods: Pods::default(),
+            created_jobs: deps.created_jobs.clone(),
             enqueue: OnceLock::new(),
             probed: AtomicBool::new(false),
             calls: Calls::new(
@@ -148,6 +149,7 @@ impl Controller for CronJobController {
     fn end_term(&self) {
         self.feed.shared.table.end_term();
         self.feed.shared.options.notifier.end_term();
+        self.feed.shared.created_jobs.end_term();
         self.feed.term.replace();
         self.feed.finalizers.replace();
     }

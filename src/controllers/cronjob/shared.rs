@@ -13,6 +13,7 @@ use super::reporter::Reporter;
 use crate::clock::Clock;
 use crate::cluster::{Leadership, Store};
 use crate::controllers::calendars::Calendars;
+use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::{CronJobScope, RunOptions};
 use crate::model::{Adoption, Job};
 use crate::plan::CronJobObject;
@@ -27,6 +28,7 @@ pub(super) struct Shared {
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) jobs: Jobs,
     pub(super) pods: Pods,
+    pub(super) created_jobs: CreatedJobs,
     pub(super) enqueue: Enqueue,
     /// A worker has taken the last probe.
     pub(super) probed: AtomicBool,
@@ -51,9 +53,11 @@ impl Shared {
         !self.beside_built_in() || self.options.scope == CronJobScope::Marked && cronjob.adoption == Adoption::Marked
     }
 
-    /// Whether it records the runs that another controller starts. Whoever runs a marked CronJob records it too.
+    /// Whether it records the runs that another controller starts. With a deadline of 0, the built-in one starts none.
     pub(super) fn observes(&self, cronjob: &CronJobObject) -> bool {
-        self.beside_built_in() && cronjob.adoption != Adoption::Marked && self.options.observe.selects(cronjob.observed)
+        self.beside_built_in()
+            && matches!(cronjob.adoption, Adoption::Unmarked | Adoption::LabelOnly)
+            && self.options.observe.selects(cronjob.observed)
     }
 
     /// The cached CronJob with the name in the controller reference of `job`. Its uid may differ.
