@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use super::{Controller, Subject};
-use crate::model::{Diagnosis, Flavor, ObjectKey, WallTime};
+use crate::model::{Diagnosis, Flavor, ObjectKey, Reason, WallTime};
 use crate::plan::{BrokenChain, Pool, cycle_through, upstream_apis};
 
 /// Where a [`Subject`] finds other CronJobs. Those that it returns have no neighbours themselves.
@@ -150,7 +150,8 @@ impl Subject {
     pub(super) fn broken_chain(&self) -> Option<BrokenChain> {
         let neighbours = self.neighbours.as_deref().filter(|_| !self.after().is_empty())?;
         // Only the controller knows what it observes, unless an upstream has a history.
-        let is_held = self.cronjob.history.get().blocked.as_ref().is_some_and(|it| it.cause.reason.is_hold());
+        let is_held =
+            self.cronjob.history.get().blocked.as_ref().is_some_and(|it| it.cause.reason == Reason::InvalidAnnotation);
         let unusable = self.after().iter().find_map(|name| match self.upstream(neighbours, name) {
             None => neighbours.is_complete().then(|| BrokenChain::Missing(name.clone())),
             Some(it) => (is_held && it.cronjob.controller != Controller::Ours && !it.is_observed())

@@ -49,6 +49,7 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         ("RUNS", has_ranges, &|run| plain(output::count(run))),
         ("OUTCOME", true, &output::marked_outcome),
         ("REASON", true, &|run| optional(run.no_leader_since.map(|_| "no leader").or(run.label()))),
+        ("WAITS FOR", runs.iter().any(|run| !run.waits_for.is_empty()), &|run| optional(chain(run))),
         ("DELAY", true, &|run| output::seconds(run.delay_seconds)),
         ("START", wide, &|run| output::seconds(run.start_seconds)),
         ("DURATION", true, &|run| output::seconds(run.duration_seconds)),
@@ -65,4 +66,14 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     }
     notes.iter().for_each(terminal::note);
     Ok(())
+}
+
+/// As in `clean > ... > extract (OOMKilled)`.
+fn chain(run: &Run) -> Option<String> {
+    let chain = match &run.waits_for[..] {
+        [] => return None,
+        [first, _, _, .., last] => format!("{first} > ... > {last}"),
+        all => all.join(" > "),
+    };
+    Some(run.root_cause.iter().fold(chain, |chain, cause| format!("{chain} ({cause})")))
 }

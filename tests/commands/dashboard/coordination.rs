@@ -59,7 +59,7 @@ async fn the_commands_say_what_a_run_waits_for() {
         &[ROOT_CAUSE, "reindex waits for a slot in pool db (limit 1), held by Job vacuum-"],
     );
     assert_shows(&cluster.output(&["explain", "publish"]), &[ROOT_CAUSE, "Blocked", "trigger backup"]);
-    assert_shows(&cluster.output(&["history", "publish"]), &["Waiting", "publish waits for load"]);
+    assert_shows(&cluster.output(&["history", "publish"]), &["Waiting", "load > backup (BackoffLimitExceeded)"]);
     let explanation: Value = cluster.output(&["explain", "publish", "-o", "json"]).parse().unwrap();
     assert_eq!(explanation["run"]["waitsFor"], json!(["load", "backup"]));
     assert!(!cluster.output(&["list", "--unhealthy"]).contains("reindex"));

@@ -40,6 +40,6 @@ impl Neighbours for Caches {
 
 impl fmt::Debug for Caches {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Caches").finish_non_exhaustive()
+        f.write_str("the caches of both APIs")
     }
 }

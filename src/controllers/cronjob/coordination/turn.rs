@@ -157,6 +157,6 @@ impl Drop for Turn {
 
 impl fmt::Debug for Turn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Turn").field(&self.id).finish()
+        write!(f, "the turn of {}", self.id.key)
     }
 }

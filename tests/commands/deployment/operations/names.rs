@@ -15,8 +15,8 @@ const OBJECT_CODE: [&str; 3] = ["src/api", "src/jobs", "src/model"];
 const EMITTERS: [&str; 5] =
     ["src/cluster/lease", "src/controllers", "src/jobs", "src/plan/problem.rs", "src/reconcile"];
 const NOT_REASONS: &str = "AlreadyExists Background Complete CompletionsReached Count CronJob CronJobList CronJobs \
-    CronVolcanoJobSupport FailIndex FailJob FailureTarget Foreground Ignore Indexed Instant Job JobResumed \
-    JobSuspended Jobs Lease NonIndexed NotFound Pod PodList Pods Ready SelfSubjectAccessReview Shared Status \
+    CronVolcanoJobSupport FailIndex FailJob FailureTarget Foreground Ignore Indexed Instant Job JobList \
+    JobResumed JobSuspended Jobs Lease NonIndexed NotFound Pod PodList Pods Ready SelfSubjectAccessReview Shared Status \
     SuccessCriteriaMet SuccessPolicy Summary VolcanoJobSupport";
 
 /// The text of a file or of all files below a directory, without tests and comments.

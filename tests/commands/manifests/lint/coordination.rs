@@ -33,5 +33,5 @@ fn the_sandbox_runs_the_samples() {
     let pool = include_str!("../../../../config/policies/pool.yaml");
     let after = include_str!("../../../../config/policies/after.yaml");
     let expected = ["waits for a slot in pool db", "waits for CronJob extract", "Created job load-"];
-    check("sandbox --speed 200 --for 10m -f .", &[("pool.yaml", pool), ("after.yaml", after)], 0, &expected);
+    check("sandbox --speed 300 --for 5s -f .", &[("pool.yaml", pool), ("after.yaml", after)], 0, &expected);
 }
