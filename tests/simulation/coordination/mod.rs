@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::CronJobs;
 use crate::deeds::{Api, Deed, Named};
-use crate::engine::{Dice, Entry, HOUR, MINUTE, Ms, Plan, Setting, Subject, Tally, Violation, World, seeds};
+use crate::engine::{Action, Dice, Entry, HOUR, MINUTE, Ms, Plan, Setting, Subject, Tally, Violation, World, seeds};
 use crate::manifests::manifest;
 use crate::people::CronSpec;
 
@@ -157,4 +157,26 @@ impl Subject for Coordinated {
 #[test]
 fn no_pool_exceeds_its_limit_no_run_precedes_its_upstream_and_no_waiter_starves() {
     seeds::run_as_wished::<Coordinated>();
+}
+
+#[test]
+fn the_oracle_notices_a_controller_that_follows_other_annotations() {
+    for (key, value, invariant) in
+        [("pool", json!("db=9"), 20), ("after", Value::Null, 21), ("pool", json!("db=1"), 22)]
+    {
+        let plan = Plan::<Coordinated>::draw(0, 2);
+        let mut plan = plan.without(&Vec::from_iter(0..plan.troubles.len()));
+        for (_, action) in &mut plan.actions {
+            let Action::Deed(Deed::Apply(objects)) = action else { continue };
+            for annotations in
+                objects.iter_mut().filter_map(|it| it["metadata"].get_mut("annotations")?.as_object_mut())
+            {
+                let key = format!("cronjob-controller.dev/{key}");
+                if annotations.remove(&key).is_some() && !value.is_null() {
+                    annotations.insert(key, value.clone());
+                }
+            }
+        }
+        assert_eq!(seeds::judged(&plan).first().map(|it| it.invariant), Some(invariant), "{key}: {value}");
+    }
 }

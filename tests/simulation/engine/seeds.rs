@@ -83,7 +83,7 @@ pub(crate) fn check_repetition<S: Subject>(seeds: &[u64]) {
 }
 
 /// Runs a plan and judges it.
-fn judged<S: Subject>(plan: &Plan<S>) -> Vec<Violation> {
+pub(crate) fn judged<S: Subject>(plan: &Plan<S>) -> Vec<Violation> {
     S::judge(plan, &drive::run(plan).entries).0
 }
 

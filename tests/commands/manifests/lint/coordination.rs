@@ -32,6 +32,6 @@ fn cycles_conflicting_limits_and_members_without_a_time_limit_are_found() {
 fn the_sandbox_runs_the_samples() {
     let pool = include_str!("../../../../config/policies/pool.yaml");
     let after = include_str!("../../../../config/policies/after.yaml");
-    let expected = ["waits for a slot in pool db", "waits for CronJob extract", "Created job load-"];
+    let expected = ["waits for a slot in pool db", "waits for CronJob extract", "started  load-"];
     check("sandbox --speed 300 --for 5s -f .", &[("pool.yaml", pool), ("after.yaml", after)], 0, &expected);
 }
