@@ -24,7 +24,7 @@ mod transport;
 mod worker;
 
 pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig, ReceiverConfig, ReceiverType};
-pub(crate) use directory::{Directory, Route, UnknownReceiver};
+pub(crate) use directory::{Directory, Route};
 pub use files::FileError;
 pub use notifier::Notifier;
 pub use transport::{DeliveryError, HEARTBEAT, Request, Response, Transport};

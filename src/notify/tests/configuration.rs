@@ -60,7 +60,7 @@ async fn a_receiver_of_another_namespace_is_like_one_that_does_not_exist() {
     let private = json!({"name": "team", "type": "slack", "urlFile": "/a", "namespaces": ["shop"], "default": true});
     let rig = Rig::new(json!({"receivers": [private]}));
     let (chosen, directory) = (subscription(Some(&["team"]), None), rig.notifier.directory());
-    let unknown: Vec<UnknownReceiver> = directory.unknown("other", &chosen);
+    let unknown = directory.unknown("other", &chosen);
     assert_eq!(unknown, Directory::default().unknown("other", &chosen));
     assert_eq!(unknown[0].to_string(), r#"namespace other has no receiver named "team""#);
     assert_eq!(directory.unknown("shop", &chosen), []);
