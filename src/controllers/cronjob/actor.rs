@@ -16,8 +16,8 @@ use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, ObjectKey, WallTime};
 use crate::plan::{Agenda, CronJobObject, Plan};
 use crate::reconcile::{
-    self, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
-    WAKE_DELAY,
+    self, Context, Edit, JobCache, Memory, Outcome, Priority, Protection, Reconcile, Report, Request, Response,
+    Validity, WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
 
@@ -100,7 +100,8 @@ impl CronJobs {
             let Some(request) = &next else { return };
             self.check(request, reconcile, step.now, started);
             let priority = reconcile.priority();
-            if priority.run.is_none() {
+            // A borrow would keep `priority` in the future of each reconcile that waits.
+            if let Priority { run: None, .. } = priority {
                 step.give_way();
             }
             let response = shared.calls.perform(&reconcile.base().key.namespace, priority, request).await;
