@@ -321,6 +321,7 @@ impl Entry<'_> {
         Self {
             at,
             request: run.request.clone(),
+            job: run.job.clone(),
             result,
             delay: run.delay_s,
             duration: run.duration_s,
@@ -367,6 +368,7 @@ impl Entry<'_> {
         Some(FinishedRun {
             at: self.at?.0,
             request: self.request.clone(),
+            job: self.job.clone(),
             result,
             delay_s: self.delay,
             duration_s: self.duration,

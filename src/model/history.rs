@@ -201,7 +201,7 @@ impl History {
             RunRecord::Finished(old) => !old.is_same(&run),
             RunRecord::Skipped(runs) => run.request.is_some() || !runs.covers(run.at),
         });
-        if let Some(id) = &run.request {
+        if let Some(id) = run.request.as_ref().filter(|_| run.job.is_none()) {
             self.progress_mut(id).active.retain(|at| *at != run.at);
         }
         let has_failed = matches!(run.result, JobResult::Failed | JobResult::TimedOut);

@@ -156,6 +156,8 @@ pub(crate) struct FinishedRun {
     pub(crate) at: WallTime,
     /// The id of the request, unless it is a scheduled run.
     pub(crate) request: Option<Arc<str>>,
+    /// The name of its Job, if a user created it. All other names follow from the run.
+    pub(crate) job: Option<Arc<str>>,
     pub(crate) result: JobResult,
     /// From the scheduled time to the creation of the Job.
     pub(crate) delay_s: Option<u32>,
@@ -175,7 +177,7 @@ impl FinishedRun {
 
     pub(crate) fn new(at: WallTime, result: JobResult, created: Option<WallTime>, ended: Option<WallTime>) -> Self {
         let (delay_s, duration_s) = (seconds_between(Some(at), created), seconds_between(created, ended));
-        Self { at, request: None, result, delay_s, duration_s, start_s: None, cause: None }
+        Self { at, request: None, job: None, result, delay_s, duration_s, start_s: None, cause: None }
     }
 
     pub(crate) fn end(&self) -> Option<WallTime> {
@@ -184,7 +186,7 @@ impl FinishedRun {
 
     /// Scheduled times in the same minute share a Job name, and so are the same run.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        self.request == other.request && unix_minutes(self.at) == unix_minutes(other.at)
+        (&self.request, &self.job) == (&other.request, &other.job) && unix_minutes(self.at) == unix_minutes(other.at)
     }
 }
 

@@ -56,8 +56,10 @@ impl Directory {
 
     /// `receivers` are those that this directory was made of.
     pub(super) fn route(&self, receivers: &[ReceiverConfig], namespace: &str, subscription: &Subscription) -> Route {
+        // A misspelled name must not silence a CronJob.
+        let has_unknown = !self.unknown(namespace, subscription).is_empty();
         let is_chosen = |entry: &Entry| match &subscription.receivers {
-            Some(names) => names.iter().any(|name| **name == *entry.name),
+            Some(names) => names.iter().any(|name| **name == *entry.name) || has_unknown && entry.default,
             None => entry.default,
         };
         let all = self.receivers.iter().zip(receivers).enumerate();

@@ -150,6 +150,11 @@ impl Analysis<'_> {
                 controller,
                 say(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
             ],
+            None if run.outcome == Outcome::Unknown && Some(run.scheduled_time) <= self.history().trimmed_through => {
+                vec![say(format!(
+                    "Search the controller's log for {job}. A cloudevents receiver can keep every outcome."
+                ))]
+            }
             None if run.outcome == Outcome::Unknown => vec![say(format!(
                 "Search your logs for {}. Higher Job history limits and a longer TTL keep more runs visible.",
                 run.job.as_deref().unwrap_or(&job)
@@ -212,7 +217,7 @@ impl Analysis<'_> {
             (Outcome::Failed, Some(job))
                 if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() =>
             {
-                say("Its Pods are deleted, and their logs with them. Failed Pods stay with restartPolicy Never.")
+                say("Its Pods are deleted, and their logs with them.")
             }
             (Outcome::Failed | Outcome::Running, Some(job)) => {
                 suggest_kubectl("Inspect the Job", self.kubectl("describe job", &job.key.name))

@@ -99,6 +99,9 @@ impl Analysis<'_> {
         let Some(Obstacle { cause, detail, source }) = obstacle else {
             let message = match outcome {
                 Outcome::Upcoming => None,
+                Outcome::Unknown if Some(at) <= self.history().trimmed_through => {
+                    Some("It has left the run history, which keeps the last 10 entries and the last failure")
+                }
                 Outcome::Unknown => Some("No record remains; it may have run and its Job been deleted"),
                 Outcome::Waiting => Some("No Job has been created yet, and nothing visible prevents it"),
                 _ => Some("No Job was created in time, and no record says why"),

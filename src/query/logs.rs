@@ -140,7 +140,11 @@ fn status<'a>(pod: &'a Pod, name: &str) -> Option<&'a ContainerStatus> {
 
 impl Log {
     fn all(pod: &Pod, status: &ContainerStatus) -> impl Iterator<Item = Self> + use<> {
-        let has_ended = |state: &Option<ContainerState>| state.as_ref().is_some_and(|it| it.terminated.is_some());
+        // A container that could not be started has no log.
+        let has_ended = |state: &Option<ContainerState>| {
+            let end = state.as_ref().and_then(|it| it.terminated.as_ref());
+            end.is_some_and(|end| end.reason.as_deref() != Some("StartError"))
+        };
         let is_running = status.state.as_ref().is_some_and(|it| it.running.is_some());
         let has_current = is_running || has_ended(&status.state);
         let current = Self {

@@ -27,12 +27,15 @@ impl Subject {
         let block = analysis
             .concern(unrecorded.as_ref())
             .filter(|it| kind == NotificationKind::Stuck && it.health.is_unhealthy());
+        let is_blocker = |it: &&Run| it.outcome == Outcome::Running && it.job.is_some() && it.job == run.blocked_by;
+        let blocker = analysis.recorded.iter().find(is_blocker);
         let cause = match kind {
             NotificationKind::Stuck => {
                 run.cause_kind().or(unrecorded.as_ref().and_then(|run| run.root_cause.as_deref().or(run.label())))
             }
-            _ => run.label(),
+            _ => blocker.and_then(Run::cause_kind).or(run.label()),
         };
+        let held_up = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}")).unwrap_or_default();
         let duration_s = run.duration_seconds.filter(|_| run.outcome != Outcome::Running);
         let time = at.to_rfc3339_opts(SecondsFormat::Secs, true);
         let command = match kind {
@@ -54,7 +57,11 @@ impl Subject {
             job: run.job.clone(),
             outcome: run.outcome.to_string(),
             cause: cause.map(str::to_owned),
-            message: block.map(|it| it.message).or(run.message.clone().filter(|_| outcome != Outcome::Succeeded)),
+            message: block.map(|it| it.message).or(run
+                .message
+                .clone()
+                .filter(|_| outcome != Outcome::Succeeded)
+                .map(|it| it + &held_up)),
             exit_code: run.cause.as_ref().and_then(|cause| cause.exit_code),
             termination_message: run.cause.as_ref().and_then(|it| it.termination_message.as_deref()).map(str::to_owned),
             duration_s,

@@ -16,7 +16,7 @@ use crate::plan::RunId;
 const MANUAL: &str = "manual";
 
 /// The reason of an unfinished Job that has made no progress and has no ready Pod.
-pub(super) const NOT_READY: &str = "NoReadyPod";
+const NOT_READY: &str = "NoReadyPod";
 
 /// A minute of 2017. A smaller suffix, such as the date 20261224, was chosen by a user.
 const FIRST_MINUTE: i64 = 25_000_000;
@@ -58,12 +58,17 @@ pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobRecord) -> Option
     job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))
 }
 
-fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {
-    let (request, at) = match (job.request.as_deref(), scheduled_time(cronjob, job)) {
+/// The id of the request, unless `job` is that of a scheduled run, and the time of its run.
+pub(super) fn identity(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime) -> (Option<Arc<str>>, WallTime) {
+    match (job.request.as_deref(), scheduled_time(cronjob, job)) {
         (_, Some(at)) => (None, at),
         (Some((id, at)), None) => (Some(id.clone()), *at),
         (None, None) => (Some(MANUAL.into()), job.creation_time.unwrap_or(now)),
-    };
+    }
+}
+
+fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {
+    let (request, at) = identity(cronjob, job, now);
     let (outcome, times) = match FinishedRun::of(at, job) {
         Some(run) => (outcome(run.result), run),
         None => (Outcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
@@ -112,19 +117,23 @@ fn state_of(job: &JobRecord, evidence: &Evidence) -> Option<(String, String)> {
         return Some((reason.to_string(), message.to_string()));
     }
     let pod = evidence.attempts(job).iter().rfind(|pod| pod.stage < PodStage::Succeeded);
-    let message = match (progress.state, pod) {
+    let (reason, message) = match (progress.state, pod) {
         (JobState::Running | JobState::Failed, _) => return None,
-        (JobState::Held, _) => "The Job is queued".to_owned(),
-        (_, Some(pod)) if pod.stage == PodStage::Queued => "Its Pod is queued by a scheduling gate".to_owned(),
+        (JobState::Held, _) => ("Queued", "The Job is queued".to_owned()),
+        (_, Some(pod)) if pod.stage == PodStage::Queued => {
+            ("Queued", "Its Pod is queued by a scheduling gate".to_owned())
+        }
         (_, Some(pod)) => match &pod.running {
-            Some(container) => format!("Container {container} is running"),
-            None => "Its Pod is starting".to_owned(),
+            Some(container) => ("Started", format!("Container {container} is running")),
+            None => (NOT_READY, "Its Pod is starting".to_owned()),
         },
-        (JobState::NotReady, None) => "None of the Job's Pods is ready".to_owned(),
-        (JobState::NoPod, None) if progress.failed_pods > 0 => "The Job waits for its next attempt".to_owned(),
-        (JobState::NoPod, None) => "The Job has no active Pod".to_owned(),
+        (JobState::NotReady, None) => (NOT_READY, "None of the Job's Pods is ready".to_owned()),
+        (JobState::NoPod, None) if progress.failed_pods > 0 => {
+            ("Retrying", "The Job waits for its next attempt".to_owned())
+        }
+        (JobState::NoPod, None) => (NOT_READY, "The Job has no active Pod".to_owned()),
     };
-    Some((NOT_READY.to_owned(), message))
+    Some((reason.to_owned(), message))
 }
 
 fn outcome(result: JobResult) -> Outcome {
@@ -144,7 +153,7 @@ fn name_of(subject: &Subject, run: &RunId) -> String {
 }
 
 fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
-    let name = name_of(subject, &RunId::of_finished(run, subject.cronjob.history.get()));
+    let derived = || name_of(subject, &RunId::of_finished(run, subject.cronjob.history.get())).into();
     let message = match run.result {
         JobResult::Succeeded => None,
         JobResult::Failed if run.cause.is_some() => None,
@@ -155,7 +164,7 @@ fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
     };
     let sentences = message.map(str::to_owned).into_iter().chain(run.cause.as_ref().map(ToString::to_string));
     Run {
-        job: Some(name.into()),
+        job: Some(run.job.clone().unwrap_or_else(derived)),
         request: run.request.clone(),
         reason: run.cause.as_ref().and_then(|cause| cause.job_reason.as_deref()).map(str::to_owned),
         message: sentences.reduce(|first, second| format!("{first}. {second}")),

@@ -42,12 +42,11 @@ impl Subject {
 impl Analysis<'_> {
     fn review_jobs(&self, watch: &Watch, review: &mut Review) {
         let (cronjob, history) = (&self.subject.cronjob, self.history());
-        let finished = self
-            .subject
-            .jobs
-            .iter()
-            .flatten()
-            .filter_map(|job| Some((job, FinishedRun::of(recorded::scheduled_time(cronjob, job)?, job)?)));
+        let finished = self.subject.jobs.iter().flatten().filter_map(|job| {
+            let (request, at) = recorded::identity(cronjob, job, self.now);
+            let name = request.as_ref().map(|_| job.key.name.clone());
+            Some((job, FinishedRun { request, job: name, ..FinishedRun::of(at, job)? }))
+        });
         let deleted = watch.unfinished.iter().filter_map(|(job, gone)| {
             let at = recorded::scheduled_time(cronjob, job)?;
             let next = self.agenda.as_ref().ok().and_then(|agenda| agenda.times_after(at).next());
@@ -56,13 +55,8 @@ impl Analysis<'_> {
             let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
             Some((job, FinishedRun::new(at, result, job.creation_time, is_replaced.then_some(*gone))))
         });
-        // An entry may have been trimmed, unless a run that ended earlier is still there.
-        let oldest_end = history.finished().filter_map(FinishedRun::end).min();
-        let is_new = |run: &FinishedRun| {
-            Some(run.at) > history.trimmed_through || oldest_end.is_some() && run.end() > oldest_end
-        };
         let mut runs: Vec<_> = finished.chain(deleted).collect();
-        runs.retain(|(_, run)| history.lacks(run) && is_new(run) || history.lacks_cause(run));
+        runs.retain(|(_, run)| history.lacks(run) && history.cannot_have_dropped(run) || history.lacks_cause(run));
         runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
         for (job, run) in runs {
             let is_listed = cronjob.status.active.iter().any(|entry| entry.uid == job.uid);

@@ -50,7 +50,8 @@ impl Server {
             path => {
                 // The CronJobs of another API, which is not there; nothing else is to be asked for, and nothing written.
                 let absent = path.contains("batch.volcano.sh") && request.method() == Method::GET;
-                self.others.fetch_add(u64::from(!absent), Ordering::Relaxed);
+                let is_review = path.ends_with("/selfsubjectaccessreviews");
+                self.others.fetch_add(u64::from(!absent && !is_review), Ordering::Relaxed);
                 return answer(404, stream::empty());
             }
         };

@@ -132,6 +132,11 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
     let relative = |at: Option<_>| optional(at.map(|at| text::relative(at, session.as_of.now)));
     let within = rows.iter().any(|row| row.runs_within.is_some());
     let runs = |count| format!("{count}{}", if count == MOST_RUNS { "+" } else { "" });
+    // A suspension or a pause hides the cause of the last failure from the summary.
+    let cause = |Row { summary, .. }: &Row| {
+        let failed = summary.last_run.as_ref().filter(|run| run.outcome.is_failure());
+        summary.cause.clone().or_else(|| Some(failed?.cause_kind()?.to_owned()))
+    };
     let columns: [Column<'_, Row>; _] = [
         ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
         ("NAME", true, &|row| plain(&row.summary.name)),
@@ -151,7 +156,7 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("CONTROLLER", wide, &|row| {
             plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
         }),
-        ("CAUSE", rows.iter().any(|row| row.summary.cause.is_some()), &|row| optional(row.summary.cause.as_ref())),
+        ("CAUSE", rows.iter().any(|row| cause(row).is_some()), &|row| optional(cause(row))),
         ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
     ];
     output::print_table(&columns, rows, headers)?;

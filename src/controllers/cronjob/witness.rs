@@ -85,7 +85,7 @@ impl Witness for Shared {
 
     fn unknown_receivers(&self, cronjob: &CronJobObject) -> Vec<String> {
         let unknown = self.options.notifier.directory().unknown(&cronjob.key.namespace, cronjob.subscription());
-        unknown.iter().map(|error| format!("{PREFIX}notify: {error}; runs are not affected")).collect()
+        unknown.iter().map(|error| format!("{PREFIX}notify: {error}; the default receivers stand in for it")).collect()
     }
 
     fn is_settled(&self, id: &str) -> bool {

@@ -18,6 +18,19 @@ impl History {
         self.finished().any(|old| old.is_same(run) && old.result == JobResult::Failed && is_vague(old))
     }
 
+    /// False if `run` may have been added and trimmed already. One that ended after the oldest entry would still be there.
+    pub(crate) fn cannot_have_dropped(&self, run: &FinishedRun) -> bool {
+        let oldest = self.runs.first().and_then(|record| match record {
+            RunRecord::Finished(run) => run.end().or(Some(run.at)),
+            RunRecord::Skipped(runs) => Some(runs.last),
+        });
+        match run.request {
+            None if Some(run.at) > self.trimmed_through => true,
+            None => self.finished().filter_map(FinishedRun::end).min().is_some_and(|oldest| run.end() > Some(oldest)),
+            Some(_) => self.runs.len() < FEWEST_RUNS || run.end() > oldest,
+        }
+    }
+
     /// Gives the entry of `run` its cause.
     pub(crate) fn amend(&mut self, run: &FinishedRun) {
         let entries =

@@ -120,7 +120,7 @@ async fn a_stuck_run_is_sent_once_with_its_cause_and_the_runs_behind_it_as_misse
     world.pass_until(&today("08:01:00")).await;
     assert_eq!(receivers.events(), ["08:00 stuck ImagePull"]);
     world.pass_until(&today("08:12:00")).await;
-    assert_eq!(receivers.events(), ["08:00 stuck ImagePull", "08:05 missed Forbid"]);
+    assert_eq!(receivers.events(), ["08:00 stuck ImagePull", "08:05 missed ImagePull"]);
     assert_eq!(receivers.bodies("alerts").pop().unwrap()[0]["annotations"]["cause"], "ImagePull");
     world.end().await;
 }
@@ -149,7 +149,7 @@ async fn the_receiver_of_another_namespace_gets_nothing_and_holds_no_run() {
     world.pass_until(&today("08:00:30")).await;
     assert_eq!(api.outcomes(&world), ["08:00 failed"]);
     assert_eq!((world.times_said("c", "UnknownReceiver"), world.times_said("c", "AmbiguousAnnotation")), (1, 1));
-    assert!(receivers.accepted.lock().unwrap().iter().all(|request| request.receiver == HEARTBEAT));
+    assert_eq!((receivers.bodies("other").len(), receivers.events().len()), (0, 1), "only the default receivers");
     world.end().await;
 }
 

@@ -144,3 +144,22 @@ async fn the_history_continues_after_an_adoption() {
     assert_eq!(api.history(&world)["observed"], Value::Null);
     world.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_a_user_creates_is_recorded_once() {
+    let api = APIS[0];
+    let world = observing(api, "5s", json!({"successfulJobsHistoryLimit": 100})).await;
+    world.start_built_in();
+    world.pass_until(&today("08:00:20")).await;
+    let first = world.list(api.jobs()).await.remove(0);
+    let metadata = json!({"name": "by-hand", "ownerReferences": first["metadata"]["ownerReferences"],
+        "annotations": {"sandbox.cronjob-controller.dev/duration": "5s"}});
+    let spec = &api.cronjob("", "", json!({}))["spec"]["jobTemplate"]["spec"];
+    world.create(&json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec})).await;
+    world.pass_until(&today("08:00:40")).await;
+    let history = api.history(&world);
+    assert_eq!((&history["runs"][1]["job"], &history["requests"]), (&json!("by-hand"), &Value::Null), "{history}");
+    world.pass_until(&today("08:14:40")).await;
+    assert_eq!((api.counted(&world, "succeeded", ""), api.outcomes(&world)[0].as_str()), (16.0, "08:05 succeeded"));
+    world.end().await;
+}

@@ -182,7 +182,7 @@ spec:
             description: A burst of runs exceeds the API server's capacity, or the controllers are throttled or short of CPU.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunslate
         - alert: CronJobBlocked
-          expr: time() - max by (controller, cronjob_namespace, cronjob, reason) (cron_blocked_since_timestamp_seconds) > 900
+          expr: time() - max by (controller, cronjob_namespace, cronjob, reason) (cron_blocked_since_timestamp_seconds{reason!~"Pool|Dependency"}) > 900
           for: 5m
           labels:
             severity: warning
