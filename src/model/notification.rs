@@ -27,7 +27,7 @@ impl NotificationKind {
 }
 
 /// A set of [`NotificationKind`]s.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Kinds(u8);
 
 impl Kinds {
@@ -47,7 +47,7 @@ impl FromIterator<NotificationKind> for Kinds {
 }
 
 /// The annotations `notify` and `notify-on`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Subscription {
     /// `None` selects the default receivers.
     pub(crate) receivers: Option<Box<[Arc<str>]>>,
@@ -56,7 +56,7 @@ pub(crate) struct Subscription {
 }
 
 /// What the run history stores of a [`Notification`]. The rest follows from the run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Announcement {
     pub(crate) kind: NotificationKind,
     /// The scheduled time; for a range of skips, the last.

@@ -10,7 +10,7 @@ use super::{Diagnosis, Finish, Job, WallTime, unix_minutes};
 macro_rules! named {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident $text:literal,)* }) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub(crate) enum $name { $($(#[$variant_doc])* $variant,)* }
 
         impl $name {

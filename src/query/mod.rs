@@ -27,6 +27,7 @@ mod waiting;
 pub(crate) use analysis::{AsOf, Subject};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
+pub(crate) use health::STUCK_AFTER;
 pub(crate) use neighbours::{Neighbours, PoolState, Snapshot};
 pub(crate) use read::{add_leader, read_subjects};
 pub(crate) use record::JobRecord;

@@ -1,5 +1,6 @@
 //! The actor of one CronJob: collects the inputs of a reconcile, sends its requests and reports its result.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -42,8 +43,8 @@ pub(super) struct Actor {
     invalid: Option<InvalidReason>,
     /// Whether `cron_crowded` counts it.
     crowded: bool,
-    /// Whether the notifier has an alert for it.
-    has_alarm: bool,
+    /// Identifies what the notifier was last told.
+    notified: Option<NonZeroU32>,
 }
 
 impl Actor {
@@ -85,7 +86,7 @@ impl CronJobs {
     }
 
     /// Sends the requests of `reconcile` until it is done.
-    async fn drive(&self, reconcile: &mut Reconcile<'_>, has_alarm: &mut bool, step: &StepContext) {
+    async fn drive(&self, reconcile: &mut Reconcile<'_>, notified: &mut Option<NonZeroU32>, step: &StepContext) {
         let shared = &*self.shared;
         let (mut started, mut has_notified) = (reconcile.started(), false);
         reconcile.set_time(shared.clock.wall());
@@ -95,7 +96,7 @@ impl CronJobs {
             // Before the write, which may leave notifications out of a full history.
             let is_decided = matches!(next, None | Some(Request::PatchStatus { .. } | Request::PatchHistory { .. }));
             if is_decided && !std::mem::replace(&mut has_notified, true) {
-                self.shared.notify(reconcile, has_alarm, step.now);
+                self.shared.notify(reconcile, notified, step.now);
             }
             let Some(request) = &next else { return };
             self.check(request, reconcile, step.now, started);
@@ -222,7 +223,7 @@ impl Reconciler for CronJobs {
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
-        self.drive(&mut reconcile, &mut actor.has_alarm, step).await;
+        self.drive(&mut reconcile, &mut actor.notified, step).await;
         let report = reconcile.finish();
         self.conclude(&cronjob, actor, report)
     }

@@ -11,6 +11,9 @@ use crate::reconcile::JobCache;
 /// How many CronJobs with a vanished run are remembered. Each needs a status that could not be written for as long as its Job lived.
 const REMEMBERED: usize = 4096;
 
+/// A Job, and when it was deleted.
+type Deleted = (Arc<JobObject>, WallTime);
+
 /// The cache of Jobs, and its memory.
 pub(super) struct Jobs {
     pub(super) store: Store<JobObject>,
@@ -18,8 +21,8 @@ pub(super) struct Jobs {
     vanished: Mutex<Lru<Uid, WallTime>>,
     /// The last state of Jobs that were deleted before their end was recorded.
     deleted: Mutex<Lru<ObjectKey, Arc<JobObject>>>,
-    /// The same for observed CronJobs, by their uid and with the time of the deletion.
-    observed: Mutex<Lru<Uid, Vec<(Arc<JobObject>, WallTime)>>>,
+    /// The same for observed CronJobs, by their uid.
+    observed: Mutex<Lru<Uid, Vec<Deleted>>>,
     /// When the last full list ended.
     listed: Mutex<WallTime>,
 }
@@ -67,7 +70,7 @@ impl Jobs {
         jobs.push((job.clone(), now));
     }
 
-    pub(super) fn deleted_of(&self, observed: &Uid) -> Vec<(Arc<JobObject>, WallTime)> {
+    pub(super) fn deleted_of(&self, observed: &Uid) -> Vec<Deleted> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).get(observed).cloned().unwrap_or_default()
     }
 

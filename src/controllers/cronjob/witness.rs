@@ -10,7 +10,7 @@ use crate::model::{
 };
 use crate::notify::Route;
 use crate::plan::{Calendar, CronJobObject, PREFIX, Plan};
-use crate::query::{AsOf, Controller, CronJobRecord, Evidence, Subject, Watch};
+use crate::query::{AsOf, Controller, CronJobRecord, Evidence, STUCK_AFTER, Subject, Watch};
 use crate::reconcile::{Review, Witness};
 
 impl Shared {
@@ -66,12 +66,18 @@ impl Witness for Shared {
         if !is_observed && !all_blocks && !may_be_stuck() {
             return Review::default();
         }
+        let current = current();
+        // Nothing counts as stuck so soon after a start, and in a burst every reconcile counts.
+        let settles_at = current.status.last_schedule_time.filter(|at| *at <= now).map(|at| at + STUCK_AFTER);
+        if !is_observed && history.stuck.is_none() && settles_at > Some(now) {
+            return Review { revisit_at: settles_at, ..Review::default() };
+        }
         let watch = is_observed.then(|| {
             let mut unfinished = self.jobs.deleted_of(&cronjob.uid);
             unfinished.retain(|(job, _)| job.finish.is_none());
             Watch { since: self.jobs.watched_since(), unfinished }
         });
-        let (subject, evidence) = self.subject(current(), plan.calendar().cloned());
+        let (subject, evidence) = self.subject(current, plan.calendar().cloned());
         let mut review = subject.review(self.as_of(now), &evidence, watch.as_ref(), all_blocks);
         if let Some(stuck) = &mut review.stuck {
             stuck.cause = stuck.cause.take().map(|cause| self.storable(Arc::unwrap_or_clone(cause)));
