@@ -62,7 +62,7 @@ impl Feed {
 
     pub(super) fn on_job(&self, change: Change<JobObject>) {
         let Shared { settings, cronjobs, .. } = &*self.shared;
-        self.shared.table.on_job(settings.flavor, &change);
+        self.shared.table.on_job(&self.shared, &change);
         let owners = |key: &ObjectKey| cronjobs.get(key).map(|cronjob| cronjob.uid.clone());
         if matches!(change, Change::Synced | Change::Relisted) {
             self.shared.jobs.on_listed(self.shared.clock.wall());

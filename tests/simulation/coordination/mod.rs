@@ -180,3 +180,9 @@ fn the_oracle_notices_a_controller_that_follows_other_annotations() {
         assert_eq!(seeds::judged(&plan).first().map(|it| it.invariant), Some(invariant), "{key}: {value}");
     }
 }
+
+#[test]
+fn regression_seeds_pass() {
+    // A 404 emptied the Job cache of one API, and the other was granted its slots.
+    seeds::check_regressions::<Coordinated>(&[(45, 24), (49, 24)]);
+}

@@ -170,11 +170,17 @@ impl Table {
         });
     }
 
-    pub(super) fn on_job(&self, flavor: Flavor, change: &Change<JobObject>) {
+    pub(super) fn on_job(&self, shared: &Shared, change: &Change<JobObject>) {
+        let flavor = shared.settings.flavor;
         let (job, has_succeeded) = match change {
             Change::Applied { old, new, .. } => (new, new.succeeded && old.as_ref().is_none_or(|old| !old.succeeded)),
+            // A 404 for the whole collection empties the cache, and may have come from a proxy. So the Job keeps its slot.
+            Change::Deleted { last } if !shared.jobs.store.has_synced() => {
+                let (id, unseen) = (Id::new(flavor, &last.key), leader::unseen(Some(last), &shared.clock));
+                return self.change(|state| self.hold_unseen(state, &id, None, unseen));
+            }
             Change::Deleted { last } => (last, false),
-            Change::Relisted => return self.change(|state| self.refresh_unseen(state, flavor)),
+            Change::Synced | Change::Relisted => return self.change(|state| self.refresh_unseen(state, flavor)),
             _ => return,
         };
         self.change(|state| {
