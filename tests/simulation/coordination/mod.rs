@@ -183,6 +183,6 @@ fn the_oracle_notices_a_controller_that_follows_other_annotations() {
 
 #[test]
 fn regression_seeds_pass() {
-    // A 404 emptied the Job cache of one API, and the other was granted its slots.
-    seeds::check_regressions::<Coordinated>(&[(45, 24), (49, 24)]);
+    // A 404 emptied the Job cache of one API, and the other was granted its slots. In 191, two slots end together.
+    seeds::check_regressions::<Coordinated>(&[(45, 24), (191, 24)]);
 }

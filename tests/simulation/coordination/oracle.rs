@@ -25,6 +25,8 @@ struct State {
     succeeded_through: Option<Wall>,
     /// The members that have started a run while this one has been ready.
     overtaken_by: BTreeSet<usize>,
+    /// When, and by which Job, it was overtaken a second time. That is no fault if both were granted a slot together.
+    passed_over: Option<(Ms, String)>,
 }
 
 struct Oracle<'a> {
@@ -46,12 +48,13 @@ pub(super) fn judge(plan: &Plan<Coordinated>, entries: &[Entry]) -> (Vec<Violati
     let state = |cron| {
         let (is_suspended, running, succeeded_through, overtaken_by) = Default::default();
         let started_through = plan.start.timestamp_millis();
-        State { cron, is_suspended, running, started_through, succeeded_through, overtaken_by }
+        State { cron, is_suspended, running, started_through, succeeded_through, overtaken_by, passed_over: None }
     };
     let (all, times) = (crons(plan.seed).into_iter().map(state).collect(), Times::new(plan));
     let mut oracle = Oracle { plan, all, times, changed_at: 0, tally: Tally::default(), violations: Vec::new() };
     for entry in entries {
         oracle.check_idle(entry.at);
+        oracle.check_order(entry.at);
         oracle.times.take_in(entry);
         match &entry.what {
             What::Changed(changed) if changed.object.namespace() == NAMESPACE => oracle.on_changed(entry.at, changed),
@@ -119,6 +122,14 @@ impl Oracle<'_> {
         }
     }
 
+    fn check_order(&mut self, now: Ms) {
+        for index in 0..self.all.len() {
+            if let Some((at, name)) = self.all[index].passed_over.take_if(|(at, _)| *at < now) {
+                self.blame(PROGRESS, at, index, format!("{name} is the second run of its CronJob to overtake it"));
+            }
+        }
+    }
+
     fn on_changed(&mut self, at: Ms, changed: &Changed) {
         let (object, name) = (changed.object.value(), changed.object.name());
         let Some(index) = self.all.iter().position(|it| it.cron.named.name == Coordinated::root(name)) else { return };
@@ -165,6 +176,7 @@ impl Oracle<'_> {
         state.running.insert(name.to_owned(), is_exception);
         state.started_through = state.started_through.max(run.unwrap_or_default());
         state.overtaken_by.clear();
+        state.passed_over = None;
         let (pool, inherits) = (state.cron.pool, state.cron.policy == "Replace");
         self.tally.due += 1;
         self.tally.done += u64::from(run.is_some_and(|run| self.times.slowest_wall(at) > run + 1000));
@@ -180,7 +192,7 @@ impl Oracle<'_> {
         let Some(now) = self.calm_wall(at).filter(|_| !inherits) else { return };
         for other in self.members(index).filter(|other| *other != index).collect::<Vec<_>>() {
             if self.is_ready(other, now) && !self.all[other].overtaken_by.insert(index) {
-                self.blame(PROGRESS, at, other, format!("{name} is the second run of its CronJob to overtake it"));
+                self.all[other].passed_over.get_or_insert((at, name.to_owned()));
             }
         }
     }
