@@ -69,7 +69,9 @@ type WayBody = StreamBody<BoxStream<'static, Result<Frame<Bytes>, Infallible>>>;
 
 impl Way {
     fn note(&self, request: &Request<Body>, body: &Bytes) {
-        if let Some(ledger) = self.ledger.as_ref().filter(|_| request.method() != Method::GET) {
+        // An access review stores nothing.
+        let writes = request.method() != Method::GET && !request.uri().path().ends_with("/selfsubjectaccessreviews");
+        if let Some(ledger) = self.ledger.as_ref().filter(|_| writes) {
             let body: Value = serde_json::from_slice(body).unwrap_or_default();
             ledger.lock().unwrap().push(Write {
                 by: self.identity.clone(),
