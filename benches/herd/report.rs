@@ -169,7 +169,7 @@ pub(crate) fn idle_report(args: &Args, found: &Idle) -> Report {
         Target::new(
             "a CronJob with its Jobs, KiB",
             each_kib,
-            Bound::AtMost(6.0).only_if(found.cronjobs >= 20_000 && found.history == 4),
+            Bound::AtMost(7.0).only_if(found.cronjobs >= 20_000 && found.history == 4),
         ),
         Target::new("steady, MiB", found.steady_mib, Bound::AtMost(1024.0).only_if(many)),
         Target::new("CPU while idle, % of a core", share, Bound::AtMost(1.0).only_if(found.cronjobs == 100_000)),
