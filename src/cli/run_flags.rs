@@ -1,4 +1,4 @@
-//! Flags of `run` that are not fields of [`RunArgs`](super::run::RunArgs). Programs can construct that struct, so a new
+//! Flags of `run` that are not fields of [`RunArgs`]. Programs can construct that struct, so a new
 //! field would break them.
 
 mod namespaces;

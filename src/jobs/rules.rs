@@ -36,7 +36,6 @@ named_rules! {
     DeadlineNeverOverflows "deadline-never-overflows" "A deadline of centuries does not end a Job at once."
     UncountedPodGoes "uncounted-pod-goes" "A Pod that lost the finalizer for being too many is deleted and replaced, though there are not too many any more."
     StoppedPodFailsNobody "stopped-pod-fails-nobody" "A Pod that was stopped for being too many fails no Job by how it ended."
-    LeftoverPodsDeleted "leftover-pods-deleted" "The finished Pods of a deleted Job are deleted if the garbage collector falls behind."
     UnreadableJobSpeaks "unreadable-job-speaks" "A Job that cannot be read is left alone and gets a Warning UnreadableObject."
 }
 

@@ -197,3 +197,7 @@ impl fmt::Debug for Notifier {
         f.debug_struct("Notifier").field("directory", &self.directory).finish_non_exhaustive()
     }
 }
+
+// `RunOptions` holds a notifier and must keep these traits. The state is behind a lock whose poison is ignored.
+impl std::panic::UnwindSafe for Notifier {}
+impl std::panic::RefUnwindSafe for Notifier {}

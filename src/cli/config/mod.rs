@@ -152,7 +152,7 @@ pub(super) fn notifications(path: &Path) -> Result<NotificationConfig, LoadError
     notifications_in(path, &bytes_of(path).map_err(LoadError::Unreadable)?)
 }
 
-/// As [`notifications`]; `path` only names the bytes. Flags may complete the file, so only its fields are checked.
+/// As [`notifications()`]; `path` only names the bytes. Flags may complete the file, so only its fields are checked.
 pub(super) fn notifications_in(path: &Path, bytes: &[u8]) -> Result<NotificationConfig, LoadError> {
     let (_, notifications, faults) = read_file(path, bytes);
     if faults.is_empty() { Ok(notifications.config) } else { Err(LoadError::Faults(faults)) }
