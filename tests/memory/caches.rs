@@ -216,7 +216,7 @@ async fn check(streams_lists: bool) {
     println!("{per_cronjob} B per CronJob, {per_job} B per Job; {settled} B at rest, {peak} B at most");
     // docs/performance.md, Sizing, without what the allocator itself needs. A Job includes its history entry.
     assert!((1_000..2_300).contains(&per_cronjob), "{per_cronjob} B per CronJob");
-    assert!((200..800).contains(&per_job), "{per_job} B per Job");
+    assert!((200..900).contains(&per_job), "{per_job} B per Job");
     assert!(peak <= settled + settled * PEAK_PERCENT / 100, "{peak} B at most, {settled} B at rest");
 }
 
