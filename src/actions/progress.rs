@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use super::target::{POLL, Target};
-use crate::model::{Diagnosis, FailureKind, JobState};
+use crate::model::{Diagnosis, FailureKind, JobObject, JobState};
 use crate::query::follow::is_transient;
-use crate::query::{Evidence, JobRecord, PodStage};
+use crate::query::{Evidence, PodStage};
 
 /// After this many polls, Pods and events are read only at every [`SLOW`]th one, and when the Job changes.
 const FAST_POLLS: u64 = 30;
@@ -19,7 +19,7 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
     let mut cause = None;
     report(&format!("Job {name} was created; waiting for its Pod to start"));
     for poll in 0_u64.. {
-        match JobRecord::read(target.client, &cronjob, name).await {
+        match JobObject::read(target.client, &cronjob, name).await {
             Ok(Some(job)) => {
                 let is_changed = version.replace(job.resource_version.clone()).as_ref() != Some(&job.resource_version);
                 if is_changed || poll < FAST_POLLS || poll.is_multiple_of(SLOW) {
@@ -48,7 +48,7 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
     cause
 }
 
-fn facts(evidence: &Evidence, job: &JobRecord) -> Vec<String> {
+fn facts(evidence: &Evidence, job: &JobObject) -> Vec<String> {
     let (events, mut facts) = (evidence.events_of(job), Vec::new());
     for attempt in evidence.attempts(job) {
         let pod = &attempt.pod.name;

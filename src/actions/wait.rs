@@ -7,10 +7,10 @@ use anyhow::{bail, ensure};
 
 use super::target::{POLL, Target};
 use crate::api::wire;
-use crate::model::{Diagnosis, JobResult};
+use crate::model::{Diagnosis, JobObject, JobResult};
 use crate::plan::RunId;
 use crate::query::follow::is_transient;
-use crate::query::{Evidence, JobRecord, Outcome, Run, text};
+use crate::query::{Evidence, Outcome, Run, text};
 
 /// Fails unless all runs succeed. `job` names the Job of a manual run, and `seen` is its last known cause.
 pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Option<Diagnosis>) -> anyhow::Result<()> {
@@ -69,10 +69,10 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Optio
     }
 }
 
-async fn read_jobs(target: &Target<'_>, names: &BTreeSet<String>) -> anyhow::Result<Vec<Arc<JobRecord>>> {
+async fn read_jobs(target: &Target<'_>, names: &BTreeSet<String>) -> anyhow::Result<Vec<Arc<JobObject>>> {
     let (cronjob, mut jobs) = (&target.subject.cronjob, Vec::new());
     for name in names {
-        jobs.extend(JobRecord::read(target.client, cronjob, name).await?.map(Arc::new));
+        jobs.extend(JobObject::read(target.client, cronjob, name).await?.map(Arc::new));
     }
     Ok(jobs)
 }

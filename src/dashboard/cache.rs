@@ -9,9 +9,9 @@ use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, encoded, find_leader};
 use crate::cluster::Cached;
-use crate::model::{Adoption, Flavor, ObjectKey, WallTime};
+use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
-use crate::query::{AsOf, CronJobRecord, JobRecord, Subject};
+use crate::query::{AsOf, CronJobRecord, Subject};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ struct Partition {
     flavor: Flavor,
     namespace: Option<String>,
     cronjobs: Feed<CronJobRecord>,
-    jobs: Feed<JobRecord>,
+    jobs: Feed<JobObject>,
     calendars: Arc<Feed<Calendar>>,
 }
 
@@ -57,7 +57,7 @@ impl Cache {
                     flavor,
                     namespace: namespace.map(str::to_owned),
                     cronjobs: Feed::start(options, tasks, &cronjobs, move |text| CronJobRecord::decode(flavor, text)),
-                    jobs: Feed::start(options, tasks, &jobs, move |text| JobRecord::decode(flavor, text)),
+                    jobs: Feed::start(options, tasks, &jobs, move |text| JobObject::decode(flavor, text)),
                     calendars: calendars.clone(),
                 });
             }

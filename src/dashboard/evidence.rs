@@ -12,9 +12,9 @@ use tokio::time::{Instant, timeout_at};
 use super::Options;
 use super::app::App;
 use super::tasks::Tasks;
-use crate::model::Uid;
+use crate::model::{JobObject, Uid};
 use crate::query::logs::Pods;
-use crate::query::{Evidence, JobRecord, Subject};
+use crate::query::{Evidence, Subject};
 
 /// How long pages wait for a read.
 const WAIT: Duration = Duration::from_millis(400);
@@ -55,7 +55,7 @@ impl EvidenceCache {
         self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, read)
     }
 
-    pub(super) fn of_job(&self, options: &Options, subject: &Subject, job: &Arc<JobRecord>) -> Arc<Read<JobFacts>> {
+    pub(super) fn of_job(&self, options: &Options, subject: &Subject, job: &Arc<JobObject>) -> Arc<Read<JobFacts>> {
         let (client, cronjob, own) = (options.client.clone(), subject.cronjob.clone(), job.clone());
         self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, async move {
             let (evidence, pods) =

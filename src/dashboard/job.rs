@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::evidence::JobFacts;
-use crate::model::Diagnosis;
+use crate::model::{Diagnosis, JobObject};
 use crate::query::logs::{Containers, Log};
-use crate::query::{Attempt, Event, JobRecord, PodStage, text};
+use crate::query::{Attempt, Event, PodStage, text};
 
 const MOST_ATTEMPTS: usize = 20;
 const MOST_EVENTS: usize = 30;
@@ -26,7 +26,7 @@ pub(super) struct JobPanel<'a> {
 }
 
 impl<'a> JobPanel<'a> {
-    pub(super) fn new(job: &'a JobRecord, JobFacts { evidence, pods }: &'a JobFacts) -> Self {
+    pub(super) fn new(job: &'a JobObject, JobFacts { evidence, pods }: &'a JobFacts) -> Self {
         let (attempts, mut logs) = (evidence.attempts(job), pods.logs(&Containers::All));
         let (omitted, attempts) = attempts.split_at(attempts.len().saturating_sub(MOST_ATTEMPTS));
         logs.drain(..logs.len().saturating_sub(MOST_LOGS));

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Controller, CronJobRecord, Evidence, JobRecord, Neighbours, Outcome, Run, recorded};
+use super::{Controller, CronJobRecord, Evidence, Neighbours, Outcome, Run, recorded};
 use crate::client::Leader;
-use crate::model::{Adoption, History, WallTime};
+use crate::model::{Adoption, History, JobObject, WallTime};
 use crate::plan::{Agenda, Budget, Calendar, CronJobObject, InvalidSchedule, Plan};
 use crate::schedule::Zone;
 
@@ -19,7 +19,7 @@ pub(crate) struct AsOf {
 pub(crate) struct Subject {
     pub(crate) cronjob: Arc<CronJobRecord>,
     /// `None` if they could not be read.
-    pub(crate) jobs: Option<Vec<Arc<JobRecord>>>,
+    pub(crate) jobs: Option<Vec<Arc<JobObject>>>,
     /// `None` if it names none, or if it could not be read.
     pub(crate) calendar: Option<Arc<Calendar>>,
     /// `None` if no Lease could be read, or none was asked for.
@@ -62,7 +62,7 @@ impl Subject {
         self.cronjob.adoption == Adoption::DeadlineOnly && self.cronjob.controller != Controller::Ours
     }
 
-    pub(crate) fn job(&self, name: &str) -> Option<&Arc<JobRecord>> {
+    pub(crate) fn job(&self, name: &str) -> Option<&Arc<JobObject>> {
         self.jobs.iter().flatten().find(|job| *job.key.name == *name)
     }
 }

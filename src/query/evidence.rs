@@ -10,10 +10,10 @@ use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
 use super::health::STUCK_AFTER;
-use super::{CronJobRecord, JobRecord, Subject, pods};
+use super::{CronJobRecord, Subject, pods};
 use crate::client::{Client, collection};
 use crate::diagnosis::{Attempt, Event, Findings, diagnose};
-use crate::model::{ApiFailure, Diagnosis, Finish, Flavor, JobState, Uid, WallTime};
+use crate::model::{ApiFailure, Diagnosis, Finish, Flavor, JobObject, JobState, Uid, WallTime};
 
 /// The newest Jobs of one CronJob whose Pods are read.
 const MOST_JOBS: usize = 20;
@@ -51,7 +51,7 @@ impl Evidence {
     }
 
     /// The Pods of one Job, and all events about it and its newest Pods.
-    pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobRecord) -> Self {
+    pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobObject) -> Self {
         const MOST_PODS: usize = 6;
         let (flavor, namespace, about) =
             (cronjob.flavor, &job.key.namespace, |uid: &Uid| format!("involvedObject.uid={uid}"));
@@ -87,7 +87,7 @@ impl Evidence {
         evidence
     }
 
-    async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobRecord], events: &[String]) -> Self {
+    async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobObject], events: &[String]) -> Self {
         let mut pods = Vec::new();
         let visit = |text: &str| pods.extend(Attempt::decode(text).map(Arc::new));
         let (events, listed) =
@@ -124,7 +124,7 @@ impl Evidence {
     }
 
     /// The events of `job` and of its Pods, newest first.
-    pub(crate) fn events_of(&self, job: &JobRecord) -> Vec<Arc<Event>> {
+    pub(crate) fn events_of(&self, job: &JobObject) -> Vec<Arc<Event>> {
         let objects = self.attempts(job).iter().map(|pod| &pod.uid).chain([&job.uid]);
         let mut events: Vec<_> = objects.filter_map(|uid| self.events.get(uid)).flatten().cloned().collect();
         events.sort_by_key(|event| Reverse(event.last));
@@ -132,24 +132,24 @@ impl Evidence {
     }
 
     /// The Pods of `job`, oldest first.
-    pub(crate) fn attempts(&self, job: &JobRecord) -> &[Arc<Attempt>] {
+    pub(crate) fn attempts(&self, job: &JobObject) -> &[Arc<Attempt>] {
         self.pods.get(&job.uid).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn knows_pods_of(&self, job: &JobRecord) -> bool {
+    pub(super) fn knows_pods_of(&self, job: &JobObject) -> bool {
         self.pods.contains_key(&job.uid)
     }
 
-    pub(crate) fn findings(&self, job: &JobRecord) -> Findings {
+    pub(crate) fn findings(&self, job: &JobObject) -> Findings {
         diagnose(job, self.attempts(job), &self.events_of(job))
     }
 
-    pub(crate) fn diagnosis(&self, job: &JobRecord) -> Option<Diagnosis> {
+    pub(crate) fn diagnosis(&self, job: &JobObject) -> Option<Diagnosis> {
         self.findings(job).cause
     }
 
     /// An event that says why the unfinished `job` stays, although nothing is wrong with its Pods.
-    pub(super) fn note_on<'a>(&'a self, job: &'a JobRecord) -> Option<&'a Event> {
+    pub(super) fn note_on<'a>(&'a self, job: &'a JobObject) -> Option<&'a Event> {
         let queued = self.events(&job.uid, "PodGroupPending").filter(|_| self.attempts(job).is_empty());
         self.events(&job.uid, "FailedRemoveFinalizer").chain(queued).next().filter(|_| job.finish.is_none())
     }
@@ -162,13 +162,13 @@ impl Subject {
     }
 
     /// The oldest Job that may be stuck and the last one that finished, if the history does not say what is wrong.
-    fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobRecord> {
+    fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobObject> {
         let (history, jobs) = (self.cronjob.history.get(), || self.jobs.iter().flatten().map(|job| &**job));
-        let is_slow = |job: &&JobRecord| {
+        let is_slow = |job: &&JobObject| {
             matches!(job.state(), Some(JobState::NoPod | JobState::NotReady))
                 && job.creation_time.is_some_and(|created| created + STUCK_AFTER <= now)
         };
-        let is_stored = |job: &&JobRecord| {
+        let is_stored = |job: &&JobObject| {
             history.stuck.as_ref().is_some_and(|it| it.job.as_ref() == Some(&job.key.name) && it.cause.is_some())
         };
         let slow = jobs().filter(is_slow).min_by_key(|job| job.creation_time).filter(|job| !is_stored(job));

@@ -9,11 +9,11 @@ use futures::stream::FuturesUnordered;
 use k8s_openapi::api::core::v1::Pod;
 use kube::core::subresource::LogParams;
 
+use super::CronJobRecord;
 use super::logs::{self, Containers, Log, Pods, ReadError};
-use super::{CronJobRecord, JobRecord};
 use crate::api::wire;
 use crate::client::Client;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, JobObject};
 
 const POLL: Duration = Duration::from_secs(1);
 
@@ -22,7 +22,7 @@ pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
     error.downcast_ref().is_some_and(|it: &ApiFailure| matches!(it.code, 0 | 429 | 500..))
 }
 
-impl JobRecord {
+impl JobObject {
     /// `None` if it does not exist.
     pub(crate) async fn read(client: &Client, cronjob: &CronJobRecord, name: &str) -> anyhow::Result<Option<Self>> {
         let object = client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
@@ -53,7 +53,7 @@ pub(crate) struct Reader<'a> {
 
 impl Reader<'_> {
     /// Reads the latest log of each chosen container.
-    pub(crate) async fn read(&self, job: &JobRecord) -> anyhow::Result<()> {
+    pub(crate) async fn read(&self, job: &JobObject) -> anyhow::Result<()> {
         let pods = Pods::read(self.client, self.cronjob, job).await?;
         pods.check(&self.containers)?;
         let logs: Vec<_> = pods.logs(&self.containers).into_iter().filter(|log| log.is_latest).collect();
@@ -65,7 +65,7 @@ impl Reader<'_> {
     }
 
     /// Reads each log once, until no retry can follow. Waits up to `patience` for the first one.
-    pub(crate) async fn follow(&self, job: &JobRecord, patience: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn follow(&self, job: &JobObject, patience: Duration) -> anyhow::Result<()> {
         let (state, mut seen, mut sources) = (State::default(), HashSet::new(), HashSet::new());
         let (mut streams, mut waited) = (FuturesUnordered::new(), Duration::ZERO);
         while !state.is_closed.get() {
@@ -101,9 +101,9 @@ impl Reader<'_> {
     }
 
     /// The Pods, and whether they have the last logs. The Job is read first, so that no Pod falls in between.
-    async fn poll(&self, job: &JobRecord) -> anyhow::Result<(Pods, bool)> {
+    async fn poll(&self, job: &JobObject) -> anyhow::Result<(Pods, bool)> {
         let is_over = job.is_over()
-            || match JobRecord::read(self.client, self.cronjob, &job.key.name).await {
+            || match JobObject::read(self.client, self.cronjob, &job.key.name).await {
                 Ok(live) => live.is_none_or(|live| live.uid != job.uid || live.is_over()),
                 Err(error) if is_transient(&error) => false,
                 // Without the permission to get the Job, only its present Pods are followed.
@@ -115,7 +115,7 @@ impl Reader<'_> {
         Ok((pods, is_over || are_done))
     }
 
-    async fn poll_pods(&self, job: &JobRecord) -> anyhow::Result<(Pods, bool)> {
+    async fn poll_pods(&self, job: &JobObject) -> anyhow::Result<(Pods, bool)> {
         let pods = Pods::read(self.client, self.cronjob, job).await?;
         let has_logs = !pods.logs(&self.containers).is_empty();
         Ok((pods, has_logs))

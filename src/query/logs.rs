@@ -6,9 +6,10 @@ use k8s_openapi::api::core::v1::{Container, ContainerState, ContainerStatus, Pod
 use kube::core::Request;
 use kube::core::subresource::LogParams;
 
-use super::{CronJobRecord, JobRecord, pods};
+use super::{CronJobRecord, pods};
 use crate::api::{pods_path, wire};
 use crate::client::Client;
+use crate::model::JobObject;
 
 /// Longer lines are split.
 const LONGEST_LINE_BYTES: u64 = 1 << 20;
@@ -50,7 +51,7 @@ pub(crate) enum ReadError {
 pub(crate) struct Pods(pub(super) Vec<Pod>);
 
 impl Pods {
-    pub(crate) async fn read(client: &Client, cronjob: &CronJobRecord, job: &JobRecord) -> anyhow::Result<Self> {
+    pub(crate) async fn read(client: &Client, cronjob: &CronJobRecord, job: &JobObject) -> anyhow::Result<Self> {
         pods::read(client, cronjob, &[job]).await.map(Self).context("cannot list Pods")
     }
 
@@ -73,7 +74,7 @@ impl Pods {
     }
 
     /// The error for a Job that has no log of `containers`.
-    pub(crate) fn no_logs(&self, cronjob: &CronJobRecord, job: &JobRecord, containers: &Containers) -> anyhow::Error {
+    pub(crate) fn no_logs(&self, cronjob: &CronJobRecord, job: &JobObject, containers: &Containers) -> anyhow::Error {
         let name = format!("job.{} {}", wire(cronjob.flavor).group, job.key);
         let why = self.0.iter().rev().find_map(pods::problem).map(|it| format!(". {it}")).unwrap_or_default();
         anyhow::Error::msg(match containers {

@@ -30,7 +30,6 @@ pub(crate) use forecast::starts_per_minute;
 pub(crate) use health::STUCK_AFTER;
 pub(crate) use neighbours::{Neighbours, PoolState, Snapshot};
 pub(crate) use read::{add_leader, read_subjects};
-pub(crate) use record::JobRecord;
 pub(crate) use review::Watch;
 pub(crate) use view::{Advice, Explanation, Health, Outcome, Run, Source, Summary};
 

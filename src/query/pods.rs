@@ -3,17 +3,17 @@
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::api::ListParams;
 
-use super::{CronJobRecord, JobRecord};
+use super::CronJobRecord;
 use crate::api::{job_name_label, pods_path};
 use crate::client::Client;
 use crate::diagnosis::Attempt;
-use crate::model::{ApiFailure, Diagnosis, Flavor};
+use crate::model::{ApiFailure, Diagnosis, Flavor, JobObject};
 
 /// Visits the Pods that have the name of one of `jobs` in their label. The Jobs share a namespace.
 pub(super) async fn list(
     client: &Client,
     flavor: Flavor,
-    jobs: &[&JobRecord],
+    jobs: &[&JobObject],
     visit: impl FnMut(&str),
 ) -> Result<(), ApiFailure> {
     let Some(first) = jobs.first() else { return Ok(()) };
@@ -26,7 +26,7 @@ pub(super) async fn list(
 pub(super) async fn read(
     client: &Client,
     cronjob: &CronJobRecord,
-    jobs: &[&JobRecord],
+    jobs: &[&JobObject],
 ) -> Result<Vec<Pod>, ApiFailure> {
     let mut pods = Vec::new();
     list(client, cronjob.flavor, jobs, |text| pods.extend(serde_json::from_str::<Pod>(text))).await?;
@@ -35,7 +35,7 @@ pub(super) async fn read(
     Ok(pods)
 }
 
-pub(super) fn belongs_to(pod: &Pod, job: &JobRecord) -> bool {
+pub(super) fn belongs_to(pod: &Pod, job: &JobObject) -> bool {
     pod.metadata.owner_references.iter().flatten().any(|owner| owner.uid == job.uid.as_str())
 }
 

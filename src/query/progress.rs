@@ -4,9 +4,9 @@ use chrono::TimeDelta;
 
 use super::analysis::Analysis;
 use super::health::{Concern, GRACE, STUCK_AFTER};
-use super::{Health, JobRecord, Outcome, Run, text};
+use super::{Health, Outcome, Run, text};
 use crate::diagnosis::PodStage;
-use crate::model::{FailureKind, JobState, WallTime};
+use crate::model::{FailureKind, JobObject, JobState, WallTime};
 
 /// How long a Pod may take to start without a visible obstacle. It covers a new node and an image pull.
 const STARTUP: TimeDelta = TimeDelta::minutes(5);
@@ -15,7 +15,7 @@ const PILE: usize = 3;
 
 impl Analysis<'_> {
     /// Oldest first.
-    fn active(&self) -> impl Iterator<Item = (&Run, Option<&JobRecord>)> {
+    fn active(&self) -> impl Iterator<Item = (&Run, Option<&JobObject>)> {
         let runs = self.recorded.iter().rev().filter(|run| run.outcome == Outcome::Running);
         runs.map(|run| (run, run.job.as_deref().and_then(|name| self.subject.job(name)).map(|job| &**job)))
     }
@@ -25,7 +25,7 @@ impl Analysis<'_> {
         self.active().filter_map(|(run, job)| Some((run, self.stuck_from(run, job)?)))
     }
 
-    fn stuck_from(&self, run: &Run, job: Option<&JobRecord>) -> Option<WallTime> {
+    fn stuck_from(&self, run: &Run, job: Option<&JobObject>) -> Option<WallTime> {
         if let Some(cause) = run.cause.as_ref().filter(|cause| cause.kind.is_obstacle()) {
             let since = job.and_then(|job| self.evidence.findings(job).held_since).unwrap_or(run.created());
             // The other container may have work of its own, as it had in earlier runs.
@@ -56,7 +56,7 @@ impl Analysis<'_> {
 
     /// A Job without a ready Pod may be working in an init container. Only its Pods show that.
     pub(super) fn unseen(&self) -> Option<Concern<'_>> {
-        let is_unseen = |job: &JobRecord| match job.progress.as_deref() {
+        let is_unseen = |job: &JobObject| match job.progress.as_deref() {
             Some(progress) if progress.state == JobState::NoPod => progress.failed_pods == 0,
             _ => job.state() == Some(JobState::NotReady) && !self.evidence.knows_pods_of(job),
         };
@@ -73,7 +73,7 @@ impl Analysis<'_> {
 
     /// Runs may overlap by design, so this needs an oldest run that takes far longer than the last successes did.
     pub(super) fn piling_up(&self) -> Option<Concern<'_>> {
-        let is_working = |job: Option<&JobRecord>| job.is_some_and(|job| job.state() != Some(JobState::Held));
+        let is_working = |job: Option<&JobObject>| job.is_some_and(|job| job.state() != Some(JobState::Held));
         let mut active = self.active().filter(|(run, job)| run.request.is_none() && is_working(*job));
         let ((oldest, _), count) = (active.next()?, 1 + active.count());
         let is_long = self.longest_success().is_none_or(|usual| oldest.created() + usual * 2 < self.now);

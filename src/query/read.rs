@@ -8,16 +8,16 @@ use anyhow::{Context, bail};
 use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
-use super::{Controller, CronJobRecord, JobRecord, Snapshot, Subject};
+use super::{Controller, CronJobRecord, Snapshot, Subject};
 use crate::api::wire;
 use crate::client::{Client, Purpose, Report, Scope, Selection, find_leader, read_calendars};
-use crate::model::{ApiFailure, Flavor, ObjectKey, Uid, WallTime};
+use crate::model::{ApiFailure, Flavor, JobObject, ObjectKey, Uid, WallTime};
 
 /// With more namespaces, one list of all Jobs is cheaper.
 const MOST_LISTS: usize = 8;
 
 /// An owner reference holds only within its namespace.
-type JobsByOwner = FxHashMap<(Arc<str>, Uid), Vec<Arc<JobRecord>>>;
+type JobsByOwner = FxHashMap<(Arc<str>, Uid), Vec<Arc<JobObject>>>;
 
 /// Notes that something could not be read, without a message.
 #[derive(Default)]
@@ -110,8 +110,8 @@ pub(crate) async fn add_leader(
 impl Subject {
     pub(crate) async fn reread_jobs(&mut self, client: &Client) -> Result<(), ApiFailure> {
         let (cronjob, mut jobs) = (&self.cronjob, Vec::new());
-        let is_own = |job: &JobRecord| job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid);
-        let visit = |text: &str| jobs.extend(JobRecord::decode(cronjob.flavor, text).ok().filter(is_own).map(Arc::new));
+        let is_own = |job: &JobObject| job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid);
+        let visit = |text: &str| jobs.extend(JobObject::decode(cronjob.flavor, text).ok().filter(is_own).map(Arc::new));
         client
             .list_text(&wire(cronjob.flavor).jobs_path(Some(&cronjob.key.namespace)), &ListParams::default(), visit)
             .await?;
@@ -127,7 +127,7 @@ async fn read_jobs(
     mut warn: impl FnMut(String),
 ) -> Result<JobsByOwner, ApiFailure> {
     let mut by_owner = JobsByOwner::default();
-    let visit = |text: &str| match JobRecord::decode(flavor, text) {
+    let visit = |text: &str| match JobObject::decode(flavor, text) {
         Ok(job) => {
             if let Some(owner) = &job.controller {
                 by_owner.entry((job.key.namespace.clone(), owner.uid.clone())).or_default().push(Arc::new(job));

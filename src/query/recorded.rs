@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{CronJobRecord, Evidence, JobRecord, Outcome, Run, Source, Subject, text};
+use super::{CronJobRecord, Evidence, Outcome, Run, Source, Subject, text};
 use crate::diagnosis::PodStage;
 use crate::model::{
-    Diagnosis, FinishedRun, History, JobResult, JobState, Reason, SkippedRuns, WallTime, job_name, seconds_between,
-    unix_minutes,
+    Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, SkippedRuns, WallTime, job_name,
+    seconds_between, unix_minutes,
 };
 use crate::plan::RunId;
 
@@ -25,7 +25,7 @@ const FIRST_MINUTE: i64 = 25_000_000;
 pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec<Run> {
     let (cronjob, history) = (&*subject.cronjob, subject.cronjob.history.get());
     let (finished, unfinished): (Vec<_>, Vec<_>) = subject.jobs.iter().flatten().partition(|job| job.finish.is_some());
-    let of_job = |job: &Arc<JobRecord>| of_job(cronjob, job, now, evidence);
+    let of_job = |job: &Arc<JobObject>| of_job(cronjob, job, now, evidence);
     // From the most reliable trace to the least. A Job that is being deleted looks unfinished or failed, and the history
     // knows why.
     let stopped = history.finished().filter(|run| matches!(run.result, JobResult::TimedOut | JobResult::Replaced));
@@ -54,12 +54,12 @@ fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
 }
 
 /// `None` unless `job` is that of a scheduled run.
-pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobRecord) -> Option<WallTime> {
+pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option<WallTime> {
     job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))
 }
 
 /// The id of the request, unless `job` is that of a scheduled run, and the time of its run.
-pub(super) fn identity(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime) -> (Option<Arc<str>>, WallTime) {
+pub(super) fn identity(cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> (Option<Arc<str>>, WallTime) {
     match (job.request.as_deref(), scheduled_time(cronjob, job)) {
         (_, Some(at)) => (None, at),
         (Some((id, at)), None) => (Some(id.clone()), *at),
@@ -67,7 +67,7 @@ pub(super) fn identity(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime) 
     }
 }
 
-fn of_job(cronjob: &CronJobRecord, job: &JobRecord, now: WallTime, evidence: &Evidence) -> Run {
+fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Evidence) -> Run {
     let (request, at) = identity(cronjob, job, now);
     let (outcome, times) = match FinishedRun::of(at, job) {
         Some(run) => (outcome(run.result), run),
@@ -111,7 +111,7 @@ fn stuck_cause(history: &History, job: &str) -> Option<Diagnosis> {
 }
 
 /// A reason and a message, if `job` has failed, is held or has no ready Pod.
-fn state_of(job: &JobRecord, evidence: &Evidence) -> Option<(String, String)> {
+fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
     let progress = job.progress.as_ref()?;
     if let Some((reason, message)) = &progress.condition {
         return Some((reason.to_string(), message.to_string()));

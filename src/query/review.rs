@@ -7,7 +7,8 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use super::health::GRACE;
 use super::inferred::LONGEST_GAP;
-use super::{AsOf, Evidence, Health, JobRecord, Outcome, Subject, recorded};
+use super::{AsOf, Evidence, Health, Outcome, Subject, recorded};
+use crate::model::JobObject;
 use crate::model::{Blocked, Cause, FinishedRun, JobResult, Policy, Reason, SkippedRuns, Stuck, WallTime};
 use crate::plan::Agenda;
 use crate::reconcile::{Observed, Review};
@@ -22,7 +23,7 @@ pub(crate) struct Watch {
     /// No Job has come or gone unseen since then.
     pub(crate) since: WallTime,
     /// Recently deleted Jobs that had not finished, and when they went. Finished ones are in the [`Subject`].
-    pub(crate) unfinished: Vec<(Arc<JobRecord>, WallTime)>,
+    pub(crate) unfinished: Vec<(Arc<JobObject>, WallTime)>,
 }
 
 impl Subject {

@@ -75,7 +75,7 @@ impl Case {
     }
 
     fn subject(&self) -> Subject {
-        let job = |job: &Value| Arc::new(JobRecord::decode(Flavor::Kubernetes, &job.to_string()).unwrap());
+        let job = |job: &Value| Arc::new(JobObject::decode(Flavor::Kubernetes, &job.to_string()).unwrap());
         let cronjob = Arc::new(CronJobRecord::decode(Flavor::Kubernetes, &self.cronjob.to_string()).unwrap());
         Subject {
             cronjob,

@@ -18,7 +18,7 @@ use crate::cli::process::any_seed;
 use crate::cli::values::parse_positive_duration;
 use crate::cli::{terminal, with_causes};
 use crate::client::{Report, Selection};
-use crate::query::JobRecord;
+use crate::model::JobObject;
 use crate::query::follow::Reader;
 use crate::query::logs::Containers;
 
@@ -176,7 +176,7 @@ async fn stream_logs(target: &Target<'_>, job: &str) {
     let (options, sink) =
         (LogParams { follow: true, ..LogParams::default() }, &Printer { is_raw: false, on_error: &warn });
     let follow = async {
-        let job = JobRecord::read(client, cronjob, job).await?.context("the Job was deleted")?;
+        let job = JobObject::read(client, cronjob, job).await?.context("the Job was deleted")?;
         Reader { client, cronjob, containers: Containers::All, options, sink }.follow(&job, Duration::MAX).await
     };
     if let Err(error) = follow.await {

@@ -11,9 +11,10 @@ use super::when::{Direction, When};
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Report;
+use crate::model::JobObject;
 use crate::query::follow::{Reader, Sink};
 use crate::query::logs::{Containers, Log, ReadError};
-use crate::query::{Evidence, JobRecord, Subject, text};
+use crate::query::{Evidence, Subject, text};
 
 #[derive(Debug, Args)]
 #[command(
@@ -116,7 +117,7 @@ fn select<'a>(
     subject: &'a Subject,
     name: Option<String>,
     at: Option<When>,
-) -> anyhow::Result<&'a JobRecord> {
+) -> anyhow::Result<&'a JobObject> {
     let mut jobs = subject.jobs.as_ref().context("its Jobs cannot be listed")?.iter().map(|job| &**job);
     let zone = session.zone(subject);
     let name = match (name, at.map(|at| at.period(session.as_of.now, zone, Direction::Past))) {
