@@ -225,14 +225,11 @@ pub fn delete_body(uid: &str, propagation: Option<&str>) -> Vec<u8> {
     options.to_string().into_bytes()
 }
 
-/// The body that deletes the only item of `list` as it is now, if `owner` is its only owner.
-pub(crate) fn delete_body_if_owned_only_by(list: &[u8], owner: &Uid) -> Option<Vec<u8>> {
-    let list: serde_json::Value = serde_json::from_slice(list).ok()?;
-    let metadata = &list["items"][0]["metadata"];
-    let is_only = matches!(&metadata["ownerReferences"].as_array()?[..], [only] if only["uid"] == owner.as_str());
-    let preconditions = serde_json::json!({"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]});
+/// The body that deletes an object only if it still has this uid and version.
+pub(crate) fn delete_unchanged_body(uid: &Uid, version: &str) -> Vec<u8> {
+    let preconditions = serde_json::json!({"uid": uid.as_str(), "resourceVersion": version});
     let options = serde_json::json!({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": preconditions});
-    (is_only && metadata["deletionTimestamp"].is_null()).then(|| options.to_string().into_bytes())
+    options.to_string().into_bytes()
 }
 
 #[cfg(test)]

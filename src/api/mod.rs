@@ -31,7 +31,7 @@ mod wire;
 
 pub use batch_job::decode_batch_job;
 pub use body::{delete_body, job_body, status_patch};
-pub(crate) use body::{delete_body_if_owned_only_by, new_job_body, status_and_history_patch};
+pub(crate) use body::{delete_unchanged_body, new_job_body, status_and_history_patch};
 pub(crate) use calendar::decode_calendar;
 pub(crate) use cronjob::decode_cronjob_object;
 pub use cronjob::{decode_cronjob, decode_list_version};
@@ -42,6 +42,7 @@ pub use job::decode_job;
 pub(crate) use job::decode_job_object;
 pub use job_status::job_status_patch;
 pub(crate) use metadata_patch::{finalizer_patch, history_patch};
+pub(crate) use pod::decode_pod_and_owners;
 pub use pod::{PodPage, decode_pod, decode_pod_list};
 pub use pod_body::{NewPod, adopt_patch, pod_body, release_patch, untrack_patch};
 pub(crate) use pool::{decode_job_page, pool_jobs_query};

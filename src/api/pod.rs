@@ -18,7 +18,14 @@ use crate::model::{
 /// # Errors
 /// The text is not JSON, or a field that is read has the wrong type.
 pub fn decode_pod(text: &str) -> Result<Pod, DecodeError> {
-    decode::<WirePod<'_>>("Pod", text).map(WirePod::into_model)
+    decode_pod_and_owners(text).map(|(pod, _)| pod)
+}
+
+/// Like [`decode_pod`], with the number of its owner references.
+pub(crate) fn decode_pod_and_owners(text: &str) -> Result<(Pod, usize), DecodeError> {
+    let pod = decode::<WirePod<'_>>("Pod", text)?;
+    let owners = pod.metadata.as_ref().and_then(|meta| meta.owner_references.as_ref()).map_or(0, Vec::len);
+    Ok((pod.into_model(), owners))
 }
 
 /// A page of a list of Pods.

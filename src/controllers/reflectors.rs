@@ -7,13 +7,13 @@ use serde_json::value::RawValue;
 use super::Deps;
 use super::namespaces::qualified;
 use crate::api::{
-    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_cronjob_object, decode_pod, job_name_label,
-    pods_path, wire,
+    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_cronjob_object, decode_pod_and_owners,
+    job_name_label, pods_path, wire,
 };
 use crate::clock::Clock;
 use crate::cluster::{Cached, Reflector, ReflectorMetrics, ReflectorOptions, Sink, Store};
 use crate::diagnosis::{Attempt, Event};
-use crate::model::{BatchJob, Flavor, Pod, PodTemplate};
+use crate::model::{BatchJob, Flavor, Pod, PodTemplate, Uid};
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 
 /// What reflectors are made from.
@@ -90,11 +90,23 @@ impl<'a> Source<'a> {
             .filling(store.clone())
     }
 
-    /// The reflector of Pods: fills `store` with those that concern Jobs, and tells `sink` of them.
-    pub(super) fn pods<S: Sink<Pod>>(&self, store: &Store<Pod>, sink: S) -> Reflector<Pod, S> {
+    /// The reflector of Pods: fills `store` with those that concern Jobs, and tells `sink` of them. Before that,
+    /// those with several owners are passed to `on_co_owned`.
+    pub(super) fn pods<S: Sink<Pod>>(
+        &self,
+        on_co_owned: impl Fn(&Uid) + Send + Sync + 'static,
+        store: &Store<Pod>,
+        sink: S,
+    ) -> Reflector<Pod, S> {
         let path = self.namespace.map_or_else(|| ALL_PODS_PATH.to_owned(), pods_path);
         let options = self.options(path, "pods", self.seed.wrapping_add(3));
-        let decode = |raw: &RawValue| decode_pod(raw.get()).map_err(|error| error.told());
+        let decode = move |raw: &RawValue| {
+            let (pod, owners) = decode_pod_and_owners(raw.get()).map_err(|error| error.told())?;
+            if owners > 1 && pod.is_kept() {
+                on_co_owned(&pod.uid);
+            }
+            Ok::<_, String>(pod)
+        };
         Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }

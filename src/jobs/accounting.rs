@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::census::{Census, recorded};
-use super::classify::{completion_index, count, is_failed, valid_index};
+use super::classify::{completion_index, count, is_active, is_failed, is_ready, valid_index};
 use super::failure_policy::judge;
 use super::verdict::Verdict;
 use crate::model::{BatchJob, BatchJobStatus, Pod, PodFailureAction, PodPhase, Uid};
@@ -130,4 +130,11 @@ pub(super) fn settle(status: &mut BatchJobStatus, tracked: &BTreeSet<Uid>) {
 pub(super) fn may_finish(job: &BatchJob, status: &BatchJobStatus) -> bool {
     let started = status.start_time.is_some() || job.spec.suspend && job.spec.completions == Some(0);
     started && status.terminating.unwrap_or(0) == 0 && status.uncounted.as_ref().is_none_or(|lists| lists.is_empty())
+}
+
+/// Rule `ready-when-sent`: a Job's first `status` with the Pods that have become ready since it was decided. In a burst
+/// that write waits for seconds, and another one would follow only for this number.
+pub(crate) fn with_ready_pods(status: &BatchJobStatus, pods: &[Arc<Pod>]) -> BatchJobStatus {
+    let ready = count(pods.iter().filter(|pod| is_active(pod) && is_ready(pod)).count()).min(status.active);
+    BatchJobStatus { ready: status.ready.map(|decided| decided.max(ready)), ..status.clone() }
 }

@@ -34,6 +34,7 @@ mod verdict;
 mod watch;
 
 pub use accounting::MAX_UNCOUNTED;
+pub(crate) use accounting::with_ready_pods;
 pub use call::{Action, Answer, Call, CreationReason, Next, Outcome, PodList, PodPatch, StepError, Tally};
 pub use index_set::IndexSet;
 pub use manage::MAX_PODS_PER_STEP;

@@ -1,4 +1,4 @@
-//! Limits Normal events, which are a quarter of the requests of a run.
+//! Rule `event-budget`: limits Normal events, which are a quarter of the requests of a run.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -120,6 +120,23 @@ async fn an_event_is_written_so_that_describe_finds_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn event_budget() {
+    let mut rig = Rig::new(usual());
+    rig.recorder = rig.recorder.with_budget();
+    rig.accept();
+    rig.say_made(0..2100);
+    rig.say("train", None);
+    let about = ObjectReference { namespace: "ns".into(), name: "backup".into(), ..Default::default() };
+    let (event_type, message) = (EventType::Normal, "skipped".into());
+    let skipped = EventContent { event_type, reason: "JobAlreadyActive", message, due_minutes: Some(1) };
+    rig.recorder.record("cronjob-controller", about, skipped);
+    let server = rig.server.clone();
+    assert_eq!(rig.finish().await.dropped_budget.get(), 40);
+    let messages: Vec<_> = events_on(&server).into_values().map(|(message, _)| message).collect();
+    assert!(["missed", "skipped"].iter().all(|kept| messages.iter().any(|it| it == kept)), "{messages:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_event_about_an_object_without_namespace_goes_to_default() {
     let rig = Rig::new(usual());
     let event = EventContent { event_type: EventType::Normal, reason: "R", message: String::new(), due_minutes: None };

@@ -10,7 +10,7 @@ use crate::cluster::Change;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
-use crate::model::{CronJob, JobObject, ObjectKey};
+use crate::model::{CronJob, FinishedRun, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
 use crate::reconcile::triggers::{
     lists_disowned, may_wait_for, named_after, needs_relist_check, started_by_another, unrecorded_run,
@@ -130,11 +130,14 @@ impl Feed {
         if let Some(owner) = owner.as_ref().filter(is_owner).filter(|owner| self.shared.observes(owner)) {
             jobs.on_observed_deleted(job, owner, clock.wall());
         }
+        let is_recorded = owner.as_ref().filter(is_owner).is_some_and(|owner| has_outcome(owner, job));
         let owner = owner.map(|owner| owner.cronjob.clone());
         let unrecorded = unrecorded_run(job, owner.as_deref(), cronjobs.has_synced(), clock.wall());
         let is_listed = owner.is_some_and(|owner| owner.status.active.iter().any(|entry| entry.uid == job.uid));
-        if is_listed || job.is_ours || unrecorded.is_some() {
+        if is_listed || unrecorded.is_some() || (job.is_ours && !is_recorded) {
             jobs.on_deleted(job, unrecorded);
+        } else if is_recorded {
+            self.shared.pods.forget(&job.uid);
         }
     }
 
@@ -159,6 +162,12 @@ impl Feed {
             self.term.send(key, Message::Changed(wake));
         }
     }
+}
+
+/// Whether the stored history of `cronjob` has the final outcome of its scheduled run `job`.
+fn has_outcome(cronjob: &CronJobObject, job: &JobObject) -> bool {
+    let run = job.run_of(&cronjob.key.name).and_then(|at| FinishedRun::of(at, job));
+    run.is_some_and(|run| !cronjob.history.get().lacks(&run))
 }
 
 fn wake(initial: bool) -> Wake {

@@ -70,6 +70,10 @@ impl Pods {
         has_events(job) || self.current.children(job).iter().any(|pod| pod.diagnosis.is_some() || has_events(&pod.uid))
     }
 
+    pub(super) fn forget(&self, job: &Uid) {
+        self.former.lock().unwrap_or_else(PoisonError::into_inner).remove(job);
+    }
+
     fn of(&self, job: &Uid) -> Vec<Arc<Attempt>> {
         // In this order, because a Pod moves from the first cache to the second.
         let current = self.current.children(job);
@@ -107,7 +111,9 @@ impl Pods {
         };
         let is_gone = old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &new));
         if new.stage == PodStage::Succeeded {
-            if new.ended.is_none_or(|ended| clock.wall() - ended < RECORDED_WITHIN) {
+            // The deletion of a Pod that succeeded earlier is no news, and its Job may be forgotten by now.
+            let is_news = old.is_some() || !new.deleting;
+            if is_news && new.ended.is_none_or(|ended| clock.wall() - ended < RECORDED_WITHIN) {
                 self.remember(&new, old.as_ref());
             }
             self.current.remove(&new.pod);

@@ -13,7 +13,9 @@ use crate::cluster::Store;
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::jobs::{self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, PodCache, Step, StepError, deadline};
+use crate::jobs::{
+    self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, PodCache, Step, StepError, deadline, with_ready_pods,
+};
 use crate::model::{BatchJob, BatchJobSpec, ObjectKey, Pod, Uid, WallTime};
 
 impl PodCache for Store<Pod> {
@@ -80,6 +82,7 @@ impl BatchJobs {
     async fn perform(&self, key: &ObjectKey, call: &Call) -> Answer {
         match call {
             Call::PatchStatus { base, status } if base.status.uncounted.is_none() => {
+                let status = || with_ready_pods(status, &self.pods.children(&base.uid));
                 Answer::Job(self.calls.write_status(base, status).await.map(|(job, json)| {
                     self.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(&json));
                     job

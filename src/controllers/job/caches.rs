@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::leftovers::COLLECTED_WITHIN;
+use super::leftovers::{COLLECTED_WITHIN, CoOwned};
 use super::orphans::Suspect;
 use super::reporter::Reporter;
 use super::term::{JobBlueprint, OrphanBlueprint};
@@ -15,7 +15,7 @@ use crate::jobs::{
     Mandate, Operation, Reaction, on_job_added, on_job_deleted, on_job_updated, on_pod_added, on_pod_deleted,
     on_pod_updated,
 };
-use crate::model::{BatchJob, ObjectKey, Pod};
+use crate::model::{BatchJob, ObjectKey, Pod, Uid};
 
 /// What both caches' changes have in common: whom they concern, and where they go.
 #[derive(Clone)]
@@ -27,6 +27,7 @@ pub(super) struct Feed {
     pub(super) reporter: Reporter,
     pub(super) jobs: Store<BatchJob>,
     pub(super) pods: Store<Pod>,
+    pub(super) co_owned: CoOwned,
 }
 
 impl Feed {
@@ -39,8 +40,9 @@ impl Feed {
 
     /// The reflector of Pods; its changes go to this feed.
     pub(super) fn pod_reflector(&self, deps: &Deps) -> Reflector<Pod, impl Sink<Pod> + use<>> {
-        let feed = self.clone();
-        Source::of(deps).pods(&self.pods, move |change| feed.on_pod(change))
+        let (feed, co_owned) = (self.clone(), self.co_owned.clone());
+        let on_co_owned = move |pod: &Uid| _ = co_owned.insert(pod.clone());
+        Source::of(deps).pods(on_co_owned, &self.pods, move |change| feed.on_pod(change))
     }
 
     fn on_job(&self, change: Change<BatchJob>) {
@@ -79,7 +81,10 @@ impl Feed {
             Change::Unreadable { .. } | Change::UnreadableGone { .. } => return,
             Change::Applied { old: None, new, initial } => (on_pod_added(&new, &self.jobs), initial),
             Change::Applied { old: Some(old), new, initial } => (on_pod_updated(&old, &new, &self.jobs), initial),
-            Change::Deleted { last } => (on_pod_deleted(&last, &self.jobs), false),
+            Change::Deleted { last } => {
+                self.co_owned.remove(&last.uid);
+                (on_pod_deleted(&last, &self.jobs), false)
+            }
         };
         self.send(reaction, initial);
     }

@@ -1,12 +1,13 @@
 //! Sends what a step of a Job asks for and turns the answers into what the step expects. Nothing is decided here.
 
+use std::borrow::Borrow;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use http::Method;
 
 use crate::api::{
-    NewPod, adopt_patch, decode_batch_job, decode_pod, decode_pod_list, delete_body, delete_body_if_owned_only_by,
+    NewPod, adopt_patch, decode_batch_job, decode_pod, decode_pod_list, delete_body, delete_unchanged_body,
     job_status_patch, pod_body, pod_path, pods_path, pods_query, release_patch, untrack_patch, wire,
 };
 use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
@@ -46,18 +47,19 @@ impl Calls {
                 Answer::Deleted(sent.and_then(|body| deleted("Pod", &body)))
             }
             Call::PatchStatus { base, status } => {
-                Answer::Job(self.write_status(base, status).await.map(|(job, _)| job))
+                Answer::Job(self.write_status(base, || &**status).await.map(|(job, _)| job))
             }
         }
     }
 
-    /// Writes a Job's status. Returns the stored Job, decoded and as JSON.
-    pub(super) async fn write_status(
+    /// Writes the `status` that a Job has when the request can be sent. Returns the stored Job, decoded and as JSON.
+    pub(super) async fn write_status<S: Borrow<BatchJobStatus>>(
         &self,
         base: &BatchJob,
-        status: &BatchJobStatus,
+        status: impl FnOnce() -> S,
     ) -> Result<(Arc<BatchJob>, Bytes), ApiFailure> {
-        let body = self.write(Lane::Status, None, &base.key.namespace, || patch_status(base, status)).await?;
+        let body =
+            self.write(Lane::Status, None, &base.key.namespace, || patch_status(base, status().borrow())).await?;
         Ok((job(&body, &base.key)?, body))
     }
 
@@ -104,15 +106,11 @@ impl Calls {
         }
     }
 
-    /// The cache does not know all owners of a Pod, and may not show yet that it was orphaned. So the Pod is read, by a
-    /// list, which needs no further permission, and is deleted only at that version.
-    pub(super) async fn delete_if_owned_only_by(&self, pod: &Pod, job: &Uid) -> Result<(), ApiFailure> {
+    /// Deletes `pod` unless it has changed, as it does when it is orphaned or gets another owner.
+    pub(super) async fn delete_if_unchanged(&self, pod: &Pod) -> Result<(), ApiFailure> {
         let ObjectKey { namespace, name } = &pod.key;
-        let query = format!("{}?fieldSelector=metadata.name%3D{name}", pods_path(namespace));
-        let urgency = Urgency { lane: Lane::Delete, due: None, tenant: namespace.clone() };
-        let list = self.api.send(urgency, request(Method::GET, query, JSON, Vec::new())?).await?;
-        let Some(body) = delete_body_if_owned_only_by(&list, job) else { return Ok(()) };
-        let delete = || request(Method::DELETE, pod_path(namespace, name), JSON, body);
+        let body = || delete_unchanged_body(&pod.uid, &pod.resource_version);
+        let delete = || request(Method::DELETE, pod_path(namespace, name), JSON, body());
         match self.write(Lane::Delete, Some(WriteKind::DeletePod), namespace, delete).await {
             Err(failure) if !failure.is_not_found() && !failure.is_conflict() => Err(failure),
             _ => Ok(()),

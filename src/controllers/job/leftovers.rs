@@ -1,7 +1,9 @@
 //! Rule `leftover-pods-deleted`. The garbage collector has a rate limit, and Pods pile up while it is behind.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use dashmap::DashSet;
 use futures::future::try_join_all;
 
 use super::orphans::Orphans;
@@ -9,7 +11,10 @@ use crate::jobs::MAX_PODS_PER_STEP;
 use crate::model::{ApiFailure, ObjectKey, PodPhase, Uid};
 
 /// How long the garbage collector gets.
-pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(2);
+
+/// The cached Pods that have, or had, an owner besides their controller. A Pod is added before the cache shows it.
+pub(super) type CoOwned = Arc<DashSet<Uid>>;
 
 impl Orphans {
     /// Deletes the finished Pods of a Job that was last seen at `version`. There is no retry: the garbage collector
@@ -17,12 +22,13 @@ impl Orphans {
     pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> Result<(), ApiFailure> {
         let mut pods = self.pods.children(uid);
         pods.retain(|pod| matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed) && !pod.deleting());
+        pods.retain(|pod| !self.co_owned.contains(&pod.uid));
         // A Job that has become unreadable is also reported as deleted.
         if pods.is_empty() || !self.jobs.knows_gone(job, uid, version) {
             return Ok(());
         }
         for batch in pods.chunks(MAX_PODS_PER_STEP) {
-            try_join_all(batch.iter().map(|pod| self.calls.delete_if_owned_only_by(pod, uid))).await?;
+            try_join_all(batch.iter().map(|pod| self.calls.delete_if_unchanged(pod))).await?;
         }
         Ok(())
     }

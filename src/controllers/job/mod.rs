@@ -52,6 +52,7 @@ impl JobController {
             mandate: options.mandate.clone(),
             jobs: Default::default(),
             pods: Default::default(),
+            co_owned: Default::default(),
             calls: Calls::new(deps.api.clone()),
             reporter: Reporter::new(name, deps),
             clock: deps.clock.clone(),
@@ -59,9 +60,9 @@ impl JobController {
             created: deps.created_jobs.clone(),
         };
         let of_orphans = Parts { engine: parts.engine.clone().named(ORPHANS), ..parts.clone() };
-        let Parts { mandate, jobs, pods, reporter, .. } = parts.clone();
+        let Parts { mandate, jobs, pods, co_owned, reporter, .. } = parts.clone();
         let (term, orphans) = (Term::new(JobBlueprint(parts)), Term::new(OrphanBlueprint(of_orphans)));
-        Self { name, feed: Feed { mandate, term, orphans, reporter, jobs, pods } }
+        Self { name, feed: Feed { mandate, term, orphans, reporter, jobs, pods, co_owned } }
     }
 
     /// Lets the steps of the term run once the caches have synced.

@@ -9,6 +9,7 @@ use futures::future::join_all;
 
 use super::actor::retry_of;
 use super::calls::Calls;
+use super::leftovers::CoOwned;
 use super::reporter::Reporter;
 use crate::cluster::{Lane, Store};
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
@@ -71,6 +72,7 @@ pub(super) struct Orphans {
     pub(super) calls: Calls,
     pub(super) reporter: Reporter,
     pub(super) gone: Gone,
+    pub(super) co_owned: CoOwned,
 }
 
 /// Jobs that are gone, as the server said. A uid never comes back, and each change of each Pod of such a Job raises the question anew.

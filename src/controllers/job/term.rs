@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 
 use super::actor::BatchJobs;
 use super::calls::Calls;
+use super::leftovers::CoOwned;
 use super::orphans::{Gone, Orphans};
 use super::reporter::Reporter;
 use crate::clock::Clock;
@@ -20,6 +21,7 @@ pub(super) struct Parts {
     pub(super) mandate: Mandate,
     pub(super) jobs: Store<BatchJob>,
     pub(super) pods: Store<Pod>,
+    pub(super) co_owned: CoOwned,
     pub(super) calls: Calls,
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,
@@ -34,7 +36,7 @@ impl Blueprint for JobBlueprint {
     type Reconciler = BatchJobs;
 
     fn supervisor(&self) -> Supervisor<BatchJobs> {
-        let Parts { mandate, jobs, pods, calls, reporter, clock, engine, created } = self.0.clone();
+        let Parts { mandate, jobs, pods, calls, reporter, clock, engine, created, .. } = self.0.clone();
         let options = engine.options();
         Supervisor::new(
             BatchJobs { mandate, jobs, pods, calls, reporter, clock, taken_over: OnceLock::new(), created },
@@ -63,9 +65,9 @@ impl Blueprint for OrphanBlueprint {
     type Reconciler = Orphans;
 
     fn supervisor(&self) -> Supervisor<Orphans> {
-        let Parts { mandate, jobs, pods, calls, reporter, engine, .. } = self.0.clone();
+        let Parts { mandate, jobs, pods, co_owned, calls, reporter, engine, .. } = self.0.clone();
         let options = engine.options();
-        Supervisor::new(Orphans { mandate, jobs, pods, calls, reporter, gone: Gone::default() }, options)
+        Supervisor::new(Orphans { mandate, jobs, pods, calls, reporter, gone: Gone::default(), co_owned }, options)
     }
 
     /// Nobody is suspected while standing by; see [`super::caches::Feed::suspect_pods`].

@@ -1,6 +1,6 @@
 //! Suspended and resumed, managed by others, adopted and released, deleted after its end, refused and unreadable.
 
-use cronjob_controller::cluster::{Election, Timing};
+use cronjob_controller::cluster::{Election, RateLimit, Timing};
 use cronjob_controller::controllers::{REGISTRY, Registration};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::call::Verb;
@@ -500,11 +500,31 @@ async fn leftover_pods_deleted() {
     world.succeed(&pods[1]).await;
     world.settle().await;
     world.delete("gone", "Background").await;
-    world.pass(8).await;
+    world.pass(1).await;
     assert_eq!(world.all_pods().await.len(), 3);
-    world.pass(4).await;
+    world.pass(2).await;
     let left = world.all_pods().await;
     assert_eq!(left.iter().map(name_of).collect::<Vec<_>>(), [name_of(&pods[1]), name_of(&pods[2])]);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn ready_when_sent() {
+    let mut world = World::new();
+    world.client_options.rate = Some(RateLimit { qps: 0.2, burst: 1 });
+    world.restart().await;
+    world.create("queued", json!({})).await;
+    world.pass(1).await;
+    world.run(&world.active("queued").await[0]).await;
+    assert_eq!(world.status("queued")["active"], Value::Null, "the first status waits for the rate limit");
+    while world.status("queued")["active"].is_null() {
+        world.pass(1).await;
+    }
+    assert_eq!(world.status("queued")["ready"], 1);
+    let version = || world.job("queued")["metadata"]["resourceVersion"].clone();
+    let first = version();
+    world.pass(60).await;
+    assert_eq!(version(), first);
     world.end().await;
 }
 

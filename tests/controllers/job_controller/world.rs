@@ -40,6 +40,7 @@ pub(crate) struct World {
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
+    pub(crate) client_options: ApiClientOptions,
     pub(crate) election: Option<Election>,
     pub(crate) registry: Registry,
     background: CancellationToken,
@@ -72,6 +73,7 @@ impl World {
             sandbox,
             clock,
             options,
+            client_options: ApiClientOptions::default(),
             election: None,
             registry: Registry::new(),
             background,
@@ -104,7 +106,7 @@ impl World {
             Clients { requests: client.clone(), watches: client.clone(), leases: client, host: "sandbox".into() };
         let setup = Setup {
             clients,
-            client_options: ApiClientOptions::default(),
+            client_options: self.client_options.clone(),
             clock: self.clock.clone(),
             seed: 11,
             registry: self.registry.clone(),
