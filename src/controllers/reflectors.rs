@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use serde_json::value::RawValue;
-
 use super::Deps;
 use super::namespaces::qualified;
 use crate::api::{
@@ -46,8 +44,8 @@ impl<'a> Source<'a> {
     ) -> Reflector<CronJobObject, S> {
         let resource = format!("cronjobs.{}", wire(flavor).group);
         let options = self.options(wire(flavor).cronjobs_path(self.namespace), &resource, self.seed);
-        let decode = move |raw: &RawValue| decode_cronjob_object(raw.get()).map_err(|error| error.told());
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        let decode = move |text: &str| decode_cronjob_object(text).map_err(|error| error.told());
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
@@ -61,8 +59,8 @@ impl<'a> Source<'a> {
     ) -> Reflector<T, S> {
         let seed = self.seed.wrapping_add(1);
         let options = self.options(wire(flavor).jobs_path(self.namespace), wire(flavor).jobs_resource, seed);
-        let decode = move |raw: &RawValue| decode_job(flavor, raw.get()).map_err(|error| error.told());
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        let decode = move |text: &str| decode_job(flavor, text).map_err(|error| error.told());
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
@@ -79,14 +77,14 @@ impl<'a> Source<'a> {
         let resource = format!("{} of {controller}", wire.jobs_resource);
         let options = self.options(wire.jobs_path(self.namespace), &resource, self.seed.wrapping_add(2));
         let none = Arc::new(PodTemplate::default());
-        let decode = move |raw: &RawValue| {
-            let mut job = decode_batch_job(raw.get()).map_err(|error| error.told())?;
+        let decode = move |text: &str| {
+            let mut job = decode_batch_job(text).map_err(|error| error.told())?;
             if !has_a_use(&job) {
                 job.spec.template = none.clone();
             }
             Ok::<_, String>(job)
         };
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
@@ -100,14 +98,14 @@ impl<'a> Source<'a> {
     ) -> Reflector<Pod, S> {
         let path = self.namespace.map_or_else(|| ALL_PODS_PATH.to_owned(), pods_path);
         let options = self.options(path, "pods", self.seed.wrapping_add(3));
-        let decode = move |raw: &RawValue| {
-            let (pod, owners) = decode_pod_and_owners(raw.get()).map_err(|error| error.told())?;
+        let decode = move |text: &str| {
+            let (pod, owners) = decode_pod_and_owners(text).map_err(|error| error.told())?;
             if owners > 1 && pod.is_kept() {
                 on_co_owned(&pod.uid);
             }
             Ok::<_, String>(pod)
         };
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
@@ -120,8 +118,8 @@ impl<'a> Source<'a> {
     ) -> Reflector<Attempt, S> {
         let path = self.core_path(&format!("pods?labelSelector={}", job_name_label(flavor)));
         let options = self.options(path, &format!("pods of {}", wire(flavor).jobs_resource), self.seed.wrapping_add(5));
-        let decode = |raw: &RawValue| Attempt::decode(raw.get());
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        let decode = Attempt::decode;
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
@@ -135,8 +133,8 @@ impl<'a> Source<'a> {
         let path = self.core_path("events?fieldSelector=type%3DWarning");
         let options =
             self.options(path, &format!("events of {}", wire(flavor).jobs_resource), self.seed.wrapping_add(6));
-        let decode = |raw: &RawValue| Event::decode(raw.get());
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        let decode = Event::decode;
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 
@@ -154,8 +152,8 @@ impl<'a> Source<'a> {
     ) -> Reflector<Calendar, S> {
         let path = self.core_path(&format!("configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue"));
         let options = self.options(path, &format!("calendars of {controller}"), self.seed.wrapping_add(4));
-        let decode = |raw: &RawValue| decode_calendar(raw.get()).map_err(|error| error.told());
-        Reflector::new(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
+        let decode = |text: &str| decode_calendar(text).map_err(|error| error.told());
+        Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }
 }

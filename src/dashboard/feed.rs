@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use serde_json::value::RawValue;
 
 use super::Options;
 use super::tasks::Tasks;
@@ -55,11 +54,11 @@ impl<T: Cached> Feed<T> {
     ) -> Self {
         let confirmed = Arc::new(Latest::new(options.now()));
         let (listed, own) = (confirmed.clone(), options.clone());
-        let reflector = Reflector::new(
+        let reflector = Reflector::of_text(
             options.client.streams.clone(),
             options.clock.clone(),
             ReflectorOptions::new(path, path, options.seed),
-            move |raw: &RawValue| decode(raw.get()),
+            decode,
             move |change: Change<T>| {
                 if matches!(change, Change::Synced | Change::Relisted) {
                     listed.set(own.now());

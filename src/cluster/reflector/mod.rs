@@ -236,7 +236,7 @@ impl ReflectorOptions {
 }
 
 /// Decodes one object; the error is text for the log and names the field.
-type Decode<T> = Box<dyn Fn(&RawValue) -> Result<T, String> + Send + Sync>;
+type Decode<T> = Box<dyn Fn(&str) -> Result<T, String> + Send + Sync>;
 
 /// Keeps one store up to date while [`Reflector::run`] runs.
 pub struct Reflector<T, S> {
@@ -279,11 +279,27 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         sink: S,
         metrics: &ReflectorMetrics,
     ) -> Self {
+        let decode = move |text: &str| {
+            let raw = serde_json::from_str(text).map_err(|error| error.to_string())?;
+            decode(raw).map_err(|error| error.to_string())
+        };
+        Self::of_text(client, clock, options, decode, sink, metrics)
+    }
+
+    /// Like [`Self::new`], without a pass over each object before it is decoded. `decode` must reject invalid JSON.
+    pub(crate) fn of_text<E: Display>(
+        client: Client,
+        clock: Clock,
+        options: ReflectorOptions,
+        decode: impl Fn(&str) -> Result<T, E> + Send + Sync + 'static,
+        sink: S,
+        metrics: &ReflectorMetrics,
+    ) -> Self {
         let requests = Requests { path: options.path.clone() };
         Self {
             client,
             requests,
-            decode: Box::new(move |raw| decode(raw).map_err(|e| e.to_string())),
+            decode: Box::new(move |text| decode(text).map_err(|e| e.to_string())),
             store: Store::default(),
             sink,
             pauses: Pauses::new(options.seed),

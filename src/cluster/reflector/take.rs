@@ -13,19 +13,21 @@ use crate::model::ObjectKey;
 impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Takes in an object that exists; returns its version, if it has one that can be read.
     pub(super) fn take_in(&mut self, raw: &RawValue) -> Option<String> {
-        match (self.decode)(raw) {
-            Ok(object) => {
-                let object = Arc::new(object);
-                let version = object.resource_version().to_owned();
-                if object.is_kept() {
-                    self.put(object);
-                } else if let Some(last) = self.store.remove(object.key()) {
-                    self.tell(Change::Deleted { last });
-                }
-                Some(version)
-            }
+        match (self.decode)(raw.get()) {
+            Ok(object) => Some(self.take_decoded(object)),
             Err(error) => self.leave_out(raw, &error),
         }
+    }
+
+    /// Returns the version of `object`.
+    pub(super) fn take_decoded(&mut self, object: T) -> String {
+        let version = object.resource_version().to_owned();
+        if object.is_kept() {
+            self.put(Arc::new(object));
+        } else if let Some(last) = self.store.remove(object.key()) {
+            self.tell(Change::Deleted { last });
+        }
+        version
     }
 
     /// Takes out an object that is gone; returns the version of its deletion, if it can be read.
@@ -37,7 +39,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             self.tell(Change::UnreadableGone { key: gone.key });
         } else if let Some(last) = self.store.remove(&gone.key) {
             // The last state is the one in the event: it is newer than ours if an update was folded into the deletion.
-            let last = match (self.decode)(raw) {
+            let last = match (self.decode)(raw.get()) {
                 Ok(newer) if newer.uid() == last.uid() => Arc::new(newer),
                 _ => last,
             };

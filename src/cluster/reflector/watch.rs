@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::lines::Lines;
 use super::run::{Trouble, rejects_streaming};
-use super::wire::{Frame, identity};
+use super::wire::{Frame, applied_object, identity};
 use super::{Cached, Phase, Reflector, Sink};
 use crate::cluster::failure::failure_from_frame;
 use crate::model::{ApiFailure, compare_versions};
@@ -185,6 +185,10 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
     /// One frame. While a list is streamed its objects move no version.
     fn on_line(&mut self, line: &Bytes, listing: bool) -> Result<Seen, Trouble> {
+        if let Some(object) = applied_object(line).and_then(|text| (self.decode)(text).ok()) {
+            let version = self.take_decoded(object);
+            return self.on_version(Some(version).filter(|_| !listing), Seen::News);
+        }
         let frame: Frame<'_> = serde_json::from_slice(line).map_err(|e| {
             let why = format!("invalid watch event: {e}");
             // What is no list comes from a proxy while the server is away.
@@ -203,13 +207,17 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             "ERROR" => return Err(on_error(frame.object.get(), listing)),
             other => return Err(Trouble::Anew(format!("unknown watch event type: {other}"))),
         };
-        let mut news = false;
-        if !listing && let Some(version) = version.filter(|v| !v.is_empty()) {
-            self.refuse_to_go_back(&version)?;
-            news = frame.kind != "BOOKMARK" && self.version.as_ref() != Some(&version);
-            self.advance(version);
-        }
-        Ok(if news { Seen::News } else { Seen::NoNews })
+        let seen = if frame.kind == "BOOKMARK" { Seen::NoNews } else { Seen::News };
+        self.on_version(version.filter(|_| !listing), seen)
+    }
+
+    /// Moves on to the `version` of a frame, which is `seen` unless the watch was there already.
+    fn on_version(&mut self, version: Option<String>, seen: Seen) -> Result<Seen, Trouble> {
+        let Some(version) = version.filter(|version| !version.is_empty()) else { return Ok(Seen::NoNews) };
+        self.refuse_to_go_back(&version)?;
+        let is_known = self.version.as_ref() == Some(&version);
+        self.advance(version);
+        Ok(if is_known { Seen::NoNews } else { seen })
     }
 }
 

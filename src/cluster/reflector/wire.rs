@@ -27,6 +27,14 @@ pub(crate) struct Frame<'a> {
     pub(crate) object: &'a RawValue,
 }
 
+/// The object of an `ADDED` or `MODIFIED` line that is laid out as the API server does it. Parsing a [`Frame`] would
+/// read the whole object once more. If the text decodes as an object, the line has nothing else in it.
+pub(super) fn applied_object(line: &[u8]) -> Option<&str> {
+    let rest = std::str::from_utf8(line).ok()?.strip_prefix(r#"{"type":""#)?;
+    let rest = rest.strip_prefix("MODIFIED").or_else(|| rest.strip_prefix("ADDED"))?;
+    rest.strip_prefix(r#"","object":"#)?.strip_suffix('}')
+}
+
 /// One page of a list. Servers send `items: null` for an empty list of some kinds.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Page<'a> {
@@ -175,6 +183,17 @@ mod tests {
             let frame: Frame<'_> = serde_json::from_str(line).unwrap();
             assert_eq!((&*frame.kind, frame.object.get()), ("ADDED", r#"{"a":1}"#));
         }
+    }
+
+    #[test]
+    fn only_the_usual_layout_of_an_applied_object_is_cut_without_parsing() {
+        let cut = |line: &'static str| applied_object(line.as_bytes());
+        assert_eq!(cut(r#"{"type":"ADDED","object":{"a":1}}"#), Some(r#"{"a":1}"#));
+        assert_eq!(cut(r#"{"type":"MODIFIED","object":{}}"#), Some("{}"));
+        assert_eq!(cut(r#"{"type":"DELETED","object":{}}"#), None);
+        assert_eq!(cut(r#"{"object":{},"type":"ADDED"}"#), None);
+        let with_more = cut(r#"{"type":"ADDED","object":{},"more":{}}"#).unwrap();
+        assert!(serde_json::from_str::<Value>(with_more).is_err());
     }
 
     #[test]
