@@ -103,7 +103,7 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
 fn best_cause(stored: Option<&Diagnosis>, live: Option<Diagnosis>) -> Option<Diagnosis> {
     let Some(stored) = stored.filter(|it| it.is_specific()) else { return live };
     let is_same = |live: &Diagnosis| live.kind == stored.kind && live.attempts >= stored.attempts;
-    live.filter(is_same).or_else(|| Some(stored.clone()))
+    live.filter(|live| live.is_specific() && is_same(live)).or_else(|| Some(stored.clone()))
 }
 
 fn stuck_cause(history: &History, job: &str) -> Option<Diagnosis> {
@@ -242,4 +242,17 @@ fn of_status(subject: &Subject) -> impl Iterator<Item = Run> {
         run(at, &job_name(&cronjob.key.name, at), outcome, message)
     });
     requested.chain(active).chain(last)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::FailureKind;
+
+    #[test]
+    fn a_job_whose_pod_is_gone_does_not_hide_the_stored_cause() {
+        let of_job = Diagnosis::from(FailureKind::Deadline);
+        let stored = Diagnosis { container: Some("main".into()), ..of_job.clone() };
+        assert_eq!(best_cause(Some(&stored), Some(of_job)), Some(stored));
+    }
 }

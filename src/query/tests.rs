@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::client::FIELD_MANAGER;
 use crate::diagnosis::{Attempt, Event};
-use crate::model::{Flavor, WallTime, job_name, unix_minutes};
+use crate::model::{Flavor, JobObject, WallTime, job_name, unix_minutes};
 use crate::schedule::Zone;
 
 fn at(time: &str) -> WallTime {
