@@ -1,5 +1,7 @@
 # For kubernetes-event-exporter: drops the built-in controller's false warnings about adopted CronJobs.
 # Merge it into your route. This controller's own events have another component, and are kept.
+# It needs the labels of the CronJob, so `omitLookup` must be off. UnexpectedJob for a Job made with
+# `kubectl create job --from` is dropped too.
 route:
   drop:
     - kind: ^CronJob$

@@ -470,6 +470,18 @@ fn delete_notfound_ok() {
 }
 
 #[test]
+fn deleting_job_left() {
+    for flavor in BOTH {
+        let mut scene = Scene::new(flavor, -10);
+        scene.cronjob.spec.failed_limit = Some(0);
+        let failed = |name, minute| finished(Finish::Failed, child_of(flavor, name, minute));
+        scene.jobs = vec![Job { deleting: true, ..failed("orphaning", -30) }, failed("old", -20)];
+        let calls = scene.step().calls;
+        assert_eq!(calls.iter().filter(|call| call.starts_with("deleteJob")).collect::<Vec<_>>(), ["deleteJob ns/old"]);
+    }
+}
+
+#[test]
 fn a_run_that_replaces_several_is_counted_once() {
     for flavor in BOTH {
         let mut scene = Scene::new(flavor, 0);

@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 
 use super::orphans::Orphans;
 use crate::jobs::MAX_PODS_PER_STEP;
-use crate::model::{ApiFailure, ObjectKey, PodPhase, Uid};
+use crate::model::{ObjectKey, PodPhase, Uid};
 
 /// How long the garbage collector gets.
 pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(2);
@@ -17,19 +17,23 @@ pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(2);
 pub(super) type CoOwned = Arc<DashSet<Uid>>;
 
 impl Orphans {
-    /// Deletes the finished Pods of a Job that was last seen at `version`. There is no retry: the garbage collector
-    /// gets to them in the end.
-    pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> Result<(), ApiFailure> {
+    /// Deletes the finished Pods of a Job that was last seen at `version`, and returns whether others still run. A failed
+    /// request is not retried: the garbage collector gets to its Pod in the end.
+    pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> bool {
         let mut pods = self.pods.children(uid);
-        pods.retain(|pod| matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed) && !pod.deleting());
-        pods.retain(|pod| !self.co_owned.contains(&pod.uid));
+        pods.retain(|pod| !pod.deleting() && !self.co_owned.contains(&pod.uid));
         // A Job that has become unreadable is also reported as deleted.
         if pods.is_empty() || !self.jobs.knows_gone(job, uid, version) {
-            return Ok(());
+            return false;
         }
-        for batch in pods.chunks(MAX_PODS_PER_STEP) {
-            try_join_all(batch.iter().map(|pod| self.calls.delete_if_unchanged(pod))).await?;
+        let (finished, running): (Vec<_>, Vec<_>) =
+            pods.into_iter().partition(|pod| matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed));
+        for batch in finished.chunks(MAX_PODS_PER_STEP) {
+            if let Err(error) = try_join_all(batch.iter().map(|pod| self.calls.delete_if_unchanged(pod))).await {
+                tracing::debug!(%job, %error, "the Pods of a deleted Job are left to the garbage collector");
+                return false;
+            }
         }
-        Ok(())
+        !running.is_empty()
     }
 }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 
 use super::actor::retry_of;
 use super::calls::Calls;
-use super::leftovers::CoOwned;
+use super::leftovers::{COLLECTED_WITHIN, CoOwned};
 use super::reporter::Reporter;
 use crate::cluster::{Lane, Store};
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
@@ -164,11 +164,11 @@ impl Reconciler for Orphans {
 
     fn new_state(&self, _suspect: &Suspect) {}
 
-    async fn step(&self, suspect: &Suspect, _state: &mut (), _mail: (), _context: &StepContext) -> Next {
+    async fn step(&self, suspect: &Suspect, _state: &mut (), _mail: (), context: &StepContext) -> Next {
         if let Suspect::Leftovers { job, uid, version } = suspect
-            && let Err(error) = self.delete_leftovers(job, uid, version).await
+            && self.delete_leftovers(job, uid, version).await
         {
-            tracing::debug!(%job, %error, "the Pods of a deleted Job are left to the garbage collector");
+            return Next::done(Some(context.now + COLLECTED_WITHIN));
         }
         let pods = self.suspected(suspect);
         match self.free_all(suspect.namespace(), &pods).await {

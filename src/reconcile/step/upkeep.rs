@@ -64,7 +64,8 @@ impl Reconcile<'_> {
                 });
                 grace_ends.extend(in_grace.map(|(_, end)| end));
                 jobs.truncate(in_grace.map_or(excess, |(index, _)| index));
-                jobs.retain(|job| !self.must_be_recorded(job));
+                // Rule `deleting-job-left`: a second DELETE would replace the propagation policy of the first.
+                jobs.retain(|job| !job.deleting && !self.must_be_recorded(job));
                 beyond.extend(jobs.into_iter().cloned());
             }
         }

@@ -505,6 +505,9 @@ async fn leftover_pods_deleted() {
     world.pass(2).await;
     let left = world.all_pods().await;
     assert_eq!(left.iter().map(name_of).collect::<Vec<_>>(), [name_of(&pods[1]), name_of(&pods[2])]);
+    world.succeed(&pods[2]).await;
+    world.settle().await;
+    assert_eq!(world.all_pods().await.iter().map(name_of).collect::<Vec<_>>(), [name_of(&pods[1])]);
     world.end().await;
 }
 
