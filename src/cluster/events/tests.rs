@@ -123,7 +123,7 @@ async fn an_event_is_written_so_that_describe_finds_it() {
 async fn event_budget() {
     let mut rig = Rig::new(usual());
     rig.recorder = rig.recorder.with_budget();
-    rig.accept();
+    rig.server.answer_rest(|_| reply(201, fixed_body(&["{}"])));
     rig.say_made(0..2100);
     rig.say("train", None);
     let about = ObjectReference { namespace: "ns".into(), name: "backup".into(), ..Default::default() };
