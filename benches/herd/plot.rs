@@ -30,7 +30,7 @@ pub(crate) fn svg(title: &str, curves: &[Curve]) -> String {
     }
     for (number, curve) in curves.iter().enumerate() {
         let colour = COLOURS[number % COLOURS.len()];
-        out += &polyline(colour, &points(curve, x, y));
+        out += &polyline(colour, 2, &points(curve, x, y));
         // Writing to a String cannot fail.
         let _ = writeln!(
             out,
@@ -86,7 +86,9 @@ pub(crate) fn panels(title: &str, names: &[String], panels: &[Panel]) -> String 
         }
         for (number, values) in series.iter().enumerate() {
             let points = values.iter().enumerate().map(|(at, value)| format!("{:.1},{:.1} ", x(at), y(*value)));
-            out += &polyline(colour(number), &points.collect::<String>());
+            // The first stays visible where another lies on top of it.
+            let width = if number == 0 { 6 } else { 2 };
+            out += &polyline(colour(number), width, &points.collect::<String>());
         }
     }
     out + "</svg>\n"
@@ -112,6 +114,6 @@ fn x_label(x: f64, axis: f64, text: &str) -> String {
     format!("<text x=\"{x:.1}\" y=\"{}\" text-anchor=\"middle\">{text}</text>\n", axis + 18.0)
 }
 
-fn polyline(colour: &str, points: &str) -> String {
-    format!("<polyline fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\" points=\"{points}\"/>\n")
+fn polyline(colour: &str, width: u8, points: &str) -> String {
+    format!("<polyline fill=\"none\" stroke=\"{colour}\" stroke-width=\"{width}\" points=\"{points}\"/>\n")
 }

@@ -152,15 +152,12 @@ pub(super) fn svg(records: &[Record]) -> String {
         series: records.iter().map(|record| record.minutes.iter().map(of).collect()).collect(),
     };
     let lateness = |minute: &Minute| {
-        let lost_s = if minute.others.started < OTHERS { 60.0 } else { 0.0 };
-        minute.others.pod_p99_s.unwrap_or_default().max(lost_s)
+        let of_all = minute.others.pod_p99_s.filter(|_| minute.others.started >= OTHERS);
+        of_all.map_or(60.0, |late_s| late_s.min(60.0))
     };
     let both = [
         panel("Jobs stored at the end of each minute", |minute| minute.jobs.end as f64),
-        panel(
-            "Five other CronJobs: seconds until the last has its Pod (a run that never starts counts as 60)",
-            lateness,
-        ),
+        panel("Five other CronJobs: seconds until the last has its Pod (60: a minute or more, or never)", lateness),
     ];
     panels(TITLE, &labels(records), &both)
 }
