@@ -1,7 +1,8 @@
 //! The named deviations from the upstream controllers. Each has a row in `docs/parity.md` and a test of the same name.
 //!
 //! [`Rule`] is public and exhaustive, so the rules about run history, finalizers, marked mode and policies have no
-//! variant. Their tests are in `tests/controllers/controller`.
+//! variant. Their tests are in `tests/controllers/controller`. Nor do `deleting-job-left`, tested in `rule_tests.rs`, and
+//! `event-budget`, tested in `cluster/events`.
 
 use crate::model::named_rules;
 
