@@ -362,7 +362,7 @@ tests:
       - eval_time: 25m
         alertname: CronJobBlocked
         exp_alerts:
-          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup, reason: Forbid}
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: backup, reason: Forbid}
             exp_annotations:
               summary: CronJob shop/backup is blocked (Forbid).
               description: No run has started since a scheduled time more than 15 minutes ago.
@@ -372,15 +372,17 @@ tests:
     input_series:
       - series: 'cron_consecutive_failures{namespace="s", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup"}'
         values: '2x10 3x50'
+      - series: 'cron_unhealthy{namespace="s", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup", health="Failing"}'
+        values: '1x60'
     alert_rule_test:
       - {eval_time: 9m, alertname: CronJobFailingRepeatedly, exp_alerts: []}
       - eval_time: 15m
         alertname: CronJobFailingRepeatedly
         exp_alerts:
-          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup}
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: backup}
             exp_annotations:
               summary: CronJob shop/backup keeps failing.
-              description: At least three runs have failed since the last success.
+              description: At least three scheduled runs have failed in a row.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobfailingrepeatedly
   - name: CronJobNoRecentSuccess names the CronJob
     interval: 1m
@@ -392,10 +394,10 @@ tests:
       - eval_time: 30m
         alertname: CronJobNoRecentSuccess
         exp_alerts:
-          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup}
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: backup}
             exp_annotations:
-              summary: CronJob shop/backup has not succeeded for longer than its schedule implies.
-              description: Two scheduled times and the usual duration of a run have passed since the last success.
+              summary: CronJob shop/backup has not succeeded in time.
+              description: Its succeed-within deadline has passed or, without that annotation, two scheduled times and the usual duration of a run.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess
 
   - name: installations with different Lease names may both lead
@@ -446,6 +448,10 @@ tests:
     input_series:
       - series: 'cron_invalid_annotations{controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup"}'
         values: '1x60'
+      - series: 'cron_unhealthy{controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="backup", health="Invalid"}'
+        values: '1x60'
+      - series: 'cron_invalid_annotations{controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="suspended"}'
+        values: '1x60'
       - series: 'cron_has_policy{namespace="s", cronjob_namespace="shop", cronjob="backup"}'
         values: '1x60'
       - series: 'kube_cronjob_next_schedule_time{namespace="shop", cronjob="backup"}'
@@ -455,7 +461,7 @@ tests:
       - eval_time: 10m
         alertname: CronJobAnnotationInvalid
         exp_alerts:
-          - exp_labels: {severity: warning, controller: kubernetes-cronjob, cronjob_namespace: shop, cronjob: backup}
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: backup}
             exp_annotations:
               summary: CronJob shop/backup has an invalid annotation or calendar.
               description: No run starts until it is fixed. The event InvalidAnnotation has the details.
@@ -507,3 +513,286 @@ tests:
         exp_samples:
           - {labels: '{receiver="dead"}', value: 1}
           - {labels: '{receiver="slow"}', value: 1}
+
+  - name: an alert keeps firing through a scrape without a leader
+    interval: 1m
+    input_series:
+      - series: 'cron_success_expected_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '1x19 stale'
+      - series: 'cron_success_expected_timestamp_seconds{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '_x21 1x20'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="CronJobNoRecentSuccess", alertstate="firing"})
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{}', value: 1}
+      - expr: count(ALERTS{alertname="CronJobNoRecentSuccess", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{}', value: 1}
+      - expr: count(ALERTS{alertname="CronJobNoRecentSuccess", alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{}', value: 1}
+
+  - name: a failover at 35m interrupts no alert, and all end soon after their problems do at 46m
+    interval: 1m
+    input_series:
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="blocked", reason="Forbid"}'
+        values: '1x34 stale'
+      - series: 'cron_consecutive_failures{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing"}'
+        values: '3x34 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing", health="Failing"}'
+        values: '1x34 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid", health="Invalid"}'
+        values: '1x34 stale'
+      - series: 'cron_invalid_annotations{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid"}'
+        values: '1x34 stale'
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="rejected", reason="CreateFailed"}'
+        values: '1x34 stale'
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="blocked", reason="Forbid"}'
+        values: '_x37 1x8 stale'
+      - series: 'cron_consecutive_failures{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing"}'
+        values: '_x37 3x8 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing", health="Behind"}'
+        values: '_x37 1x8 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid", health="Invalid"}'
+        values: '_x37 1x8 stale'
+      - series: 'cron_invalid_annotations{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid"}'
+        values: '_x37 1x8 stale'
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="rejected", reason="CreateFailed"}'
+        values: '_x37 1x8 stale'
+      - series: 'cron_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob", result="failed"}'
+        values: '0+1x34 stale'
+      - series: 'cron_runs_total{namespace="s", pod="b", controller="kubernetes-cronjob", result="failed"}'
+        values: '0x36 1+1x8 9x10'
+      - series: 'cron_invalid{namespace="s", pod="a", controller="kubernetes-cronjob", reason="schedule"}'
+        values: '1x34 0x20'
+      - series: 'cron_invalid{namespace="s", pod="b", controller="kubernetes-cronjob", reason="schedule"}'
+        values: '0x36 1x8 0x10'
+      - series: 'cron_crowded{namespace="s", pod="a", controller="kubernetes-cronjob"}'
+        values: '1x34 0x20'
+      - series: 'cron_crowded{namespace="s", pod="b", controller="kubernetes-cronjob"}'
+        values: '0x36 1x8 0x10'
+    promql_expr_test:
+      - expr: count by (alertname, namespace, cronjob) (count_over_time(ALERTS{alertstate="firing", alertname!="CronJobControllerDown"}[10m30s]) == 11)
+        eval_time: 44m
+        exp_samples:
+          - {labels: '{alertname="CronJobBlocked", namespace="shop", cronjob="blocked"}', value: 1}
+          - {labels: '{alertname="CronJobBlocked", namespace="shop", cronjob="rejected"}', value: 1}
+          - {labels: '{alertname="CronJobRunsFail", namespace="shop", cronjob="rejected"}', value: 1}
+          - {labels: '{alertname="CronJobFailingRepeatedly", namespace="shop", cronjob="failing"}', value: 1}
+          - {labels: '{alertname="CronJobAnnotationInvalid", namespace="shop", cronjob="invalid"}', value: 1}
+          - {labels: '{alertname="CronJobsInvalid", namespace="s"}', value: 1}
+          - {labels: '{alertname="CronJobsCrowded", namespace="s"}', value: 1}
+      - expr: max_over_time(ALERTS{alertname="CronJobRunsFail", alertstate="firing", cronjob=""}[1h])
+        eval_time: 49m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing", alertname!="CronJobControllerDown"}
+        eval_time: 49m
+        exp_samples: []
+
+  - name: the values of a former leader give way to those of the new one
+    interval: 1m
+    input_series:
+      - series: 'cron_success_expected_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '1x19 stale'
+      - series: 'cron_success_expected_timestamp_seconds{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '_x21 9000x20'
+      - series: 'cron_consecutive_failures{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '3x19 stale'
+      - series: 'cron_consecutive_failures{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '_x21 0x20'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Failing"}'
+        values: '1x19 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Blocked"}'
+        values: '_x21 1x20'
+    promql_expr_test:
+      - expr: count(ALERTS{cronjob="report", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{}', value: 2}
+      - expr: ALERTS{cronjob="report"}
+        eval_time: 23m
+        exp_samples: []
+
+  - name: a CronJob that skips runs on purpose stays exempt during a failover
+    interval: 1m
+    input_series:
+      - series: 'cron_has_policy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '1x19 stale'
+      - series: 'cron_has_policy{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '_x22 1x20'
+      - series: 'cron_consecutive_failures{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '0x19 stale'
+      - series: 'cron_consecutive_failures{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '_x22 0x20'
+      - {series: 'kube_cronjob_next_schedule_time{namespace="shop", cronjob="report"}', values: '0x60'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="shop", cronjob="report"}', values: '0x60'}
+    promql_expr_test:
+      # Not even pending.
+      - expr: count_over_time(ALERTS{cronjob="report"}[1h])
+        eval_time: 40m
+        exp_samples: []
+      # The second leader is gone for good.
+      - expr: count by (alertname, namespace) (ALERTS{cronjob="report", alertstate="firing"})
+        eval_time: 55m
+        exp_samples:
+          - {labels: '{alertname="CronJobOverdue", namespace="shop"}', value: 1}
+          - {labels: '{alertname="CronJobAdoptedNotRunning", namespace="shop"}', value: 1}
+
+  - name: a healthy suspended CronJob fires nothing
+    interval: 1m
+    input_series:
+      - series: 'cron_missed_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob"}'
+        values: '0x60'
+      - series: 'cron_consecutive_failures{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="cleanup"}'
+        values: '0x60'
+      - series: 'cron_last_success_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="cleanup"}'
+        values: '1x60'
+      - {series: 'kube_cronjob_next_schedule_time{namespace="shop", cronjob="cleanup"}', values: '60x60'}
+      - {series: 'kube_cronjob_spec_suspend{namespace="shop", cronjob="cleanup"}', values: '1x60'}
+      - {series: 'kube_cronjob_status_active{namespace="shop", cronjob="cleanup"}', values: '0x60'}
+      - {series: 'kube_cronjob_spec_starting_deadline_seconds{namespace="shop", cronjob="cleanup"}', values: '0x60'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname!="CronJobControllerDown"}[1h])
+        eval_time: 1h
+        exp_samples: []
+
+  - name: a suspension or a successful manual run at 20m resolves the alerts, though the failures stay counted
+    interval: 1m
+    input_series:
+      - series: 'cron_consecutive_failures{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '3x40'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Failing"}'
+        values: '1x19 stale'
+      - series: 'cron_success_expected_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report"}'
+        values: '1x19 stale'
+    promql_expr_test:
+      - expr: count(ALERTS{cronjob="report", alertstate="firing"})
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{}', value: 2}
+      - expr: ALERTS{cronjob="report"}
+        eval_time: 23m
+        exp_samples: []
+
+  - name: CronJobRunsFail names the CronJob, and ends with the rejections
+    interval: 1m
+    input_series:
+      - series: 'cron_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob", result="failed"}'
+        values: '0 1+1x19 20x20'
+      # Stays until the next run starts.
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", reason="CreateFailed"}'
+        values: '_ 60x40'
+    promql_expr_test:
+      - expr: count by (namespace, cronjob) (max_over_time(ALERTS{alertname="CronJobRunsFail", alertstate="firing"}[1h]))
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{namespace="shop", cronjob="report"}', value: 1}
+      - expr: ALERTS{alertname="CronJobRunsFail"}
+        eval_time: 25m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: CronJobRunsFail
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: report}
+            exp_annotations:
+              summary: kubernetes-cronjob cannot create Jobs for CronJob shop/report.
+              description: The API server rejects them; a quota or an admission webhook is the usual cause. The CronJob has a Warning event FailedCreate with the server's message.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsfail
+
+  - name: CronJobRunsFail names the controller if rejections move from one CronJob to the next
+    interval: 1m
+    input_series:
+      - series: 'cron_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob", result="failed"}'
+        values: '0+1x20'
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="first", reason="CreateFailed"}'
+        values: '_x1 60x2 stale'
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="second", reason="CreateFailed"}'
+        values: '_x5 300x2 stale'
+      - series: 'cron_blocked_since_timestamp_seconds{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="third", reason="CreateFailed"}'
+        values: '_x9 540x2 stale'
+    promql_expr_test:
+      - expr: count by (namespace, cronjob) (max_over_time(ALERTS{alertname="CronJobRunsFail", alertstate="firing"}[1h]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{namespace="s"}', value: 1}
+    alert_rule_test:
+      - alertname: CronJobRunsFail
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: s}
+            exp_annotations:
+              summary: kubernetes-cronjob cannot create Jobs.
+              description: The API server rejects them; a quota or an admission webhook is the usual cause. The CronJob has a Warning event FailedCreate with the server's message.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsfail
+
+  - name: CronJobRunsMissed names the CronJob, and does not name the controller after the repair
+    interval: 1m
+    input_series:
+      # The counter is one scrape ahead.
+      - series: 'cron_missed_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob"}'
+        values: '0x19 1x30'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Missed"}'
+        values: '_x21 1x4 stale'
+    promql_expr_test:
+      - expr: count by (namespace, cronjob) (max_over_time(ALERTS{alertname="CronJobRunsMissed", alertstate="firing"}[1h]))
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{namespace="shop", cronjob="report"}', value: 1}
+      - expr: ALERTS{alertname="CronJobRunsMissed"}
+        eval_time: 29m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: CronJobRunsMissed
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: report}
+            exp_annotations:
+              summary: CronJob shop/report missed a scheduled run.
+              description: A run gets no Job once its deadline has passed or a newer run is due. The run history has the reason.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsmissed
+
+  - name: CronJobRunsMissed outlasts the Pod that counted the miss before its first scrape
+    interval: 1m
+    input_series:
+      - series: 'cron_missed_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob"}'
+        values: '1x4 stale'
+      - series: 'cron_missed_runs_total{namespace="s", pod="b", controller="kubernetes-cronjob"}'
+        values: '0x30'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Missed"}'
+        values: '1x4 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Missed"}'
+        values: '_x6 1x24'
+    promql_expr_test:
+      - expr: count by (cronjob) (count_over_time(ALERTS{alertname="CronJobRunsMissed", alertstate="firing"}[1h]) == 14)
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{cronjob="report"}', value: 1}
+
+  - name: CronJobRunsMissed names the controller if no CronJob of that installation shows the miss
+    interval: 1m
+    input_series:
+      - series: 'cron_missed_runs_total{namespace="s", pod="a", controller="kubernetes-cronjob"}'
+        values: '_x10 5x30'
+      # Skipped under Forbid, which the counter leaves out.
+      - series: 'cron_missed_runs_total{namespace="t", pod="c", controller="kubernetes-cronjob"}'
+        values: '0x40'
+      - series: 'cron_unhealthy{namespace="t", pod="c", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="report", health="Missed"}'
+        values: '1x40'
+    promql_expr_test:
+      - expr: count by (namespace, cronjob) (max_over_time(ALERTS{alertname="CronJobRunsMissed", alertstate="firing"}[1h]))
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{namespace="s"}', value: 1}
+    alert_rule_test:
+      - alertname: CronJobRunsMissed
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: s}
+            exp_annotations:
+              summary: kubernetes-cronjob missed 5 scheduled runs.
+              description: A run gets no Job once its deadline has passed or a newer run is due. The run history has the reason.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsmissed

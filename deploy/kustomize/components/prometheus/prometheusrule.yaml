@@ -149,27 +149,51 @@ spec:
     - name: cronjobs
       rules:
         - alert: CronJobRunsFail
-          # One that the next attempt mended is over before it rings.
-          expr: sum by (namespace, controller) (increase(cron_runs_total{result="failed"}[5m])) > 0
+          # One alert for each blocked CronJob, or one for the controller if none has been blocked for five minutes.
+          expr: |
+            group by (controller, cronjob_namespace, cronjob) (
+              last_over_time(cron_blocked_since_timestamp_seconds{reason="CreateFailed"}[3m])
+              and on (namespace, controller) increase(cron_runs_total{result="failed"}[5m]) > 0
+            )
+            or sum by (namespace, controller) (
+              increase(cron_runs_total{result="failed"}[5m]) > 0
+              unless on (namespace, controller) time() - cron_blocked_since_timestamp_seconds{reason="CreateFailed"} > 300
+            )
           for: 10m
           labels:
             severity: warning
+            namespace: "{{ or $labels.cronjob_namespace $labels.namespace }}"
           annotations:
-            summary: "{{ $labels.controller }} cannot create Jobs."
+            summary: "{{ $labels.controller }} cannot create Jobs{{ if $labels.cronjob }} for CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }}{{ end }}."
             description: The API server rejects them; a quota or an admission webhook is the usual cause. The CronJob has a Warning event FailedCreate with the server's message.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsfail
         - alert: CronJobRunsMissed
-          # As above: a pod counts what an outage cost before it is scraped for the first time.
+          # One alert for each CronJob with the health Missed, or one for the controller if none has had it for 15 minutes.
+          # The lines with `offset` count what a Pod found missed before its first scrape.
           expr: |
-            sum by (namespace, controller) (increase(cron_missed_runs_total[15m])) > 0
+            group by (controller, cronjob_namespace, cronjob) (
+              last_over_time(cron_unhealthy{health="Missed"}[3m])
+              and on (namespace, controller) (
+                increase(cron_missed_runs_total[15m]) > 0
+                or last_over_time(cron_missed_runs_total[15m]) > 0 unless last_over_time(cron_missed_runs_total[1h] offset 15m)
+              )
+            )
             or sum by (namespace, controller) (
-              cron_missed_runs_total unless last_over_time(cron_missed_runs_total[1h] offset 15m)
-            ) > 0
+              (
+                increase(cron_missed_runs_total[15m]) > 0
+                or last_over_time(cron_missed_runs_total[15m]) > 0 unless last_over_time(cron_missed_runs_total[1h] offset 15m)
+              )
+              unless on (namespace, controller) last_over_time(cron_unhealthy{health="Missed"}[15m])
+            )
+          for: 1m
           labels:
             severity: warning
+            namespace: "{{ or $labels.cronjob_namespace $labels.namespace }}"
           annotations:
-            summary: "{{ $labels.controller }} missed {{ $value | humanize }} scheduled runs."
-            description: Their deadline had passed, or newer runs were due already, when the CronJob was reconciled.
+            summary: >-
+              {{ if $labels.cronjob }}CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} missed a scheduled run.
+              {{- else }}{{ $labels.controller }} missed {{ $value | humanize }} scheduled runs.{{ end }}
+            description: A run gets no Job once its deadline has passed or a newer run is due. The run history has the reason.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunsmissed
         - alert: CronJobRunsLate
           expr: |
@@ -182,43 +206,55 @@ spec:
             description: A burst of runs exceeds the API server's capacity, or the controllers are throttled or short of CPU.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobrunslate
         - alert: CronJobBlocked
-          expr: time() - max by (controller, cronjob_namespace, cronjob, reason) (cron_blocked_since_timestamp_seconds{reason!~"Pool|Dependency"}) > 900
+          expr: |
+            time() - max by (controller, cronjob_namespace, cronjob, reason) (
+              last_over_time(cron_blocked_since_timestamp_seconds{reason!~"Pool|Dependency"}[3m])
+            ) > 900
           for: 5m
           labels:
             severity: warning
+            namespace: "{{ $labels.cronjob_namespace }}"
           annotations:
             summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} is blocked ({{ $labels.reason }})."
             description: No run has started since a scheduled time more than 15 minutes ago.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobblocked
         - alert: CronJobFailingRepeatedly
-          expr: max by (controller, cronjob_namespace, cronjob) (cron_consecutive_failures) >= 3
+          # A suspension or a successful manual run ends cron_unhealthy, but does not reset the count.
+          expr: |
+            max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_consecutive_failures[3m])) >= 3
+            and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy[3m])
           for: 1m
           labels:
             severity: warning
+            namespace: "{{ $labels.cronjob_namespace }}"
           annotations:
             summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} keeps failing."
-            description: At least three runs have failed since the last success.
+            description: At least three scheduled runs have failed in a row.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobfailingrepeatedly
         - alert: CronJobNoRecentSuccess
-          expr: time() > max by (controller, cronjob_namespace, cronjob) (cron_success_expected_timestamp_seconds)
+          expr: time() > max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_success_expected_timestamp_seconds[3m]))
           for: 15m
           labels:
             severity: warning
+            namespace: "{{ $labels.cronjob_namespace }}"
           annotations:
-            summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has not succeeded for longer than its schedule implies."
-            description: Two scheduled times and the usual duration of a run have passed since the last success.
+            summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has not succeeded in time."
+            description: Its succeed-within deadline has passed or, without that annotation, two scheduled times and the usual duration of a run.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess
         - alert: CronJobAnnotationInvalid
-          expr: max by (controller, cronjob_namespace, cronjob) (cron_invalid_annotations) > 0
+          expr: |
+            max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_invalid_annotations[3m])) > 0
+            and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy[3m])
           for: 5m
           labels:
             severity: warning
+            namespace: "{{ $labels.cronjob_namespace }}"
           annotations:
             summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has an invalid annotation or calendar."
             description: No run starts until it is fixed. The event InvalidAnnotation has the details.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobannotationinvalid
         - alert: CronJobsInvalid
-          expr: sum by (namespace, controller, reason) (cron_invalid) > 0
+          expr: max by (namespace, controller, reason) (max_over_time(cron_invalid[3m])) > 0
           for: 30m
           labels:
             severity: info
@@ -227,7 +263,7 @@ spec:
             description: Each has a Warning event with the reason. They wait for an edit.
             runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobsinvalid
         - alert: CronJobsCrowded
-          expr: sum by (namespace, controller) (cron_crowded) > 0
+          expr: max by (namespace, controller) (max_over_time(cron_crowded[3m])) > 0
           for: 15m
           labels:
             severity: warning
@@ -312,7 +348,7 @@ spec:
             (time() - kube_cronjob_next_schedule_time > 600)
             unless on (namespace, cronjob) (kube_cronjob_status_active > 0)
             unless on (namespace, cronjob) (kube_cronjob_spec_suspend == 1)
-            unless on (namespace, cronjob) label_replace(cron_has_policy, "namespace", "$1", "cronjob_namespace", "(.+)")
+            unless on (namespace, cronjob) label_replace(last_over_time(cron_has_policy[3m]), "namespace", "$1", "cronjob_namespace", "(.+)")
           for: 5m
           labels:
             severity: warning
@@ -330,7 +366,7 @@ spec:
             unless on (namespace, cronjob) (
               kube_cronjob_status_active > 0 and on (namespace, cronjob) kube_cronjob_info{concurrency_policy="Forbid"}
             )
-            unless on (namespace, cronjob) label_replace(cron_consecutive_failures, "namespace", "$1", "cronjob_namespace", "(.+)")
+            unless on (namespace, cronjob) label_replace(last_over_time(cron_consecutive_failures[3m]), "namespace", "$1", "cronjob_namespace", "(.+)")
           for: 5m
           labels:
             severity: critical
