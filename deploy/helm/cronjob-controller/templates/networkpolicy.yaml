@@ -28,6 +28,11 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
+        # OpenShift's DNS Pods listen on 5353.
+        - port: 5353
+          protocol: UDP
+        - port: 5353
+          protocol: TCP
     - ports:
         {{- range .Values.networkPolicy.apiServerPorts }}
         - port: {{ . }}

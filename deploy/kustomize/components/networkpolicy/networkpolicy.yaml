@@ -23,6 +23,11 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
+        # OpenShift's DNS Pods listen on 5353.
+        - port: 5353
+          protocol: UDP
+        - port: 5353
+          protocol: TCP
     # Policies see the server's own address, not the Service's, so its port is seldom 443 alone: minikube's is 8443, MicroK8s' 16443.
     - ports:
         - port: 443
