@@ -58,6 +58,9 @@ config: {}
 notifications:
   # Names this cluster in messages.
   clusterName: ""
+  # Up to ten labels for alerts, each with the label of the CronJob that holds its value, such as {team: example.com/team}.
+  # See docs/notifications.md#routing.
+  labels: {}
   # - name: team
   #   type: slack          # slack, alertmanager, healthchecks or cloudevents
   #   secretName: team-slack

@@ -203,6 +203,7 @@ fn values_that_make_no_sense_are_refused() {
         ("nonsense=1", "nonsense"),
         (r#"notifications.receivers=[{"name":"a","type":"slack"}]"#, "secretName"),
         (r#"notifications.receivers=[{"name":"none","type":"slack","secretName":"a"}]"#, "reserved or used twice"),
+        (r#"notifications.labels={"example.com/team":"team"}"#, "example.com/team"),
         (r#"notifications.heartbeat={"urlKey":"a"}"#, "notifications.heartbeat.secretName is required"),
         (r#"notifications.clusterName="a",config={"notifications":{"clusterName":"b"}}"#, "use one of them"),
         ("metrics.serviceMonitor.enabled=true", "enabled"),

@@ -6,12 +6,13 @@ use crate::deployment::chart::{configuration, takes_its_flags};
 use crate::deployment::objects::{charted, object, parse, template, text};
 use crate::support::process::run;
 
-pub(crate) const NOTIFYING: [&str; 5] = [
+pub(crate) const NOTIFYING: [&str; 6] = [
     r#"notifications.receivers=[
         {"name":"team","type":"slack","secretName":"chat","namespaces":["123"],"default":true},
         {"name":"on","type":"cloudevents","secretName":"hooks","urlKey":"u","tokenKey":"t","caKey":"ca.crt"}]"#,
     r#"notifications.heartbeat={"secretName":"hooks","urlKey":"beat"}"#,
     r#"notifications.clusterName="prod""#,
+    r#"notifications.labels={"team":"example.com/team"}"#,
     r#"proxy.httpsProxy="http://proxy:3128""#,
     "networkPolicy.create=true",
 ];
@@ -45,6 +46,7 @@ fn every_file_of_the_configuration_is_a_secret_that_can_rotate() {
         files.map(|it| mounted(&template(&objects)["spec"], text(section.pointer(&format!("/{it}")).unwrap())));
     assert_eq!(sources, ["chat/url", "hooks/u", "hooks/t", "hooks/ca.crt", "hooks/beat"]);
     assert_eq!((&section["receivers"][0]["namespaces"], &section["clusterName"]), (&json!(["123"]), &json!("prod")));
+    assert_eq!(section["labels"], json!({"team": "example.com/team"}));
 
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("config.yaml");

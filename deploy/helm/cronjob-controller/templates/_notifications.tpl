@@ -19,6 +19,7 @@
 {{- end -}}
 {{- with $receivers -}}{{- $_ := set $config "receivers" . -}}{{- end -}}
 {{- with $values.clusterName -}}{{- $_ := set $config "clusterName" . -}}{{- end -}}
+{{- with $values.labels -}}{{- $_ := set $config "labels" . -}}{{- end -}}
 {{- with $values.heartbeat -}}
 {{- $_ := required "notifications.heartbeat.secretName is required" .secretName -}}
 {{- $_ := set $config "heartbeat" dict -}}
