@@ -65,7 +65,8 @@ notifications:
   #   type: slack          # slack, alertmanager, healthchecks or cloudevents
   #   secretName: team-slack
   #   urlKey: url          # the default; tokenKey and caKey have none
-  #   namespaces: [shop]   # also optional: default, allOutcomes, terminationMessages
+  #   default: true        # otherwise it gets nothing until a CronJob names it in the notify annotation
+  #   namespaces: [shop]   # also optional: allOutcomes, terminationMessages
   receivers: []
   # The URL that the leader pings each minute: secretName, and optionally urlKey, tokenKey and caKey.
   heartbeat: {}
