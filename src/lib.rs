@@ -20,6 +20,7 @@ mod escape;
 pub mod file;
 #[cfg(all(feature = "sandbox", any(test, fuzzing)))]
 pub mod harness;
+mod health;
 pub mod jobs;
 pub mod latest;
 mod lint;

@@ -63,5 +63,6 @@ fn facts(evidence: &Evidence, job: &JobObject) -> Vec<String> {
     let rejection = evidence.diagnosis(job).filter(|cause| cause.kind == FailureKind::PodRejected);
     facts.extend(rejection.map(|cause| cause.to_string()));
     facts.extend((job.state() == Some(JobState::Held)).then(|| "The Job is suspended or queued".to_owned()));
+    facts.extend((job.state() == Some(JobState::Aborted)).then(|| "The Job is aborted".to_owned()));
     facts
 }

@@ -44,6 +44,11 @@ fn decode_with_metadata(text: &str) -> Result<(CronJob, Meta), DecodeError> {
 
 /// Like [`decode_cronjob`], with our labels and annotations. A bad value in one of those is not an error here.
 pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeError> {
+    decode_labelled_cronjob(text, &[])
+}
+
+/// Like [`decode_cronjob_object`]. `labels` has the name of each alert label, and the key that its value is read from.
+pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)]) -> Result<CronJobObject, DecodeError> {
     let (mut cronjob, metadata) = decode_with_metadata(text)?;
     let adoption = Adoption::of(metadata.label(MANAGED_LABEL), cronjob.spec.starting_deadline_s);
     let annotations = metadata.annotations.iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)));
@@ -56,8 +61,10 @@ pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeE
     }
     let job_spec = cronjob.spec.template.spec_json.as_deref().and_then(|json| serde_json::from_str(json).ok());
     let job_spec: JobSpec = job_spec.unwrap_or_default();
+    let value = |key| metadata.label(key).filter(|value| !value.is_empty());
     Ok(CronJobObject {
         adoption,
+        alert_labels: labels.iter().filter_map(|(name, key)| Some((name.clone(), value(key)?.into()))).collect(),
         // MultiKueue sets `spec.managedBy` itself, and rejects a Job that has another value.
         job_controller: job_controller.or_else(|| is_queued(&cronjob.spec.template).then_some(JobController::BuiltIn)),
         policy,

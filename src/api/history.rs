@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
+use super::incident::{WireAnnouncement, WireCondition, WireDelivery};
 use crate::model::{
-    Announcement, Blocked, Cause, CreateError, Cutoff, Diagnosis, FinishedRun, History, JobResult, NotificationKind,
-    Progress, Reason, RunRecord, SkippedRuns, StoredHistory, Stuck, Uid, shortened,
+    Blocked, Cause, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Progress, Reason,
+    RunRecord, SkippedRuns, StoredHistory, Stuck, Suspension, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
@@ -64,37 +65,29 @@ struct Record<'a> {
     requests: Vec<WireProgress>,
     #[serde(skip_serializing_if = "Option::is_none")]
     observed: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wrong_zone: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    suspended: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resumed: Option<Time>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    problem: Option<WireCondition<'a>>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    behind: Option<WireCondition<'a>>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     stuck: Option<Entry<'a>>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     alarm: Option<WireAnnouncement<'a>>,
     #[serde(borrow, default, skip_serializing_if = "Vec::is_empty")]
     unsent: Vec<WireAnnouncement<'a>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    deliveries: Vec<Option<WireDelivery>>,
     /// Entries refer to them by index, since failures tend to repeat.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     causes: Vec<WireDiagnosis>,
     #[serde(borrow)]
     runs: Vec<Entry<'a>>,
-}
-
-/// Kind, scheduled time, failures in a row and request.
-#[derive(Serialize, Deserialize)]
-struct WireAnnouncement<'a>(
-    &'a str,
-    Time,
-    u32,
-    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Arc<str>>,
-);
-
-impl WireAnnouncement<'_> {
-    fn of(it: &Announcement) -> Self {
-        Self(it.kind.as_str(), Time(it.at), it.failures_in_a_row, it.request.clone())
-    }
-
-    fn into_model(self) -> Option<Announcement> {
-        let Self(kind, Time(at), failures_in_a_row, request) = self;
-        Some(Announcement { kind: NotificationKind::parse(kind)?, at, request, failures_in_a_row })
-    }
 }
 
 /// The distinct causes of a history.
@@ -104,7 +97,7 @@ impl Causes {
     fn of(history: &History) -> Self {
         let runs = history.finished().chain(&history.last_failure).map(|run| &run.cause);
         let mut causes = Vec::new();
-        for cause in runs.chain(history.stuck.iter().map(|stuck| &stuck.cause)).flatten() {
+        for cause in runs.chain(history.incident().stuck.iter().map(|stuck| &stuck.cause)).flatten() {
             if !causes.contains(cause) {
                 causes.push(cause.clone());
             }
@@ -211,7 +204,8 @@ pub(crate) fn history_size(history: &History, uid: &Uid) -> usize {
 
 /// The annotation for the CronJob with this `uid`.
 pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
-    let causes = Causes::of(history);
+    let (causes, incident) = (Causes::of(history), history.incident());
+    let has_deliveries = history.unsent.iter().any(|it| it.time.is_some());
     let record = Record {
         v: VERSION,
         uid: uid.as_str().into(),
@@ -239,13 +233,19 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
             .map(|error| WireError { at: Time(error.at), message: error.message }),
         requests: history.requests.iter().map(WireProgress::of).collect(),
         observed: history.observed.map(Time),
-        stuck: history.stuck.as_ref().map(|stuck| Entry {
+        wrong_zone: history.wrong_zone,
+        suspended: history.suspension.map(|it| Time(it.since)),
+        resumed: history.suspension.and_then(|it| it.until).map(Time),
+        problem: incident.problem.as_ref().and_then(WireCondition::of),
+        behind: incident.behind.as_ref().and_then(WireCondition::of),
+        stuck: incident.stuck.as_ref().map(|stuck| Entry {
             at: Some(Time(stuck.at)),
             job: stuck.job.clone(),
             cause: causes.index(stuck.cause.as_ref()),
             ..Entry::default()
         }),
-        alarm: history.alarm.as_deref().map(WireAnnouncement::of),
+        alarm: incident.problem.as_ref().and_then(|it| WireAnnouncement::alarm(it, history.consecutive_failures)),
+        deliveries: history.unsent.iter().filter(|_| has_deliveries).map(WireDelivery::of).collect(),
         unsent: history.unsent.iter().map(WireAnnouncement::of).collect(),
         causes: causes.0.iter().map(|cause| WireDiagnosis::of(cause)).collect(),
         runs: history.runs.iter().map(|record| Entry::of(record, &causes)).collect(),
@@ -258,14 +258,21 @@ impl Record<'_> {
         let causes = Causes(self.causes.into_iter().map(|cause| Arc::new(cause.into_model())).collect());
         let mut runs = self.runs.iter().map(|entry| entry.record(&causes)).collect::<Option<Vec<_>>>()?;
         runs.shrink_to_fit();
+        let incident = Incident {
+            problem: self.problem.and_then(WireCondition::into_model).or_else(|| self.alarm?.into_problem()),
+            behind: self.behind.and_then(WireCondition::into_model),
+            stuck: self.stuck.and_then(|it| Some(Stuck { at: it.at?.0, job: it.job, cause: causes.get(it.cause) })),
+        };
+        let mut deliveries = self.deliveries.into_iter();
         Some(History {
             runs,
             observed: self.observed.map(|time| time.0),
-            stuck: self
-                .stuck
-                .and_then(|it| Some(Box::new(Stuck { at: it.at?.0, job: it.job, cause: causes.get(it.cause) }))),
-            alarm: self.alarm.and_then(WireAnnouncement::into_model).map(Box::new),
-            unsent: self.unsent.into_iter().filter_map(WireAnnouncement::into_model).collect(),
+            wrong_zone: self.wrong_zone,
+            suspension: self
+                .suspended
+                .map(|since| Suspension { since: since.0, until: self.resumed.map(|time| time.0) }),
+            incident: (incident != Incident::NONE).then(|| Box::new(incident)),
+            unsent: self.unsent.into_iter().filter_map(|it| it.into_model(deliveries.next().flatten())).collect(),
             closed_through: self.closed.map(|time| time.0),
             paused: self.paused.map(|time| time.0),
             resume: self.resume,
@@ -421,7 +428,7 @@ mod tests {
     }
 
     const WITH_FINDINGS: &str = concat!(
-        r#"{"v":1,"uid":"u","observed":"2026-03-01T07:00:00Z","#,
+        r#"{"v":1,"uid":"u","failures":2,"observed":"2026-03-01T07:00:00Z","#,
         r#""stuck":{"at":"2026-03-01T10:00:00Z","job":"c-2","cause":1},"alarm":["stuck","2026-03-01T10:00:00Z",2],"#,
         r#""unsent":[["failed","2026-03-01T09:00:00Z",2,"r"]],"#,
         r#""causes":[{"kind":"OOMKilled","jobReason":"BackoffLimitExceeded","container":"main","exitCode":137,"#,
@@ -433,6 +440,20 @@ mod tests {
     #[test]
     fn causes_and_notifications_are_read_and_written_without_loss() {
         assert_eq!(encode_history(decode_history(WITH_FINDINGS, &"u".into()).get(), &"u".into()), WITH_FINDINGS);
+    }
+
+    #[test]
+    fn an_incident_is_read_and_written_without_loss_beside_the_fields_of_release_0_3() {
+        let text = concat!(
+            r#"{"v":1,"uid":"u","wrongZone":7,"suspended":"2026-03-01T06:00:00Z","resumed":"2026-03-01T07:00:00Z","#,
+            r#""problem":{"health":"Failing","since":"2026-03-01T08:00:09Z","at":"2026-03-01T09:00:00Z","request":"r","#,
+            r#""kinds":["failed","stuck"],"needs":3,"notified":["team"],"notifiedAt":"2026-03-01T09:00:09Z","news":true},"#,
+            r#""behind":{"health":"Behind","since":"2026-03-01T08:30:00Z","ended":"2026-03-01T08:40:00Z","#,
+            r#""at":"2026-03-01T08:00:00Z","kinds":["behind"]},"alarm":["failed","2026-03-01T09:00:00Z",0,"r"],"#,
+            r#""unsent":[["missed","2026-03-01T08:00:00Z",0],["failed","2026-03-01T09:00:00Z",0,"r"]],"#,
+            r#""deliveries":[[3600],[9,["team"]]],"runs":[]}"#,
+        );
+        assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
     }
 
     #[test]
@@ -453,7 +474,7 @@ mod tests {
                 ..first.clone()
             };
             history.add_finished(run.clone());
-            history.announce_outcome(&RunRecord::Finished(run), NotificationKind::ALL.iter().copied().collect(), false);
+            history.unsent.extend(crate::model::Announcement::of(&RunRecord::Finished(run), 1, at));
         }
         let newest = history.last_failure.clone();
         history.trim(History::KEPT);

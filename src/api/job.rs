@@ -180,6 +180,7 @@ impl End {
             },
             failed_pods: count(&status.failed),
             condition: condition.map(|it| described(&it.kind, &it.reason, &it.message)),
+            since: condition.and_then(|it| it.last_transition_time).map(|t| t.0),
         };
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
@@ -203,7 +204,7 @@ impl End {
         let progress = || JobProgress {
             state: match phase {
                 Some("Failed" | "Terminating" | "Terminated") => JobState::Failed,
-                Some("Aborting" | "Aborted") => JobState::Held,
+                Some("Aborting" | "Aborted") => JobState::Aborted,
                 Some(_) => JobState::Running,
                 None if is_running || count(&status.succeeded) > 0 => JobState::Running,
                 None if count(&status.pending) > 0 => JobState::NotReady,
@@ -212,6 +213,7 @@ impl End {
             },
             failed_pods: count(&status.failed),
             condition: phase.map(|phase| described(phase, &state.reason, &state.message)),
+            since: phase.and(state.last_transition_time).map(|t| t.0),
         };
         Self {
             progress: (finish != Some(Finish::Complete)).then(progress),

@@ -12,6 +12,9 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::config::{Environment, Loaded};
 use self::cron::CronCommand;
+#[cfg(feature = "sandbox")]
+#[doc(hidden)]
+pub use self::listing::Listing;
 use self::migration::MigrationCommand;
 use self::notify::NotifyCommand;
 use self::terminal::print;
@@ -25,6 +28,8 @@ mod cron;
 mod dashboard;
 pub mod election;
 mod lint;
+#[cfg(feature = "sandbox")]
+mod listing;
 pub mod logging;
 pub mod manifests;
 mod migration;

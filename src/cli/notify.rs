@@ -10,6 +10,7 @@ use super::process::any_seed;
 use super::{INVALID_INPUT, config, terminal};
 use crate::clock::Clock;
 use crate::notify::{DeliveryError, Notifier};
+use crate::plan::PREFIX;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NotifyCommand {
@@ -55,5 +56,11 @@ pub(super) async fn execute(command: NotifyCommand) -> anyhow::Result<ExitCode> 
     terminal::print(format!("{}\n", printed.trim_end()).as_bytes())?;
     ensure!(response.is_success(), "{receiver} did not accept the test message");
     terminal::note(format!("{receiver} accepted the test message"));
+    if config.receivers.iter().any(|it| it.name == receiver && !it.default) {
+        terminal::note(format!(
+            "No CronJob reaches {receiver} unless it has the annotation {PREFIX}notify: {receiver}. To reach it without \
+             one, set default: true on the receiver. `doctor -A` says whether any CronJob does"
+        ));
+    }
     Ok(ExitCode::SUCCESS)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Deps;
 use super::namespaces::qualified;
 use crate::api::{
-    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_cronjob_object, decode_pod_and_owners,
+    ALL_PODS_PATH, DecodeError, decode_batch_job, decode_calendar, decode_labelled_cronjob, decode_pod_and_owners,
     job_name_label, pods_path, wire,
 };
 use crate::clock::Clock;
@@ -35,16 +35,17 @@ impl<'a> Source<'a> {
         ReflectorOptions::new(path, qualified(resource, self.namespace), seed)
     }
 
-    /// The reflector of CronJobs: fills `store` and tells `sink`.
+    /// The reflector of CronJobs: fills `store` and tells `sink`. Of their labels it keeps `labels`, for notifications.
     pub(super) fn cronjobs<S: Sink<CronJobObject>>(
         &self,
         flavor: Flavor,
+        labels: Vec<(Arc<str>, String)>,
         store: &Store<CronJobObject>,
         sink: S,
     ) -> Reflector<CronJobObject, S> {
         let resource = format!("cronjobs.{}", wire(flavor).group);
         let options = self.options(wire(flavor).cronjobs_path(self.namespace), &resource, self.seed);
-        let decode = move |text: &str| decode_cronjob_object(text).map_err(|error| error.told());
+        let decode = move |text: &str| decode_labelled_cronjob(text, &labels).map_err(|error| error.told());
         Reflector::of_text(self.watches.clone(), self.clock.clone(), options, decode, sink, self.metrics)
             .filling(store.clone())
     }

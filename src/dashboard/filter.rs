@@ -9,9 +9,10 @@ use crate::model::WallTime;
 use crate::query::{Health, Summary};
 use crate::schedule::Zone;
 
-const HEALTHS: [Health; 10] = [
+const HEALTHS: [Health; 11] = [
     Health::Failing,
     Health::Invalid,
+    Health::Behind,
     Health::Overdue,
     Health::Blocked,
     Health::Missed,

@@ -41,7 +41,7 @@ pub(super) trait Tone {
 impl Tone for Health {
     fn tone(&self) -> &'static str {
         match self {
-            Self::Invalid | Self::Overdue | Self::Failing => "bad",
+            Self::Invalid | Self::Behind | Self::Overdue | Self::Failing => "bad",
             Self::Blocked | Self::Missed => "warn",
             Self::Suspended | Self::Paused | Self::Unknown => "idle",
             Self::Waiting => "busy",

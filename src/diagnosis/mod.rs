@@ -43,7 +43,7 @@ pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Eve
             (Some(failure.unwrap_or_else(own)), None)
         }
         // Suspending a Job deletes its Pods.
-        None if progress.state == JobState::Held => (None, None),
+        None if matches!(progress.state, JobState::Held | JobState::Aborted) => (None, None),
         None => {
             match obstacle(job, pods, events, |pod| pod.stage < PodStage::Succeeded && (job.deleting || !pod.deleting))
             {

@@ -21,6 +21,8 @@ pub(crate) struct Attempt {
     pub(crate) job_name: Box<str>,
     pub(crate) stage: PodStage,
     pub(crate) deleting: bool,
+    /// The end of its grace period, while it is being deleted and has neither ended nor gone.
+    pub(crate) grace_end: Option<WallTime>,
     pub(crate) created: Option<WallTime>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
@@ -30,7 +32,7 @@ pub(crate) struct Attempt {
     pub(crate) running: Option<Box<str>>,
     pub(crate) diagnosis: Option<Diagnosis>,
     /// When a container last ended, or else when the Pod was created.
-    pub(super) since: Option<WallTime>,
+    pub(crate) since: Option<WallTime>,
     /// How often its containers have failed.
     pub(crate) failures: u32,
 }
@@ -85,6 +87,7 @@ impl Attempt {
             job_name: owner.map(|it| it.name.clone()).unwrap_or_default(),
             stage,
             deleting: metadata.deletion_timestamp.is_some(),
+            grace_end: metadata.deletion_timestamp.filter(|_| stage < PodStage::Succeeded),
             created: metadata.creation_timestamp,
             started,
             ended: last_end.filter(|_| stage >= PodStage::Succeeded),

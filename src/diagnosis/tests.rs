@@ -23,6 +23,7 @@ fn job(reason: Option<&str>) -> JobObject {
         completion_time: None,
     };
     let progress = JobProgress {
+        since: None,
         state: if reason.is_some() { JobState::Failed } else { JobState::NoPod },
         failed_pods: 0,
         condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),

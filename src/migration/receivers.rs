@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::{Client, CronJobRecord, Installation, Report};
 use crate::client::{Leader, collection, encoded};
 use crate::notify::Directory;
+use crate::plan::PREFIX;
 
 /// The chart keeps the configuration file in this annotation of the Pods.
 const CONFIG_ANNOTATION: &str = "cronjob-controller.dev/config";
@@ -40,6 +41,13 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 pub(super) fn check_receivers(cronjobs: &[CronJobRecord], directory: &anyhow::Result<Directory>, report: &dyn Report) {
+    let subscriptions = || cronjobs.iter().map(|entry| (&*entry.key.namespace, entry.subscription()));
+    for name in directory.iter().flat_map(|directory| directory.unused(subscriptions())) {
+        report.warning(format!(
+            "none of these CronJobs reaches the receiver {name}; set default: true on it, or name it in the annotation \
+             {PREFIX}notify"
+        ));
+    }
     for entry in cronjobs.iter().filter(|entry| entry.subscription().receivers.iter().flatten().next().is_some()) {
         match directory {
             Ok(directory) => {

@@ -41,6 +41,11 @@ impl FailureKind {
         self.prevents_start() || self == Self::Sidecar
     }
 
+    /// Whether it is a wait that the autoscaler or the kubelet often ends without a user.
+    pub(crate) fn usually_heals(self) -> bool {
+        matches!(self, Self::Unschedulable | Self::PodSetup)
+    }
+
     pub(crate) fn prevents_start(self) -> bool {
         matches!(
             self,

@@ -4,7 +4,9 @@ mod findings;
 
 use std::sync::Arc;
 
-use super::{Announcement, Cause, Diagnosis, FinishedRun, JobResult, RunRecord, SkippedRuns, WallTime};
+use super::{
+    Announcement, Cause, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkippedRuns, Suspension, WallTime,
+};
 
 /// What the history annotation of a CronJob holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,16 +61,6 @@ pub(crate) struct Blocked {
     pub(crate) cause: Cause,
 }
 
-/// A run that cannot start or does not end.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Stuck {
-    /// The scheduled time.
-    pub(crate) at: WallTime,
-    /// The Job that does not end.
-    pub(crate) job: Option<Arc<str>>,
-    pub(crate) cause: Option<Arc<Diagnosis>>,
-}
-
 /// The API server's response to the last scheduled Job that it rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CreateError {
@@ -86,7 +78,7 @@ pub(crate) struct History {
     pub(crate) last_failure: Option<FinishedRun>,
     /// The newest dropped entry of skips that no policy asked for.
     pub(crate) last_miss: Option<Box<SkippedRuns>>,
-    /// Of scheduled runs.
+    /// Of scheduled runs, in scheduled order.
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
     /// Since when the CronJob waits for a slot in its pool.
@@ -110,9 +102,10 @@ pub(crate) struct History {
     pub(crate) requests: Vec<Progress>,
     /// Since when the runs of another controller are recorded.
     pub(crate) observed: Option<WallTime>,
-    pub(crate) stuck: Option<Box<Stuck>>,
-    /// The last problem that was announced, until a success ends it.
-    pub(crate) alarm: Option<Box<Announcement>>,
+    /// Identifies the schedule and the assumed time zone that the Jobs of another controller have contradicted.
+    pub(crate) wrong_zone: Option<u32>,
+    pub(crate) suspension: Option<Suspension>,
+    pub(crate) incident: Option<Box<Incident>>,
     /// The notifications that some receiver has not accepted yet, oldest first.
     pub(crate) unsent: Vec<Announcement>,
 }
@@ -141,8 +134,9 @@ impl History {
             marked: false,
             requests: Vec::new(),
             observed: None,
-            stuck: None,
-            alarm: None,
+            wrong_zone: None,
+            suspension: None,
+            incident: None,
             unsent: Vec::new(),
         };
         &EMPTY
@@ -184,6 +178,11 @@ impl History {
         successes.map(|run| run.at).max().max(self.dropped_success)
     }
 
+    /// The same with the `jobs` of the CronJob. No scheduled time up to then is owed, to a dependent or to `succeed-within`.
+    pub(crate) fn succeeded_with<'a>(&self, jobs: impl IntoIterator<Item = &'a JobObject>) -> Option<WallTime> {
+        jobs.into_iter().filter_map(JobObject::succeeded_for).chain(self.succeeded_through()).max()
+    }
+
     pub(crate) fn skipped_at(&self, at: WallTime) -> Option<&SkippedRuns> {
         self.skipped().find(|runs| runs.covers(at))
     }
@@ -204,12 +203,18 @@ impl History {
         if let Some(id) = run.request.as_ref().filter(|_| run.job.is_none()) {
             self.progress_mut(id).active.retain(|at| *at != run.at);
         }
-        let has_failed = matches!(run.result, JobResult::Failed | JobResult::TimedOut);
-        if has_failed {
+        let has_failed = |run: &FinishedRun| matches!(run.result, JobResult::Failed | JobResult::TimedOut);
+        if has_failed(&run) && self.last_failure.as_ref().is_none_or(|last| last.at <= run.at) {
             self.last_failure = Some(run.clone());
         }
-        if run.request.is_none() && (has_failed || run.result == JobResult::Succeeded) {
-            self.consecutive_failures = if has_failed { self.consecutive_failures.saturating_add(1) } else { 0 };
+        let newer = || self.scheduled().filter(|other| other.at > run.at);
+        if run.request.is_none() && !newer().any(|other| other.result == JobResult::Succeeded) {
+            self.consecutive_failures = match run.result {
+                JobResult::Succeeded => {
+                    self.consecutive_failures.min(newer().filter(|it| has_failed(it)).count() as u32)
+                }
+                _ => self.consecutive_failures.saturating_add(has_failed(&run).into()),
+            };
         }
         self.push(RunRecord::Finished(run));
     }

@@ -13,6 +13,7 @@ mod diagnosis;
 mod event;
 mod failure;
 mod history;
+mod incident;
 mod invalid;
 mod job;
 mod job_policy;
@@ -33,15 +34,18 @@ pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectRefere
 pub(crate) use diagnosis::{Diagnosis, FailureKind};
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;
-pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory, Stuck};
+pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory};
+pub(crate) use incident::{Condition, Health, Incident, Stuck, Suspension};
 pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
-pub(crate) use notification::{Announcement, Kinds, Notification, NotificationKind, Subscription};
+pub(crate) use notification::{
+    AlertLabels, Announcement, Kinds, Notification, NotificationKind, Recipient, Route, Subscription,
+};
 pub(crate) use object::{
-    CronJobHealth, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,
+    CronJobGauges, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,
     METRICS_LABEL, NewJob, OBSERVED_LABEL, POOL_LABEL, PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS,
     RUN_FINALIZER,
 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{CronJob, Job, Reason, WallTime, job_name};
+use super::{CronJob, Health, Job, Reason, WallTime, job_name};
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
@@ -47,6 +47,8 @@ pub(crate) struct JobProgress {
     pub(crate) failed_pods: u32,
     /// The reason and the message of the condition behind `state`.
     pub(crate) condition: Option<(Box<str>, Box<str>)>,
+    /// When that condition began.
+    pub(crate) since: Option<WallTime>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +59,8 @@ pub(crate) enum JobState {
     Running,
     /// Suspended, or waiting in a Volcano queue.
     Held,
+    /// Volcano has stopped it until a user resumes it.
+    Aborted,
     /// Failed, or about to be once its Pods have ended.
     Failed,
 }
@@ -157,10 +161,11 @@ impl NewJob {
 
 /// The values of the per-CronJob metrics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CronJobHealth {
+pub(crate) struct CronJobGauges {
+    pub(crate) unhealthy: Option<Health>,
     pub(crate) next_run: Option<WallTime>,
     pub(crate) last_success: Option<WallTime>,
-    /// When the schedule implies another success at the latest.
+    /// The deadline of `succeed-within`, or else when the schedule implies another success at the latest.
     pub(crate) success_expected: Option<WallTime>,
     pub(crate) has_policy: bool,
     pub(crate) invalid_annotations: bool,
@@ -170,11 +175,9 @@ pub(crate) struct CronJobHealth {
     pub(crate) waits_for: Option<Arc<str>>,
 }
 
-impl CronJobHealth {
-    pub(crate) fn is_healthy(&self, now: WallTime) -> bool {
-        !self.invalid_annotations
-            && self.consecutive_failures == 0
-            && self.blocked.is_none()
-            && self.success_expected.is_none_or(|by| now <= by)
+impl CronJobGauges {
+    /// Whether a shipped alert may need them.
+    pub(crate) fn are_urgent(&self, now: WallTime) -> bool {
+        self.unhealthy.is_some() || self.success_expected.is_some_and(|by| by < now)
     }
 }

@@ -1,7 +1,7 @@
 //! Alerts for Alertmanager's API v2, which takes state: an alert is repeated while it fires.
 //!
-//! A CronJob has one alert, and its labels depend only on the CronJob's name. So a new leader can resolve the alert of
-//! the old one without knowing the cause.
+//! The labels of an alert depend only on the CronJob's name and labels. So a new leader can resolve the alert of the old
+//! one without knowing the cause.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -13,49 +13,58 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Request;
-use super::queue::CAPACITY;
 use super::text::{self, Audience, timestamp};
-use crate::model::{Flavor, Notification, NotificationKind, ObjectKey, WallTime};
+use crate::model::{AlertLabels, Flavor, Kinds, Notification, NotificationKind, ObjectKey, WallTime};
 
 const REPEAT: Duration = Duration::from_secs(60);
-/// Outlasts a failover and a few lost repeats.
+/// Outlasts a failover and a few lost repeats. A resolution is repeated for as long.
 const LIFETIME: TimeDelta = TimeDelta::minutes(5);
-/// How long an alert fires if its problem ended before it was sent: longer than the default `group_wait`.
-const LATE_FIRING: Duration = Duration::from_secs(60);
 const BATCH: usize = 100;
+/// The labels that tell alerts apart.
+pub(super) const IDENTITY: [&str; 5] = ["alertname", "namespace", "cronjob", "api_version", "cluster"];
 
-type Key = (Flavor, ObjectKey);
-
-struct Alert {
-    notification: Arc<Notification>,
-    since: WallTime,
-    ended: Option<Instant>,
-    /// Alertmanager has been sent this alert as firing.
-    shown: bool,
-    fires_until: Option<Instant>,
+/// An open condition of an incident.
+#[derive(Clone)]
+pub(crate) struct Alert {
+    pub(crate) notification: Arc<Notification>,
+    /// It fires at the receivers that want one of these.
+    pub(crate) kinds: Kinds,
+    pub(crate) since: WallTime,
 }
 
+/// The CronJob, whether it is `CronJobBehind`, and the chosen labels.
+type Key = (Flavor, ObjectKey, bool, AlertLabels);
+
 /// An alert as it is sent.
+#[derive(Clone)]
 pub(super) struct Update {
-    pub(super) notification: Arc<Notification>,
+    pub(super) alert: Alert,
+    ended: Option<WallTime>,
     /// False for a repeat.
     pub(super) is_change: bool,
-    since: WallTime,
-    firing: bool,
-    late: bool,
+}
+
+struct Entry {
+    alert: Alert,
+    ended: Option<WallTime>,
+    /// Alertmanager may have it.
+    is_sent: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Alerts {
-    alerts: BTreeMap<Key, Alert>,
+    alerts: BTreeMap<Key, Entry>,
     /// The alerts to send, with [`Update::is_change`].
     due: BTreeMap<Key, bool>,
     repeat_at: Option<Instant>,
     last_sent: Option<Key>,
 }
 
-fn key_of(notification: &Notification) -> Key {
-    (notification.flavor, notification.cronjob.clone())
+impl Alert {
+    fn key(&self) -> Key {
+        let Notification { flavor, cronjob, kind, labels, .. } = &*self.notification;
+        (*flavor, cronjob.clone(), *kind == NotificationKind::Behind, labels.clone())
+    }
 }
 
 impl Alerts {
@@ -67,65 +76,43 @@ impl Alerts {
         self.repeat_at
     }
 
-    pub(super) fn fire(&mut self, problem: &Arc<Notification>) {
-        let Some(alert) = self.alerts.get_mut(&key_of(problem)) else { return self.insert(problem, None) };
-        let old = std::mem::replace(&mut alert.notification, Arc::clone(problem));
-        let had_ended = alert.ended.take().is_some();
-        let may_be_resolved = had_ended && alert.shown && alert.fires_until.is_none();
-        alert.fires_until = None;
-        alert.shown &= !had_ended || old.id == problem.id;
-        if may_be_resolved || old.id != problem.id || old.cause != problem.cause {
-            self.due.insert(key_of(problem), true);
+    /// Takes over an alert that an earlier leader may have fired. Call [`Self::set`] next.
+    pub(super) fn inherit(&mut self, alert: &Alert) {
+        if let std::collections::btree_map::Entry::Vacant(entry) = self.alerts.entry(alert.key()) {
+            entry.insert(Entry { alert: alert.clone(), ended: None, is_sent: true });
+            self.due.insert(alert.key(), true);
         }
     }
 
-    /// Returns the alert's notification if there was no space to keep it until it is sent.
-    pub(super) fn resolve(&mut self, key: Key, now: Instant) -> Option<Arc<Notification>> {
-        self.alerts.get_mut(&key).filter(|alert| alert.ended.is_none())?.ended = Some(now);
-        self.due.insert(key.clone(), true);
-        self.shed(&key)
-    }
-
-    /// Covers what `fire` and `resolve` cannot see: a problem that has already ended, and the recovery from a problem
-    /// that an earlier leader reported. Returns what `resolve` does.
-    pub(super) fn on_event(&mut self, event: &Arc<Notification>, now: Instant) -> Option<Arc<Notification>> {
-        let key = key_of(event);
-        let order = |notification: &Notification| (notification.time, notification.scheduled_time);
-        match (self.alerts.get(&key), event.kind.is_problem()) {
-            (Some(alert), false) if order(&alert.notification) <= order(event) => return self.resolve(key, now),
-            (Some(_), false) => return None,
-            (Some(alert), true) if alert.ended.is_none() || alert.notification.id == event.id => return None,
-            _ => self.insert(event, Some(now)),
+    /// Fires these alerts of one CronJob, and resolves its others.
+    pub(super) fn set(&mut self, (flavor, cronjob): (Flavor, &ObjectKey), firing: &[&Alert], now: WallTime) {
+        let known = self.alerts.range((flavor, cronjob.clone(), false, AlertLabels::new())..);
+        let known = known.take_while(|(key, _)| (key.0, &key.1) == (flavor, cronjob));
+        let is_over =
+            |(key, entry): &(&Key, &Entry)| entry.ended.is_none() && firing.iter().all(|it| it.key() != **key);
+        for key in Vec::from_iter(known.filter(is_over).map(|(key, _)| key.clone())) {
+            self.due.remove(&key);
+            if let Some(entry) = self.alerts.remove(&key).filter(|entry| entry.is_sent) {
+                self.alerts.insert(key.clone(), Entry { ended: Some(now), ..entry });
+                self.due.insert(key, true);
+            }
         }
-        self.shed(&key)
+        for alert in firing {
+            let (old, new) = (self.alerts.remove(&alert.key()), &alert.notification);
+            let is_same = |it: &Notification| (&it.id, &it.cause) == (&new.id, &new.cause);
+            if old.as_ref().is_none_or(|old| old.ended.is_some() || !is_same(&old.alert.notification)) {
+                self.due.insert(alert.key(), true);
+            }
+            let is_sent = old.is_some_and(|old| old.is_sent);
+            self.alerts.insert(alert.key(), Entry { alert: Alert::clone(alert), ended: None, is_sent });
+        }
     }
 
-    fn insert(&mut self, notification: &Arc<Notification>, ended: Option<Instant>) {
-        let (since, shown) = (notification.time, notification.kind == NotificationKind::Recovered);
-        let alert = Alert { notification: Arc::clone(notification), since, ended, shown, fires_until: None };
-        self.alerts.insert(key_of(notification), alert);
-        self.due.insert(key_of(notification), true);
-    }
-
-    /// Firing alerts are bounded by the number of CronJobs; ended ones by this.
-    fn shed(&mut self, key: &Key) -> Option<Arc<Notification>> {
-        if self.alerts.len() > CAPACITY && self.due.len() > CAPACITY { self.remove(key) } else { None }
-    }
-
-    fn remove(&mut self, key: &Key) -> Option<Arc<Notification>> {
-        self.due.remove(key);
-        self.alerts.remove(key).map(|alert| alert.notification)
-    }
-
-    /// Removes the alerts that ended at least `age` ago.
-    pub(super) fn expire(&mut self, now: Instant, age: Duration) -> Vec<Arc<Notification>> {
-        let old = self.alerts.iter().filter(|(_, alert)| alert.ended.is_some_and(|ended| ended + age <= now));
-        let keys: Vec<Key> = old.map(|(key, _)| key.clone()).collect();
-        keys.iter().filter_map(|key| self.remove(key)).collect()
-    }
-
-    pub(super) fn next(&mut self, now: Instant) -> Vec<Update> {
+    pub(super) fn next(&mut self, now: Instant, wall: WallTime) -> Vec<Update> {
         if self.repeat_at.take_if(|at| *at <= now).is_some() {
+            // By then the alert has expired even if no resolution has arrived.
+            self.alerts.retain(|_, entry| entry.ended.is_none_or(|ended| (wall - ended).abs() < LIFETIME));
+            self.due.retain(|key, _| self.alerts.contains_key(key));
             for key in self.alerts.keys() {
                 self.due.entry(key.clone()).or_default();
             }
@@ -139,46 +126,32 @@ impl Alerts {
         let keys: Vec<Key> = turn.map(|(key, _)| key.clone()).collect();
         self.last_sent = keys.last().cloned();
         let updates = keys.into_iter().filter_map(|key| {
-            let is_change = self.due.remove(&key)?;
-            let alert = self.alerts.get(&key)?;
-            let late = alert.ended.is_some() && !alert.shown;
-            let firing = alert.ended.is_none() || late || alert.fires_until.is_some_and(|until| now < until);
-            Some(Update { notification: Arc::clone(&alert.notification), is_change, since: alert.since, firing, late })
+            let (is_change, entry) = (self.due.remove(&key)?, self.alerts.get_mut(&key)?);
+            entry.is_sent = true;
+            Some(Update { alert: entry.alert.clone(), ended: entry.ended, is_change })
         });
         updates.collect()
     }
 
     pub(super) fn on_failed(&mut self, update: &Update) {
-        let key = key_of(&update.notification);
+        let key = update.alert.key();
         if self.alerts.contains_key(&key) {
             *self.due.entry(key).or_default() |= update.is_change;
-        }
-    }
-
-    pub(super) fn on_settled(&mut self, update: &Update, now: Instant) {
-        let key = key_of(&update.notification);
-        let Some(alert) = self.alerts.get_mut(&key) else { return };
-        if update.firing {
-            alert.shown = true;
-            if update.late && alert.ended.is_some() {
-                alert.fires_until = Some(now + LATE_FIRING);
-            }
-        } else if !self.due.contains_key(&key) {
-            self.alerts.remove(&key);
         }
     }
 }
 
 pub(super) fn alerts(updates: &[Update], now: WallTime, audience: Audience) -> Request {
     let alert = |update: &Update| {
-        let notification = &*update.notification;
-        let labels = json!({
-            "alertname": "CronJobUnhealthy",
+        let notification = &*update.alert.notification;
+        let mut labels = json!({
+            "alertname": if notification.kind == NotificationKind::Behind { "CronJobBehind" } else { "CronJobUnhealthy" },
             "severity": "warning",
             "namespace": notification.cronjob.namespace,
             "cronjob": notification.cronjob.name,
             "api_version": text::api_version(notification.flavor),
         });
+        notification.labels.iter().for_each(|(name, value)| labels[&**name] = (**value).into());
         let mut annotations = json!({
             "summary": text::summary(notification),
             "description": text::description(notification, audience),
@@ -192,8 +165,8 @@ pub(super) fn alerts(updates: &[Update], now: WallTime, audience: Audience) -> R
         if let Some(cause) = &notification.cause {
             annotations["cause"] = cause.as_str().into();
         }
-        let ends = if update.firing { after(now, LIFETIME) } else { now };
-        alert(labels, annotations, update.since.min(now), ends, audience)
+        let ends = update.ended.map_or(after(now, LIFETIME), |ended| ended.min(now));
+        alert(labels, annotations, update.alert.since.min(now).min(ends), ends, audience)
     };
     request(updates.iter().map(alert).collect(), audience)
 }

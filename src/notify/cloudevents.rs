@@ -1,5 +1,7 @@
 //! CloudEvents 1.0 in the structured mode of the HTTP binding.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::Request;
@@ -15,6 +17,7 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "subject": key.to_string(),
         "time": timestamp(notification.time),
     });
+    let labels: BTreeMap<_, _> = notification.labels.iter().map(|(name, value)| (name, value)).collect();
     let data = json!({
         "kind": notification.kind.as_str(),
         "apiVersion": api_version,
@@ -32,6 +35,7 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "durationSeconds": notification.duration_s,
         "failuresInARow": notification.failures_in_a_row,
         "command": notification.command,
+        "labels": (!labels.is_empty()).then_some(labels),
     });
     request(event, data, audience)
 }

@@ -1,13 +1,16 @@
 //! The `notifications` section of the configuration file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Directory;
+use super::alertmanager::IDENTITY;
 use super::files::{self, FileError, Files};
+
+const MOST_LABELS: usize = 10;
 
 /// Where notifications and the heartbeat are sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -23,6 +26,9 @@ pub struct NotificationConfig {
     /// Names this cluster in messages and in the `cluster` label of alerts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_name: Option<String>,
+    /// Labels for alerts and CloudEvents, each with the key of the CronJob's label that has its value. At most ten.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
 }
 
 /// One destination of notifications.
@@ -116,6 +122,14 @@ pub enum ConfigProblem {
     NotAPath,
     #[error(transparent)]
     File(FileError),
+    #[error("must have at most {MOST_LABELS} entries")]
+    TooManyLabels,
+    #[error("an alert label must be 1 to 63 letters, digits or '_', and start with neither a digit nor \"__\"")]
+    InvalidLabelName,
+    #[error("this label identifies an alert, and cannot be set")]
+    ReservedLabel,
+    #[error("{0:?} is not the key of a Kubernetes label, such as example.com/team")]
+    InvalidLabelKey(String),
 }
 
 impl ReceiverConfig {
@@ -135,13 +149,19 @@ impl ReceiverConfig {
     }
 
     pub(super) fn files(&self) -> Files {
-        Files { url: self.url_file.clone(), token: self.token_file.clone(), ca: self.ca_file.clone() }
+        let takes_slug = self.kind == ReceiverType::Healthchecks;
+        Files { url: self.url_file.clone(), token: self.token_file.clone(), ca: self.ca_file.clone(), takes_slug }
     }
 }
 
 impl HeartbeatConfig {
     pub(super) fn files(&self) -> Files {
-        Files { url: self.url_file.clone(), token: self.token_file.clone(), ca: self.ca_file.clone() }
+        Files {
+            url: self.url_file.clone(),
+            token: self.token_file.clone(),
+            ca: self.ca_file.clone(),
+            takes_slug: false,
+        }
     }
 }
 
@@ -176,6 +196,10 @@ impl NotificationConfig {
         if self.cluster_name.as_ref().is_some_and(is_invalid) {
             errors.push(error("clusterName", ConfigProblem::InvalidClusterName));
         }
+        errors.extend((self.labels.len() > MOST_LABELS).then(|| error("labels", ConfigProblem::TooManyLabels)));
+        for (name, key) in &self.labels {
+            errors.extend(label_problem(name, key).map(|problem| error(&format!("labels.{name}"), problem)));
+        }
         for (section, files) in self.sections() {
             let misplaced = files.fields().filter(|(_, path)| !files::is_path(path));
             errors.extend(misplaced.map(|(field, _)| error(&format!("{section}.{field}"), ConfigProblem::NotAPath)));
@@ -206,6 +230,19 @@ impl NotificationConfig {
 
 fn error(field: &str, problem: ConfigProblem) -> ConfigError {
     ConfigError { field: format!("notifications.{field}"), problem }
+}
+
+fn label_problem(name: &str, key: &str) -> Option<ConfigProblem> {
+    let is_name = (1..=63).contains(&name.len())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        && !name.starts_with(|c: char| c.is_ascii_digit())
+        && !name.starts_with("__");
+    if !is_name {
+        return Some(ConfigProblem::InvalidLabelName);
+    }
+    let is_key = crate::schema::names::qualified_name(key).is_empty();
+    let reserved = IDENTITY.contains(&name).then_some(ConfigProblem::ReservedLabel);
+    reserved.or_else(|| (!is_key).then(|| ConfigProblem::InvalidLabelKey(key.to_owned())))
 }
 
 fn is_dns_label(text: &str) -> bool {

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
 
 use super::{ReceiverConfig, ReceiverType};
-use crate::model::{Kinds, NotificationKind, Subscription};
+use crate::model::{Kinds, NotificationKind, Recipient, Route, Subscription};
 
 /// The receivers without their files. It holds no secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,49 +53,50 @@ impl Directory {
         unknown.map(|name| UnknownReceiver { name: Arc::clone(name), namespace: namespace.to_owned() }).collect()
     }
 
-    /// `receivers` are those that this directory was made of.
-    pub(super) fn route(&self, receivers: &[ReceiverConfig], namespace: &str, subscription: &Subscription) -> Route {
+    /// The receivers that a CronJob has, by their index in the configuration.
+    fn chosen<'a>(&'a self, namespace: &'a str, subscription: &'a Subscription) -> impl Iterator<Item = usize> {
         // A misspelled name must not silence a CronJob.
         let has_unknown = !self.unknown(namespace, subscription).is_empty();
-        let is_chosen = |entry: &Entry| match &subscription.receivers {
+        let is_chosen = move |entry: &Entry| match &subscription.receivers {
             Some(names) => names.iter().any(|name| **name == *entry.name) || has_unknown && entry.default,
             None => entry.default,
         };
-        let all = self.receivers.iter().zip(receivers).enumerate();
-        let chosen = all.filter(|(_, (entry, _))| is_chosen(entry) && entry.allows(namespace));
-        Route { receivers: chosen.map(|(index, (_, config))| (index, kinds_for(config, subscription))).collect() }
+        let all = self.receivers.iter().enumerate();
+        all.filter(move |(_, entry)| is_chosen(entry) && entry.allows(namespace)).map(|(index, _)| index)
+    }
+
+    /// `receivers` are those that this directory was made of.
+    pub(super) fn route(&self, receivers: &[ReceiverConfig], namespace: &str, subscription: &Subscription) -> Route {
+        Route(self.chosen(namespace, subscription).map(|index| recipient(&receivers[index], subscription)).collect())
+    }
+
+    /// The receivers that none of the `cronjobs` has, although one of their namespaces may use them.
+    pub(crate) fn unused<'a>(&self, cronjobs: impl Iterator<Item = (&'a str, &'a Subscription)>) -> Vec<&str> {
+        let (mut usable, mut used) = (BTreeSet::new(), BTreeSet::new());
+        for (namespace, subscription) in cronjobs {
+            usable.extend((0..self.receivers.len()).filter(|index| self.receivers[*index].allows(namespace)));
+            used.extend(self.chosen(namespace, subscription));
+        }
+        usable.difference(&used).map(|index| &*self.receivers[*index].name).collect()
     }
 }
 
-fn kinds_for(receiver: &ReceiverConfig, subscription: &Subscription) -> Kinds {
+fn recipient(receiver: &ReceiverConfig, subscription: &Subscription) -> Recipient {
     use NotificationKind::{Recovered, Succeeded};
-    let changes_state = |kind: NotificationKind| kind.is_problem() || kind == Recovered;
-    let subscribed = |kind| match subscription.kinds {
+    let is_change = |kind: NotificationKind| kind.is_problem() || kind == Recovered;
+    let is_wanted = |kind| match subscription.kinds {
+        _ if receiver.kind == ReceiverType::Healthchecks || receiver.all_outcomes => true,
         Some(kinds) => kinds.contains(kind) || (kind == Recovered && kinds.contains(Succeeded)),
-        None => changes_state(kind),
+        None => is_change(kind),
     };
-    let wanted = |kind: &NotificationKind| match receiver.kind {
-        ReceiverType::Slack => subscribed(*kind),
-        ReceiverType::Alertmanager => subscribed(*kind) && changes_state(*kind),
-        ReceiverType::Healthchecks => true,
-        ReceiverType::CloudEvents => subscribed(*kind) || receiver.all_outcomes,
+    let wanted = |test: &dyn Fn(NotificationKind) -> bool| -> Kinds {
+        NotificationKind::ALL.iter().copied().filter(|kind| is_wanted(*kind) && test(*kind)).collect()
     };
-    NotificationKind::ALL.iter().copied().filter(wanted).collect()
-}
-
-/// The receivers of one CronJob, by their index in the configuration, with the kinds that each wants.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Route {
-    receivers: SmallVec<[(usize, Kinds); 2]>,
-}
-
-impl Route {
-    /// The kinds that any of the receivers wants.
-    pub(crate) fn kinds(&self) -> Kinds {
-        NotificationKind::ALL.iter().copied().filter(|kind| self.wanting(*kind).next().is_some()).collect()
-    }
-
-    pub(super) fn wanting(&self, kind: NotificationKind) -> impl Iterator<Item = usize> {
-        self.receivers.iter().filter(move |(_, kinds)| kinds.contains(kind)).map(|(index, _)| *index)
-    }
+    let (none, changes) = (Kinds::default(), wanted(&is_change));
+    let (runs, changes, alerts) = match receiver.kind {
+        ReceiverType::Slack => (wanted(&|kind| !is_change(kind)), changes, none),
+        ReceiverType::Alertmanager => (none, none, changes),
+        ReceiverType::Healthchecks | ReceiverType::CloudEvents => (wanted(&|_| true), changes, none),
+    };
+    Recipient { name: receiver.name.as_str().into(), runs, changes, alerts }
 }

@@ -23,6 +23,8 @@ pub enum FileError {
     InvalidToken(PathBuf),
     #[error("{0:?} must contain CA certificates in PEM format")]
     InvalidCertificates(PathBuf),
+    #[error("{0:?} contains the URL of one check; use the ping URL of the project, which ends in its ping key")]
+    UrlOfOneCheck(PathBuf),
 }
 
 #[derive(Clone, Debug)]
@@ -30,6 +32,8 @@ pub(super) struct Files {
     pub(super) url: PathBuf,
     pub(super) token: Option<PathBuf>,
     pub(super) ca: Option<PathBuf>,
+    /// The slug of a Healthchecks check is appended to the URL.
+    pub(super) takes_slug: bool,
 }
 
 impl Files {
@@ -45,8 +49,10 @@ impl Files {
 
     pub(super) fn url(&self) -> Result<Url, FileError> {
         let url = word(&read(&self.url)?).and_then(|text| Url::parse(text).ok());
-        url.filter(|url| matches!(url.scheme(), "http" | "https"))
-            .ok_or_else(|| FileError::InvalidUrl(self.url.clone()))
+        let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
+        let url = url.ok_or_else(|| FileError::InvalidUrl(self.url.clone()))?;
+        let is_of_check = self.takes_slug && url.path().split('/').any(is_uuid);
+        if is_of_check { Err(FileError::UrlOfOneCheck(self.url.clone())) } else { Ok(url) }
     }
 
     pub(super) fn authorization(&self) -> Result<Option<HeaderValue>, FileError> {
@@ -82,6 +88,10 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
 }
 
 fn word(bytes: &[u8]) -> Option<&str> {
-    let text = std::str::from_utf8(bytes).ok()?.trim();
+    let text = std::str::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}').trim();
     (!text.is_empty() && !text.contains(char::is_whitespace)).then_some(text)
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }

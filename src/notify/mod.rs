@@ -23,8 +23,9 @@ mod text;
 mod transport;
 mod worker;
 
+pub(crate) use alertmanager::Alert;
 pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig, ReceiverConfig, ReceiverType};
-pub(crate) use directory::{Directory, Route};
+pub(crate) use directory::Directory;
 pub use files::FileError;
 pub use notifier::Notifier;
 pub use transport::{DeliveryError, HEARTBEAT, Request, Response, Transport};

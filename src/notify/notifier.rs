@@ -14,11 +14,11 @@ use super::metrics::Metrics;
 use super::state::{Outbox, State};
 use super::text::Audience;
 use super::worker::{self, Worker};
-use super::{DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Route, Transport};
+use super::{Alert, DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Transport};
 use super::{alertmanager, cloudevents, healthchecks, slack};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
-use crate::model::{Flavor, Notification, ObjectKey, Subscription, WallTime};
+use crate::model::{Flavor, Notification, ObjectKey, Route, Subscription, WallTime};
 use crate::telemetry::Registry;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -119,8 +119,14 @@ impl Notifier {
         self.shared.as_ref().map(route).unwrap_or_default()
     }
 
-    /// Queues the notification unless its id is known. True once it is settled: every receiver of the route that wants
-    /// it, except Alertmanager, has accepted it, or it was dropped for good.
+    /// The name of each alert label, and the label of the CronJob that has its value.
+    pub(crate) fn labels(&self) -> Vec<(Arc<str>, String)> {
+        let labels = self.shared.iter().flat_map(|shared| &shared.config.labels);
+        labels.map(|(name, key)| (name.as_str().into(), key.clone())).collect()
+    }
+
+    /// Queues the notification unless its key is known. True once it is settled: each of its receivers has accepted it,
+    /// or it was dropped for good.
     ///
     /// After a call that returned false, the latest `on_settled` is called once, unless the term ends first. Another
     /// notification's `submit` may make that call, so `on_settled` must not take a lock that callers of `submit` hold.
@@ -133,14 +139,19 @@ impl Notifier {
         self.update(|state| state.submit(route, notification, on_settled)).unwrap_or(true)
     }
 
-    /// Only the most recently settled ids are remembered.
-    pub(crate) fn is_settled(&self, id: &str) -> bool {
-        self.update(|state| state.is_settled(&id.into())).unwrap_or(true)
+    /// Only the most recently settled keys are remembered.
+    pub(crate) fn is_settled(&self, key: &str) -> bool {
+        self.update(|state| state.is_settled(&key.into())).unwrap_or(true)
     }
 
-    /// Sets the CronJob's unresolved problem. Alertmanagers that are not on the route, or do not want it, get it resolved.
-    pub(crate) fn set_alert(&self, route: &Route, flavor: Flavor, key: &ObjectKey, problem: Option<Arc<Notification>>) {
-        self.update(|state| state.set_alert(route, (flavor, key), problem.as_ref()));
+    /// Keeps the Healthchecks check of a suspended CronJob up. Only the first call for a `skip` has an effect.
+    pub(crate) fn keep_up(&self, route: &Route, skip: &Notification) {
+        self.update(|state| state.keep_up(route, skip));
+    }
+
+    /// Sets the alerts of one CronJob, and resolves its others, including those `inherited` from an earlier leader.
+    pub(crate) fn set_alerts(&self, route: &Route, key: (Flavor, &ObjectKey), firing: &[Alert], inherited: &[Alert]) {
+        self.update(|state| state.set_alerts(route, key, firing, inherited));
     }
 
     /// Forgets what is queued, and the alerts without resolving them: the next leader takes them over.

@@ -1,16 +1,19 @@
 //! A receiver's bounded queue. Namespaces take turns, as do the CronJobs of a namespace; each CronJob's notifications keep their order.
 //!
-//! A notification stays in the queue while it is being sent.
+//! A notification stays in the queue while it is being sent. One that fails backs off alone, with its CronJob.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
 use crate::model::Notification;
 
 pub(super) const CAPACITY: usize = 20_000;
+pub(super) const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+pub(super) const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 type Fifo = VecDeque<Item>;
 
@@ -18,6 +21,8 @@ struct Item {
     notification: Arc<Notification>,
     expires: Instant,
     sequence: u64,
+    /// When to try again, and the backoff that leads there.
+    retry: Option<(Instant, Duration)>,
 }
 
 #[derive(Default)]
@@ -34,7 +39,7 @@ impl Queue {
     /// If the queue overflows, removes and returns the oldest notification of the fullest CronJob of the fullest namespace.
     pub(super) fn push(&mut self, notification: &Arc<Notification>, expires: Instant) -> Option<Arc<Notification>> {
         self.pushed += 1;
-        let item = Item { notification: Arc::clone(notification), expires, sequence: self.pushed };
+        let item = Item { notification: Arc::clone(notification), expires, sequence: self.pushed, retry: None };
         self.edit(notification, |fifo| fifo.push_back(item));
         if self.len() <= CAPACITY {
             return None;
@@ -47,22 +52,39 @@ impl Queue {
     /// False if it was not in the queue.
     pub(super) fn remove(&mut self, notification: &Notification) -> bool {
         self.edit(notification, |fifo| {
-            let index = fifo.iter().position(|item| item.notification.id == notification.id);
+            let index = fifo.iter().position(|item| item.notification.key == notification.key);
             index.and_then(|index| fifo.remove(index)).is_some()
         })
     }
 
-    /// The oldest notification of each of the next CronJobs in turn.
-    pub(super) fn next(&mut self, at_most: usize) -> Vec<Arc<Notification>> {
-        let mut round: Vec<Arc<Notification>> = Vec::new();
-        for _ in 0..at_most {
-            if let Some(item) = self.namespaces.next().and_then(Ring::next).and_then(|fifo| fifo.front())
-                && !round.iter().any(|taken| taken.id == item.notification.id)
-            {
-                round.push(Arc::clone(&item.notification));
+    pub(super) fn back_off(&mut self, notification: &Notification, now: Instant) {
+        self.edit(notification, |fifo| {
+            if let Some(item) = fifo.front_mut().filter(|item| item.notification.key == notification.key) {
+                let backoff = item.retry.map_or(FIRST_BACKOFF, |(_, last)| (last * 2).min(MAX_BACKOFF));
+                item.retry = Some((now + backoff, backoff));
             }
+        });
+    }
+
+    /// The oldest notification of each of the next CronJobs in turn that are not backing off.
+    pub(super) fn next(&mut self, at_most: usize, now: Instant) -> Vec<Arc<Notification>> {
+        let mut round: Vec<Arc<Notification>> = Vec::new();
+        while round.len() < at_most {
+            let is_ready = |item: &&Item| {
+                item.retry.is_none_or(|(at, _)| at <= now)
+                    && !round.iter().any(|it| Arc::ptr_eq(it, &item.notification))
+            };
+            let pick = |fifo: &mut Fifo| fifo.front().filter(is_ready).map(|item| Arc::clone(&item.notification));
+            let Some(next) = self.namespaces.next(|namespace| namespace.next(pick)) else { break };
+            round.push(next);
         }
         round
+    }
+
+    /// When the first backoff ends.
+    pub(super) fn retry_at(&self) -> Option<Instant> {
+        let fifos = self.namespaces.entries.values().flat_map(|namespace| namespace.entries.values());
+        fifos.filter_map(|fifo| Some(fifo.front()?.retry?.0)).min()
     }
 
     /// Everything: each namespace's oldest notification, then each one's second, and so on.
@@ -129,11 +151,15 @@ impl<V: Items> Ring<V> {
         result
     }
 
-    /// The caller must not change the entry's size.
-    fn next(&mut self) -> Option<&mut V> {
-        let later = self.entries.range::<str, _>((Excluded(&*self.last_turn), Unbounded)).next();
-        self.last_turn = Arc::clone(later.or(self.entries.first_key_value())?.0);
-        self.entries.get_mut(&self.last_turn)
+    /// What `pick` takes from the next entry that has anything. It must not change the entry's size.
+    fn next<R>(&mut self, mut pick: impl FnMut(&mut V) -> Option<R>) -> Option<R> {
+        let last = Arc::clone(&self.last_turn);
+        let (name, picked) =
+            [(Excluded(&*last), Unbounded), (Unbounded, Included(&*last))].into_iter().find_map(|range| {
+                self.entries.range_mut::<str, _>(range).find_map(|(name, entry)| Some((Arc::clone(name), pick(entry)?)))
+            })?;
+        self.last_turn = name;
+        Some(picked)
     }
 
     fn fullest(&self) -> Option<&V> {

@@ -11,49 +11,31 @@ use super::Request;
 use super::text::{self, Audience};
 use crate::escape;
 use crate::lru::Lru;
-use crate::model::{Notification, NotificationKind, Uid};
+use crate::model::{Notification, NotificationKind, Uid, WallTime};
 
 const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
-/// Leaves space for the heading and the counts within the 4,000 characters that Slack recommends.
-const MAX_DETAIL_BYTES: usize = 2800;
-const MAX_COUNTS_BYTES: usize = 700;
+/// With the cluster's name and the heading, a message stays within the 2,000 characters that Discord accepts.
+const MAX_DETAIL_BYTES: usize = 1400;
+const MAX_COUNTS_BYTES: usize = 350;
 /// Up to this many notifications that do not fit wait for the next message. More are only counted.
 const MAX_POSTPONED: usize = 20;
 
-/// The problems and skips that were announced since each CronJob last succeeded: at most one of each kind.
-pub(super) struct Announced(Lru<Uid, Vec<Arc<Notification>>>);
+/// The last skip of each CronJob that was announced, with its cause.
+pub(super) struct Skips(Lru<Uid, (WallTime, Option<String>)>);
 
-impl Announced {
+impl Skips {
     pub(super) fn new(capacity: usize) -> Self {
         Self(Lru::new(capacity))
     }
 
-    /// Records the notification, unless it repeats a recent one.
-    pub(super) fn is_news(&mut self, new: &Arc<Notification>) -> bool {
-        if matches!(new.kind, NotificationKind::Recovered | NotificationKind::Succeeded) {
-            self.forget(new);
-            return true;
+    /// Whether it repeats a recent skip. Otherwise it is recorded.
+    pub(super) fn repeats(&mut self, new: &Notification) -> bool {
+        let last = self.0.remove(&new.uid).filter(|_| new.kind == NotificationKind::Skipped);
+        let last = last.filter(|(time, cause)| *cause == new.cause && (new.time - *time).abs() < REPEAT_AFTER);
+        if new.kind == NotificationKind::Skipped {
+            self.0.get_or_put(new.uid.clone(), || last.clone().unwrap_or((new.time, new.cause.clone())));
         }
-        let announced = self.0.get_or_put(new.uid.clone(), Vec::new);
-        // A count that did not rise shows a success in between, which may not have been subscribed to.
-        let continues =
-            |old: &Notification| new.kind != NotificationKind::Failed || new.failures_in_a_row > old.failures_in_a_row;
-        let is_recent = |old: &Notification| (new.time - old.time).abs() < REPEAT_AFTER;
-        if announced
-            .iter()
-            .any(|old| old.kind == new.kind && old.cause == new.cause && continues(old) && is_recent(old))
-        {
-            return false;
-        }
-        announced.retain(|old| old.kind != new.kind);
-        announced.push(Arc::clone(new));
-        true
-    }
-
-    pub(super) fn forget(&mut self, notification: &Notification) {
-        if self.0.get(&notification.uid).is_some() {
-            self.0.get_or_put(notification.uid.clone(), Vec::new).clear();
-        }
+        last.is_some()
     }
 }
 
@@ -91,7 +73,7 @@ fn request(text: &str, audience: Audience) -> Request {
 
 fn entry(notification: &Notification, audience: Audience) -> String {
     let Notification { flavor, cronjob, kind, cause, message, outcome, failures_in_a_row, .. } = notification;
-    let name = code(&cronjob.to_string(), 320);
+    let name = code(&cronjob.to_string(), 120);
     let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
     let mut lines = vec![
         format!("{} {name} *{}*{cause}", text::noun(*flavor), text::predicate(*kind)),
@@ -100,11 +82,11 @@ fn entry(notification: &Notification, audience: Audience) -> String {
             text::timestamp(notification.scheduled_time)
         ),
     ];
-    lines.extend(message.as_ref().map(|message| code(message, 600)));
+    lines.extend(message.as_ref().map(|message| code(message, 450)));
     if let Some(log) = audience.termination_message(notification) {
-        lines.push(format!("```\n{}\n```", text::end(&literal(&escape::lines(log.trim_end())), 1000)));
+        lines.push(format!("```\n{}\n```", text::end(&literal(&escape::lines(log.trim_end())), 300)));
     }
-    lines.push(format!("Next: {}", code(&notification.command, 500)));
+    lines.push(format!("Next: {}", code(&notification.command, 200)));
     lines.join("\n")
 }
 

@@ -8,18 +8,18 @@ use rustc_hash::FxHashMap;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alerts, Update};
+use super::alertmanager::{Alert, Alerts, Update};
 use super::metrics::ReceiverMetrics;
 use super::queue::{CAPACITY, Queue};
-use super::slack::Announced;
-use super::{ReceiverConfig, ReceiverType, Route, healthchecks};
+use super::slack::Skips;
+use super::{ReceiverConfig, ReceiverType, healthchecks};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
 use crate::lru::Lru;
-use crate::model::{Flavor, Notification, ObjectKey};
+use crate::model::{Flavor, Notification, NotificationKind, ObjectKey, Route};
 
 const MAX_AGE: Duration = Duration::from_secs(25 * 3600);
-/// The monitor stamps a check-in on arrival, so a late one would be taken for a later run.
+/// The monitor stamps a check-in on arrival, so a late success would be taken for that of a later run.
 const MAX_CHECK_IN_AGE: TimeDelta = TimeDelta::minutes(5);
 const EXPIRE_EVERY: Duration = Duration::from_secs(10);
 /// Requests in flight to one receiver, each for another CronJob.
@@ -62,7 +62,7 @@ pub(super) struct Outbox {
     drop_logs: Bucket,
     expire_at: Instant,
     queue: Queue,
-    announced: Announced,
+    skips: Skips,
     alerts: Alerts,
 }
 
@@ -76,14 +76,13 @@ impl Outbox {
             drop_logs: Bucket::new(clock, 20, Duration::from_secs(10)),
             expire_at: clock.mono(),
             queue: Queue::default(),
-            announced: Announced::new(CAPACITY),
+            skips: Skips::new(CAPACITY),
             alerts: Alerts::default(),
         }
     }
 
     fn on_dropped(&mut self, notification: &Notification, reason: DropReason) {
         self.metrics.dropped.inc();
-        self.announced.forget(notification);
         if self.drop_logs.take().is_ok() {
             let slug = (self.kind == ReceiverType::Healthchecks).then(|| healthchecks::slug(notification));
             let (receiver, cronjob, id) = (&self.name, &notification.cronjob, &notification.id);
@@ -139,75 +138,87 @@ impl State {
         }
     }
 
-    pub(super) fn is_settled(&self, id: &Arc<str>) -> bool {
-        self.settled.get(id).is_some()
+    pub(super) fn is_settled(&self, key: &Arc<str>) -> bool {
+        self.settled.get(key).is_some()
     }
 
     pub(super) fn submit(&mut self, route: &Route, notification: &Arc<Notification>, on_settled: Callback) -> bool {
-        let id = &notification.id;
-        if let Some(pending) = self.pending.get_mut(id) {
+        let key = &notification.key;
+        if let Some(pending) = self.pending.get_mut(key) {
             pending.on_settled = on_settled;
             return false;
         }
-        if self.is_settled(id) {
+        if self.is_settled(key) {
             return true;
         }
-        let receivers = route.wanting(notification.kind).filter(|index| self.enqueue(*index, notification)).count();
+        let recipients = route.of(notification.kind, notification.to.as_deref());
+        let receivers = recipients.filter(|recipient| self.enqueue(&recipient.name, notification)).count();
         if receivers == 0 {
-            self.settled.get_or_put(Arc::clone(id), || ());
+            self.settled.get_or_put(Arc::clone(key), || ());
         } else {
-            self.pending.insert(Arc::clone(id), Pending { receivers, on_settled });
+            self.pending.insert(Arc::clone(key), Pending { receivers, on_settled });
         }
         receivers == 0
     }
 
+    /// Checks in for a scheduled time that a suspension leaves without an outcome.
+    pub(super) fn keep_up(&mut self, route: &Route, skip: &Notification) {
+        let is_check = |name: &&Arc<str>| {
+            self.outboxes.iter().any(|it| *it.name == ***name && it.kind == ReceiverType::Healthchecks)
+        };
+        let to = Vec::from_iter(route.0.iter().map(|it| &it.name).filter(is_check).cloned());
+        if !to.is_empty() && self.clock.wall() - skip.time < MAX_CHECK_IN_AGE {
+            self.submit(route, &Arc::new(Notification { to: Some(to), ..skip.clone() }), Arc::new(|| ()));
+        }
+    }
+
     /// Whether the notification now waits for this receiver.
-    fn enqueue(&mut self, index: usize, notification: &Arc<Notification>) -> bool {
-        let Some(outbox) = self.outboxes.get_mut(index) else { return false };
-        let now = self.clock.mono();
+    fn enqueue(&mut self, receiver: &str, notification: &Arc<Notification>) -> bool {
+        let Some(outbox) = self.outboxes.iter_mut().find(|outbox| outbox.name == receiver) else { return false };
+        let is_routine = matches!(notification.kind, NotificationKind::Succeeded | NotificationKind::Skipped);
         let lifetime = match outbox.kind {
-            ReceiverType::Alertmanager => {
-                let evicted = outbox.alerts.on_event(notification, now);
-                outbox.on_changed(evicted.as_deref());
-                return false;
-            }
-            ReceiverType::Slack if !outbox.announced.is_news(notification) => return false,
-            ReceiverType::Slack | ReceiverType::CloudEvents => MAX_AGE,
-            ReceiverType::Healthchecks => {
+            ReceiverType::Slack if outbox.skips.repeats(notification) => return false,
+            ReceiverType::Healthchecks if !notification.is_current => return false,
+            ReceiverType::Healthchecks if is_routine => {
                 let age = (self.clock.wall() - notification.time).max(TimeDelta::zero());
                 (MAX_CHECK_IN_AGE - age).to_std().unwrap_or_default()
             }
+            _ => MAX_AGE,
         };
         if lifetime.is_zero() {
             outbox.on_dropped(notification, DropReason::TooOld);
             return false;
         }
-        let evicted = outbox.queue.push(notification, now + lifetime);
+        let evicted = outbox.queue.push(notification, self.clock.mono() + lifetime);
         outbox.on_changed(evicted.as_deref());
         let Some(evicted) = evicted else { return true };
-        self.release(&evicted.id);
-        evicted.id != notification.id
+        self.release(&evicted.key);
+        evicted.key != notification.key
     }
 
     /// One receiver no longer holds the notification.
-    fn release(&mut self, id: &Arc<str>) {
-        let Some(pending) = self.pending.get_mut(id) else { return };
+    fn release(&mut self, key: &Arc<str>) {
+        let Some(pending) = self.pending.get_mut(key) else { return };
         pending.receivers -= 1;
         if pending.receivers == 0 {
-            self.callbacks.extend(self.pending.remove(id).map(|pending| pending.on_settled));
-            self.settled.get_or_put(Arc::clone(id), || ());
+            self.callbacks.extend(self.pending.remove(key).map(|pending| pending.on_settled));
+            self.settled.get_or_put(Arc::clone(key), || ());
         }
     }
 
-    pub(super) fn set_alert(&mut self, route: &Route, key: (Flavor, &ObjectKey), problem: Option<&Arc<Notification>>) {
-        let outboxes = self.outboxes.iter_mut().enumerate();
-        for (index, outbox) in outboxes.filter(|(_, outbox)| outbox.kind == ReceiverType::Alertmanager) {
-            let mut evicted = None;
-            match problem.filter(|problem| route.wanting(problem.kind).any(|wanting| wanting == index)) {
-                Some(problem) => outbox.alerts.fire(problem),
-                None => evicted = outbox.alerts.resolve((key.0, key.1.clone()), self.clock.mono()),
-            }
-            outbox.on_changed(evicted.as_deref());
+    pub(super) fn set_alerts(
+        &mut self,
+        route: &Route,
+        key: (Flavor, &ObjectKey),
+        firing: &[Alert],
+        inherited: &[Alert],
+    ) {
+        for outbox in self.outboxes.iter_mut().filter(|outbox| outbox.kind == ReceiverType::Alertmanager) {
+            let wanted = route.0.iter().find(|it| *it.name == outbox.name).map(|it| it.alerts).unwrap_or_default();
+            let is_wanted = |alert: &&Alert| alert.kinds.iter().any(|kind| wanted.contains(kind));
+            inherited.iter().filter(is_wanted).for_each(|alert| outbox.alerts.inherit(alert));
+            outbox.alerts.set(key, &Vec::from_iter(firing.iter().filter(is_wanted)), self.clock.wall());
+            outbox.on_changed(None);
         }
     }
 
@@ -217,7 +228,7 @@ impl State {
         self.heartbeat_due = false;
         for outbox in &mut self.outboxes {
             outbox.queue = Queue::default();
-            outbox.announced = Announced::new(CAPACITY);
+            outbox.skips = Skips::new(CAPACITY);
             outbox.alerts = Alerts::default();
             outbox.update_depth();
         }
@@ -230,16 +241,17 @@ impl State {
         let outbox = &mut self.outboxes[index];
         let batches = match outbox.kind {
             ReceiverType::Alertmanager => {
-                let updates = outbox.alerts.next(now);
+                let updates = outbox.alerts.next(now, self.clock.wall());
                 Vec::from_iter((!updates.is_empty()).then_some(Batch::Alerts(updates)))
             }
             _ if outbox.queue.len() == 0 => Vec::new(),
             ReceiverType::Slack => vec![Batch::Digest(outbox.queue.all())],
-            ReceiverType::CloudEvents => outbox.queue.next(CONCURRENCY).into_iter().map(Batch::Event).collect(),
-            ReceiverType::Healthchecks => outbox.queue.next(CONCURRENCY).into_iter().map(Batch::CheckIn).collect(),
+            ReceiverType::CloudEvents => outbox.queue.next(CONCURRENCY, now).into_iter().map(Batch::Event).collect(),
+            ReceiverType::Healthchecks => outbox.queue.next(CONCURRENCY, now).into_iter().map(Batch::CheckIn).collect(),
         };
         outbox.update_depth();
-        (batches, outbox.alerts.repeat_at())
+        let ask_at = batches.is_empty().then(|| outbox.alerts.repeat_at().or_else(|| outbox.queue.retry_at()));
+        (batches, ask_at.flatten())
     }
 
     fn expire(&mut self, index: usize, now: Instant) {
@@ -248,9 +260,6 @@ impl State {
             return;
         }
         outbox.expire_at = now + EXPIRE_EVERY;
-        for notification in outbox.alerts.expire(now, MAX_AGE) {
-            outbox.on_dropped(&notification, DropReason::TooOld);
-        }
         let expired = outbox.queue.expired(now);
         self.dequeue(index, &expired, Some(DropReason::TooOld));
     }
@@ -260,12 +269,14 @@ impl State {
         let dropped = if let Outcome::Dropped(reason) = outcome { Some(reason) } else { None };
         match (batch, outcome) {
             (Batch::Alerts(updates), Outcome::Retry(_)) => updates.iter().for_each(|one| outbox.alerts.on_failed(one)),
-            (_, Outcome::Retry(_)) => {}
+            (Batch::Event(one) | Batch::CheckIn(one), Outcome::Retry(_)) => {
+                outbox.queue.back_off(one, self.clock.mono())
+            }
+            (Batch::Digest(_), Outcome::Retry(_)) => {}
             (Batch::Alerts(updates), _) => {
                 for update in updates {
-                    outbox.alerts.on_settled(update, self.clock.mono());
                     match dropped {
-                        Some(reason) => outbox.on_dropped(&update.notification, reason),
+                        Some(reason) => outbox.on_dropped(&update.alert.notification, reason),
                         None => _ = outbox.metrics.sent.inc_by(update.is_change.into()),
                     }
                 }
@@ -284,7 +295,7 @@ impl State {
                     Some(reason) => outbox.on_dropped(notification, reason),
                     None => _ = outbox.metrics.sent.inc(),
                 }
-                self.release(&notification.id);
+                self.release(&notification.key);
             }
         }
     }

@@ -55,6 +55,7 @@ pub(super) fn predicate(kind: NotificationKind) -> &'static str {
         NotificationKind::Failed => "failed",
         NotificationKind::Missed => "missed a run",
         NotificationKind::Stuck => "is stuck",
+        NotificationKind::Behind => "is behind",
         NotificationKind::Recovered => "recovered",
         NotificationKind::Succeeded => "succeeded",
         NotificationKind::Skipped => "skipped a run",

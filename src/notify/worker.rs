@@ -12,14 +12,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::metrics::ReceiverMetrics;
 use super::notifier::Shared;
+use super::queue::{FIRST_BACKOFF, MAX_BACKOFF};
 use super::state::{Batch, DropReason, Outcome};
 use super::text::PLAIN;
 use super::{DeliveryError, HEARTBEAT, ReceiverType, Request, Response};
 use super::{alertmanager, cloudevents, healthchecks, slack};
 use crate::bucket::Bucket;
 
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 /// What arrives in this time after a Slack message is merged into the next.
 const DIGEST_INTERVAL: Duration = Duration::from_secs(20);
@@ -36,7 +35,10 @@ impl Worker {
     pub(super) async fn run(&self, shared: &Shared, stop: &CancellationToken) {
         let mut random = StdRng::seed_from_u64(shared.seed.wrapping_add(self.index as u64));
         let mut backoff = FIRST_BACKOFF;
-        let is_chat = shared.audience(self.index).receiver.kind == ReceiverType::Slack;
+        let kind = shared.audience(self.index).receiver.kind;
+        let is_chat = kind == ReceiverType::Slack;
+        // Where a request has one notification, the queue backs off for each, and this only limits the rate.
+        let longest_backoff = if is_chat || kind == ReceiverType::Alertmanager { MAX_BACKOFF } else { FIRST_BACKOFF };
         loop {
             let (term, (batches, ask_at)) = shared.update(|state| (state.term, state.next(self.index)));
             if batches.is_empty() {
@@ -50,10 +52,9 @@ impl Worker {
             let outcomes = join_all(batches.into_iter().map(|batch| self.deliver(shared, batch, term))).await;
             let asked = |outcome: &Outcome| if let Outcome::Retry(after) = outcome { *after } else { None };
             let mut pause = outcomes.iter().filter_map(asked).max();
-            // One notification that the receiver cannot process must not slow down the others.
             if outcomes.iter().all(|outcome| matches!(outcome, Outcome::Retry(_))) {
                 pause = pause.max(Some(backoff.mul_f64(random.random_range(0.75..=1.0))));
-                backoff = (backoff * 2).min(MAX_BACKOFF);
+                backoff = (backoff * 2).min(longest_backoff);
             } else {
                 backoff = FIRST_BACKOFF;
             }
@@ -93,7 +94,7 @@ impl Worker {
                 tracing::warn!(receiver = %audience.receiver.name, %error, "cannot deliver a notification");
             }
         }
-        let outcome = outcome(&result);
+        let outcome = outcome(&result, audience.receiver.kind);
         shared.update(|state| {
             if state.term == term {
                 state.on_outcome(self.index, &batch, outcome);
@@ -103,13 +104,15 @@ impl Worker {
     }
 }
 
-fn outcome(result: &Result<Response, DeliveryError>) -> Outcome {
+fn outcome(result: &Result<Response, DeliveryError>, kind: ReceiverType) -> Outcome {
     let Ok(response) = result else { return Outcome::Retry(None) };
     let retry_after = response.retry_after.map(|after| after.min(MAX_RETRY_AFTER));
     match response.status {
         _ if response.is_success() => Outcome::Sent,
         429 => Outcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
         500.. => Outcome::Retry(retry_after),
+        // A Knative sink responds so while it is not ready or is busy.
+        404 | 408 | 409 if kind == ReceiverType::CloudEvents => Outcome::Retry(retry_after),
         status => Outcome::Dropped(DropReason::Rejected(status)),
     }
 }

@@ -15,7 +15,7 @@ use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
 /// The annotations that users write, without [`PREFIX`]. The first [`POLICIES`] are policies.
-const ANNOTATIONS: [&str; 23] = [
+const ANNOTATIONS: [&str; 24] = [
     "jitter",
     "missed-runs",
     "missed-runs-limit",
@@ -39,6 +39,7 @@ const ANNOTATIONS: [&str; 23] = [
     "ping",
     "notify",
     "notify-on",
+    "succeed-within",
 ];
 const POLICIES: usize = 15;
 /// Our annotations that users do not write.
@@ -115,6 +116,11 @@ impl RunPolicy {
         let (word, mut doubts) = (unquoted(value), Vec::new());
         match key {
             "ping" => self.ping = Some(stable_hash([value])),
+            // It decides no run, so a mistake holds none.
+            "succeed-within" => match length(value, "a duration such as 30m or 2h", |it| it.num_seconds() > 0) {
+                Ok(within) => self.succeed_within = Some(within),
+                Err(mistake) => doubts.push(mistake),
+            },
             _ if value.len() > LONGEST_VALUE_BYTES => {
                 return Err(too_long(if key == "exclude" {
                     "put long lists of dates in a calendar"
@@ -195,6 +201,11 @@ impl RunPolicy {
         }
         if cronjob.spec.policy != Policy::Allow && self.max_active.take().is_some() {
             self.needs("max-active", "concurrencyPolicy: Allow");
+        }
+        if self.succeed_within.zip(self.jitter).is_some_and(|(within, jitter)| within <= jitter.max) {
+            let why = "it is not longer than the jitter, so a run can be behind before it starts";
+            let mistake = || Mistake::new(why, "allow for the jitter and the duration of a run");
+            self.warn(&format!("{PREFIX}succeed-within"), ProblemKind::Doubtful, mistake);
         }
         let zone =
             cronjob.spec.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok()).unwrap_or(Zone::UTC);

@@ -4,7 +4,9 @@ use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
 use super::{RunPolicy, RunRequest};
-use crate::model::{Adoption, CronJob, CronJobStatus, JobController, ObjectKey, StoredHistory, Subscription};
+use crate::model::{
+    Adoption, AlertLabels, CronJob, CronJobStatus, JobController, ObjectKey, StoredHistory, Subscription,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CronJobObject {
@@ -24,6 +26,8 @@ pub(crate) struct CronJobObject {
     pub(crate) observed: Option<bool>,
     /// See [`needs_short_names`](super::needs_short_names).
     pub(crate) short_names: bool,
+    /// Only the controller's cache has them.
+    pub(crate) alert_labels: AlertLabels,
 }
 
 impl CronJobObject {
@@ -40,6 +44,7 @@ impl CronJobObject {
             metrics: None,
             observed: None,
             short_names: false,
+            alert_labels: AlertLabels::new(),
         }
     }
 

@@ -33,6 +33,7 @@ pub(crate) struct RunPolicy {
     pub(crate) job_controller: Option<JobController>,
     pub(crate) requests: Vec<RunRequest>,
     pub(crate) subscription: Subscription,
+    pub(crate) succeed_within: Option<TimeDelta>,
     /// Whether there is any policy besides the starting deadline, the Job controller and requests.
     pub(crate) is_set: bool,
     /// Invalid values. They hold all runs.

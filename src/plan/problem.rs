@@ -65,7 +65,7 @@ impl Problem {
     }
 
     pub(crate) fn is_about_notifications(&self) -> bool {
-        self.key.strip_prefix(super::PREFIX).is_some_and(|key| key.starts_with("notif"))
+        self.key.strip_prefix(super::PREFIX).is_some_and(|key| key.starts_with("notif") || key.starts_with("succe"))
     }
 
     /// The field of the calendar's ConfigMap that has the problem.

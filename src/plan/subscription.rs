@@ -35,7 +35,7 @@ pub(super) fn set(subscription: &mut Subscription, key: &str, value: &str) -> Op
     } else {
         let parse = |entry: &str| {
             let kind = NotificationKind::parse(&entry.to_ascii_lowercase());
-            let expected = "failed, missed, stuck, recovered, succeeded or skipped, separated by semicolons";
+            let expected = "failed, missed, stuck, behind, recovered, succeeded or skipped, separated by semicolons";
             mistakes.extend(kind.is_none().then(|| Mistake::expected(entry, expected)));
             kind
         };

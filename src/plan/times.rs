@@ -50,6 +50,15 @@ impl Times {
         }))
     }
 
+    /// The times as with `dst: auto`, unless that annotation is set.
+    pub(super) fn with_skipped_times(&self, zone: Zone) -> Option<Self> {
+        let expressions = match self {
+            Self::Upstream(schedule) => Expressions(Arc::new((vec![Pattern::of(schedule)?], "".into()))),
+            Self::Matching { expressions, dst, .. } => (*dst == Dst::Upstream).then(|| expressions.clone())?,
+        };
+        Some(Self::Matching { expressions, zone, dst: Dst::Auto })
+    }
+
     pub(crate) fn zone(&self, local: Zone) -> Zone {
         match self {
             Self::Upstream(schedule) => schedule.zone().unwrap_or(local),

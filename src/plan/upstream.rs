@@ -43,7 +43,7 @@ pub(crate) fn upstream_apis(own: Flavor) -> [Flavor; 2] {
 /// What one upstream means for a run of its dependent. The worst of several decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Supply {
-    /// Its policy skipped the needed run.
+    /// Its policy or a clock change skipped the needed run.
     Skipped,
     /// The needed run has not succeeded, but it or a repair still can.
     Awaited,
@@ -73,13 +73,25 @@ impl Plan {
         Some(self.cronjob.status.last_schedule_time.filter(|_| is_cut_off).map_or(newest, |last| last.min(newest)))
     }
 
+    /// The newest time of day up to `at` that this upstream has no run for, because the clocks went forward past it.
+    pub(crate) fn lost_to_clock_change(&self, at: WallTime) -> Option<WallTime> {
+        let agenda = self.timetable().ok()?;
+        let (zone, newest) = (agenda.zone(), newest_up_to(agenda, at)?);
+        zone.next_change(newest).filter(|change| *change <= at)?;
+        let next = agenda.times().with_skipped_times(zone)?.next(newest, zone)?;
+        (next <= at && Some(next) > self.cronjob.creation_time).then_some(next)
+    }
+
     /// Whether this upstream, which has `jobs`, lets a dependent's run at `at` start.
     ///
     /// `status.lastSuccessfulTime` is of no use here: an older run can finish after the needed one was due.
     pub(crate) fn supply<'a>(&self, at: WallTime, jobs: impl IntoIterator<Item = &'a JobObject>) -> Supply {
         let Ok(agenda) = self.timetable() else { return Supply::Awaited };
         let (needed, history) = (self.needed_for(at), self.cronjob.history.get());
-        let succeeded = jobs.into_iter().filter_map(JobObject::succeeded_for).chain(history.succeeded_through()).max();
+        let succeeded = history.succeeded_with(jobs);
+        if self.lost_to_clock_change(at).is_some_and(|lost| Some(lost) > needed.max(succeeded)) {
+            return Supply::Skipped;
+        }
         if succeeded.is_some() && succeeded >= needed {
             return Supply::Succeeded;
         }

@@ -3,7 +3,6 @@
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::health::Concern;
 use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
 use crate::api::wire;
 use crate::client::Invocation;
@@ -76,7 +75,7 @@ impl Analysis<'_> {
             advice.extend(self.for_job(run));
             advice.extend(run.is_problem().then(|| self.repeat(run)));
         }
-        if let Some(Concern { run: Some(Run { job: Some(job), .. }), .. }) = self.piling_up()
+        if let Some((Run { job: Some(job), .. }, ..)) = self.facts(None).pile().filter(|(.., limit)| *limit <= self.now)
             && let Some(job) = self.subject.job(job)
         {
             advice.push(suggest(

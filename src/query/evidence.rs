@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chrono::TimeDelta;
 use futures::{StreamExt, stream};
 use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
-use super::health::STUCK_AFTER;
 use super::{CronJobRecord, Subject, pods};
 use crate::client::{Client, collection};
 use crate::diagnosis::{Attempt, Event, Findings, diagnose};
@@ -22,6 +22,8 @@ const JOBS_PER_LIST: usize = 100;
 /// For many CronJobs: how many selectors are listed, and how many at a time.
 const MOST_LISTS: usize = 200;
 const CONCURRENT_LISTS: usize = 8;
+/// Most Pods are ready by then, so a list during a burst reads few.
+const READY_WITHIN: TimeDelta = TimeDelta::seconds(10);
 const WARNINGS: &str = "type=Warning";
 
 #[derive(Debug, Default)]
@@ -166,11 +168,9 @@ impl Subject {
         let (history, jobs) = (self.cronjob.history.get(), || self.jobs.iter().flatten().map(|job| &**job));
         let is_slow = |job: &&JobObject| {
             matches!(job.state(), Some(JobState::NoPod | JobState::NotReady))
-                && job.creation_time.is_some_and(|created| created + STUCK_AFTER <= now)
+                && job.creation_time.is_some_and(|created| created + READY_WITHIN <= now)
         };
-        let is_stored = |job: &&JobObject| {
-            history.stuck.as_ref().is_some_and(|it| it.job.as_ref() == Some(&job.key.name) && it.cause.is_some())
-        };
+        let is_stored = |job: &&JobObject| history.stuck(&job.key.name).is_some_and(|it| it.cause.is_some());
         let slow = jobs().filter(is_slow).min_by_key(|job| job.creation_time).filter(|job| !is_stored(job));
         let last = jobs().filter(|job| job.finish.is_some()).max_by_key(|job| job.creation_time);
         let failed = last.filter(|job| {

@@ -3,8 +3,8 @@
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::health::GRACE;
 use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Subject, text};
+use crate::health::GRACE;
 use crate::model::{Adoption, Reason, StoredHistory, WallTime};
 
 impl Subject {
@@ -33,6 +33,7 @@ impl Subject {
         let last_problem = last_problem.filter(|run| Some(*run) != chosen.as_ref()).cloned();
         let run = chosen.map(|run| analysis.with_delay_cause(analysis.with_root_cause(run)));
         let cron_job = analysis.summary(self.starts(as_of).next());
+        notes.extend(analysis.has_other_times().then(|| analysis.zone_warning() + "."));
         notes.extend(self.notes(as_of, evidence));
         Explanation { advice: analysis.advice(cron_job.health, run.as_ref()), cron_job, run, last_problem, notes }
     }

@@ -35,7 +35,7 @@ impl Subject {
 impl Analysis<'_> {
     pub(super) fn runs(&self) -> Vec<Run> {
         let mut runs = self.recorded.clone();
-        let Ok(agenda) = &self.agenda else { return runs };
+        let Some(agenda) = self.agenda.as_ref().ok().filter(|_| !self.has_other_times()) else { return runs };
         let edited = self.history().cutoff.map(|(cutoff, _)| cutoff.at);
         for (newer, older) in self.scheduled().zip(self.scheduled().skip(1)) {
             let after = edited.into_iter().fold(older.last_time(), WallTime::max);
@@ -53,7 +53,9 @@ impl Analysis<'_> {
     pub(super) fn newest_unrecorded(&self) -> Option<Run> {
         let agenda = self.agenda.as_ref().ok()?;
         let at = agenda.newest().filter(|at| !self.scheduled().any(|run| run.covers(*at)))?;
-        Some(self.with_root_cause(self.infer(agenda, at)))
+        let run = self.with_root_cause(self.infer(agenda, at));
+        let is_certain = matches!(run.skip_reason(), Some(Reason::CreateFailed | Reason::Suspended));
+        (is_certain || !self.has_other_times()).then_some(run)
     }
 
     /// Both ends are excluded. Neighbours with the same conclusion become one range.
@@ -81,13 +83,15 @@ impl Analysis<'_> {
             (Outcome::Upcoming, self.configured(agenda, at))
         } else if started_later || Some(at) <= self.history().trimmed_through {
             // Today's configuration says nothing about that time.
-            let obstacle = self.concurrent(agenda, at).or_else(|| self.reported_miss(at));
+            let obstacle = self.suspended(agenda, at).or_else(|| self.concurrent(agenda, at));
+            let obstacle = obstacle.or_else(|| self.reported_miss(at));
             (if obstacle.is_some() || !started_later { Outcome::Skipped } else { Outcome::Unknown }, obstacle)
         } else {
             let can_start = self.candidate.is_some_and(|oldest| oldest <= at)
                 && agenda.exclusion(at).is_none()
                 && !self.cronjob.is_paused_after_failures();
             let obstacle = (self.configured(agenda, at))
+                .or_else(|| self.suspended(agenda, at).filter(|_| !can_start))
                 .or_else(|| self.outage(agenda, at, can_start))
                 .or_else(|| Some(Obstacle::new(self.stored_wait(at)?, None, Source::History)))
                 .or_else(|| self.concurrent(agenda, at))
@@ -133,6 +137,13 @@ impl Analysis<'_> {
         };
         let is_stored = self.history().blocked.as_ref().is_some_and(|it| it.cause.reason == reason && it.since <= at);
         Some(Obstacle::new(reason, detail.as_ref(), if is_stored { Source::History } else { Source::Inferred }))
+    }
+
+    /// A suspension of an observed CronJob that has ended, and during which the run could have started.
+    fn suspended(&self, agenda: &Agenda, at: WallTime) -> Option<Obstacle> {
+        let suspension = self.history().suspension.filter(|_| self.subject.is_observed())?;
+        let overlaps = at <= suspension.until.unwrap_or(self.now) && suspension.since <= self.last_chance(agenda, at);
+        overlaps.then(|| Obstacle::new(Reason::Suspended, None, Source::History))
     }
 
     /// The current outage, if it began before `at` or the run is still waiting. The reason is the one that the next leader

@@ -9,32 +9,32 @@ mod evidence;
 mod explain;
 pub(crate) mod follow;
 mod forecast;
-mod health;
 mod inferred;
 pub(crate) mod logs;
 mod neighbours;
 mod notification;
 mod pods;
-mod progress;
 mod read;
 mod record;
 mod recorded;
 mod review;
-pub(crate) mod text;
+mod summary;
 mod view;
 mod waiting;
+mod zone;
 
 pub(crate) use analysis::{AsOf, Subject};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
-pub(crate) use health::STUCK_AFTER;
-pub(crate) use neighbours::{Neighbours, PoolState, Snapshot};
+pub(crate) use neighbours::{Holder, Neighbours, PoolState, Snapshot};
 pub(crate) use read::{add_leader, read_subjects};
 pub(crate) use review::Watch;
-pub(crate) use view::{Advice, Explanation, Health, Outcome, Run, Source, Summary};
+pub(crate) use view::{Advice, Explanation, Summary};
 
 pub(crate) use crate::client::{Controller, CronJobRecord};
 pub(crate) use crate::diagnosis::{Attempt, Event, PodStage};
+pub(crate) use crate::health::{Outcome, Run, Source, text};
+pub(crate) use crate::model::Health;
 
 #[cfg(test)]
 mod tests;

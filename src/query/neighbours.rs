@@ -15,9 +15,7 @@ pub(crate) trait Neighbours: Debug + Send + Sync {
     /// Whether a CronJob that cannot be found does not exist.
     fn is_complete(&self) -> bool;
 
-    fn pool(&self, _key: &ObjectKey) -> Option<&PoolState> {
-        None
-    }
+    fn pool(&self, key: &ObjectKey) -> Option<&PoolState>;
 }
 
 #[derive(Debug)]
@@ -133,7 +131,7 @@ impl Subject {
     fn holders(&self) -> impl Iterator<Item = (ObjectKey, Holder)> {
         self.jobs.iter().flatten().filter(|job| job.may_have_pods()).filter_map(|job| {
             let pool = job.pool.as_ref().map(|name| self.sibling(name)).or_else(|| self.pool_key())?;
-            let stuck = self.cronjob.history.get().stuck.as_ref().filter(|it| it.job.as_ref() == Some(&job.key.name));
+            let stuck = self.cronjob.history.get().stuck(&job.key.name);
             let (job, cronjob) = (job.key.name.clone(), self.cronjob.key.name.clone());
             Some((
                 pool,

@@ -1,70 +1,95 @@
-//! The content of a notification, in the words of `explain`.
+//! The content of notifications, in the words of `explain`.
 
-use chrono::{SecondsFormat, TimeDelta};
+use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
 use super::{AsOf, Evidence, Outcome, Run, Source, Subject};
-use crate::model::{Announcement, Notification, NotificationKind};
+use crate::health::Assessment;
+use crate::model::{Announcement, Notification, NotificationKind, Reason};
 
 impl Subject {
-    /// If the run has left the history, the notification has no cause.
-    pub(crate) fn notification(&self, as_of: AsOf, evidence: &Evidence, announcement: &Announcement) -> Notification {
-        let (analysis, Announcement { kind, at, request, failures_in_a_row }) =
-            (Analysis::new(self, as_of, evidence), announcement.clone());
+    /// Returns a function that words an announcement. If its run has left the history, the notification has no cause.
+    pub(crate) fn notifications<'a>(
+        &'a self,
+        as_of: AsOf,
+        evidence: &'a Evidence,
+        assessment: &'a Assessment,
+    ) -> impl Fn(&Announcement) -> Notification {
+        let analysis = Analysis::new(self, as_of, evidence);
+        move |announcement| analysis.notification(announcement, assessment)
+    }
+}
+
+impl Analysis<'_> {
+    fn notification(&self, announcement: &Announcement, assessment: &Assessment) -> Notification {
+        let (cronjob, Announcement { kind, at, request, failures_in_a_row, time, to }) =
+            (&self.subject.cronjob, announcement.clone());
+        let is_skip = matches!(kind, NotificationKind::Missed | NotificationKind::Skipped);
         let outcome = match kind {
+            _ if is_skip => Outcome::Skipped,
             NotificationKind::Failed => Outcome::Failed,
-            NotificationKind::Missed | NotificationKind::Skipped => Outcome::Skipped,
-            NotificationKind::Stuck => Outcome::Waiting,
-            NotificationKind::Recovered | NotificationKind::Succeeded => Outcome::Succeeded,
+            NotificationKind::Succeeded => Outcome::Succeeded,
+            _ if Some(at) <= self.history().succeeded_through() => Outcome::Succeeded,
+            _ => Outcome::Waiting,
         };
         let is_its_run = |run: &&Run| {
             run.request == request
                 && run.covers(at)
-                && (run.outcome == Outcome::Skipped) == (outcome == Outcome::Skipped)
+                && (kind == NotificationKind::Behind || (run.outcome == Outcome::Skipped) == is_skip)
         };
-        let run = analysis.recorded.iter().find(is_its_run).cloned().unwrap_or(Run::new(at, outcome, Source::History));
-        let unrecorded = analysis.newest_unrecorded();
-        let block = analysis
-            .concern(unrecorded.as_ref())
-            .filter(|it| kind == NotificationKind::Stuck && it.health.is_unhealthy());
+        let (pending, run) = (self.newest_unrecorded(), self.recorded.iter().find(is_its_run).cloned());
+        let run =
+            run.or(pending.clone().filter(|run| run.covers(at))).unwrap_or(Run::new(at, outcome, Source::History));
+        let is_state = to.is_some() || kind == NotificationKind::Stuck;
+        let concern = assessment.concerns().find(|it| is_state && it.health.kind() == kind && it.subject().0 == at);
         let is_blocker = |it: &&Run| it.outcome == Outcome::Running && it.job.is_some() && it.job == run.blocked_by;
-        let blocker = analysis.recorded.iter().find(is_blocker);
+        let blocker = self.recorded.iter().find(is_blocker);
         let cause = match kind {
-            NotificationKind::Stuck => {
-                run.cause_kind().or(unrecorded.as_ref().and_then(|run| run.root_cause.as_deref().or(run.label())))
-            }
+            NotificationKind::Stuck | NotificationKind::Behind => concern
+                .and_then(|it| it.cause.as_deref())
+                .or(run.cause_kind())
+                .or(pending.as_ref().and_then(Run::label)),
+            NotificationKind::Recovered => None,
             _ => blocker.and_then(Run::cause_kind).or(run.label()),
         };
         let held_up = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}")).unwrap_or_default();
-        let duration_s = run.duration_seconds.filter(|_| run.outcome != Outcome::Running);
-        let time = at.to_rfc3339_opts(SecondsFormat::Secs, true);
+        let own = run.message.clone().filter(|_| kind.is_problem() || is_skip).map(|it| it + &held_up);
+        let is_result = !matches!(kind, NotificationKind::Stuck | NotificationKind::Behind);
+        let is_current = match (kind, &to) {
+            // Suspended times are checked in when they are due, and recorded later.
+            (NotificationKind::Skipped, None) if run.skip_reason() == Some(Reason::Suspended) => false,
+            (NotificationKind::Succeeded | NotificationKind::Skipped, _) | (_, None) => {
+                assessment.agrees_with(kind, self.history(), self.now)
+            }
+            (_, Some(_)) => true,
+        };
         let command = match kind {
             NotificationKind::Failed | NotificationKind::Missed => {
-                format!("explain {} --at {time}", self.cronjob.arguments())
+                format!("explain {} --at {}", cronjob.arguments(), at.to_rfc3339_opts(SecondsFormat::Secs, true))
             }
-            NotificationKind::Stuck => format!("explain {}", self.cronjob.arguments()),
-            _ => format!("history {}", self.cronjob.arguments()),
+            NotificationKind::Stuck | NotificationKind::Behind => format!("explain {}", cronjob.arguments()),
+            _ => format!("history {}", cronjob.arguments()),
         };
         Notification {
-            id: announcement.id(&self.cronjob.uid).into(),
+            id: announcement.id(&cronjob.uid).into(),
+            key: announcement.key(&cronjob.uid).into(),
             kind,
-            flavor: self.cronjob.flavor,
-            cronjob: self.cronjob.key.clone(),
-            uid: self.cronjob.uid.clone(),
+            is_current,
+            to,
+            labels: cronjob.alert_labels.clone(),
+            flavor: cronjob.flavor,
+            cronjob: cronjob.key.clone(),
+            uid: cronjob.uid.clone(),
             scheduled_time: at,
-            time: duration_s.map_or(as_of.now, |seconds| run.created() + TimeDelta::seconds(seconds.into())),
-            request: request.clone(),
+            time: run.ended().filter(|_| is_result).or(time).unwrap_or(self.now),
+            request,
             job: run.job.clone(),
             outcome: run.outcome.to_string(),
             cause: cause.map(str::to_owned),
-            message: block.map(|it| it.message).or(run
-                .message
-                .clone()
-                .filter(|_| outcome != Outcome::Succeeded)
-                .map(|it| it + &held_up)),
+            message: concern.map(|it| it.message.clone()).or(own),
             exit_code: run.cause.as_ref().and_then(|cause| cause.exit_code),
             termination_message: run.cause.as_ref().and_then(|it| it.termination_message.as_deref()).map(str::to_owned),
-            duration_s,
+            duration_s: run.duration_seconds.filter(|_| run.outcome != Outcome::Running),
             failures_in_a_row,
             command: format!("kubectl cron {command}"),
         }

@@ -78,8 +78,8 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
     let entry = history.finished().chain(&history.last_failure).find(is_entry);
     let cause = match job.finish {
         Some(_) => best_cause(entry.and_then(|run| run.cause.as_deref()), findings.cause),
-        None if evidence.knows_pods_of(job) || findings.cause.is_some() => findings.cause,
-        None => stuck_cause(history, &job.key.name),
+        None if evidence.knows_pods_of(job) => findings.cause,
+        None => stuck_cause(history, &job.key.name).or(findings.cause),
     };
     let note = evidence.note_on(job).map(|event| (event.reason.clone(), event.message.clone()));
     let (reason, state) = state_of(job, evidence).unzip();
@@ -107,7 +107,7 @@ fn best_cause(stored: Option<&Diagnosis>, live: Option<Diagnosis>) -> Option<Dia
 }
 
 fn stuck_cause(history: &History, job: &str) -> Option<Diagnosis> {
-    history.stuck.as_ref().filter(|stuck| stuck.job.as_deref() == Some(job))?.cause.as_deref().cloned()
+    history.stuck(job)?.cause.as_deref().cloned()
 }
 
 /// A reason and a message, if `job` has failed, is held or has no ready Pod.
@@ -118,7 +118,7 @@ fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
     }
     let pod = evidence.attempts(job).iter().rfind(|pod| pod.stage < PodStage::Succeeded);
     let (reason, message) = match (progress.state, pod) {
-        (JobState::Running | JobState::Failed, _) => return None,
+        (JobState::Running | JobState::Failed | JobState::Aborted, _) => return None,
         (JobState::Held, _) => ("Queued", "The Job is queued".to_owned()),
         (_, Some(pod)) if pod.stage == PodStage::Queued => {
             ("Queued", "Its Pod is queued by a scheduling gate".to_owned())

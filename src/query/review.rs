@@ -1,15 +1,16 @@
-//! What the controller asks: which runs of an observed CronJob are final, and whether a CronJob is stuck.
+//! What the controller asks: the health of a CronJob, and the outcomes of the runs that it has not started itself.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::health::GRACE;
 use super::inferred::LONGEST_GAP;
-use super::{AsOf, Evidence, Health, Outcome, Subject, recorded};
-use crate::model::JobObject;
-use crate::model::{Blocked, Cause, FinishedRun, JobResult, Policy, Reason, SkippedRuns, Stuck, WallTime};
+use super::{AsOf, Controller, Evidence, Outcome, Source, Subject, recorded};
+use crate::health::GRACE;
+use crate::model::{
+    Blocked, Cause, CreateError, FinishedRun, JobObject, JobResult, Policy, Reason, SkippedRuns, WallTime, unix_minutes,
+};
 use crate::plan::Agenda;
 use crate::reconcile::{Observed, Review};
 
@@ -27,15 +28,17 @@ pub(crate) struct Watch {
 }
 
 impl Subject {
-    /// With a `watch`, the review has the outcomes that the history lacks. Without `all_blocks`, only a Job with a
-    /// diagnosis is stuck.
-    pub(crate) fn review(&self, as_of: AsOf, evidence: &Evidence, watch: Option<&Watch>, all_blocks: bool) -> Review {
-        let (analysis, mut review) = (Analysis::new(self, as_of, evidence), Review::default());
-        if let Some(watch) = watch {
-            analysis.review_jobs(watch, &mut review);
-            analysis.agenda.iter().for_each(|agenda| analysis.review_skips(agenda, watch, &mut review));
+    pub(crate) fn review(&self, as_of: AsOf, evidence: &Evidence, watch: &Watch) -> Review {
+        let analysis = Analysis::new(self, as_of, evidence);
+        let mut review = Review::of(analysis.assess());
+        analysis.review_jobs(watch, &mut review);
+        if self.cronjob.controller == Controller::Other {
+            let is_seen = analysis.unexpected_run().is_some_and(|run| run.scheduled_time >= watch.since);
+            let mark = is_seen.then(|| analysis.zone_mark()).filter(|it| Some(*it) != analysis.history().wrong_zone);
+            review.wrong_zone = mark.map(|mark| (mark, analysis.zone_warning()));
+            let agenda = analysis.agenda.as_ref().ok().filter(|_| !analysis.has_other_times());
+            agenda.inspect(|agenda| analysis.review_skips(agenda, watch, &mut review));
         }
-        analysis.review_progress(all_blocks, &mut review);
         review
     }
 }
@@ -43,39 +46,56 @@ impl Subject {
 impl Analysis<'_> {
     fn review_jobs(&self, watch: &Watch, review: &mut Review) {
         let (cronjob, history) = (&self.subject.cronjob, self.history());
+        // The reconcile itself records the runs that our controller starts.
+        let is_foreign = |job: &JobObject| {
+            let is_known = |id: &str| history.progress(id).is_some() || cronjob.open_requests().any(|it| *it.id == *id);
+            cronjob.controller == Controller::Other
+                || job.scheduled_time.is_none()
+                    && recorded::scheduled_time(cronjob, job).is_none()
+                    && !job.request.as_deref().is_some_and(|(id, _)| is_known(id) || job.is_ours)
+        };
         let finished = self.subject.jobs.iter().flatten().filter_map(|job| {
             let (request, at) = recorded::identity(cronjob, job, self.now);
             let name = request.as_ref().map(|_| job.key.name.clone());
             Some((job, FinishedRun { request, job: name, ..FinishedRun::of(at, job)? }))
         });
-        let deleted = watch.unfinished.iter().filter_map(|(job, gone)| {
-            let at = recorded::scheduled_time(cronjob, job)?;
+        let deleted = watch.unfinished.iter().filter(|(job, _)| is_foreign(job)).filter_map(|(job, gone)| {
+            let (request, at) = recorded::identity(cronjob, job, self.now);
             let next = self.agenda.as_ref().ok().and_then(|agenda| agenda.times_after(at).next());
-            let is_replaced =
-                cronjob.spec.policy == Policy::Replace && next.is_some_and(|next| next <= *gone + SETTLED_AFTER);
+            let is_replaced = request.is_none()
+                && cronjob.spec.policy == Policy::Replace
+                && next.is_some_and(|next| next <= *gone + SETTLED_AFTER);
             let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
-            Some((job, FinishedRun::new(at, result, job.creation_time, is_replaced.then_some(*gone))))
+            let name = request.as_ref().map(|_| job.key.name.clone());
+            let ended = (is_replaced || request.is_some()).then_some(*gone);
+            Some((job, FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) }))
         });
         let mut runs: Vec<_> = finished.chain(deleted).collect();
         runs.retain(|(_, run)| history.lacks(run) && history.cannot_have_dropped(run) || history.lacks_cause(run));
         runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
         for (job, run) in runs {
             let is_listed = cronjob.status.active.iter().any(|entry| entry.uid == job.uid);
-            match run.end().map(|end| end + RIGHT_OF_WAY).filter(|until| is_listed && *until > self.now) {
-                Some(until) => return review.revisit(until),
-                None => review.outcomes.push(Observed::Finished(run, job.job.clone())),
+            let until = run.end().map(|end| end + RIGHT_OF_WAY).filter(|until| *until > self.now);
+            match until {
+                Some(until) if is_listed => {
+                    review.is_ahead |= until - self.now <= RIGHT_OF_WAY * 2;
+                    return review.revisit(until);
+                }
+                _ if is_foreign(job) => review.outcomes.push(Observed::Finished(run, job.job.clone())),
+                _ => {}
             }
         }
     }
 
     fn review_skips(&self, agenda: &Agenda, watch: &Watch, review: &mut Review) {
-        let history = self.history();
+        let (cronjob, history) = (&self.subject.cronjob, self.history());
         let known = history.skipped_through(self.now).max(history.cutoff.map(|(cutoff, _)| cutoff.at));
         let Some(start) = known.max(history.observed).max(self.cronjob.creation_time) else { return };
         let mut previous = known;
         for at in agenda.times_after(agenda.align(start)).take(LONGEST_GAP) {
             let before = previous.replace(at);
-            if self.scheduled().any(|run| run.covers(at)) {
+            let mut deleted = watch.unfinished.iter().filter_map(|(job, _)| recorded::scheduled_time(cronjob, job));
+            if self.scheduled().any(|run| run.covers(at)) || deleted.any(|it| unix_minutes(it) == unix_minutes(at)) {
                 continue;
             }
             if at > self.now {
@@ -84,6 +104,11 @@ impl Analysis<'_> {
             let run = self.infer(agenda, at);
             let settled = self.closes_at(agenda, at).map(|end| end + SETTLED_AFTER);
             if settled.is_none_or(|settled| settled > self.now) {
+                review.is_ahead |= run.is_problem();
+                let rejection = self.evidence.events(&cronjob.uid, "FailedCreate").next();
+                let rejection = rejection.filter(|_| run.skip_reason() == Some(Reason::CreateFailed));
+                let newest = agenda.newest().unwrap_or(at);
+                review.create_error = rejection.map(|event| CreateError { at: newest, message: event.message.clone() });
                 let reason = run.skip_reason().filter(|reason| !reason.is_wanted());
                 let since =
                     |reason| history.blocked.as_ref().filter(|it| it.cause.reason == reason).map_or(at, |it| it.since);
@@ -94,6 +119,11 @@ impl Analysis<'_> {
             // Its Job may have come and gone while nothing was watching.
             if run.outcome != Outcome::Skipped && (run.outcome != Outcome::Unknown || at < watch.since) {
                 continue;
+            }
+            // Only the Job of a later run shows that the watch of Jobs has got past this time.
+            let is_passed = || self.scheduled().any(|run| run.scheduled_time > at && run.source != Source::Inferred);
+            if run.outcome == Outcome::Unknown && !is_passed() {
+                return;
             }
             let is_expired = agenda.deadline_of(at) == self.closes_at(agenda, at);
             let reason = run.skip_reason().unwrap_or(if is_expired { Reason::Deadline } else { Reason::Superseded });
@@ -106,38 +136,5 @@ impl Analysis<'_> {
             }
         }
         review.revisit(self.now + GRACE);
-    }
-
-    fn review_progress(&self, all_blocks: bool, review: &mut Review) {
-        let waiting = self.first_unstarted().filter(|_| all_blocks);
-        let times = self.stuck_times().filter(|(run, _)| all_blocks || run.cause.is_some()).map(|(_, from)| from);
-        // `Overdue` begins just after the grace period.
-        let overdue = waiting.map(|(_, start)| start + GRACE + TimeDelta::seconds(1));
-        times.chain(overdue).filter(|at| *at > self.now).for_each(|at| review.revisit(at));
-        // A suspension does not make a Pod start.
-        let held = self.held_up().and_then(|concern| concern.run).filter(|run| all_blocks || run.cause.is_some());
-        let blocked = || {
-            let concern = self.concern(self.newest_unrecorded().as_ref()).filter(|it| it.health <= Health::Blocked)?;
-            // A run that starts a little late, because its predecessor takes a little longer, is no reason to notify.
-            let lasts = self.agenda.is_err() || overdue.is_some_and(|at| at <= self.now) || self.piling_up().is_some();
-            let at = waiting.map(|(at, _)| at).filter(|at| *at <= self.now).or(self.cronjob.status.last_schedule_time);
-            let at = concern.run.map(|run| run.scheduled_time).or(at).or(self.cronjob.creation_time)?;
-            lasts.then(|| Stuck { at, job: concern.run.and_then(|run| run.job.clone()), cause: None })
-        };
-        review.stuck = match held {
-            Some(run) => {
-                Some(Stuck { at: run.scheduled_time, job: run.job.clone(), cause: run.cause.clone().map(Arc::new) })
-            }
-            None => all_blocks.then(blocked).flatten(),
-        };
-    }
-
-    /// The first scheduled time after the last run with a Job or a deliberate skip, and its start time.
-    fn first_unstarted(&self) -> Option<(WallTime, WallTime)> {
-        let agenda = self.agenda.as_ref().ok()?;
-        let last = self.scheduled().find(|run| run.job.is_some() || run.is_deliberate()).map(|run| run.last_time());
-        let edited = self.history().cutoff.map(|(cutoff, _)| cutoff.at);
-        let at = agenda.runs_after(agenda.align(last.max(edited).or(self.cronjob.creation_time)?)).next()?;
-        Some((at, agenda.start_time(at)))
     }
 }

@@ -2,16 +2,20 @@
 
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use super::analysis::Analysis;
-use super::health::Concern;
-use super::{AsOf, Health, Neighbours, Outcome, PoolState, Run, Subject};
+use super::{AsOf, Health, Neighbours, Outcome, PoolState, Run, Subject, text};
+use crate::health::{Concern, assess};
 use crate::model::{Cause, Reason, WallTime};
-use crate::plan::Supply;
+use crate::plan::{Budget, Supply};
 
 /// How many upstreams are followed.
 const LONGEST_CHAIN: usize = 100;
 /// How many upstreams or Jobs a message names.
 const NAMED: usize = 3;
+/// How long a run may wait for a later run of its upstream, when the needed one does not exist.
+const LONGEST_WAIT: TimeDelta = TimeDelta::hours(1);
 
 /// The end of a chain.
 struct Root {
@@ -46,11 +50,6 @@ impl Analysis<'_> {
 
     fn pool(&self) -> Option<&PoolState> {
         self.subject.neighbours.as_ref()?.pool(&self.subject.pool_key()?)
-    }
-
-    /// A wait for healthy CronJobs.
-    pub(super) fn waiting(&self, unrecorded: Option<&Run>) -> Option<Concern<'_>> {
-        Some((Health::Waiting, unrecorded.filter(|run| run.is_routine_wait())?.message.clone()?).into())
     }
 
     /// Adds what the other CronJobs show about a run that waits or has waited for them.
@@ -92,12 +91,16 @@ impl Analysis<'_> {
         &self,
         neighbours: &dyn Neighbours,
         chain: &mut Vec<Arc<str>>,
-        mut at: WallTime,
+        waiting: WallTime,
         is_current: bool,
     ) -> Option<Root> {
+        let mut at = waiting;
         let mut subject = self.subject.upstream(neighbours, chain.first()?)?;
         loop {
             let upstream = Analysis::new(&subject, self.as_of(), self.evidence);
+            if upstream.plan.lost_to_clock_change(at).is_some() && !is_current {
+                return Some(Root { text: "had no run, because the clocks went forward".to_owned(), problem: None });
+            }
             at = upstream.plan.needed_for(at).unwrap_or(at);
             // A later run or a repair can still release a run that waits.
             let counts =
@@ -117,12 +120,24 @@ impl Analysis<'_> {
             let Some(next) = next.and_then(|name| subject.upstream(neighbours, &name)) else {
                 let slot = run.filter(|run| run.outcome == Outcome::Waiting && run.skip_reason() == Some(Reason::Pool));
                 let slot = slot.and_then(|_| self.slot(neighbours, &subject));
-                return slot.or_else(|| Some(upstream.root(run, pending.as_ref(), is_current)));
+                let root = slot.unwrap_or_else(|| upstream.root(run, pending.as_ref(), is_current));
+                let is_idle = is_current && run.is_none() && root.problem.is_none();
+                return is_idle.then(|| self.not_due(&upstream, at, waiting)).flatten().or(Some(root));
             };
             at = run.map_or(at, |run| run.last_time().max(at));
             chain.push(next.cronjob.key.name.clone());
             subject = next;
         }
+    }
+
+    /// The problem if `upstream` will have no run for the time `needed`, and its next comes too late for our run at `waiting`.
+    fn not_due(&self, upstream: &Analysis<'_>, needed: WallTime, waiting: WallTime) -> Option<Root> {
+        let next = upstream.agenda.as_ref().ok()?.next_run(&mut Budget::full());
+        let own = self.agenda.as_ref().ok()?.times_after(waiting).next();
+        let limit = own.into_iter().fold(waiting + LONGEST_WAIT, WallTime::min);
+        let when = next.map_or("again".to_owned(), |next| format!("before {}", text::time(next, upstream.zone)));
+        let text = format!("has no run for {} and is not due {when}", text::time(needed, upstream.zone));
+        next.is_none_or(|next| next >= limit).then(|| Root { text, problem: Some("UpstreamNotDue".to_owned()) })
     }
 
     /// The state of this upstream, whose needed `run` waits for no other.
@@ -133,16 +148,17 @@ impl Analysis<'_> {
             let text = run.message.iter().fold(verb.to_owned(), |verb, message| format!("{verb}: {message}"));
             problem(text, run.label().map_or_else(|| run.outcome.to_string(), str::to_owned))
         };
-        let is_stopped = |it: &Concern<'_>| it.health <= Health::Blocked || it.health == Health::Suspended;
-        let stopped = self.concern(pending).filter(|concern| is_current && is_stopped(concern));
+        let assessment = is_current.then(|| assess(&self.facts(pending)));
+        let is_stopped = |it: &Concern| it.health == Health::Suspended || self.subject.no_leader_since().is_some();
+        let stopped = assessment.and_then(|it| it.shown.filter(is_stopped).or(it.stuck));
         match (run, run.map(|run| run.outcome), stopped) {
             (Some(run), Some(Outcome::Failed | Outcome::TimedOut | Outcome::Replaced), _) => about("failed", run),
             (Some(run), Some(Outcome::Skipped), _) if run.is_deliberate() && !is_current => {
                 Root { problem: None, ..about("was skipped", run) }
             }
-            (_, _, Some(Concern { health, message, run })) => problem(
-                format!("is {}: {message}", health.to_string().to_lowercase()),
-                run.and_then(Run::cause_kind).map_or_else(|| health.to_string(), str::to_owned),
+            (_, _, Some(Concern { health, message, cause, .. })) => problem(
+                format!("is {}: {message}", health.as_str().to_lowercase()),
+                cause.unwrap_or_else(|| health.to_string()),
             ),
             (Some(run), Some(Outcome::Skipped), _) => about("was skipped", run),
             (Some(run), Some(Outcome::Unknown), _) => about("has no known result", run),

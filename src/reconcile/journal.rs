@@ -96,7 +96,7 @@ impl Journal {
     }
 
     /// For changes that can wait for the next write.
-    fn edit(&mut self) -> &mut History {
+    pub(super) fn edit(&mut self) -> &mut History {
         Arc::make_mut(self.working.get_or_insert_default())
     }
 

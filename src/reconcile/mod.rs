@@ -17,9 +17,9 @@ mod edits;
 pub(crate) mod finalizer;
 #[cfg(test)]
 mod fixtures;
+mod gauges;
 #[cfg(test)]
 mod guard_tests;
-mod health;
 mod journal;
 mod ledger;
 mod memory;

@@ -10,7 +10,7 @@ use super::coordinator::Coordinator;
 use super::edits::Edit;
 use super::witness::Witness;
 use crate::model::{
-    ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
+    ApiFailure, CronJob, CronJobGauges, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
     RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
@@ -188,5 +188,10 @@ pub(crate) struct Report {
     pub(crate) validity: Validity,
     /// When to reconcile for another reason than the next scheduled time.
     pub(crate) requeue_at: Option<WallTime>,
-    pub(crate) health: Option<CronJobHealth>,
+    /// When the health may change. Unlike `requeue_at`, it also applies after an error.
+    pub(crate) assess_at: Option<WallTime>,
+    /// `None` if they are unknown or do not apply; see `is_followed`.
+    pub(crate) gauges: Option<CronJobGauges>,
+    /// This controller runs or observes the CronJob.
+    pub(crate) is_followed: bool,
 }

@@ -8,6 +8,7 @@
 
 mod active;
 mod admission;
+mod assess;
 mod coordination;
 mod create;
 mod entries;
@@ -38,14 +39,15 @@ use super::call::{Outcome, StepError};
 use super::coordinator::Coordinator;
 use super::due::WAKE_DELAY;
 use super::edits::Edit;
-use super::health::health;
+use super::gauges::gauges;
 use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
 use super::witness::Witness;
+use crate::health::Assessment;
 use crate::model::{
-    ApiFailure, CronJob, CronJobHealth, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
+    ApiFailure, CronJob, CronJobGauges, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
     RunResult, Uid, WallTime, unix_minutes,
 };
 use crate::plan::{Agenda, Budget, Calendar, CronJobObject, Mistake, Plan, RunId};
@@ -82,6 +84,8 @@ pub(crate) struct Reconcile<'a> {
     adopts_none: bool,
     observes: bool,
     witness: Option<Arc<dyn Witness>>,
+    /// `None` until the reconcile has come that far, and if the caches turned out to be stale.
+    assessment: Option<Box<Assessment>>,
     /// When to reconcile again for work that has to wait.
     revisit_at: Option<WallTime>,
     reads_history: bool,
@@ -164,6 +168,7 @@ impl<'a> Reconcile<'a> {
             adopts_none,
             observes,
             witness,
+            assessment: None,
             revisit_at: None,
             reads_history,
             writes_history,
@@ -226,7 +231,13 @@ impl<'a> Reconcile<'a> {
         }
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
         self.todo.extend(self.memory.runs.lookups().map(RunId::Scheduled).map(Task::Lookup));
-        self.todo.extend([Task::FindOverdue, Task::Requests, Task::Gates, Task::Write]);
+        self.todo.extend([
+            Task::FindOverdue,
+            Task::Requests,
+            Task::Gates,
+            Task::Assess { is_confirmed: false },
+            Task::Write,
+        ]);
     }
 
     /// Takes the response to the previous request and returns the next request. After `None`, call [`Self::finish`].
@@ -319,17 +330,20 @@ impl<'a> Reconcile<'a> {
             timetable.deadline_of(timetable.candidate(&mut self.budget)?)?.checked_add_signed(WAKE_DELAY)
         });
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
-        let (is_recorded, observed) = (self.is_ours() || self.is_observed(), self.observed_timetable());
-        let (journal, is_ours) = (&self.memory.runs.journal, self.is_ours());
+        let (timetable, is_ours) = (self.observed_timetable().or(timetable), self.is_ours());
+        let (is_followed, journal) = (self.is_followed(), &self.memory.runs.journal);
+        let assess_at = self.assessment.as_ref().and_then(|it| it.look_again_at);
         Report {
             outcome,
             validity: self.validity,
-            requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at()].into_iter().flatten().min(),
-            health: is_recorded.then(|| CronJobHealth {
+            requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at(), assess_at].into_iter().flatten().min(),
+            assess_at,
+            gauges: self.assessment.as_ref().map(|assessment| CronJobGauges {
                 invalid_annotations: is_ours && self.plan.errors().next().is_some(),
                 has_policy: is_ours && self.base.policy().is_set,
-                ..health(&self.base, journal.history(), observed.or(timetable).as_ref(), &mut self.budget)
+                ..gauges(&self.base, journal.history(), assessment, timetable.as_ref(), &mut self.budget)
             }),
+            is_followed,
         }
     }
 
@@ -377,7 +391,7 @@ impl<'a> Reconcile<'a> {
     /// Ends the step but for the status, where the peers set no timer.
     fn stop(&mut self) {
         self.todo.clear();
-        self.todo.push_back(Task::Write);
+        self.todo.extend([Task::Assess { is_confirmed: false }, Task::Write]);
     }
 
     /// The same where the peers set a timer for the next due instant; ours is armed in any case.

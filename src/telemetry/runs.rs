@@ -13,14 +13,16 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 use crate::clock::Clock;
-use crate::model::{CronJobHealth, FailureKind, JobResult, ObjectKey, Reason, RunRecord};
+use crate::model::{CronJobGauges, FailureKind, JobResult, ObjectKey, Reason, RunRecord};
 
 type Controller = &'static str;
-type Healths = BTreeMap<(Controller, ObjectKey), CronJobHealth>;
-type Value = fn(&CronJobHealth) -> Option<i64>;
+type Healths = BTreeMap<(Controller, ObjectKey), CronJobGauges>;
+type Value = fn(&CronJobGauges) -> Option<i64>;
 
+const UNHEALTHY: &str = "cron_unhealthy";
 const BLOCKED_SINCE: &str = "cron_blocked_since_timestamp_seconds";
-const GAUGES: [(&str, &str, Value); 7] = [
+const GAUGES: [(&str, &str, Value); 8] = [
+    (UNHEALTHY, "1 for a CronJob that is unhealthy, with its health", |it| it.unhealthy.map(|_| 1)),
     ("cron_has_policy", "1 for a CronJob with a policy annotation", |it| it.has_policy.then_some(1)),
     ("cron_invalid_annotations", "1 for a CronJob that an invalid annotation or a missing calendar holds", |it| {
         it.invalid_annotations.then_some(1)
@@ -29,7 +31,7 @@ const GAUGES: [(&str, &str, Value); 7] = [
     ("cron_last_success_timestamp_seconds", "When a Job of a CronJob last succeeded", |it| {
         Some(it.last_success?.timestamp())
     }),
-    ("cron_success_expected_timestamp_seconds", "When the schedule of a CronJob implies another success", |it| {
+    ("cron_success_expected_timestamp_seconds", "When succeed-within or the schedule expects a success", |it| {
         Some(it.success_expected?.timestamp())
     }),
     ("cron_consecutive_failures", "Failed scheduled runs of a CronJob since the last successful one", |it| {
@@ -94,7 +96,7 @@ impl RunMetrics {
         self.outcomes.get_or_create(&labels).inc_by(count.into());
     }
 
-    pub(crate) fn set_health(&self, controller: Controller, key: &ObjectKey, health: Option<CronJobHealth>) {
+    pub(crate) fn set_health(&self, controller: Controller, key: &ObjectKey, health: Option<CronJobGauges>) {
         match health {
             Some(health) => self.lock().insert((controller, key.clone()), health),
             None => self.lock().remove(&(controller, key.clone())),
@@ -112,8 +114,8 @@ impl RunMetrics {
     /// The CronJobs within the limit, and the number of the others.
     fn exported(&self) -> (Healths, usize) {
         let (all, now) = (self.lock(), self.clock.wall());
-        let with = |healthy: bool| all.iter().filter(move |(_, health)| health.is_healthy(now) == healthy);
-        let chosen = with(false).chain(with(true)).take(self.limit);
+        let with = |urgent: bool| all.iter().filter(move |(_, gauges)| gauges.are_urgent(now) == urgent);
+        let chosen = with(true).chain(with(false)).take(self.limit);
         (chosen.map(|(key, health)| (key.clone(), health.clone())).collect(), all.len().saturating_sub(self.limit))
     }
 }
@@ -128,6 +130,7 @@ impl Collector for RunMetrics {
                 // Prometheus uses `namespace` for the namespace of the scraped Pod.
                 let mut labels =
                     vec![("controller", *controller), ("cronjob_namespace", &key.namespace), ("cronjob", &key.name)];
+                labels.extend(health.unhealthy.filter(|_| name == UNHEALTHY).map(|it| ("health", it.as_str())));
                 let blocked = health.blocked.as_ref().filter(|_| name == BLOCKED_SINCE);
                 labels.extend(blocked.map(|(_, reason)| ("reason", reason.as_str())));
                 labels.extend(blocked.and(health.waits_for.as_deref()).map(|name| ("waits_for", name)));

@@ -43,7 +43,12 @@ const ROOMS: &[Room] = &[
     },
     Room { name: "api", may_use: &["model", "plan"], never: &["tokio", "dashmap"] },
     Room { name: "manifest", may_use: &["model", "schema", "plan", "api"], never: &["kube", "tokio", "clap"] },
-    Room { name: "reconcile", may_use: &["model", "schedule", "plan"], never: &RUNTIMES },
+    Room {
+        name: "health",
+        may_use: &["model", "schedule", "plan", "diagnosis", "api::WireDiagnosis"],
+        never: &RUNTIMES,
+    },
+    Room { name: "reconcile", may_use: &["model", "schedule", "plan", "health"], never: &RUNTIMES },
     Room {
         name: "lint",
         may_use: &[
@@ -70,7 +75,7 @@ const ROOMS: &[Room] = &[
     Room { name: "client", may_use: &["model", "plan", "api", "cluster"], never: &["axum", "clap"] },
     Room {
         name: "query",
-        may_use: &["model", "schedule", "plan", "api", "reconcile", "diagnosis", "client"],
+        may_use: &["model", "schedule", "plan", "api", "health", "reconcile", "diagnosis", "client"],
         never: &["axum", "clap"],
     },
     Room {
@@ -89,6 +94,7 @@ const ROOMS: &[Room] = &[
             "engine",
             "cluster",
             "diagnosis",
+            "health",
             "query",
             "notify",
         ],

@@ -32,7 +32,7 @@ pub(in crate::cli) struct ListArgs {
     /// Only CronJobs that start a run within this time, soonest first.
     #[arg(long, value_name = "DURATION", value_parser = parse_positive_duration)]
     within: Option<Duration>,
-    /// Only CronJobs that are Invalid, Overdue, Blocked, Failing or Missed, in this order.
+    /// Only CronJobs that are Invalid, Behind, Overdue, Blocked, Failing or Missed, in this order.
     #[arg(long)]
     unhealthy: bool,
     /// Output format.

@@ -150,8 +150,10 @@ impl CronJobs {
         actor.recount(reporter.metrics(), invalid, cronjob.status.active.len() > CROWD);
         reporter.report(cronjob, &report.outcome);
         let is_selected = self.shared.options.metrics.selects(cronjob.metrics);
-        reporter.set_health(&cronjob.key, report.health.filter(|_| is_selected));
-        next_of(&report.outcome, report.requeue_at)
+        if report.gauges.is_some() || !report.is_followed || !is_selected {
+            reporter.set_health(&cronjob.key, report.gauges.filter(|_| report.is_followed && is_selected));
+        }
+        next_of(&report.outcome, report.requeue_at, report.assess_at)
     }
 
     /// An estimate for timers, without a reconcile.
@@ -230,13 +232,15 @@ impl Reconciler for CronJobs {
 }
 
 /// The timer for the next scheduled time is always set. An error that only an edit can fix resets the key's backoff.
-fn next_of(outcome: &Outcome, requeue_at: Option<WallTime>) -> Next {
+fn next_of(outcome: &Outcome, requeue_at: Option<WallTime>, assess_at: Option<WallTime>) -> Next {
     let due = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
     match outcome.error.as_ref().map(|error| (error.retry, error.retry_after)) {
         None | Some((reconcile::Retry::NextEdit, _)) => Next::done(due.into_iter().chain(requeue_at).min()),
         Some((reconcile::Retry::NextDue, _)) => Next::failed(Retry::AtNextDue, due),
         Some((reconcile::Retry::Conflict, _)) => Next::failed(Retry::Conflict, due),
-        Some((reconcile::Retry::Backoff, asked)) => Next::failed(retry_after_or_backoff(asked), due),
+        Some((reconcile::Retry::Backoff, asked)) => {
+            Next::failed(retry_after_or_backoff(asked), due.into_iter().chain(assess_at).min())
+        }
     }
 }
 
@@ -260,7 +264,7 @@ mod tests {
         let again = Some(WallTime::UNIX_EPOCH);
         let after = |retry: Option<reconcile::Retry>, rest| {
             let error = retry.map(|retry| StepError { text: "".into(), retry, retry_after: None });
-            next_of(&Outcome { error, ..Outcome::default() }, rest)
+            next_of(&Outcome { error, ..Outcome::default() }, rest, None)
         };
         assert_eq!(after(Some(reconcile::Retry::NextEdit), None), Next::done(None));
         assert_eq!(after(Some(reconcile::Retry::NextEdit), again), Next::done(again));

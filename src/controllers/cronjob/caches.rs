@@ -127,7 +127,10 @@ impl Feed {
         let Shared { cronjobs, jobs, clock, .. } = &*self.shared;
         let owner = self.shared.owner(job);
         let is_owner = |it: &&Arc<CronJobObject>| job.controller.as_ref().is_some_and(|owner| owner.uid == it.uid);
-        if let Some(owner) = owner.as_ref().filter(is_owner).filter(|owner| self.shared.observes(owner)) {
+        let is_by_hand = job.scheduled_time.is_none() && !job.is_ours;
+        let is_foreign =
+            |owner: &&Arc<CronJobObject>| self.shared.observes(owner) || is_by_hand && self.shared.runs(owner);
+        if let Some(owner) = owner.as_ref().filter(is_owner).filter(is_foreign) {
             jobs.on_observed_deleted(job, owner, clock.wall());
         }
         let is_recorded = owner.as_ref().filter(is_owner).is_some_and(|owner| has_outcome(owner, job));

@@ -21,7 +21,7 @@ pub(super) struct Jobs {
     vanished: Mutex<Lru<Uid, WallTime>>,
     /// The last state of Jobs that were deleted before their end was recorded.
     deleted: Mutex<Lru<ObjectKey, Arc<JobObject>>>,
-    /// The same for observed CronJobs, by their uid.
+    /// The same for the Jobs that a user or another controller created, by the uid of the CronJob.
     observed: Mutex<Lru<Uid, Vec<Deleted>>>,
     /// When the last full list ended.
     listed: Mutex<WallTime>,
@@ -56,10 +56,14 @@ impl Jobs {
         *newest = at.max(*newest);
     }
 
-    /// Keeps a deleted Job of the observed `owner` until its history has the run.
+    /// Keeps a deleted Job that this controller did not create, until the history of its `owner` has the run.
     pub(super) fn on_observed_deleted(&self, job: &Arc<JobObject>, owner: &CronJobObject, now: WallTime) {
-        let is_recorded =
-            |job: &JobObject| owner.history.get().scheduled().any(|run| Some(run.at) == job.scheduled_time);
+        let is_recorded = |job: &JobObject| {
+            owner.history.get().finished().any(|run| match &run.job {
+                Some(name) => *name == job.key.name && run.end() >= job.creation_time,
+                None => run.request.is_none() && Some(run.at) == job.scheduled_time,
+            })
+        };
         if is_recorded(job) {
             return;
         }

@@ -132,7 +132,8 @@ impl Controller for CronJobController {
             tasks.spawn(self.feed.shared.pods.watch(&source, settings.flavor, enqueue, stop.clone()));
         }
         let feed = self.feed.clone();
-        let cronjobs = source.cronjobs(settings.flavor, cronjobs, move |change| feed.on_cronjob(change));
+        let labels = deps.run_options.notifier.labels();
+        let cronjobs = source.cronjobs(settings.flavor, labels, cronjobs, move |change| feed.on_cronjob(change));
         let feed = self.feed.clone();
         let jobs = source.jobs(settings.flavor, decode_job_object, &jobs.store, move |change| feed.on_job(change));
         let readiness = Readiness::new(&deps.clock).and("CronJobs", &cronjobs).and("Jobs", &jobs);

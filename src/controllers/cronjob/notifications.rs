@@ -1,4 +1,4 @@
-//! Hands the unsent notifications of a run history to the notifier.
+//! Hands the unsent notifications and the alerts of a CronJob to the notifier.
 
 use std::hash::BuildHasher;
 use std::num::NonZeroU32;
@@ -7,55 +7,85 @@ use std::sync::{Arc, OnceLock};
 use rustc_hash::FxBuildHasher;
 
 use super::shared::Shared;
-use crate::model::{History, ObjectKey, WallTime};
-use crate::notify::Route;
+use crate::health::Assessment;
+use crate::model::{Announcement, Condition, Health, History, NotificationKind, ObjectKey, Route, WallTime};
+use crate::notify::Alert;
 use crate::plan::CronJobObject;
-use crate::reconcile::Reconcile;
+use crate::reconcile::{Reconcile, Witness};
 
 /// Enqueues a CronJob in the current term.
 pub(super) type Enqueue = OnceLock<Box<dyn Fn(&ObjectKey) + Send + Sync>>;
 
-/// Changes when the notifier has to be told something new. `None` if there is nothing to tell.
-fn digest(cronjob: &CronJobObject, history: &History) -> Option<NonZeroU32> {
-    if history.alarm.is_none() && history.unsent.is_empty() {
-        return None;
-    }
-    let failure = history.last_failure.as_ref().and_then(|run| run.cause.as_ref());
-    let causes =
-        [failure, history.stuck.as_ref().and_then(|stuck| stuck.cause.as_ref())].map(|it| it.map(|it| it.kind));
-    let parts = (&cronjob.uid, cronjob.subscription(), &history.alarm, &history.unsent, causes);
+/// Changes when the notifier has to be told something new.
+fn digest(cronjob: &CronJobObject, history: &History, assessment: &Assessment, now: WallTime) -> Option<NonZeroU32> {
+    let alerts =
+        assessment.alerts(history, now).map(|(it, concern)| (it.kinds, concern.health, concern.at, &concern.cause));
+    let state = (Vec::from_iter(alerts), &history.unsent, assessment.suspended_run, history.consecutive_failures);
+    let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
 }
 
 impl Shared {
-    /// Once a notification is settled, the CronJob is reconciled to remove it. `handed` is the digest of the last call.
+    /// Once a notification is settled, the CronJob is reconciled to remove it. `handed` is the digest of the last call
+    /// that had anything to hand over.
     pub(super) fn notify(self: &Arc<Self>, reconcile: &Reconcile<'_>, handed: &mut Option<NonZeroU32>, now: WallTime) {
-        let (history, notifier) = (reconcile.history(), &self.options.notifier);
-        let digest = digest(reconcile.base(), history);
-        if std::mem::replace(handed, digest) == digest {
+        let (base, history, notifier) = (reconcile.base(), reconcile.history(), &self.options.notifier);
+        if !reconcile.is_followed() && handed.take().is_some() {
+            return self.resolve(&base.key);
+        }
+        let Some(assessment) = reconcile.assessment() else { return };
+        let stored = base.history.get().incident();
+        let is_quiet = history.unsent.is_empty()
+            && assessment.suspended_run.is_none()
+            && history.incident().conditions().chain(stored.conditions()).all(|it| it.ended.is_some());
+        let route = if is_quiet && handed.is_none() { return } else { self.route(base) };
+        let cronjob = reconcile.current();
+        let digest = digest(&cronjob, history, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
+        let previous = std::mem::replace(handed, digest);
+        if previous == digest {
             return;
         }
-        let (key, route) = (&reconcile.base().key, self.route(reconcile.base()));
-        let (subject, evidence) = self.subject(reconcile.current(), reconcile.calendar());
-        let content = |announcement| Arc::new(subject.notification(self.as_of(now), &evidence, announcement));
-        let (shared, owned) = (Arc::downgrade(self), key.clone());
+        let (subject, evidence) = self.subject(cronjob, reconcile.calendar());
+        let content = subject.notifications(self.as_of(now), &evidence, assessment);
+        let (shared, key) = (Arc::downgrade(self), base.key.clone());
         let enqueue = Arc::new(move || {
             if let Some(enqueue) = shared.upgrade().as_ref().and_then(|shared| shared.enqueue.get()) {
-                enqueue(&owned);
+                enqueue(&key);
             }
         });
         for announcement in &history.unsent {
-            let was_settled = notifier.is_settled(&announcement.id(&reconcile.base().uid));
-            // One that only Alertmanager wants is settled at once.
-            if !was_settled && notifier.submit(&route, &content(announcement), enqueue.clone()) {
+            let was_settled = notifier.is_settled(&announcement.key(&base.uid));
+            if !was_settled && notifier.submit(&route, &Arc::new(content(announcement)), enqueue.clone()) {
                 enqueue();
             }
         }
-        notifier.set_alert(&route, self.settings.flavor, key, history.alarm.as_deref().map(content));
+        // These are not stored, and the notifier chooses their receivers.
+        let state = |kind, at, request, time| {
+            let (failures_in_a_row, to) = (history.consecutive_failures, Some(Vec::new()));
+            Arc::new(content(&Announcement { kind, at, request, failures_in_a_row, time: Some(time), to }))
+        };
+        if let Some((at, start)) = assessment.suspended_run {
+            notifier.keep_up(&route, &state(NotificationKind::Skipped, at, None, start));
+        }
+        let alert = |condition: &Condition, health: Health, (at, request)| Alert {
+            notification: state(health.kind(), at, request, condition.since),
+            kinds: condition.kinds,
+            since: condition.since,
+        };
+        let firing = assessment.alerts(history, now).map(|(it, why)| alert(it, why.health, why.subject()));
+        // The previous leader may have fired these.
+        let inherited = stored.conditions().filter(|it| previous.is_none() && it.is_open(now));
+        let inherited = inherited.map(|it| alert(it, it.health, (it.at, it.request.clone())));
+        notifier.set_alerts(
+            &route,
+            (self.settings.flavor, &base.key),
+            &Vec::from_iter(firing),
+            &Vec::from_iter(inherited),
+        );
     }
 
-    /// Resolves the alert of a CronJob that is deleted.
+    /// Resolves the alerts of a CronJob that is deleted, or no longer run or observed.
     pub(super) fn resolve(&self, key: &ObjectKey) {
-        self.options.notifier.set_alert(&Route::default(), self.settings.flavor, key, None);
+        self.options.notifier.set_alerts(&Route::default(), (self.settings.flavor, key), &[], &[]);
     }
 }

@@ -21,6 +21,7 @@ const REMEMBERED_JOBS: usize = 8192;
 const REMEMBERED_PODS: usize = 4;
 /// The Job of a Pod that succeeded longer ago has been recorded.
 const RECORDED_WITHIN: TimeDelta = TimeDelta::minutes(10);
+const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 
 #[derive(Clone)]
 pub(super) struct Pods {
@@ -65,7 +66,7 @@ impl Pods {
     }
 
     /// Whether something may hold up `job`. It is much cheaper than a diagnosis.
-    pub(super) fn may_hold_up(&self, job: &Uid) -> bool {
+    fn may_hold_up(&self, job: &Uid) -> bool {
         let has_events = |uid| !self.events.children(uid).is_empty();
         has_events(job) || self.current.children(job).iter().any(|pod| pod.diagnosis.is_some() || has_events(&pod.uid))
     }
@@ -117,12 +118,23 @@ impl Pods {
                 self.remember(&new, old.as_ref());
             }
             self.current.remove(&new.pod);
-        } else if new.deleting || is_gone {
+        } else if is_gone {
+            self.remember(&Arc::new(Attempt { grace_end: None, ..Attempt::clone(&new) }), old.as_ref());
+        } else if new.deleting {
             self.remember(&new, old.as_ref());
         }
         let kind = |pod: &Attempt| pod.diagnosis.as_ref().map(|it| it.kind);
-        let has_started = || old.as_ref().is_some_and(|old| old.stage != new.stage && self.may_hold_up(&new.job));
-        (old.as_deref().and_then(kind) != kind(&new) || has_started()).then_some(new)
+        // A Pod that starts late may end an incident.
+        let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
+        let has_started = || {
+            old.as_ref().is_some_and(|old| {
+                old.stage != new.stage && (old.stage == PodStage::Starting && is_late() || self.may_hold_up(&new.job))
+            })
+        };
+        let was_terminating = old.as_ref().is_some_and(|old| old.grace_end.is_some());
+        let is_terminating = new.grace_end.is_some() && !is_gone;
+        (old.as_deref().and_then(kind) != kind(&new) || has_started() || was_terminating != is_terminating)
+            .then_some(new)
     }
 
     /// The Job that `event` is about, directly or through its Pod.
@@ -146,7 +158,10 @@ impl Pods {
         let (this, clock, on_job) = (self.clone(), source.clock.clone(), enqueue.clone());
         let pods = source.attempts(flavor, &self.current, move |change| {
             let jobs = match change {
-                Change::Synced => this.current.list().into_iter().filter(|pod| this.may_hold_up(&pod.job)).collect(),
+                Change::Synced => {
+                    let matters = |pod: &Arc<Attempt>| pod.stage <= PodStage::Started || this.may_hold_up(&pod.job);
+                    this.current.list().into_iter().filter(matters).collect()
+                }
                 change => Vec::from_iter(this.on_pod(change, &clock).filter(|_| this.current.has_synced())),
             };
             jobs.iter().for_each(|pod| on_job(&pod.job_key()));

@@ -5,7 +5,7 @@ use chrono::TimeDelta;
 use crate::api::{rfc3339, wire};
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::controllers::{CronJobScope, Deps, Registration};
-use crate::model::{CronJob, CronJobHealth, EventContent, EventType, Flavor, Job, ObjectKey, RunRecord, Uid, job_name};
+use crate::model::{CronJob, CronJobGauges, EventContent, EventType, Flavor, Job, ObjectKey, RunRecord, Uid, job_name};
 use crate::reconcile::{Call, Notice, Outcome, Reconcile, Retry};
 use crate::schedule::{COUNTED, MissedCount};
 use crate::telemetry::{Breach, CronMetrics, RunMetrics};
@@ -40,7 +40,7 @@ impl Reporter {
         &self.metrics
     }
 
-    pub(super) fn set_health(&self, key: &ObjectKey, health: Option<CronJobHealth>) {
+    pub(super) fn set_health(&self, key: &ObjectKey, health: Option<CronJobGauges>) {
         self.runs.set_health(self.controller, key, health);
     }
 

@@ -173,7 +173,7 @@ impl Controller {
         let (flavor, namespace) = (self.feed.settings.flavor, self.namespace.as_deref());
         let source = Source { watches, clock, seed: self.seed, metrics: reflectors, namespace };
         let told = self.feed.clone();
-        let cronjobs = source.cronjobs(flavor, &self.feed.cronjobs, move |change| told.on_cronjob(change));
+        let cronjobs = source.cronjobs(flavor, Vec::new(), &self.feed.cronjobs, move |change| told.on_cronjob(change));
         let told = self.feed.clone();
         let jobs = source.jobs(flavor, decode_job, &self.jobs, move |change| told.on_job(change));
         let watching = [cronjobs.health(), jobs.health()];

@@ -1,9 +1,9 @@
-//! The causes and the notifications in a run history, and the size limit that they have to keep.
+//! The causes, the incident and the notifications in a run history, and the size limit that they have to keep.
 
 use std::sync::Arc;
 
 use super::History;
-use crate::model::{Announcement, Diagnosis, FinishedRun, JobResult, Kinds, NotificationKind, RunRecord, Stuck};
+use crate::model::{Announcement, Diagnosis, FinishedRun, Incident, JobResult, RunRecord, Stuck};
 
 const LONGEST_BYTES: usize = 2048;
 /// The entries that remain even if the record is too long.
@@ -40,51 +40,13 @@ impl History {
         }
     }
 
-    /// Announces an outcome that was just added. While a Job `is_stuck`, the success of another is no recovery.
-    pub(crate) fn announce_outcome(&mut self, record: &RunRecord, wanted: Kinds, is_stuck: bool) {
-        let (kind, at, request) = match record {
-            RunRecord::Skipped(runs) if runs.cause.reason.is_wanted() => (NotificationKind::Skipped, runs.last, None),
-            RunRecord::Skipped(runs) => (NotificationKind::Missed, runs.last, None),
-            RunRecord::Finished(run) => {
-                let kind = match run.result {
-                    JobResult::Unknown => return,
-                    JobResult::Succeeded if !is_stuck && self.alarm.take().is_some() => NotificationKind::Recovered,
-                    JobResult::Succeeded => NotificationKind::Succeeded,
-                    JobResult::Failed | JobResult::TimedOut | JobResult::Replaced => NotificationKind::Failed,
-                };
-                (kind, run.at, run.request.clone())
-            }
-        };
-        self.announce(Announcement { kind, at, request, failures_in_a_row: self.consecutive_failures }, wanted);
+    pub(crate) fn incident(&self) -> &Incident {
+        self.incident.as_deref().unwrap_or(const { &Incident::NONE })
     }
 
-    /// Whether `stuck` differs in more than its wording, which changes with each retry of the kubelet.
-    pub(crate) fn is_other_stuck(&self, stuck: Option<&Stuck>) -> bool {
-        let gist = |it: &Stuck| (it.job.clone(), it.cause.as_ref().map(|cause| cause.kind));
-        self.stuck.as_deref().map(gist) != stuck.map(gist)
-    }
-
-    pub(crate) fn set_stuck(&mut self, stuck: Option<Stuck>, wanted: Kinds) {
-        let begun = stuck.as_ref().filter(|_| self.stuck.is_none()).map(|stuck| stuck.at);
-        self.stuck = stuck.map(Box::new);
-        if let Some(at) = begun {
-            let (kind, failures_in_a_row) = (NotificationKind::Stuck, self.consecutive_failures);
-            self.announce(Announcement { kind, at, request: None, failures_in_a_row }, wanted);
-        }
-    }
-
-    fn announce(&mut self, announcement: Announcement, wanted: Kinds) {
-        if !wanted.contains(announcement.kind) {
-            return;
-        }
-        // Runs that are missed because one is stuck are no new problem.
-        let is_effect = announcement.kind == NotificationKind::Missed && self.stuck.is_some() && self.alarm.is_some();
-        if announcement.kind.is_problem() && !is_effect {
-            self.alarm = Some(Box::new(announcement.clone()));
-        }
-        if !self.unsent.contains(&announcement) {
-            self.unsent.push(announcement);
-        }
+    /// The stored state of `job`, if it is stuck.
+    pub(crate) fn stuck(&self, job: &str) -> Option<&Stuck> {
+        self.incident().stuck.as_ref().filter(|stuck| stuck.job.as_deref() == Some(job))
     }
 
     /// Keeps what only `local` knows. A notification may so be sent again, but is not lost.
@@ -95,15 +57,18 @@ impl History {
             }
         }
         let missing: Vec<_> = local.unsent.iter().filter(|it| !self.unsent.contains(it)).cloned().collect();
-        if !missing.is_empty() {
-            (self.alarm, self.stuck) = (local.alarm.clone(), local.stuck.clone());
-            self.unsent.extend(missing);
+        self.unsent.extend(missing);
+        if local.incident().changed() >= self.incident().changed() {
+            self.incident.clone_from(&local.incident);
         }
+        self.suspension =
+            self.suspension.into_iter().chain(local.suspension).max_by_key(|it| it.until.unwrap_or(it.since));
+        self.wrong_zone = local.wrong_zone.or(self.wrong_zone);
         self.observed = self.observed.or(local.observed);
     }
 
     pub(crate) fn may_need_fitting(&self) -> bool {
-        self.stuck.is_some()
+        self.incident.is_some()
             || !self.unsent.is_empty()
             || self.finished().chain(&self.last_failure).any(|run| run.cause.is_some())
     }
@@ -113,11 +78,10 @@ impl History {
     pub(crate) fn fit(&mut self, size: impl Fn(&Self) -> usize) {
         let without_messages = |it: &Diagnosis| Diagnosis { message: None, termination_message: None, ..it.clone() };
         let reductions: [&dyn Fn(&Diagnosis) -> Diagnosis; 2] = [&without_messages, &|it| it.kind.into()];
-        // Successes matter least.
+        // Successes matter least, and changes of the incident most.
         while self.unsent.len() > MOST_UNSENT {
-            let is_routine =
-                |it: &Announcement| matches!(it.kind, NotificationKind::Succeeded | NotificationKind::Skipped);
-            self.unsent.remove(self.unsent.iter().position(is_routine).unwrap_or(0));
+            let weight = |it: &Announcement| (it.to.is_some(), it.kind.is_problem());
+            self.unsent.remove((0..self.unsent.len()).min_by_key(|index| weight(&self.unsent[*index])).unwrap_or(0));
         }
         let newest = self.last_failure.as_ref().and_then(|run| run.cause.clone());
         for reduce in reductions {

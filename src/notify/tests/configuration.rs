@@ -66,7 +66,7 @@ async fn a_receiver_of_another_namespace_is_like_one_that_does_not_exist() {
     assert_eq!(directory.unknown("shop", &chosen), []);
     for subscription in [chosen, Subscription::default()] {
         assert_eq!(rig.notifier.route("other", &subscription), Route::default());
-        assert!(rig.notifier.route("shop", &subscription).kinds().contains(Failed));
+        assert!(rig.notifier.route("shop", &subscription).0[0].changes.contains(Failed));
     }
     assert_eq!(rig.notifier.route("shop", &subscription(Some(&[]), None)), Route::default());
     assert_eq!(&serde_json::from_value::<Directory>(json!(directory)).unwrap(), directory);
@@ -78,12 +78,40 @@ async fn the_type_and_the_subscription_decide_the_kinds() {
     let archive = json!({"name": "archive", "type": "cloudevents", "urlFile": "/a", "allOutcomes": true});
     value["receivers"].as_array_mut().unwrap().push(archive);
     let rig = Rig::new(value);
-    let kinds = |names: &[&str], on| rig.notifier.route("shop", &subscription(Some(names), on)).kinds();
-    let set = |kinds: &[NotificationKind]| kinds.iter().copied().collect::<crate::model::Kinds>();
-    assert_eq!(kinds(&["slack", "cloudevents"], None), set(&[Failed, Missed, Stuck, Recovered]));
-    assert_eq!(kinds(&["slack"], Some(&[Succeeded])), set(&[Succeeded, Recovered]));
-    assert_eq!(kinds(&["alertmanager"], Some(&[Failed, Skipped])), set(&[Failed]));
-    assert_eq!(kinds(&["healthchecks"], Some(&[Failed])), set(NotificationKind::ALL));
-    assert_eq!(kinds(&["archive"], Some(&[Failed])), set(NotificationKind::ALL));
-    assert!(!rig.notifier.route("shop", &Subscription::default()).wanting(Failed).any(|index| index == 4));
+    let kinds = |name: &str, on| {
+        let recipient = rig.notifier.route("shop", &subscription(Some(&[name]), on)).0.remove(0);
+        [recipient.runs, recipient.changes, recipient.alerts].map(|kinds| Vec::from_iter(kinds.iter()))
+    };
+    let (all, changes) = (NotificationKind::ALL, &[Failed, Missed, Stuck, Behind, Recovered][..]);
+    assert_eq!(kinds("slack", None), [&[], changes, &[]]);
+    assert_eq!(kinds("cloudevents", None), [changes, changes, &[]]);
+    assert_eq!(kinds("slack", Some(&[Succeeded])), [&[Succeeded][..], &[Recovered], &[]]);
+    assert_eq!(kinds("alertmanager", Some(&[Failed, Skipped])), [&[][..], &[], &[Failed]]);
+    assert_eq!(kinds("healthchecks", Some(&[Failed])), [all, changes, &[]]);
+    assert_eq!(kinds("archive", Some(&[Failed])), [all, changes, &[]]);
+    assert!(rig.notifier.route("shop", &Subscription::default()).0.iter().all(|it| &*it.name != "archive"));
+}
+
+#[test]
+fn labels_that_prometheus_rejects_or_that_identify_an_alert_are_mistakes() {
+    let labels = json!({"team": "example.com/team", "severity": "severity", "my-team": "a", "1st": "a", "__name__": "a",
+        "namespace": "a", "tier": "not a key"});
+    let errors = config(json!({"labels": labels})).validate();
+    assert_eq!(fields(&errors), ["labels.1st", "labels.__name__", "labels.my-team", "labels.namespace", "labels.tier"]);
+    let eleven = serde_json::Map::from_iter((0..11).map(|index| (format!("l{index}"), "a".into())));
+    assert_eq!(fields(&config(json!({"labels": eleven})).validate()), ["labels"]);
+}
+
+#[test]
+fn a_byte_order_mark_is_dropped_and_only_the_heartbeat_takes_the_url_of_one_check() {
+    let folder = tempfile::tempdir().unwrap();
+    let (url, token) = (folder.path().join("url"), folder.path().join("token"));
+    std::fs::write(&url, "\u{feff}https://example.com/5bf66975-d4c7-4bf5-bcc8-b8d8a82ea278\r\n").unwrap();
+    std::fs::write(&token, "\u{feff}abc\r\n").unwrap();
+    let files = json!({"urlFile": url, "tokenFile": token});
+    let config =
+        config(json!({"receivers": [{"name": "a", "type": "healthchecks", "urlFile": url}], "heartbeat": files}));
+    let errors = Vec::from_iter(config.check_files().into_iter().map(|error| error.problem));
+    assert_eq!(errors, [ConfigProblem::File(FileError::UrlOfOneCheck(url))]);
+    assert_eq!(config.heartbeat.unwrap().files().authorization().unwrap().unwrap(), "Bearer abc");
 }

@@ -18,7 +18,9 @@ async fn every_format_is_enough_to_act_on_and_has_the_termination_message_only_i
     let types = ["slack", "alertmanager", "healthchecks", "cloudevents"];
     for (value, asked) in [(receivers(&types), false), (with_termination_messages(&types), true)] {
         let rig = Rig::new(value);
-        rig.send("shop/report", 4711, Failed);
+        let event = rig.event("shop/report", 4711, Failed);
+        rig.notifier.set_alerts(&rig.route(&event), (event.flavor, &event.cronjob), &[alert(event.clone())], &[]);
+        rig.submit(event);
         pass(1).await;
         for receiver in types {
             let body = &rig.accepted(receiver)[0].request.body;
@@ -69,7 +71,7 @@ async fn a_thousand_failures_in_a_minute_give_a_few_digests() {
     assert_eq!((messages.len(), messages[0].as_str(), rig.attempts()[0].at_ms), (4, first, 0));
     let covered = |text: &String| text[1..].split_once(' ').unwrap().0.parse::<usize>().unwrap();
     assert_eq!(messages[1..].iter().map(covered).sum::<usize>(), 1000);
-    assert!(messages.iter().all(|text| text.len() <= 4000));
+    assert!(messages.iter().all(|text| text.len() <= 2000));
     assert_eq!((rig.counts("slack"), rig.callbacks()), ([1001, 0, 0], 1001));
 }
 
@@ -89,17 +91,14 @@ async fn a_small_backlog_is_listed_in_full_and_a_storm_does_not_hide_another_nam
 }
 
 #[tokio::test(start_paused = true)]
-async fn slack_gets_changes_of_state_and_an_hourly_reminder() {
+async fn slack_gets_a_repeated_skip_once_an_hour() {
     let rig = Rig::new(receivers(&["slack"]));
+    let skip = |run| Notification { to: Some(vec!["slack".into()]), ..rig.event("shop/report", run, Skipped) };
     for run in 1..=90 {
-        assert_eq!(rig.send("shop/report", run, Failed), run != 1 && run != 61, "run {run}");
+        assert_eq!(rig.submit(skip(run)), run != 1 && run != 61, "run {run}");
         pass(60).await;
     }
-    let other_cause = |run| Notification { cause: Some("Evicted".into()), ..rig.event("shop/report", run, Failed) };
-    assert!(!rig.submit(other_cause(91)));
-    assert!(!rig.submit(Notification { failures_in_a_row: 1, ..other_cause(93) }), "a success was in between");
-    assert!(!rig.send("shop/report", 94, Recovered));
-    assert!(!rig.submit(other_cause(95)));
+    assert!(!rig.submit(Notification { cause: Some("Calendar".into()), ..skip(91) }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,7 +116,7 @@ async fn text_of_users_stays_text_in_slack_and_within_the_limits_everywhere() {
     for text in &messages {
         // The cluster, name, cause, message and command in code spans, and one code block.
         assert_eq!(text.matches('`').count(), 5 * 2 + 6, "{text}");
-        assert!(text.len() <= 4000 && !text.contains(['<', '>', '\u{1b}']), "{text}");
+        assert!(text.len() <= 2000 && !text.contains(['<', '>', '\u{1b}']), "{text}");
     }
     for (receiver, limit) in [("cloudevents", 64 * 1024), ("healthchecks", 10_000)] {
         assert_eq!(rig.accepted(receiver).iter().filter(|it| it.request.body.len() < limit).count(), 3);
@@ -143,18 +142,20 @@ async fn check_ins_report_problems_as_failures_and_deliberate_skips_as_success()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_check_in_is_dropped() {
+async fn a_late_check_in_is_dropped_unless_it_changes_the_state() {
     let rig = Rig::new(receivers(&["healthchecks"]));
     rig.reply(|_| status(503));
     let from_the_last_leader = rig.event("shop/old", 1, Succeeded);
     rig.send("shop/report", 1, Succeeded);
+    rig.send("shop/report", 2, Failed);
+    rig.send("shop/report", 3, Recovered);
     pass(290).await;
-    assert_eq!(rig.counts("healthchecks"), [0, 0, 1]);
+    assert_eq!(rig.counts("healthchecks"), [0, 0, 3]);
     pass(20).await;
     rig.reply(|_| status(200));
     assert!(rig.submit(from_the_last_leader));
     pass(600).await;
-    assert_eq!(rig.counts("healthchecks"), [0, 2, 0]);
+    assert_eq!(rig.counts("healthchecks"), [2, 2, 0]);
 }
 
 #[tokio::test(start_paused = true)]

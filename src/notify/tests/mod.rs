@@ -18,8 +18,8 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use super::*;
 use crate::clock::Clock;
-use crate::model::NotificationKind::{self, Failed, Missed, Recovered, Skipped, Stuck, Succeeded};
-use crate::model::{Flavor, Notification, ObjectKey, Subscription, WallTime};
+use crate::model::NotificationKind::{self, Behind, Failed, Missed, Recovered, Skipped, Stuck, Succeeded};
+use crate::model::{Flavor, Notification, ObjectKey, Route, Subscription, WallTime};
 use crate::telemetry::{Exposition, Registry};
 
 fn start() -> WallTime {
@@ -38,6 +38,10 @@ fn config(value: Value) -> NotificationConfig {
 fn receivers(types: &[&str]) -> Value {
     let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "/unused", "default": true});
     json!({"receivers": types.iter().map(receiver).collect::<Vec<_>>()})
+}
+
+fn alert(event: Notification) -> Alert {
+    Alert { kinds: [event.kind].into_iter().collect(), since: event.time, notification: Arc::new(event) }
 }
 
 /// A response, or `None` to hang.
@@ -124,8 +128,16 @@ impl Rig {
     fn event(&self, cronjob: &str, run: u32, kind: NotificationKind) -> Notification {
         let (namespace, name) = cronjob.split_once('/').unwrap();
         let problem = kind.is_problem();
+        let id: Arc<str> = format!("{cronjob}/{run}/{}", kind.as_str()).into();
+        let route = self.notifier.route(namespace, &Subscription::default());
+        let to = route.0.iter().filter(|it| it.changes.contains(kind)).map(|it| it.name.clone());
         Notification {
-            id: format!("{cronjob}/{run}/{}", kind.as_str()).into(),
+            key: id.clone(),
+            id,
+            // Each problem and recovery is a change of the incident.
+            to: (problem || kind == Recovered).then(|| to.collect()),
+            is_current: true,
+            labels: Vec::new(),
             kind,
             flavor: Flavor::Kubernetes,
             cronjob: ObjectKey::new(namespace, name),
@@ -161,8 +173,14 @@ impl Rig {
 
     fn set_alert(&self, cronjob: &str, problem: Option<NotificationKind>) {
         let event = self.event(cronjob, 1, problem.unwrap_or(Recovered));
-        let alert = problem.map(|_| Arc::new(event.clone()));
-        self.notifier.set_alert(&self.route(&event), event.flavor, &event.cronjob, alert);
+        let alerts = Vec::from_iter(problem.map(|_| alert(event.clone())));
+        self.notifier.set_alerts(&self.route(&event), (event.flavor, &event.cronjob), &alerts, &[]);
+    }
+
+    /// Resolves a failure that an earlier leader has reported.
+    fn resolve_inherited(&self, cronjob: &str) {
+        let event = self.event(cronjob, 1, Failed);
+        self.notifier.set_alerts(&self.route(&event), (event.flavor, &event.cronjob), &[], &[alert(event.clone())]);
     }
 
     fn callbacks(&self) -> usize {

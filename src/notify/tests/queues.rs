@@ -38,7 +38,7 @@ async fn what_no_receiver_wants_is_settled_at_once() {
 #[tokio::test(start_paused = true)]
 async fn temporary_failures_are_retried_for_a_day_and_others_are_not() {
     let reset = Some(Err(DeliveryError::Connection("reset".into())));
-    for reply in [status(429), status(500), status(503), reset, None] {
+    for reply in [status(404), status(408), status(409), status(429), status(500), status(503), reset, None] {
         let rig = Rig::new(receivers(&["cloudevents"]));
         rig.reply(move |_| reply.clone());
         rig.send("shop/report", 1, Failed);
@@ -48,7 +48,7 @@ async fn temporary_failures_are_retried_for_a_day_and_others_are_not() {
         pass(2 * 3600).await;
         assert_eq!((rig.counts("cloudevents"), rig.callbacks()), ([0, 1, 0], 1));
     }
-    for code in [302, 400, 403, 404, 410] {
+    for code in [302, 400, 403, 410] {
         let rig = Rig::new(receivers(&["cloudevents"]));
         rig.reply(move |_| status(code));
         rig.send("shop/report", 1, Failed);
@@ -103,11 +103,13 @@ async fn a_notification_that_always_fails_holds_up_only_its_own_cronjob() {
     rig.reply(|request| status(if request.body.contains("shop/bad/1/") { 500 } else { 200 }));
     rig.send("shop/bad", 1, Failed);
     rig.send("shop/bad", 2, Recovered);
+    pass(600).await;
     for index in 0..100 {
         rig.send(&format!("shop/good-{index}"), 1, Failed);
+        pass(2).await;
+        assert_eq!(rig.counts("cloudevents"), [index + 1, 0, 2]);
     }
-    pass(1).await;
-    assert_eq!(rig.counts("cloudevents"), [100, 0, 2]);
+    assert!(rig.errors("cloudevents") < 25, "{} attempts", rig.errors("cloudevents"));
 }
 
 #[tokio::test(start_paused = true)]

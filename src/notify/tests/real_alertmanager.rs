@@ -65,7 +65,7 @@ async fn an_alert_fires_with_its_cause_and_the_next_leader_resolves_it() {
 
     leader.notifier.end_term();
     let next = folder.rig("alertmanager", &["url"]);
-    next.send("shop/report", 2, Recovered);
+    next.resolve_inherited("shop/report");
     eventually("the alert resolves", async || forwarded(&webhook, "CronJobUnhealthy", "resolved").is_some()).await;
     assert_eq!((leader.errors("team"), next.errors("team")), (0, 0));
 }

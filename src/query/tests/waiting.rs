@@ -38,6 +38,12 @@ fn first_of(cases: &[Case]) -> Subject {
     cases[0].subject().among(&Snapshot::new(cases.iter().map(Case::subject), true))
 }
 
+fn assessed(subject: &Subject) -> crate::health::Assessment {
+    subject
+        .review(as_of("09:30"), &Evidence::default(), &Watch { since: at("08:00"), unfinished: Vec::new() })
+        .assessment
+}
+
 fn summary(cases: &[Case]) -> (Health, String) {
     let summary = first_of(cases).summary(as_of("09:30"), &Evidence::default());
     (summary.health, summary.message.unwrap_or_default())
@@ -54,9 +60,11 @@ fn a_chain_is_followed_to_its_root_cause() {
     assert_eq!(run.unwrap().waits_for, ["clean", "extract"].map(Arc::from));
     assert!(advice.iter().any(|it| it.command.as_ref().is_some_and(|it| it.starts_with("trigger extract"))));
 
-    assert!(subject.review(as_of("09:30"), &Evidence::default(), None, true).stuck.is_some());
-    let stuck = Announcement { kind: NotificationKind::Stuck, at: at("09:00"), request: None, failures_in_a_row: 0 };
-    let notification = subject.notification(as_of("09:30"), &Evidence::default(), &stuck);
+    let (evidence, time) = (Evidence::default(), Some(at("09:30")));
+    let assessment = assessed(&subject);
+    let (kind, to) = (NotificationKind::Stuck, None);
+    let stuck = Announcement { kind, at: at("09:00"), request: None, failures_in_a_row: 0, time, to };
+    let notification = subject.notifications(as_of("09:30"), &evidence, &assessment)(&stuck);
     assert_eq!((notification.message, notification.cause.as_deref()), (Some(message), Some("OOMKilled")));
 }
 
@@ -66,7 +74,7 @@ fn a_wait_for_a_running_upstream_is_routine_also_without_a_stored_cause() {
     for load in [waiting("load", "extract"), named("load", json!({})).annotated("after", "extract")] {
         let cases = [load, running.clone()];
         assert_eq!(summary(&cases), (Health::Waiting, "load waits for extract, which is still running".into()));
-        assert_eq!(first_of(&cases).review(as_of("09:30"), &Evidence::default(), None, true).stuck, None);
+        assert!(assessed(&first_of(&cases)).stuck.is_none());
     }
     let alone = waiting("load", "extract").subject().summary(as_of("09:30"), &Evidence::default());
     assert_eq!(alone.message.as_deref(), Some("The run is waiting for CronJob extract to succeed"));

@@ -1,11 +1,11 @@
-//! Records what the [`Witness`](crate::reconcile::Witness) knows: causes, stuck runs, and the runs of an observed CronJob.
+//! Records what the [`Witness`](crate::reconcile::Witness) knows: causes, and the runs that others have started.
 
 use std::sync::Arc;
 
 use chrono::SubsecRound;
 
 use super::{ActiveList, Reconcile, Task};
-use crate::model::{CronJob, CronJobStatus, FinishedRun, History, Job, RunRecord, StoredHistory};
+use crate::model::{Announcement, CronJob, CronJobStatus, FinishedRun, History, Job, RunRecord, StoredHistory};
 use crate::plan::{Calendar, CronJobObject};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::Validity;
@@ -16,7 +16,12 @@ impl Reconcile<'_> {
         self.observes && !self.is_ours()
     }
 
-    /// The whole reconcile of a CronJob that another controller runs. Its only request writes the history.
+    /// Whether this controller runs or observes the CronJob, and the CronJob is not being deleted.
+    pub(crate) fn is_followed(&self) -> bool {
+        (self.is_ours() || self.observes) && !self.base.deleting
+    }
+
+    /// The whole reconcile of a CronJob that another controller runs. Its only write is that of the history.
     pub(super) fn observe_only(&mut self) {
         self.report_problems();
         self.memory.runs.forget_open();
@@ -27,12 +32,18 @@ impl Reconcile<'_> {
             let history = journal.change();
             (history.observed, history.paused) = (Some(self.now.trunc_subsecs(0)), None);
         }
-        self.store_cutoff();
-        let review = self.review();
-        let since = self.memory.runs.journal.history().observed;
-        for outcome in review.outcomes.iter().cloned() {
+        self.todo = [Task::Assess { is_confirmed: false }, Task::WriteHistory].into();
+    }
+
+    /// Records the outcomes in `review`. Returns whether there were any.
+    pub(super) fn record_review(&mut self, review: &mut Review) -> bool {
+        // Jobs that ended before the observation, or before the last stored run, are listed but not counted or announced.
+        let last_end = || self.base.history.get().finished().filter_map(FinishedRun::end).max();
+        let since = if self.is_observed() { self.history().observed } else { last_end() };
+        let outcomes = std::mem::take(&mut review.outcomes);
+        for outcome in outcomes.iter().cloned() {
             match outcome {
-                Observed::Finished(run, job) if self.memory.runs.journal.history().lacks(&run) => {
+                Observed::Finished(run, job) if self.history().lacks(&run) => {
                     let (is_news, run) = (run.end().is_none_or(|end| Some(end) >= since), self.completed(run, &job));
                     self.observe(run.at, Observation::Ended { run, is_news });
                 }
@@ -42,15 +53,16 @@ impl Reconcile<'_> {
                 }
             }
         }
-        self.memory.runs.journal.set_blocked(review.blocked.clone());
-        self.conclude(review);
-        self.todo = [Task::WriteHistory].into();
-    }
-
-    pub(super) fn review(&self) -> Review {
-        let history = self.memory.runs.journal.history();
-        let current = || self.current();
-        self.witness.as_ref().map(|it| it.review(&self.plan, history, &current, self.now)).unwrap_or_default()
+        if let Some((mark, warning)) = review.wrong_zone.take() {
+            self.memory.runs.journal.change().wrong_zone = Some(mark);
+            self.warn("TimeZoneDiffers", warning, None);
+        }
+        if self.is_observed() {
+            let journal = &mut self.memory.runs.journal;
+            journal.set_blocked(review.blocked.take());
+            review.create_error.take().inspect(|error| journal.set_create_error(error.at, &error.message));
+        }
+        !outcomes.is_empty()
     }
 
     /// The CronJob with what this reconcile knows of its status and its history.
@@ -59,6 +71,7 @@ impl Reconcile<'_> {
         CronJobObject {
             cronjob: Arc::new(CronJob { status, ..CronJob::clone(&self.base) }),
             history: self.memory.runs.journal.shared().map_or(StoredHistory::Missing, StoredHistory::Valid),
+            alert_labels: self.cached.alert_labels.clone(),
             ..CronJobObject::clone(&self.base)
         }
     }
@@ -71,38 +84,13 @@ impl Reconcile<'_> {
         self.memory.runs.journal.history()
     }
 
-    /// Stores whether a run is stuck, and drops the notifications that have been delivered.
-    pub(super) fn conclude(&mut self, review: Review) {
-        let Some(witness) = self.witness.clone() else { return };
-        self.revisit(review.revisit_at);
-        let (base, journal) = (&self.base, &mut self.memory.runs.journal);
-        if journal.history().is_other_stuck(review.stuck.as_ref()) {
-            journal.change().set_stuck(review.stuck, witness.wanted(base));
-        }
-        let history = journal.history();
-        if history.unsent.is_empty() && history.alarm.is_none() {
-            return;
-        }
-        let wanted = witness.wanted(base);
-        let mut unsent = history.unsent.clone();
-        unsent.retain(|it| wanted.contains(it.kind) && !witness.is_settled(&it.id(&base.uid)));
-        let alarm = history.alarm.clone().filter(|it| wanted.contains(it.kind));
-        if (&unsent, &alarm) != (&history.unsent, &history.alarm) {
-            let history = journal.change();
-            (history.unsent, history.alarm) = (unsent, alarm);
-        }
-    }
-
     /// Marks a final outcome as unsent, so that the write that records it also records the notification.
     pub(super) fn announce(&mut self, record: &RunRecord) {
-        let wanted = self.witness.as_ref().map(|witness| witness.wanted(&self.base)).unwrap_or_default();
-        if wanted.is_empty() {
-            return;
+        let route = self.witness.as_ref().map(|witness| witness.route(&self.base)).unwrap_or_default();
+        let event = Announcement::of(record, self.history().consecutive_failures, self.now.trunc_subsecs(0));
+        if let Some(event) = event.filter(|it| route.of(it.kind, None).next().is_some()) {
+            self.memory.runs.journal.change().unsent.push(event);
         }
-        let stuck = self.history().stuck.as_ref().and_then(|stuck| stuck.job.as_ref());
-        let is_unfinished = |job: &Arc<Job>| Some(&job.key.name) == stuck && job.finish.is_none() && !job.deleting;
-        let is_stuck = stuck.is_some() && self.cache.children(&self.base.uid).iter().any(is_unfinished);
-        self.memory.runs.journal.change().announce_outcome(record, wanted, is_stuck);
     }
 
     pub(super) fn completed(&self, run: FinishedRun, job: &Job) -> FinishedRun {

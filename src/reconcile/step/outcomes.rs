@@ -76,7 +76,7 @@ impl Reconcile<'_> {
             }
             (Reason::ScheduleChanged, _) => "the schedule was edited and no longer includes that time".to_owned(),
             _ => {
-                if !counted_before && !runs.cause.reason.is_deliberate() {
+                if !counted_before && !runs.cause.reason.is_wanted() {
                     self.count_missed(runs.count);
                 }
                 return counted_before;

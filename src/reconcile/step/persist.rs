@@ -14,8 +14,6 @@ impl Reconcile<'_> {
         self.settle_queue();
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
         (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
-        self.store_cutoff();
-        self.conclude(self.review());
         // The commands know of a pause only from the stored history.
         let is_pause_stored = self.memory.runs.journal.history().paused == self.base.history.get().paused;
         if !self.requests_are_stored() || !is_pause_stored {

@@ -17,13 +17,14 @@ pub(crate) async fn create_pod(world: &World, api: Api, phase: &str, state: Valu
     let label = if api.group == "batch" { "job-name" } else { "volcano.sh/job-name" };
     let owner = json!({"apiVersion": api.jobs().api_version(), "kind": "Job", "name": job["name"], "uid": job["uid"], "controller": true});
     let container = json!({"name": "main", "image": "report:v9", "resources": {"limits": {"memory": "24Mi"}}});
-    let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {"restartPolicy": "Never", "containers": [container]},
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", 
+        "spec": {"restartPolicy": "Never", "nodeName": "node", "containers": [container]},
         "metadata": {"name": "p", "labels": {label: job["name"]}, "ownerReferences": [owner]}});
     world.request(Method::POST, PODS, &pod).await.unwrap();
     set_pod(world, phase, state).await;
 }
 
-async fn set_pod(world: &World, phase: &str, state: Value) {
+pub(crate) async fn set_pod(world: &World, phase: &str, state: Value) {
     let container =
         json!({"name": "main", "image": "report:v9", "imageID": "", "ready": false, "restartCount": 0, "state": state});
     let status = json!({"status": {"phase": phase, "containerStatuses": [container]}});

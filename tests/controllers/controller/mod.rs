@@ -1,5 +1,6 @@
 //! The controllers against the API server in the process, under virtual time.
 
+mod alerts;
 mod apis;
 mod basics;
 mod blocked;

@@ -127,11 +127,14 @@ async fn a_stuck_run_is_sent_once_with_its_cause_and_the_runs_behind_it_as_misse
 
 #[tokio::test(start_paused = true)]
 async fn a_run_is_stuck_once_it_has_waited_a_minute() {
-    for (duration, expected) in [("3630s", &[][..]), ("3700s", &["08:00 stuck Forbid", "08:00 recovered -"])] {
+    for (duration, expected) in [("3630s", &[][..]), ("3700s", &["08:00 stuck Forbid", "09:00 recovered -"])] {
         let (mut world, receivers) = (World::new(&today("07:59:30")), Arc::new(Receivers::default()));
         world.create(&APIS[0].cronjob("0 * * * *", duration, json!({"concurrencyPolicy": "Forbid"}))).await;
         world.run_jobs_with_pods();
         receivers.start(&mut world);
+        world.pass_until(&today("08:30:00")).await;
+        let short = json!({"annotations": {"sandbox.cronjob-controller.dev/duration": "5s"}});
+        APIS[0].edit(&world, json!({"jobTemplate": {"metadata": short}})).await;
         world.pass_until(&today("09:05:00")).await;
         assert_eq!(receivers.events(), expected);
         world.end().await;

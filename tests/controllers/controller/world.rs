@@ -251,7 +251,7 @@ impl World {
         let mut run_options = RunOptions::default();
         (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
         let stop = self.background.child_token();
-        let manager = Manager::with_run_options(setup, Options::default(), run_options, &Registration::by_default());
+        let manager = Manager::with_run_options(setup, self.options.clone(), run_options, &Registration::by_default());
         self.tasks.spawn(manager.run(stop.clone()));
         stop
     }

@@ -30,7 +30,7 @@ pub(crate) enum What {
     Served { replica: usize, request: Asked },
     /// A replica said something about an object.
     Said(Said),
-    /// A receiver accepted the notification with this id.
+    /// A receiver accepted this notification, or a command showed this.
     Notified(String),
     /// A replica started.
     Started { replica: usize, process: u32 },

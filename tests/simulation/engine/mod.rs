@@ -55,6 +55,8 @@ pub(crate) trait Subject: Clone + Debug {
     const COUNTS: [(&'static str, &'static str); 3];
     /// What runs it.
     const COMMAND: &'static str;
+    /// Faults that set a clock by more are left out.
+    const LONGEST_CLOCK_STEP_S: u64 = u64::MAX;
 
     /// What runs.
     fn setting(seed: u64) -> Setting;

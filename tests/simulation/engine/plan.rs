@@ -73,7 +73,8 @@ impl<S: Subject> Plan<S> {
         let timing = elects.then(|| timing(&mut dice, hours));
         let namespaces: Vec<String> = (0..dice.between(1, 5)).map(|number| format!("n{number}")).collect();
         let settle = timing.map_or(0, |timing| ms(timing.lease_duration) * 4);
-        let troubles = troubles::draw(&mut Dice::new(seed, "troubles"), S::PLURALS, chaos, replicas, settle);
+        let mut troubles = troubles::draw(&mut Dice::new(seed, "troubles"), S::PLURALS, chaos, replicas, settle);
+        troubles.retain(|trouble| trouble.clock_step_s() <= S::LONGEST_CLOCK_STEP_S);
         let mut plan = Self { seed, start, chaos, replicas, timing, namespaces, troubles, actions: Vec::new() };
         let deeds = S::draw(&mut dice, &plan);
         plan.actions.extend(deeds.into_iter().map(|(at, deed)| (at, Action::Deed(deed))));

@@ -34,6 +34,7 @@ fn concerns<S: Subject>(entry: &Entry, namespace: &str, name: &str) -> bool {
         }
         What::Served { request, .. } => request.namespace == namespace && is_of(&request.name),
         What::Said(Said { about, .. }) => &*about.namespace == namespace && &*about.name == name,
+        What::Notified(what) => what.split(' ').nth(1).is_none_or(|about| about == format!("{namespace}/{name}")),
         What::Unsettled { .. } => false,
         _ => true,
     }

@@ -35,6 +35,15 @@ impl Trouble {
         matches!(self.kind, Kind::StaleLists { .. }) && lasts.contains(&at)
     }
 
+    pub(super) fn clock_step_s(&self) -> u64 {
+        match self.kind {
+            Kind::ClockStep { by_s, .. } | Kind::ClockShift { by_s, .. } | Kind::ServerClock { by_s } => {
+                by_s.unsigned_abs()
+            }
+            _ => 0,
+        }
+    }
+
     /// Whether a clock was set after `since`.
     pub(crate) fn sets_clock_after(&self, since: Ms) -> bool {
         matches!(self.kind, Kind::ClockStep { .. } | Kind::ClockShift { .. }) && self.at + self.lasts >= since

@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{ApiClientOptions, Clients, Concurrency, Election};
-use cronjob_controller::controllers::{Counts, Manager, Options, Setup};
+use cronjob_controller::controllers::{Counts, Manager, Options, RunOptions, Setup};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::service::SandboxService;
@@ -142,6 +142,37 @@ impl World {
         let task = self.tasks.spawn(manager.run(stop.clone()));
         replica.running = Some(Running { switch, stop, task, counter, registry });
         self.recorder.note(What::Started { replica: number, process });
+    }
+
+    /// A client that no fault affects.
+    pub(crate) fn client(&self, name: &str) -> kube::Client {
+        kube::Client::new(self.sandbox.service_without_faults(name), "default")
+    }
+
+    /// Starts a controller without a history for one namespace, in place of the built-in one. No fault affects it.
+    pub(crate) fn start_built_in(&self, namespace: &str) {
+        let client = self.client("built-in");
+        let setup = Setup {
+            clients: Clients {
+                requests: client.clone(),
+                watches: client.clone(),
+                leases: client,
+                host: "sandbox".into(),
+            },
+            client_options: ApiClientOptions::default(),
+            clock: Clock::starting_at(self.server_clock.wall()),
+            seed: self.seed,
+            registry: Registry::new(),
+            health: Health::default(),
+            observer: None,
+            election: None,
+        };
+        let mut run_options = RunOptions::default();
+        (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
+        run_options.namespaces = [namespace.into()].into();
+        let options = Options { shards: 1, concurrent_syncs: 8, ..Options::default() };
+        let manager = Manager::with_run_options(setup, options, run_options, &self.setting.controllers);
+        self.tasks.spawn(manager.run(self.background.child_token()));
     }
 
     /// Kills the process of a replica in the middle of whatever it does.

@@ -164,6 +164,11 @@ impl Table {
             if has_dependents && old.zip(new).is_none_or(|(old, new)| concerns_dependents(shared, old, new)) {
                 state.wake_dependents(key);
             }
+            if let Some((pool, (old, new))) = ours.and_then(CronJobObject::pool).zip(old.zip(new))
+                && has_stuck_job(old) != has_stuck_job(new)
+            {
+                state.wake(state.pools.waiters(&id.sibling(&pool.name)));
+            }
             if has_dependents && old.zip(new).is_some_and(|(old, new)| changes_root_cause(old, new)) {
                 state.wake(state.chains.descendants(key));
             }
@@ -243,7 +248,12 @@ fn concerns_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject
 fn changes_root_cause(old: &CronJobObject, new: &CronJobObject) -> bool {
     let [old, new] = [old, new].map(|it| {
         let history = it.history.get();
-        (it.spec.suspend, history.last_failure.as_ref().map(|run| run.at), history.stuck.is_some())
+        (it.spec.suspend, history.last_failure.as_ref().map(|run| run.at), history.incident().stuck.is_some())
     });
     old != new
+}
+
+/// A pool whose holders are all stuck blocks its waiters.
+fn has_stuck_job(cronjob: &CronJobObject) -> bool {
+    cronjob.history.get().incident().stuck.as_ref().is_some_and(|stuck| stuck.cause.is_some())
 }

@@ -1,24 +1,57 @@
-//! The cached CronJobs of both APIs as queries see them, so that a notification can follow a chain.
+//! The cached CronJobs of both APIs as queries see them, so that an assessment can follow a chain or look into a pool.
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::{Shared, Table};
+use super::{Id, Shared, Table};
 use crate::controllers::CronJobScope;
-use crate::model::{Adoption, Flavor, ObjectKey};
+use crate::model::{Adoption, Flavor, ObjectKey, Reason};
 use crate::plan::CronJobObject;
-use crate::query::{Controller, CronJobRecord, Neighbours, Subject};
+use crate::query::{Controller, CronJobRecord, Holder, Neighbours, PoolState, Subject};
+use crate::reconcile::finalizer::owner_of;
 
 struct Caches {
     table: Arc<Table>,
     runs_all: bool,
+    /// That of the CronJob, if it waits for a slot.
+    pool: Option<(ObjectKey, PoolState)>,
 }
 
 impl Shared {
-    /// `None` for a CronJob without upstreams.
+    /// `None` for a CronJob that has no upstreams and waits for no slot.
     pub(in crate::controllers::cronjob) fn neighbours(&self, cronjob: &CronJobObject) -> Option<Arc<dyn Neighbours>> {
-        let caches = || Caches { table: self.table.clone(), runs_all: self.options.scope == CronJobScope::All };
-        (!cronjob.policy().after.is_empty()).then(|| Arc::new(caches()) as _)
+        let waits = cronjob.history.get().blocked.as_ref().is_some_and(|it| it.cause.reason == Reason::Pool);
+        let key =
+            cronjob.pool().filter(|_| waits).map(|it| ObjectKey::new(cronjob.key.namespace.clone(), it.name.clone()));
+        let pool = key.and_then(|key| Some((key.clone(), self.table.pool_state(&key)?)));
+        let is_needed = pool.is_some() || !cronjob.policy().after.is_empty();
+        is_needed.then(|| {
+            Arc::new(Caches { table: self.table.clone(), runs_all: self.options.scope == CronJobScope::All, pool }) as _
+        })
+    }
+}
+
+impl Table {
+    /// Without the members and the queue, which would make each waiter cost as much as all of them.
+    fn pool_state(&self, key: &ObjectKey) -> Option<PoolState> {
+        let (limit, jobs) = self.lock().pools.holders(key)?;
+        let holder = |job: Id| {
+            let api = self.api(job.flavor);
+            let owner = api.and_then(|api| api.cronjobs.get(&owner_of(&*api.jobs.get(&job.key)?)?));
+            let stuck = owner.as_ref().and_then(|it| it.history.get().stuck(&job.key.name)?.cause.clone());
+            Holder {
+                cronjob: owner.map(|it| it.key.name.clone()).unwrap_or_default(),
+                job: job.key.name,
+                flavor: job.flavor,
+                stuck,
+            }
+        };
+        Some(PoolState {
+            limit: limit as u32,
+            members: 0,
+            holders: jobs.into_iter().map(holder).collect(),
+            queue: Vec::new(),
+        })
     }
 }
 
@@ -35,6 +68,10 @@ impl Neighbours for Caches {
 
     fn is_complete(&self) -> bool {
         self.table.knows_all_cronjobs()
+    }
+
+    fn pool(&self, key: &ObjectKey) -> Option<&PoolState> {
+        self.pool.as_ref().filter(|(own, _)| own == key).map(|(_, pool)| pool)
     }
 }
 

@@ -80,6 +80,15 @@ impl Pools {
         self.pools.is_empty()
     }
 
+    pub(super) fn waiters(&self, pool: &ObjectKey) -> Vec<Id> {
+        self.pools.get(pool).into_iter().flat_map(|slots| &slots.queue).map(|(_, id)| id.clone()).collect()
+    }
+
+    /// The limit of a pool, and the Jobs that hold its slots.
+    pub(super) fn holders(&self, pool: &ObjectKey) -> Option<(usize, Vec<Id>)> {
+        self.pools.get(pool).map(|slots| (slots.limit(), slots.holders.iter().cloned().collect()))
+    }
+
     /// Changes one pool, and grants the slots that are free afterwards.
     fn change(&mut self, pool: &ObjectKey, change: impl FnOnce(&mut Slots)) {
         let slots = self.pools.entry(pool.clone()).or_default();

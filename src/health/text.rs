@@ -41,7 +41,7 @@ pub(crate) fn no_leader(since: WallTime, now: WallTime, zone: Zone) -> String {
 }
 
 /// `is_current` selects the present tense.
-pub(super) fn cause(cause: &Cause, is_current: bool) -> String {
+pub(crate) fn cause(cause: &Cause, is_current: bool) -> String {
     let is = if is_current { "is" } else { "was" };
     if let Some(since) = cause.no_leader_since {
         return format!("cronjob-controller {is} down, with no leader since {}", time(since, Zone::UTC));
@@ -53,7 +53,7 @@ pub(super) fn cause(cause: &Cause, is_current: bool) -> String {
         Reason::Pool if cause.job.is_none() => format!("The run {is} waiting for a slot in its pool"),
         Reason::Pool => format!("The run {is} waiting for a slot in its pool, where {job} held one"),
         Reason::Dependency => format!("The run {is} waiting for CronJob {upstream} to succeed"),
-        Reason::UpstreamSkipped => format!("A policy skipped the run of its upstream {upstream}"),
+        Reason::UpstreamSkipped => format!("A policy or a clock change skipped the run of its upstream {upstream}"),
         Reason::MaxActive => format!("{job} {is} still active, and max-active {is} reached"),
         Reason::Suspended => format!("The CronJob {is} suspended"),
         Reason::CreateFailed => "The Job could not be created".to_owned(),

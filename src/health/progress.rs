@@ -1,0 +1,160 @@
+//! Whether the active Jobs of a CronJob make progress. Every started run has a limit.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::{Concern, Facts, GRACE, Outcome, Run, Timer, text};
+use crate::diagnosis::{Attempt, PodStage};
+use crate::model::{FailureKind, Health, JobObject, JobState, WallTime};
+
+/// How long an obstacle that needs a person may hold up a Job. Many pass within seconds after all.
+const PERSON_NEEDED_AFTER: TimeDelta = TimeDelta::seconds(45);
+/// How long a Pod may take to start otherwise. It covers a new node and an image pull.
+const STARTUP: TimeDelta = TimeDelta::minutes(5);
+/// How long a failed Job may wait for its Pods, and a Pod may outlast its grace period.
+const SHUTDOWN: TimeDelta = TimeDelta::minutes(2);
+/// A run hangs once it has taken this long, and [`HUNG_FACTOR`] times the longest of [`ENOUGH`] or more successes.
+const HUNG_AFTER: TimeDelta = TimeDelta::hours(1);
+const HUNG_FACTOR: i32 = 10;
+const ENOUGH: usize = 3;
+/// With this many active runs of which none ends, they are piling up.
+const PILE: usize = 3;
+
+/// A run whose Job has not ended.
+pub(crate) struct Active<'a> {
+    pub(crate) run: &'a Run,
+    pub(crate) job: Option<&'a JobObject>,
+    /// `None` if they were not read.
+    pub(crate) pods: Option<&'a [Arc<Attempt>]>,
+    /// Since when the obstacle in the cause of `run` has lasted.
+    pub(crate) held_since: Option<WallTime>,
+}
+
+impl Active<'_> {
+    fn state(&self) -> Option<JobState> {
+        self.job.and_then(JobObject::state)
+    }
+
+    fn pods(&self) -> impl Iterator<Item = &Arc<Attempt>> {
+        self.pods.into_iter().flatten()
+    }
+
+    fn lacks_pod(&self) -> bool {
+        let progress = self.job.and_then(|job| job.progress.as_deref());
+        progress.is_some_and(|it| it.state == JobState::NoPod && it.failed_pods == 0) && self.pods().next().is_none()
+    }
+}
+
+impl Facts<'_> {
+    fn durations(&self) -> impl Iterator<Item = TimeDelta> {
+        let successes = self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded);
+        successes.filter_map(|run| run.duration_seconds).map(|seconds| TimeDelta::seconds(seconds.into()))
+    }
+
+    pub(super) fn longest_success(&self) -> Option<TimeDelta> {
+        self.durations().max()
+    }
+
+    /// The oldest active run that has passed one of its limits.
+    pub(super) fn held_up(&self, timer: &mut Timer) -> Option<Concern> {
+        let longest = self.longest_success();
+        let usual = longest.filter(|_| self.durations().count() >= ENOUGH);
+        self.active.iter().find_map(|active| {
+            let limits = [self.start_limit(active, longest), Self::stop_limit(active), self.run_limit(active, usual)];
+            let (_, why) = limits.into_iter().flatten().find(|(limit, _)| timer.has_passed(*limit))?;
+            self.about_active(active.run, Health::Blocked, why)
+        })
+    }
+
+    fn start_limit(&self, active: &Active<'_>, longest: Option<TimeDelta>) -> Option<(WallTime, Option<String>)> {
+        let (run, is_unready) = (active.run, active.state() == Some(JobState::NotReady));
+        let stored = self.history().stuck(run.job.as_deref()?);
+        let limit = match run.cause.as_ref().filter(|cause| cause.kind.is_obstacle()) {
+            Some(cause) => {
+                // The other container may have work of its own, as it had in earlier runs.
+                let usual = longest.filter(|_| cause.kind == FailureKind::Sidecar).unwrap_or_default();
+                let since = active.held_since.unwrap_or(run.created()).max(run.created() + usual * 2);
+                since + if cause.kind.usually_heals() { STARTUP } else { PERSON_NEEDED_AFTER }
+            }
+            None if active.lacks_pod() => run.created() + STARTUP,
+            None if active.pods.is_none() => stored.filter(|it| is_unready || it.cause.is_some()).map(|_| self.now)?,
+            None => {
+                active.pods().find(|pod| is_unready && pod.stage == PodStage::Starting && !pod.deleting)?.created?
+                    + STARTUP
+            }
+        };
+        // A stuck Job stays stuck while one obstacle follows another.
+        Some((if stored.is_some() { self.now } else { limit }, None))
+    }
+
+    fn stop_limit(active: &Active<'_>) -> Option<(WallTime, Option<String>)> {
+        let progress = active.job?.progress.as_deref()?;
+        if progress.state == JobState::Aborted {
+            return Some((WallTime::MIN_UTC, None));
+        }
+        let failing = progress.since.filter(|_| progress.state == JobState::Failed);
+        let failing = failing.map(|since| (since, "The Job has failed, but its Pods do not end"));
+        let terminating = active.pods().filter_map(|pod| pod.grace_end).min();
+        let terminating = terminating.map(|end| (end, "A Pod is still terminating after its grace period"));
+        let (since, why) = failing.into_iter().chain(terminating).min()?;
+        Some((since.checked_add_signed(SHUTDOWN)?, Some(why.to_owned())))
+    }
+
+    fn run_limit(&self, active: &Active<'_>, usual: Option<TimeDelta>) -> Option<(WallTime, Option<String>)> {
+        let (policy, job) = (self.cronjob.policy(), active.job.filter(|job| job.state() != Some(JobState::Held))?);
+        if let Some(limit) = policy.max_duration {
+            // Our controller deletes the Job instead, unless a user created it.
+            let end = active.run.created().checked_add_signed(if self.is_ours { limit + GRACE } else { limit })?;
+            return Some((
+                end,
+                Some(format!("The run exceeds max-duration ({})", text::duration(limit.num_seconds()))),
+            ));
+        }
+        let usual = usual.filter(|_| policy.succeed_within.is_none())?;
+        let end =
+            job.start_time.unwrap_or(active.run.created()).checked_add_signed(HUNG_AFTER.max(usual * HUNG_FACTOR))?;
+        let why = || format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()));
+        Some((end, (end <= self.now).then(why)))
+    }
+
+    /// A Pod that waits for a node or its volumes.
+    pub(super) fn starting(&self) -> Option<Concern> {
+        let waits = |it: &&Active<'_>| it.run.cause.as_ref().is_some_and(|cause| cause.kind.usually_heals());
+        self.about_active(self.active.iter().find(waits)?.run, Health::Waiting, None)
+    }
+
+    /// A Job without a ready Pod may be working in an init container. Only its Pods show that.
+    pub(super) fn unknown(&self) -> Option<Concern> {
+        let is_unseen =
+            |it: &&Active<'_>| it.lacks_pod() || it.state() == Some(JobState::NotReady) && it.pods.is_none();
+        let unseen = self.active.iter().filter(is_unseen).find(|it| it.run.created() + GRACE < self.now);
+        self.unknown_result().or_else(|| self.about_active(unseen?.run, Health::Unknown, None))
+    }
+
+    fn about_active(&self, run: &Run, health: Health, why: Option<String>) -> Option<Concern> {
+        let (job, age) = (run.job.as_ref()?, text::relative(run.created(), self.now));
+        let message = Vec::from_iter(why.iter().chain(&run.message).map(String::as_str)).join(". ");
+        Some(Concern::about(health, format!("{message} (Job {job}, created {age})"), run))
+    }
+
+    /// Runs may overlap by design, so this needs an oldest run that takes far longer than the last successes did.
+    pub(crate) fn pile(&self) -> Option<(&Run, usize, WallTime)> {
+        let is_working =
+            |it: &&Active<'_>| it.run.request.is_none() && it.state().is_some_and(|it| it != JobState::Held);
+        let mut active = self.active.iter().filter(is_working);
+        let (oldest, count) = (active.next()?.run, 1 + active.count());
+        let has_ended = |run: &Run| {
+            run.scheduled_time > oldest.scheduled_time && run.job.is_some() && run.outcome != Outcome::Running
+        };
+        let limit = oldest.created() + self.longest_success().map_or(HUNG_AFTER, |usual| usual * 2);
+        (count >= PILE && !self.scheduled().any(has_ended)).then_some((oldest, count, limit))
+    }
+
+    pub(super) fn piling_up(&self, timer: &mut Timer) -> Option<Concern> {
+        let (oldest, count, _) = self.pile().filter(|(.., limit)| timer.has_passed(*limit))?;
+        let (job, age) = (oldest.job.as_ref()?, text::relative(oldest.created(), self.now));
+        let message = format!("{count} runs are active and none of them ends (oldest: Job {job}, created {age})");
+        Some(Concern::about(Health::Blocked, message, oldest))
+    }
+}

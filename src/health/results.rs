@@ -1,0 +1,141 @@
+//! What the results of the runs say, and when a problem that has returned is over.
+
+use chrono::TimeDelta;
+
+use super::{Concern, Facts, Finding, GRACE, Outcome, Run, text};
+use crate::model::{Condition, Health, NotificationKind, Policy, Reason, WallTime};
+
+/// A problem that returns this soon flaps.
+pub(super) const FLAPS_WITHIN: TimeDelta = TimeDelta::hours(1);
+const FLAPPING_NEEDS: u8 = 3;
+/// The end of a run is known to the second, by another clock than that of its scheduled time.
+const ROUNDING: TimeDelta = TimeDelta::seconds(5);
+
+impl Facts<'_> {
+    /// The runs that succeeded, failed or were missed, newest first. Ranges of skips do not overlap scheduled runs, but
+    /// can contain manual ones.
+    pub(super) fn results(&self) -> impl Iterator<Item = &Run> {
+        let mut runs =
+            Vec::from_iter(self.runs.iter().filter(|it| it.outcome == Outcome::Succeeded || it.is_problem()));
+        runs.sort_by_key(|run| std::cmp::Reverse(run.last_time()));
+        runs.into_iter()
+    }
+
+    /// No failure or miss up to this time counts, and no time up to it is owed.
+    pub(super) fn repaired(&self) -> Option<WallTime> {
+        let successes = || self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded);
+        // The status may show a success whose Job is gone. It cannot stand for the newest run, which has its own trace.
+        let last_end = successes().filter_map(Run::ended).max();
+        let unknown = self.cronjob.status.last_successful_time.filter(|at| Some(*at - ROUNDING) > last_end);
+        let newest = self.runs.iter().filter(|run| !run.is_deliberate()).map(Run::last_time).max();
+        let unknown = unknown.zip(newest).map(|(at, newest)| at.min(newest - TimeDelta::seconds(1)));
+        successes().map(|run| run.scheduled_time).max().max(self.succeeded).max(unknown)
+    }
+
+    /// The newest failure and the newest miss that no success has repaired, the newer one first.
+    pub(super) fn failures(&self, resumed: Option<WallTime>) -> Vec<Concern> {
+        let repaired = self.repaired();
+        // Another controller records no skip, and its run may only be late.
+        let is_lost = |run: &&Run| {
+            !self.is_ours && run.is_problem() && self.first_unstarted(resumed).is_some_and(|it| it.1 + GRACE < self.now)
+        };
+        let open = self.pending.filter(is_lost).into_iter().chain(self.results());
+        let open = open.take_while(|run| run.outcome != Outcome::Succeeded && Some(run.last_time()) > repaired);
+        let mut concerns: Vec<Concern> =
+            Vec::from_iter(self.paused_after_failures().or_else(|| self.always_replaced()));
+        for run in open {
+            let health = if run.outcome == Outcome::Skipped { Health::Missed } else { Health::Failing };
+            if concerns.iter().all(|it| it.health != health) {
+                concerns.push(Concern::about(health, self.describe(run), run));
+            }
+        }
+        concerns
+    }
+
+    fn describe(&self, run: &Run) -> String {
+        let message = run.message.as_deref().unwrap_or("The last Job failed");
+        match self.history().consecutive_failures {
+            count @ 2.. if run.outcome.is_failure() => format!("{count} failures in a row. {message}"),
+            _ => message.to_owned(),
+        }
+    }
+
+    fn paused_after_failures(&self) -> Option<Concern> {
+        let since = self.history().paused.filter(|_| self.plan.cronjob().is_paused_after_failures())?;
+        let message = text::cause(&Reason::Failures.into(), true);
+        Some(match self.runs.iter().find(|run| run.outcome.is_failure()) {
+            Some(run) => Concern::about(Health::Failing, format!("{message}. {}", self.describe(run)), run),
+            None => Concern::new(Health::Failing, message, since),
+        })
+    }
+
+    /// Another controller leaves no trace of the Jobs that it replaces.
+    fn always_replaced(&self) -> Option<Concern> {
+        if self.cronjob.spec.policy != Policy::Replace || self.is_ours || self.is_observed {
+            return None;
+        }
+        let mut runs = self.scheduled();
+        let running = runs.next().filter(|run| run.outcome == Outcome::Running)?;
+        let known = runs.next().map(Run::last_time).max(self.cronjob.status.last_successful_time);
+        let known = known.max(self.cronjob.creation_time)?;
+        let at = self.agenda.ok()?.times_after(known).nth(1).filter(|second| *second < running.scheduled_time)?;
+        let message = "Its previous runs show no result; concurrencyPolicy Replace may be deleting them unfinished";
+        Some(Concern::new(Health::Failing, message, at))
+    }
+
+    /// The newest run that has ended, if its result cannot be seen.
+    pub(super) fn unknown_result(&self) -> Option<Concern> {
+        let last = self.runs.iter().find(|run| run.job.is_some() && run.outcome != Outcome::Running)?;
+        let is_unknown = last.outcome == Outcome::Unknown && Some(last.scheduled_time) > self.repaired();
+        is_unknown.then(|| Concern::about(Health::Unknown, self.describe(last), last))
+    }
+
+    /// Combines the `concerns` of one condition with its `stored` state.
+    pub(super) fn finding(&self, mut concerns: Vec<Concern>, stored: Option<&Condition>) -> Finding {
+        let Some(stored) = stored else { return Finding { concerns, needs: 0 } };
+        let needs = match (stored.ended, concerns.first()) {
+            (None, _) => stored.needs,
+            (Some(ended), Some(new)) if self.now - ended < FLAPS_WITHIN && new.health != Health::Invalid => {
+                // A run that is stuck again has to succeed. Its failure needs that anyway.
+                if new.at > stored.at { FLAPPING_NEEDS } else { 1 }
+            }
+            _ => 0,
+        };
+        if concerns.is_empty() && stored.ended.is_none() {
+            concerns.extend(self.unfinished(stored));
+        }
+        for concern in concerns.iter_mut().filter(|it| needs >= FLAPPING_NEEDS && !it.is_over) {
+            concern.message += &format!(". It flaps, so it counts as recovered after {needs} successes in a row");
+        }
+        Finding { concerns, needs }
+    }
+
+    /// What keeps a condition open whose problem is not there now.
+    fn unfinished(&self, stored: &Condition) -> Option<Concern> {
+        let is_success = |run: &&Run| run.outcome == Outcome::Succeeded;
+        let mut newest = self.results().filter(is_success).take(2).peekable();
+        let blocks = stored.kinds.iter().any(|kind| matches!(kind, NotificationKind::Missed | NotificationKind::Stuck))
+            && newest.peek().is_some_and(|run| run.ended() >= Some(stored.at));
+        let count = self.results().take_while(|run| is_success(run) && run.scheduled_time >= stored.at).count();
+        let message = match stored.needs {
+            _ if blocks && newest.all(|run| self.has_overrun(run)) => {
+                "Its runs take longer than the time to the next run, and concurrencyPolicy is Forbid".to_owned()
+            }
+            needs if count >= needs.into() => return None,
+            FLAPPING_NEEDS.. => {
+                format!("It flaps, and has {count} of the {} successes in a row that it needs", stored.needs)
+            }
+            _ => "A run was stuck more than once, and has not succeeded yet".to_owned(),
+        };
+        let cause = self.runs.iter().find(|run| run.covers(stored.at) && run.is_problem()).and_then(Run::cause_kind);
+        let concern = Concern::new(stored.health, message, stored.at);
+        Some(Concern { cause: cause.map(str::to_owned), request: stored.request.clone(), is_over: true, ..concern })
+    }
+
+    /// Whether `run` would have held up the next one even if it had started on time.
+    fn has_overrun(&self, run: &Run) -> bool {
+        let next = self.agenda.ok().and_then(|agenda| agenda.times_after(run.scheduled_time).next());
+        let end = run.duration_seconds.map(|seconds| run.scheduled_time + TimeDelta::seconds(seconds.into()));
+        self.cronjob.spec.policy == Policy::Forbid && run.request.is_none() && next.is_some() && end > next
+    }
+}

@@ -1,0 +1,222 @@
+//! What the four kinds of receivers, `list` and the metrics say about one CronJob, adopted and observed.
+
+mod behind;
+mod false_green;
+mod false_red;
+mod floods;
+mod receivers;
+
+use std::sync::{Arc, Mutex};
+
+use cronjob_controller::cli::Listing;
+use cronjob_controller::controllers::{CronJobScope, Observe};
+use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
+use futures::future::BoxFuture;
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::controller::apis::{APIS, Api, today};
+use crate::controller::world::World;
+
+const BATCH: Api = APIS[0];
+const DAILY: &str = "0 8 * * *";
+const MINUTELY: &str = "* * * * *";
+const TYPES: [&str; 4] = ["slack", "alertmanager", "healthchecks", "cloudevents"];
+const NOTHING: [&str; 0] = [];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Adopted,
+    Observed,
+}
+
+const MODES: [Mode; 2] = [Mode::Adopted, Mode::Observed];
+
+#[derive(Default)]
+struct Accepted(Mutex<Vec<Request>>);
+
+impl Transport for Accepted {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+        self.0.lock().unwrap().push(request);
+        Box::pin(async { Ok(Response::new(200, "")) })
+    }
+}
+
+/// Default receivers, each named after its type.
+fn config(types: &[&str]) -> Value {
+    let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "unused", "default": true});
+    json!({"receivers": Vec::from_iter(types.iter().map(receiver))})
+}
+
+/// The CronJob `default/c` from 07:59:30 on.
+struct Scene {
+    world: World,
+    api: Api,
+    accepted: Arc<Accepted>,
+}
+
+impl Scene {
+    /// No controller runs yet, and nothing runs the Jobs.
+    async fn idle(mode: Mode, api: Api, cronjob: Value) -> Self {
+        let mut world = World::new(&today("07:59:30"));
+        if mode == Mode::Observed {
+            (world.run_options.scope, world.run_options.observe) = (CronJobScope::None, Observe::All);
+        }
+        world.create(&cronjob).await;
+        Self { world, api, accepted: Arc::default() }
+    }
+
+    /// The test plays the Job controller and the kubelet.
+    async fn without_jobs(mode: Mode, api: Api, cronjob: Value) -> Self {
+        let mut scene = Self::idle(mode, api, cronjob).await;
+        if mode == Mode::Observed {
+            scene.world.start_built_in();
+        }
+        scene.restart(config(&TYPES)).await;
+        scene
+    }
+
+    async fn new(mode: Mode, api: Api, cronjob: Value) -> Self {
+        let scene = Self::without_jobs(mode, api, cronjob).await;
+        scene.world.run_jobs_with_pods();
+        scene
+    }
+
+    /// Kills the controller, if it runs, and starts one with these `notifications`.
+    async fn restart(&mut self, config: Value) {
+        self.world.kill().await;
+        let (config, clock) = (serde_json::from_value(config).unwrap(), self.world.clock.clone());
+        self.world.run_options.notifier = Notifier::with_transport(&config, clock, 1, self.accepted.clone());
+        self.world.start();
+    }
+
+    async fn until(&self, time: &str) {
+        self.world.pass_until(&today(time)).await;
+    }
+
+    /// The runs that start from `time` on end like this.
+    async fn runs_from(&self, time: &str, outcome: &str, duration: &str) {
+        self.until(time).await;
+        let annotations = json!({
+            "sandbox.cronjob-controller.dev/outcome": outcome,
+            "sandbox.cronjob-controller.dev/duration": duration,
+        });
+        self.api.edit(&self.world, json!({"jobTemplate": {"metadata": {"annotations": annotations}}})).await;
+    }
+
+    async fn suspend(&self, time: &str, suspend: bool) {
+        self.until(time).await;
+        self.api.edit(&self.world, json!({"suspend": suspend})).await;
+    }
+
+    /// As Argo CD does it: with an owner reference and without an annotation.
+    async fn run_by_hand(&self, name: &str, outcome: &str) {
+        let cronjob = self.world.sandbox.get(self.api.cronjobs(), "default", "c").unwrap();
+        let owner = json!({"apiVersion": cronjob["apiVersion"], "kind": "CronJob", "name": "c",
+            "uid": cronjob["metadata"]["uid"], "controller": true});
+        let annotations =
+            json!({"sandbox.cronjob-controller.dev/duration": "5s", "sandbox.cronjob-controller.dev/outcome": outcome});
+        let job = json!({"apiVersion": cronjob["apiVersion"], "kind": "Job", "spec": cronjob["spec"]["jobTemplate"]["spec"],
+            "metadata": {"name": name, "ownerReferences": [owner], "annotations": annotations}});
+        self.world.create(&job).await;
+    }
+
+    /// Patches the status of the newest Job.
+    async fn set_job_status(&self, status: Value) {
+        let job = self.world.list(self.api.jobs()).await.pop().unwrap();
+        let (version, name) = (self.api.jobs().api_version(), job["metadata"]["name"].as_str().unwrap());
+        let path = format!("/apis/{version}/namespaces/default/jobs/{name}/status");
+        self.world.request(Method::PATCH, &path, &json!({"status": status})).await.unwrap();
+    }
+
+    async fn listed(&self) -> Value {
+        let listing = Listing::read(self.world.sandbox.client(), self.world.clock.wall()).await.unwrap();
+        listing.items.into_iter().find(|item| item["name"] == "c").unwrap()
+    }
+
+    fn requests(&self, receiver: &str) -> Vec<Request> {
+        self.accepted.0.lock().unwrap().iter().filter(|it| it.receiver == receiver).cloned().collect()
+    }
+
+    fn bodies(&self, receiver: &str) -> Vec<Value> {
+        self.requests(receiver).iter().map(|request| request.body.parse().unwrap()).collect()
+    }
+
+    /// Like `failed` or `is stuck`, for each notification in Slack.
+    fn chat(&self) -> Vec<String> {
+        let predicate = |line: &str| Some(line.split_once("`default/c` *")?.1.split_once('*')?.0.to_owned());
+        let texts = self.bodies("slack").into_iter().map(|body| body["text"].as_str().unwrap().to_owned());
+        texts.flat_map(|text| Vec::from_iter(text.lines().filter_map(predicate))).collect()
+    }
+
+    /// Like `08:00 failed`.
+    fn events(&self) -> Vec<String> {
+        let line = |event: &Value| {
+            let [time, kind] = ["scheduledTime", "kind"].map(|field| event["data"][field].as_str().unwrap());
+            format!("{} {kind}", &time[11..16])
+        };
+        self.bodies("cloudevents").iter().map(line).collect()
+    }
+
+    fn pings(&self) -> Vec<&'static str> {
+        let state = |request: &Request| if request.suffix.ends_with("/fail") { "down" } else { "up" };
+        self.requests("healthchecks").iter().map(state).collect()
+    }
+
+    /// The last state of each alert that has not ended.
+    fn firing(&self) -> Vec<Value> {
+        let mut alerts: Vec<Value> = Vec::new();
+        for alert in self.bodies("alertmanager").iter().flat_map(|body| body.as_array().unwrap()) {
+            alerts.retain(|old| old["labels"] != alert["labels"]);
+            alerts.push(alert.clone());
+        }
+        alerts.retain(|it| crate::controller::world::at(it["endsAt"].as_str().unwrap()) > self.world.clock.wall());
+        alerts.sort_by_key(|it| it["labels"].to_string());
+        alerts
+    }
+
+    fn alerts(&self) -> Vec<String> {
+        self.firing().iter().map(|it| it["labels"]["alertname"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// `list`, the metrics, Alertmanager and Healthchecks all show this health at `time`.
+    async fn expect(&self, time: &str, health: &str) {
+        self.until(time).await;
+        let listed = self.listed().await;
+        let context = format!("at {time}: {listed}\n{}", self.api.history(&self.world));
+        assert_eq!(listed["health"], health, "{context}");
+        let is_unhealthy = !["Healthy", "Waiting", "Suspended", "Paused", "Unknown"].contains(&health);
+        assert_eq!(!self.alerts().is_empty(), is_unhealthy, "Alertmanager {context}");
+        if is_unhealthy || ["Healthy", "Waiting"].contains(&health) {
+            assert_eq!(self.pings().last() == Some(&"down"), is_unhealthy, "Healthchecks {context}");
+        }
+        let series = format!("cron_unhealthy{{{}", self.api.labels());
+        let metrics = self.world.metrics();
+        let exported = metrics.lines().find_map(|line| line.strip_prefix(&series));
+        assert_eq!(exported, is_unhealthy.then_some(&*format!(",health=\"{health}\"}} 1")), "the metric {context}");
+    }
+
+    fn expect_no_alarm(&self) {
+        assert_eq!((self.chat(), self.events(), self.bodies("alertmanager")), Default::default());
+        assert!(!self.pings().contains(&"down"));
+    }
+
+    async fn end(self) {
+        self.world.end().await;
+    }
+}
+
+fn annotated(mut cronjob: Value, key: &str, value: &str) -> Value {
+    cronjob["metadata"]["annotations"][format!("cronjob-controller.dev/{key}")] = value.into();
+    cronjob
+}
+
+fn failing(api: Api, schedule: &str) -> Value {
+    let mut cronjob = api.cronjob(schedule, "5s", json!({}));
+    cronjob["spec"]["jobTemplate"]["metadata"]["annotations"]["sandbox.cronjob-controller.dev/outcome"] = "fail".into();
+    cronjob
+}
+
+fn every_setting() -> impl Iterator<Item = (Mode, Api)> {
+    MODES.into_iter().flat_map(|mode| APIS.map(|api| (mode, api)))
+}

@@ -1,0 +1,243 @@
+//! Days with adopted and observed CronJobs that fail, hang, overrun and flap. The oracle compares what receivers and
+//! `list` say with what happened to the Jobs.
+
+mod oracle;
+mod receivers;
+mod truth;
+
+use cronjob_controller::cli::Listing;
+use cronjob_controller::clock::Clock;
+use cronjob_controller::controllers::{CronJobScope, Observe, Options, Registration, RunOptions};
+use cronjob_controller::notify::Notifier;
+use cronjob_controller::sandbox::resources::Resource;
+use cronjob_controller::sandbox::runner::RunnerOptions;
+use serde_json::{Value, json};
+
+use crate::CronJobs;
+use crate::deeds::{Api, Deed, Named};
+use crate::engine::{
+    Dice, Entry, HOUR, MINUTE, Ms, Plan, Recorder, SECOND, Setting, Subject, Tally, Violation, What, World, seeds,
+};
+use crate::manifests::manifest;
+use crate::people::CronSpec;
+
+const ADOPTED: &str = "adopted";
+/// Every plan has this namespace.
+const OBSERVED: &str = "n0";
+/// It shares no factor with the schedules, so `list` sees every phase of a run.
+const LIST_EVERY: Ms = 7 * MINUTE + 13 * SECOND;
+
+#[derive(Clone, Debug)]
+struct Alerts;
+
+#[derive(Clone, Debug)]
+enum Action {
+    User(Deed),
+    StartBuiltIn,
+    List,
+}
+
+/// What goes wrong with a CronJob from time to time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Habit {
+    None,
+    IsSuspended,
+    /// It is also suspended, and run by hand.
+    Fails,
+    /// Each run has another result and duration, so runs also end out of order.
+    Flaps,
+    Overruns,
+    Hangs,
+}
+
+struct Cron {
+    named: Named,
+    period: Ms,
+    policy: &'static str,
+    duration: Ms,
+    habit: Habit,
+    succeed_within: Option<Ms>,
+    /// Only of an observed CronJob.
+    deadline_s: Option<u64>,
+}
+
+fn crons(seed: u64) -> Vec<Cron> {
+    let mut dice = Dice::new(seed, "alerts");
+    let kinds = [
+        ("steady", 10, "Forbid", 240, Habit::None, Some(20)),
+        ("overlaps", 5, "Allow", 720, Habit::None, None),
+        ("rests", 10, "Allow", 120, Habit::IsSuspended, Some(15)),
+        ("fails", 15, "Allow", 120, Habit::Fails, None),
+        ("flaps", 5, "Allow", 60, Habit::Flaps, None),
+        ("overruns", 5, "Forbid", 60, Habit::Overruns, None),
+        ("replaced", 10, "Replace", 120, Habit::Overruns, None),
+        ("hangs", 20, "Allow", 120, Habit::Hangs, None),
+        ("late", 10, "Allow", 120, Habit::Flaps, Some(14)),
+    ];
+    let mut crons = Vec::new();
+    for namespace in [ADOPTED, OBSERVED] {
+        for (name, period_min, policy, longest_s, habit, within_min) in kinds {
+            let api = *dice.pick(&[Api::Kubernetes, Api::Kubernetes, Api::Volcano]);
+            crons.push(Cron {
+                named: Named { api, namespace: namespace.into(), name: name.into() },
+                period: period_min * MINUTE,
+                policy,
+                duration: dice.between(longest_s / 2, longest_s) * SECOND,
+                habit,
+                succeed_within: within_min.map(|minutes: u64| minutes * MINUTE),
+                deadline_s: (namespace == OBSERVED && dice.percent(30)).then_some(30),
+            });
+        }
+    }
+    crons
+}
+
+fn fate(outcome: &str, duration: Ms) -> Value {
+    json!({
+        "sandbox.cronjob-controller.dev/outcome": outcome,
+        "sandbox.cronjob-controller.dev/duration": format!("{duration}ms"),
+    })
+}
+
+impl Cron {
+    fn manifest(&self) -> Value {
+        let is_adopted = self.named.namespace == ADOPTED;
+        let spec = json!({
+            "schedule": format!("*/{} * * * *", self.period / MINUTE),
+            "concurrencyPolicy": self.policy,
+            "startingDeadlineSeconds": if is_adopted { Some(0) } else { self.deadline_s },
+            "successfulJobsHistoryLimit": 3,
+            "failedJobsHistoryLimit": 1,
+        });
+        let annotations = fate("complete", self.duration);
+        let mut object = manifest(&CronSpec { at: 0, named: self.named.clone(), spec, annotations, daily: 0 });
+        object["metadata"]["labels"] = json!({"cronjob-controller.dev/managed": is_adopted.to_string()});
+        if let Some(within) = self.succeed_within {
+            object["metadata"]["annotations"] =
+                json!({"cronjob-controller.dev/succeed-within": format!("{}m", within / MINUTE)});
+        }
+        object
+    }
+
+    /// What its owner does from `from` to `to`.
+    fn episode(&self, dice: &mut Dice, from: Ms, to: Ms) -> Vec<(Ms, Deed)> {
+        let cron = || self.named.clone();
+        let edit = |at, spec: Value| (at, Deed::Edit { cron: cron(), patch: json!({"spec": spec}) });
+        let set = |at, outcome, duration| {
+            edit(at, json!({"jobTemplate": {"metadata": {"annotations": fate(outcome, duration)}}}))
+        };
+        let suspension = |from, to| [edit(from, json!({"suspend": true})), edit(to, json!({"suspend": false}))];
+        let mut deeds = vec![set(to, "complete", self.duration)];
+        match self.habit {
+            Habit::None => {}
+            Habit::IsSuspended => deeds.extend(suspension(from, to)),
+            Habit::Fails => {
+                deeds.push(set(from, "fail", self.duration));
+                let at = dice.between(from, to);
+                match dice.between(0, 2) {
+                    0 => deeds.extend(suspension(at, dice.between(at + 1, to + 1))),
+                    1 => deeds.push((at, Deed::ManualJob { cron: cron(), number: at })),
+                    _ => {}
+                }
+            }
+            Habit::Flaps => deeds.extend((from..to).step_by(self.period as usize).map(|at| {
+                let duration = if dice.percent(20) { self.period * 3 / 2 } else { self.duration };
+                set(at, if dice.percent(45) { "fail" } else { "complete" }, duration)
+            })),
+            Habit::Overruns => deeds.push(set(from, "complete", dice.between(self.period * 11 / 10, self.period * 3))),
+            // The Job ends after all, so that the stand-in needs no user to delete it.
+            Habit::Hangs => {
+                deeds.push(set(from, "fail", dice.between(70, 150) * MINUTE));
+                deeds.push(set((from + self.period).min(to), "complete", self.duration));
+            }
+        }
+        deeds
+    }
+}
+
+impl Subject for Alerts {
+    type Deed = Action;
+
+    const KIND: &'static str = "CronJob";
+    const OWN_NAMESPACE: Option<&'static str> = Some(ADOPTED);
+    const PLURALS: [&'static str; 2] = CronJobs::PLURALS;
+    const RECORDED: &'static [&'static str] = &["cronjobs", "jobs", "leases"];
+    const COUNTS: [(&'static str, &'static str); 3] =
+        [("checked", "states checked"), ("alerting", "had to alert"), ("quiet", "had to be quiet")];
+    const COMMAND: &'static str = "cargo test --release --test simulation alerts:: -- --nocapture";
+    // Another controller's runs are late or on time only by a clock that both share.
+    const LONGEST_CLOCK_STEP_S: u64 = 3;
+
+    fn setting(_seed: u64) -> Setting {
+        let mut run_options = RunOptions::default();
+        (run_options.scope, run_options.observe) = (CronJobScope::Marked, Observe::All);
+        Setting {
+            run_options,
+            controllers: Registration::by_default(),
+            options: Options::default(),
+            runner: RunnerOptions::default(),
+        }
+    }
+
+    fn notifier(seed: u64, chaos: Ms, clock: Clock, recorder: Recorder) -> Notifier {
+        receivers::notifier(seed, chaos, clock, recorder)
+    }
+
+    fn draw(dice: &mut Dice, plan: &Plan<Self>) -> Vec<(Ms, Action)> {
+        let crons = crons(plan.seed);
+        let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": ADOPTED}});
+        let objects = [namespace].into_iter().chain(crons.iter().map(Cron::manifest)).collect();
+        let mut actions = vec![(0, Action::StartBuiltIn), (SECOND, Action::User(Deed::Apply(objects)))];
+        for cron in &crons {
+            let mut from = dice.between(MINUTE, 90 * MINUTE);
+            while from + MINUTE < plan.chaos {
+                let to = (from + dice.between(MINUTE, 150 * MINUTE)).min(plan.chaos - 2);
+                actions.extend(cron.episode(dice, from, to).into_iter().map(|(at, deed)| (at, Action::User(deed))));
+                from = to + dice.between(10 * MINUTE, 5 * HOUR);
+            }
+        }
+        actions.extend((LIST_EVERY..plan.chaos).step_by(LIST_EVERY as usize).map(|at| (at, Action::List)));
+        actions
+    }
+
+    async fn act(world: &mut World, action: Action) {
+        match action {
+            Action::User(deed) => deed.act(world).await,
+            Action::StartBuiltIn => world.start_built_in(OBSERVED),
+            Action::List => {
+                let listing = Listing::read(world.client("users"), world.server_clock.wall()).await.unwrap();
+                for item in listing.items {
+                    let [namespace, name, health] =
+                        ["namespace", "name", "health"].map(|it| item[it].as_str().unwrap());
+                    let what = format!("list {namespace}/{name} {health} {}", item["message"]);
+                    world.recorder.note(What::Notified(what));
+                }
+            }
+        }
+    }
+
+    fn makes(action: &Action) -> bool {
+        matches!(action, Action::User(Deed::Apply(_)))
+    }
+
+    fn about(action: &Action) -> Option<(&str, &str)> {
+        if let Action::User(deed) = action { CronJobs::about(deed) } else { None }
+    }
+
+    fn root(name: &str) -> &str {
+        name.split_once('-').map_or(name, |(name, _)| name)
+    }
+
+    fn facts(resource: &Resource, object: &Value) -> String {
+        CronJobs::facts(resource, object)
+    }
+
+    fn judge(plan: &Plan<Self>, entries: &[Entry]) -> (Vec<Violation>, Tally) {
+        oracle::judge(plan, entries)
+    }
+}
+
+#[test]
+fn no_alert_is_false_missing_or_surplus() {
+    seeds::run_as_wished::<Alerts>();
+}

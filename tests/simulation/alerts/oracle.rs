@@ -1,0 +1,221 @@
+//! Invariants 30 to 33: no alert is false or missing, `list` agrees with the receivers, and chat is not flooded.
+
+use std::collections::BTreeMap;
+
+use cronjob_controller::sandbox::store::Change;
+
+use super::truth::{End, Facts, Job, Moment, TICK};
+use super::{Alerts, Cron, crons, receivers};
+use crate::engine::{Changed, Entry, HOUR, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, What};
+
+/// How long a change may take to reach a receiver that is up, with a few of its requests failing.
+const DELIVERY: Ms = 100 * SECOND;
+const ALERT_LIFETIME: Ms = 5 * MINUTE;
+const UNHEALTHY: [&str; 6] = ["Invalid", "Behind", "Overdue", "Blocked", "Failing", "Missed"];
+
+/// Periods of faults, in order and without overlaps.
+struct Faults(Vec<(Ms, Ms)>);
+
+impl Faults {
+    fn of(mut periods: Vec<(Ms, Ms)>) -> Self {
+        periods.sort_unstable();
+        let mut merged: Vec<(Ms, Ms)> = Vec::new();
+        for (from, to) in periods {
+            match merged.last_mut().filter(|last| from <= last.1 + DELIVERY) {
+                Some(last) => last.1 = last.1.max(to),
+                None => merged.push((from, to)),
+            }
+        }
+        Self(merged)
+    }
+
+    fn first_within(&self, from: Ms, to: Ms) -> Option<Ms> {
+        self.0.get(self.0.partition_point(|it| it.1 < from)).map(|it| it.0).filter(|begin| *begin <= to)
+    }
+
+    /// What is said at `at` may be about the state at any time since then.
+    fn said_since(&self, at: Ms) -> Ms {
+        let from = at.saturating_sub(DELIVERY);
+        self.first_within(from, at).map_or(from, |begin| begin.saturating_sub(DELIVERY).min(from))
+    }
+}
+
+/// What one CronJob's receivers accepted and `list` showed: the time, the channel and the word.
+type Said<'a> = Vec<(Ms, &'a str, &'a str)>;
+
+pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, Tally) {
+    let (mut facts, mut said) = (BTreeMap::<String, Facts>::new(), BTreeMap::<&str, Said<'_>>::new());
+    let (mut periods, mut clock, mut violations) = (Vec::new(), Times::new(plan), Vec::new());
+    let start = Ms::try_from(plan.start.timestamp_millis()).unwrap();
+    let mut end = 0;
+    for entry in entries.iter().take_while(|it| !matches!(&it.what, What::Note(note) if note == "empty")) {
+        clock.take_in(entry);
+        end = entry.at;
+        match &entry.what {
+            What::Changed(changed) if changed.resource.plural != "leases" => note(&mut facts, changed, entry.at, start),
+            What::Unsettled { until } => periods.push((entry.at, *until)),
+            What::Notified(what) => {
+                let words: Vec<&str> = what.splitn(4, ' ').collect();
+                said.entry(words[1]).or_default().push((entry.at, words[0], words[2]));
+            }
+            What::Breach(what) => {
+                violations.push(Violation { invariant: 12, at: entry.at, about: String::new(), what: what.clone() });
+            }
+            _ => {}
+        }
+    }
+    let of_cluster = Faults::of(periods.clone());
+    // The backoff of a receiver ends within a minute.
+    periods.extend(receivers::outages(plan.chaos).map(|(from, to)| (from, to + MINUTE)));
+    let faults = Faults::of(periods);
+    let mut tally = Tally { calm: clock.calm, length: end, ..Tally::default() };
+    for cron in crons(plan.seed) {
+        let about = format!("{}/{}", cron.named.namespace, cron.named.name);
+        let times: Vec<Ms> = (cron.period - start % cron.period..end).step_by(cron.period as usize).collect();
+        let timeline = facts[&about].timeline(&cron, &times, end, |at| of_cluster.first_within(at, at).is_none());
+        let judge = Judge { cron: &cron, timeline, faults: &faults, said: &said[&*about] };
+        let found = judge.messages().chain(judge.chat()).chain(judge.states(&mut tally));
+        violations.extend(found.map(|(invariant, at, what)| Violation { invariant, at, about: about.clone(), what }));
+    }
+    violations.sort_by_key(|it| it.at);
+    (violations, tally)
+}
+
+fn note(all: &mut BTreeMap<String, Facts>, changed: &Changed, now: Ms, start: Ms) {
+    let (name, object) = (changed.object.name(), changed.object.value());
+    let facts = all.entry(format!("{}/{}", changed.object.namespace(), Alerts::root(name))).or_default();
+    if changed.resource.plural == "cronjobs" {
+        match (facts.suspensions.last_mut().filter(|it| it.1 == Ms::MAX), object["spec"]["suspend"] == true) {
+            (Some(open), false) => open.1 = now,
+            (None, true) => facts.suspensions.push((now, Ms::MAX)),
+            _ => {}
+        }
+        return;
+    }
+    let number: Ms = name.rsplit('-').next().unwrap().parse().unwrap();
+    let at = if name.contains("by-hand") { number } else { number * MINUTE - start };
+    let job = facts.jobs.entry(at).or_insert(Job { created: now, end: None });
+    let conditions = object["status"]["conditions"].as_array().into_iter().flatten().map(|it| &it["type"]);
+    let end = conditions.chain([&object["status"]["state"]["phase"]]).find_map(|word| match word.as_str()? {
+        "Complete" | "Completed" => Some(End::Succeeded),
+        "Failed" => Some(End::Failed),
+        _ => None,
+    });
+    let is_deleted = matches!(changed.change, Change::Deleted) || object["metadata"]["deletionTimestamp"].is_string();
+    job.end = job.end.or(end.or(is_deleted.then_some(End::Replaced)).map(|end| (now, end)));
+}
+
+struct Judge<'a> {
+    cron: &'a Cron,
+    timeline: Vec<Moment>,
+    faults: &'a Faults,
+    said: &'a Said<'a>,
+}
+
+/// The invariant, the time and what is wrong.
+type Finding = (u8, Ms, String);
+
+impl Judge<'_> {
+    fn between(&self, from: Ms, to: Ms) -> impl Iterator<Item = &Moment> {
+        let index = |at: Ms| ((at / TICK) as usize).min(self.timeline.len() - 1);
+        self.timeline[index(from)..=index(to + TICK)].iter()
+    }
+
+    fn last(&self, channel: &str, at: Ms) -> Option<(Ms, &str)> {
+        let before = &self.said[..self.said.partition_point(|it| it.0 <= at)];
+        before.iter().rfind(|it| it.1 == channel).map(|(at, _, word)| (*at, *word))
+    }
+
+    fn fires(&self, alert: &str, at: Ms) -> bool {
+        self.last(alert, at).is_some_and(|(sent, word)| word == "firing" && at < sent + ALERT_LIFETIME)
+    }
+
+    fn alerts(&self, at: Ms) -> bool {
+        self.fires("CronJobUnhealthy", at) || self.fires("CronJobBehind", at)
+    }
+
+    fn is_down(&self, at: Ms) -> bool {
+        self.last("check", at).is_some_and(|(_, word)| word == "down")
+    }
+
+    /// Each message must be true of some time that it can be about. This also holds during faults.
+    fn messages(&self) -> impl Iterator<Item = Finding> {
+        self.said.iter().filter_map(|&(at, channel, word)| {
+            let mut moments = self.between(self.faults.said_since(at), at);
+            let is_true = match (channel, word) {
+                ("list", _) | (_, "resolved") => true,
+                ("CronJobBehind", _) if self.cron.succeed_within.is_none() => false,
+                (_, "up" | "recovered") => moments.any(|it| !it.must_alert),
+                ("check", _) => moments.any(|it| it.may_alert),
+                _ => moments.any(|it| it.may_alert && !it.is_suspended),
+            };
+            (!is_true).then(|| (30, at, format!("{channel} was told {word}, which is false")))
+        })
+    }
+
+    /// After the start of an incident, chat gets one reminder an hour, and hears once that the CronJob is behind.
+    fn chat(&self) -> impl Iterator<Item = Finding> {
+        let (mut problem, mut behind, mut recovery) = (None, None, Some(0));
+        self.said.iter().filter(|it| it.1 == "chat").filter_map(move |&(at, _, word)| {
+            let before = match word {
+                "recovered" => {
+                    (problem, behind) = (None, None);
+                    recovery.replace(at)
+                }
+                "behind" => behind.replace(at),
+                _ => problem.replace(at),
+            };
+            recovery.take_if(|_| word != "recovered");
+            // A failover repeats what was sent but not recorded, and an outage delays the earlier message.
+            let is_calm = |before: &Ms| self.faults.first_within(before.saturating_sub(DELIVERY), at).is_none();
+            // The CronJob can catch up and fall behind again while its runs still fail.
+            let is_surplus = |before: &Ms| word == "recovered" || at + DELIVERY < before + HOUR;
+            let before = before.filter(is_calm).filter(is_surplus)?;
+            Some((33, at, format!("chat was told {word} only {} s after the same", (at - before) / SECOND)))
+        })
+    }
+
+    /// Compares the receivers with the truth and with `list`, at each `list` in a fault-free period.
+    fn states(&self, tally: &mut Tally) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for &(at, _, health) in self.said.iter().filter(|it| it.1 == "list") {
+            let from = at.saturating_sub(DELIVERY);
+            if self.faults.first_within(from, at + DELIVERY).is_some() {
+                continue;
+            }
+            let always = |holds: fn(&Moment) -> bool| self.between(from, at).all(holds);
+            let soon = |holds: &dyn Fn(Ms) -> bool| (at - 5 * SECOND..at + DELIVERY).step_by(100).any(holds);
+            let mut expect = |invariant, holds: bool, what: &str| {
+                found.extend((!holds).then(|| (invariant, at, format!("{what}; list says {health}"))));
+            };
+            let is_unhealthy = UNHEALTHY.contains(&health);
+            let chat_is_open = self.last("chat", at).is_some_and(|(_, word)| word != "recovered");
+            expect(32, soon(&|at| self.alerts(at) == is_unhealthy), "Alertmanager disagrees");
+            if always(|it| it.is_suspended) {
+                expect(30, health == "Suspended" && !self.alerts(at), "a suspended CronJob is not silent");
+                let is_recent = |(ping, _): (Ms, &str)| ping + self.cron.period + DELIVERY > at;
+                let long_ago = at.saturating_sub(3 * self.cron.period);
+                let is_due = self.between(long_ago, at).all(|it| it.is_suspended && !it.may_alert)
+                    && self.faults.first_within(long_ago, at).is_none();
+                expect(30, !is_due || self.last("check", at).is_none_or(is_recent), "its check is not kept up");
+            } else if !["Suspended", "Unknown"].contains(&health) {
+                expect(32, soon(&|at| self.is_down(at) == is_unhealthy), "Healthchecks disagrees");
+            }
+            if always(|it| it.must_alert && !it.is_suspended) {
+                (tally.due, tally.done) = (tally.due + 1, tally.done + 1);
+                expect(31, is_unhealthy && self.alerts(at), "no alert fires for a problem");
+                expect(31, self.is_down(at), "the check is up during a problem");
+                expect(31, chat_is_open, "chat does not know of a problem");
+            } else if always(|it| !it.may_alert && !it.is_suspended) {
+                tally.due += 1;
+                expect(30, !is_unhealthy && !self.alerts(at), "an alert fires without a problem");
+                expect(30, !self.is_down(at), "the check is down without a problem");
+                expect(31, !chat_is_open, "chat does not know that a problem has ended");
+            }
+            if always(|it| it.must_be_behind && !it.is_suspended) {
+                expect(31, health == "Behind" && self.fires("CronJobBehind", at), "CronJobBehind does not fire");
+            }
+        }
+        found
+    }
+}

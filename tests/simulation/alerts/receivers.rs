@@ -1,0 +1,79 @@
+//! Alertmanager, Healthchecks and Slack. Each records what it accepted as `CHANNEL NAMESPACE/NAME WORD`.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use cronjob_controller::clock::Clock;
+use cronjob_controller::model::WallTime;
+use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
+use futures::future::BoxFuture;
+use serde_json::{Value, json};
+
+use crate::engine::{Dice, MINUTE, Ms, Recorder, What};
+
+/// The receivers are down for the last minutes of each period.
+const PERIOD: Ms = 97 * MINUTE;
+const OUTAGE: Ms = 7 * MINUTE;
+
+/// The outages before `until`.
+pub(super) fn outages(until: Ms) -> impl Iterator<Item = (Ms, Ms)> {
+    (1..).map(|count| (count * PERIOD - OUTAGE, count * PERIOD)).take_while(move |(from, _)| *from < until)
+}
+
+pub(super) fn notifier(seed: u64, chaos: Ms, clock: Clock, recorder: Recorder) -> Notifier {
+    let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "unused", "default": true});
+    let config = json!({"receivers": (["alertmanager", "healthchecks", "slack"].map(receiver))});
+    let dice = Mutex::new(Dice::new(seed ^ recorder.now(), "receivers"));
+    let receivers = Receivers { dice, chaos, recorder, clock: clock.clone() };
+    Notifier::with_transport(&serde_json::from_value(config).unwrap(), clock, seed, Arc::new(receivers))
+}
+
+struct Receivers {
+    dice: Mutex<Dice>,
+    chaos: Ms,
+    recorder: Recorder,
+    clock: Clock,
+}
+
+impl Receivers {
+    fn accept(&self, request: &Request) -> Vec<String> {
+        let json = || serde_json::from_str::<Value>(&request.body).unwrap();
+        match &*request.receiver {
+            "alertmanager" => Vec::from_iter(json().as_array().unwrap().iter().map(|alert| {
+                let [name, namespace, cronjob] =
+                    ["alertname", "namespace", "cronjob"].map(|label| alert["labels"][label].as_str().unwrap());
+                let ends: WallTime = alert["endsAt"].as_str().unwrap().parse().unwrap();
+                let state = if ends > self.clock.wall() { "firing" } else { "resolved" };
+                format!("{name} {namespace}/{cronjob} {state}")
+            })),
+            "healthchecks" => {
+                let (cronjob, _) = request.suffix[1..].rsplit_once('-').unwrap();
+                let state = if request.suffix.ends_with("/fail") { "down" } else { "up" };
+                vec![format!("check {} {state}", cronjob.replace('_', "/"))]
+            }
+            _ => Vec::from_iter(json()["text"].as_str().unwrap().lines().filter_map(|line| {
+                let (cronjob, rest) = line.split_once("CronJob `")?.1.split_once("` *")?;
+                let (predicate, _) = rest.split_once('*')?;
+                Some(format!("chat {cronjob} {}", predicate.trim_start_matches("is ")))
+            })),
+        }
+    }
+}
+
+impl Transport for Receivers {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+        let now = self.recorder.now();
+        let fault = if now < self.chaos { self.dice.lock().unwrap().between(0, 59) } else { u64::MAX };
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_millis(30)).await;
+            match fault {
+                _ if now < self.chaos && now % PERIOD >= PERIOD - OUTAGE => return Ok(Response::new(503, "")),
+                0 => return Ok(Response::new(429, "")),
+                1 => std::future::pending().await,
+                _ => {}
+            }
+            self.accept(&request).into_iter().for_each(|what| self.recorder.note(What::Notified(what)));
+            Ok(Response::new(200, ""))
+        })
+    }
+}
