@@ -101,7 +101,7 @@ impl Facts<'_> {
             }
             _ => 0,
         };
-        if concerns.is_empty() && stored.ended.is_none() {
+        if concerns.is_empty() && stored.ended.is_none() && stored.health != Health::Invalid {
             concerns.extend(self.unfinished(stored));
         }
         for concern in concerns.iter_mut().filter(|it| needs >= FLAPPING_NEEDS && !it.is_over) {

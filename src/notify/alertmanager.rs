@@ -84,13 +84,23 @@ impl Alerts {
         }
     }
 
-    /// Fires these alerts of one CronJob, and resolves its others.
-    pub(super) fn set(&mut self, (flavor, cronjob): (Flavor, &ObjectKey), firing: &[&Alert], now: WallTime) {
+    /// The keys of one CronJob's alerts that have not ended.
+    fn firing(&self, (flavor, cronjob): (Flavor, &ObjectKey)) -> Vec<Key> {
         let known = self.alerts.range((flavor, cronjob.clone(), false, AlertLabels::new())..);
         let known = known.take_while(|(key, _)| (key.0, &key.1) == (flavor, cronjob));
-        let is_over =
-            |(key, entry): &(&Key, &Entry)| entry.ended.is_none() && firing.iter().all(|it| it.key() != **key);
-        for key in Vec::from_iter(known.filter(is_over).map(|(key, _)| key.clone())) {
+        known.filter(|(_, entry)| entry.ended.is_none()).map(|(key, _)| key.clone()).collect()
+    }
+
+    pub(super) fn forget(&mut self, cronjob: (Flavor, &ObjectKey)) {
+        for key in self.firing(cronjob) {
+            self.due.remove(&key);
+            self.alerts.remove(&key);
+        }
+    }
+
+    /// Fires these alerts of one CronJob, and resolves its others.
+    pub(super) fn set(&mut self, cronjob: (Flavor, &ObjectKey), firing: &[&Alert], now: WallTime) {
+        for key in self.firing(cronjob).into_iter().filter(|key| firing.iter().all(|it| it.key() != *key)) {
             self.due.remove(&key);
             if let Some(entry) = self.alerts.remove(&key).filter(|entry| entry.is_sent) {
                 self.alerts.insert(key.clone(), Entry { ended: Some(now), ..entry });

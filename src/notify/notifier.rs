@@ -154,6 +154,11 @@ impl Notifier {
         self.update(|state| state.set_alerts(route, key, firing, inherited));
     }
 
+    /// Stops repeating the alerts of one CronJob, without resolving them.
+    pub(crate) fn forget_alerts(&self, key: (Flavor, &ObjectKey)) {
+        self.update(|state| state.forget_alerts(key));
+    }
+
     /// Forgets what is queued, and the alerts without resolving them: the next leader takes them over.
     pub(crate) fn end_term(&self) {
         self.update(State::end_term);

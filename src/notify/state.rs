@@ -222,6 +222,10 @@ impl State {
         }
     }
 
+    pub(super) fn forget_alerts(&mut self, key: (Flavor, &ObjectKey)) {
+        self.outboxes.iter_mut().for_each(|outbox| outbox.alerts.forget(key));
+    }
+
     pub(super) fn end_term(&mut self) {
         self.term += 1;
         self.pending = FxHashMap::default();

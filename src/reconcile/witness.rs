@@ -12,8 +12,9 @@ pub(crate) trait Witness: fmt::Debug + Send + Sync {
     /// `run` with the cause and the start time that the Pods of its `job` show.
     fn complete(&self, run: FinishedRun, job: &Job) -> FinishedRun;
 
-    /// `cronjob` has the status and the history that this reconcile is about to write.
-    fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Review;
+    /// `cronjob` has the status and the history that this reconcile is about to write. `None` while its Jobs are
+    /// unknown.
+    fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Option<Review>;
 
     fn route(&self, cronjob: &CronJobObject) -> Route;
 

@@ -130,7 +130,8 @@ impl Feed {
         let is_by_hand = job.scheduled_time.is_none() && !job.is_ours;
         let is_foreign =
             |owner: &&Arc<CronJobObject>| self.shared.observes(owner) || is_by_hand && self.shared.runs(owner);
-        if let Some(owner) = owner.as_ref().filter(is_owner).filter(is_foreign) {
+        // A 404 for the whole collection empties the cache, and may have come from a proxy.
+        if let Some(owner) = owner.as_ref().filter(is_owner).filter(is_foreign).filter(|_| jobs.store.has_synced()) {
             jobs.on_observed_deleted(job, owner, clock.wall());
         }
         let is_recorded = owner.as_ref().filter(is_owner).is_some_and(|owner| has_outcome(owner, job));

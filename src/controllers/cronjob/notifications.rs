@@ -84,8 +84,13 @@ impl Shared {
         );
     }
 
-    /// Resolves the alerts of a CronJob that is deleted, or no longer run or observed.
+    /// Resolves the alerts of a CronJob that is deleted, or no longer run or observed. If a 404 has emptied the cache,
+    /// they are left to expire, because it may have come from a proxy.
     pub(super) fn resolve(&self, key: &ObjectKey) {
-        self.options.notifier.set_alerts(&Route::default(), (self.settings.flavor, key), &[], &[]);
+        let (notifier, key) = (&self.options.notifier, (self.settings.flavor, key));
+        if !self.cronjobs.has_synced() {
+            return notifier.forget_alerts(key);
+        }
+        notifier.set_alerts(&Route::default(), key, &[], &[]);
     }
 }

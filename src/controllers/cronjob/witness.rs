@@ -49,7 +49,7 @@ impl Witness for Shared {
         FinishedRun { cause: cause.map(|cause| self.storable(cause).into()), start_s, ..run }
     }
 
-    fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Review {
+    fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Option<Review> {
         let mut unfinished = self.jobs.deleted_of(&cronjob.uid);
         unfinished.retain(|(job, _)| job.finish.is_none());
         let watch = Watch { since: self.jobs.watched_since(), unfinished };
@@ -58,7 +58,7 @@ impl Witness for Shared {
         if let Some(run) = review.assessment.stuck.as_mut().and_then(|stuck| stuck.job.as_mut()) {
             run.cause = run.cause.take().map(|cause| self.storable(cause));
         }
-        review
+        self.jobs.store.has_synced().then_some(review)
     }
 
     fn route(&self, cronjob: &CronJobObject) -> Route {

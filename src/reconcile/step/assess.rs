@@ -19,8 +19,8 @@ impl Reconcile<'_> {
     pub(super) fn assess(&mut self, is_confirmed: bool) {
         self.store_cutoff();
         let Some(witness) = self.witness.clone() else { return };
-        let (route, mut review) =
-            (witness.route(&self.base), witness.review(self.current(), self.calendar(), self.now));
+        let Some(mut review) = witness.review(self.current(), self.calendar(), self.now) else { return };
+        let route = witness.route(&self.base);
         let is_miss = |it: &Observed| matches!(it, Observed::Skipped(runs, _) if !runs.cause.reason.is_wanted());
         let is_guess = review.wrong_zone.is_some()
             || review.outcomes.iter().any(is_miss)
@@ -31,7 +31,8 @@ impl Reconcile<'_> {
             return self.todo.push_front(Task::ConfirmCronJob);
         }
         if self.record_review(&mut review) {
-            review = witness.review(self.current(), self.calendar(), self.now);
+            let Some(again) = witness.review(self.current(), self.calendar(), self.now) else { return };
+            review = again;
         }
         self.revisit(review.revisit_at);
         self.follow_suspension(&review.assessment);

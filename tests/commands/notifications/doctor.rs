@@ -44,3 +44,15 @@ fn a_file_that_doctor_cannot_see_must_be_passed_and_then_its_files_are_checked()
     let expected = [UNKNOWN, "receivers[0].urlFile: cannot read \"team.url\"", "2 problems remain"];
     doctor(&json!({}), &args, " --config=config.yaml", 1, &expected);
 }
+
+#[test]
+fn a_receiver_that_no_cronjob_reaches_is_named() {
+    let with =
+        |receiver: &str| json!({"cronjob-controller.dev/config": format!("{HEAD}{RECEIVERS}    - {receiver}\n")});
+    let warning = "none of these CronJobs reaches the receiver idle";
+    let output =
+        doctor(&with("{name: idle, type: slack, urlFile: a, namespaces: [shop]}"), &["run"], "", 1, &[warning]);
+    assert_eq!(output.matches("reaches the receiver").count(), 1, "{output}");
+    let output = doctor(&with("{name: idle, type: slack, urlFile: a, namespaces: [other]}"), &["run"], "", 1, &[]);
+    assert!(!output.contains(warning), "no CronJob of its namespaces was checked: {output}");
+}

@@ -29,3 +29,16 @@ fn a_receiver_must_exist_for_the_namespace_if_the_manifest_has_one() {
     }
     directory.check("lint task.json --config other.yaml", 2, &["cannot read other.yaml"]);
 }
+
+#[test]
+fn succeed_within_must_be_a_duration_and_longer_than_the_jitter() {
+    let (directory, mut task) = (Directory::new(""), cronjob(None, "team"));
+    task["metadata"]["annotations"]["cronjob-controller.dev/jitter"] = "10m".into();
+    for (value, finding) in
+        [("11m", None), ("10m", Some("not longer than the jitter")), ("04:00", Some("is not valid"))]
+    {
+        task["metadata"]["annotations"]["cronjob-controller.dev/succeed-within"] = value.into();
+        directory.write("task.json", &task);
+        directory.check("lint task.json", finding.is_some().into(), finding.as_slice());
+    }
+}

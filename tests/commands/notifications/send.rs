@@ -25,7 +25,11 @@ fn an_accepted_message_succeeds_and_the_file_may_come_from_the_environment() {
     let directory = Directory::new(RECEIVERS);
     let request = receiver(&directory, "audit.url", 202, "thanks");
     let mut command = directory.command("notify test audit");
-    check(command.env("CRONJOB_CONTROLLER_CONFIG", "config.yaml"), 0, &["HTTP 202\nthanks\n", "audit accepted"]);
+    check(
+        command.env("CRONJOB_CONTROLLER_CONFIG", "config.yaml"),
+        0,
+        &["HTTP 202\nthanks\n", "audit accepted", "No CronJob reaches audit unless"],
+    );
     let request = request.join().unwrap();
     assert!(request.starts_with("POST /hook/secret ") && request.contains("dev.cronjob-controller.test"), "{request}");
 }

@@ -143,7 +143,10 @@ impl Judge<'_> {
         self.said.iter().filter_map(|&(at, channel, word)| {
             let mut moments = self.between(self.faults.said_since(at), at);
             let is_true = match (channel, word) {
-                ("list", _) | (_, "resolved") => true,
+                ("list", _) => true,
+                // One of two alerts can end while the other fires.
+                (_, "resolved") if self.cron.succeed_within.is_some() => true,
+                (_, "resolved") => moments.any(|it| !it.must_alert || it.is_suspended),
                 ("CronJobBehind", _) if self.cron.succeed_within.is_none() => false,
                 (_, "up" | "recovered") => moments.any(|it| !it.must_alert),
                 ("check", _) => moments.any(|it| it.may_alert),

@@ -114,6 +114,26 @@ async fn a_pod_that_outlasts_its_grace_period_is_stuck_until_it_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_404_of_a_proxy_ends_no_incident() {
+    use cronjob_controller::sandbox::faults::Fault;
+    for plural in ["jobs", "cronjobs"] {
+        let mut scene = Scene::idle(Mode::Observed, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+        let built_in = scene.world.start_built_in();
+        scene.restart(config(&TYPES)).await;
+        scene.expect("08:05:10", "Blocked").await;
+        built_in.cancel();
+        let fault = scene.world.sandbox.faults().install(Fault::refuse(404, None).resource("batch", plural));
+        scene.world.sandbox.cut_watches();
+        scene.until("08:07:00").await;
+        assert_eq!(scene.alerts(), ["CronJobUnhealthy"]);
+        scene.world.sandbox.faults().remove(fault);
+        scene.expect("08:09:00", "Blocked").await;
+        assert_eq!(scene.chat(), ["is stuck"]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_aborted_volcano_job_is_stuck() {
     for mode in MODES {
         let scene = Scene::without_jobs(mode, APIS[1], APIS[1].cronjob(DAILY, "5s", json!({}))).await;
