@@ -6,7 +6,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::{Reconcile, Task, cronjob_of, job_of};
 use crate::health::{Assessment, Change, advance};
-use crate::model::{Incident, ObjectKey, Route, Suspension};
+use crate::model::{Incident, ObjectKey, Route, Suspension, job_name};
 use crate::reconcile::request::Response;
 use crate::reconcile::witness::{Observed, Witness};
 
@@ -27,7 +27,11 @@ impl Reconcile<'_> {
             || !route.0.is_empty() && review.assessment.suspects(self.history().incident());
         if is_guess && !is_confirmed {
             self.todo.push_front(Task::Assess { is_confirmed: true });
-            review.assessment.active_jobs.into_iter().for_each(|job| self.todo.push_front(Task::ConfirmJob(job)));
+            // A create without a response may have made a Job.
+            let unconfirmed = self.memory.runs.lookups().next().map(|at| job_name(&self.base.key.name, at).into());
+            for job in review.assessment.active_jobs.into_iter().chain(unconfirmed) {
+                self.todo.push_front(Task::ConfirmJob(job));
+            }
             return self.todo.push_front(Task::ConfirmCronJob);
         }
         if self.record_review(&mut review) {

@@ -104,7 +104,8 @@ pub(crate) fn overlaid(test: &str, below: &str, components: &[&str], fields: Val
 /// Every value of a field `namespace`, however deep.
 fn namespaces(value: &Value, into: &mut BTreeSet<String>) {
     for (key, value) in value.as_object().into_iter().flatten() {
-        if key == "namespace" {
+        // An alert's label of that name is a template.
+        if key == "namespace" && !value.to_string().contains("$labels") {
             into.insert(value.to_string());
         }
         namespaces(value, into);

@@ -1,5 +1,6 @@
 //! No alarm without a problem, and none that outlasts it.
 
+use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::schedule::Zone;
 
@@ -194,6 +195,19 @@ async fn a_stale_cache_raises_no_alarm() {
         scene.expect_no_alarm();
         scene.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_whose_create_got_no_response_is_not_reported_as_rejected() {
+    let mut scene = Scene::idle(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    let faults = scene.world.sandbox.faults();
+    faults.install(Fault::new(Action::LagWatch(std::time::Duration::from_secs(600))).resource("batch", "jobs"));
+    faults.install(Fault::lost_answer().on(Verb::Create).resource("batch", "jobs"));
+    faults.install(Fault::refuse(503, None).on(Verb::Get).resource("batch", "jobs"));
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:04:00").await;
+    scene.expect_no_alarm();
+    scene.end().await;
 }
 
 #[tokio::test(start_paused = true)]
