@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Oracle;
 use super::facts::{Version, Wall, newest, text};
+use super::outcomes::Fates;
 use super::owed::CONDITIONS;
 use super::scene::{Cron, Key};
 use crate::engine::{Changed, Ms, Versions};
@@ -35,7 +36,7 @@ impl Oracle {
                 named: BTreeMap::new(),
                 taken: BTreeSet::new(),
                 completions: BTreeSet::new(),
-                fates: BTreeMap::new(),
+                fates: Fates::default(),
                 kept: None,
                 cleaned: None,
                 floor,

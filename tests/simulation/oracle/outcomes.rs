@@ -10,10 +10,16 @@ use super::facts::{End, Job, Wall, text};
 use super::scene::Cron;
 use crate::engine::{Ms, SECOND};
 
-/// What became of the Jobs of one CronJob, by the minute in their name and their uid.
-pub(super) type Fates = BTreeMap<i64, BTreeMap<String, Fate>>;
+/// What became of the Jobs of one CronJob.
+#[derive(Default)]
+pub(super) struct Fates {
+    /// By the minute in their name and their uid.
+    scheduled: BTreeMap<i64, BTreeMap<String, Fate>>,
+    /// By their uid.
+    manual: BTreeMap<String, Fate>,
+}
 
-pub(super) struct Fate {
+struct Fate {
     job: Job,
     /// When its deletion began.
     deleted: Option<Ms>,
@@ -27,10 +33,17 @@ struct Record {
     runs: Vec<Entry>,
 }
 
+impl Record {
+    fn scheduled(&self) -> impl Iterator<Item = &Entry> {
+        self.runs.iter().filter(|entry| entry.request.is_none())
+    }
+}
+
 #[derive(Debug, Deserialize)]
 struct Entry {
     at: DateTime<Utc>,
     to: Option<DateTime<Utc>>,
+    request: Option<String>,
     result: String,
     duration: Option<i64>,
 }
@@ -54,8 +67,11 @@ impl Entry {
 impl Oracle {
     pub(super) fn note_fate(&mut self, at: Ms, job: &Job, gone: bool) {
         let cron = job.owner.as_ref().and_then(|uid| self.scene.crons.get_mut(uid));
-        let (Some(cron), Some(run)) = (cron, job.run) else { return };
-        let fates = cron.fates.entry(run / 60_000).or_default();
+        let Some(Cron { fates, .. }) = cron else { return };
+        let fates = match job.run {
+            Some(run) => fates.scheduled.entry(run / 60_000).or_default(),
+            None => &mut fates.manual,
+        };
         let deleted = fates.get(&job.uid).and_then(|fate| fate.deleted).or((gone || job.deleting).then_some(at));
         let may_be_unseen = gone && !job.has_ttl && !self.scene.times.is_calm(at);
         fates.insert(job.uid.clone(), Fate { job: job.clone(), deleted, may_be_unseen });
@@ -84,12 +100,16 @@ impl Oracle {
 /// During a fault, a run whose Job no cache shows yet may be listed as skipped until it is found.
 fn false_entry(cron: &Cron, record: &Record, is_calm: bool) -> Option<String> {
     let is_false = |entry: &&Entry| {
-        let mut fates = cron.fates.range(entry.minutes()).flat_map(|(_, fates)| fates.values());
+        if entry.request.is_some() {
+            let is_its = |fate: &Fate| fate.job.created == Some(entry.at.timestamp_millis()) && entry.describes(fate);
+            return !cron.fates.manual.values().any(is_its);
+        }
+        let mut fates = cron.fates.scheduled.range(entry.minutes()).flat_map(|(_, fates)| fates.values());
         if entry.result == "skipped" {
             let times = entry.at.timestamp_millis()..=entry.to.unwrap_or(entry.at).timestamp_millis();
             return is_calm && fates.any(|fate| !fate.may_be_unseen && times.contains(&fate.job.run.unwrap()));
         }
-        let same = record.runs.iter().filter(|other| (other.at..=other.to.unwrap_or(other.at)).contains(&entry.at));
+        let same = record.scheduled().filter(|other| (other.at..=other.to.unwrap_or(other.at)).contains(&entry.at));
         same.count() > 1 || !fates.any(|fate| entry.describes(fate))
     };
     record.runs.iter().find(is_false).map(|entry| format!("wrongly has {entry:?}"))
@@ -98,8 +118,8 @@ fn false_entry(cron: &Cron, record: &Record, is_calm: bool) -> Option<String> {
 /// Every run that ended in the fault-free `period` has its result, and every run passed over since `since` is listed.
 fn missing_entry(cron: &Cron, record: &Record, period: std::ops::Range<Ms>, since: Wall) -> Option<String> {
     let trimmed = record.trimmed.map_or(0, |at| at.timestamp() / 60);
-    let entries = |minute: i64| record.runs.iter().filter(move |entry| entry.minutes().contains(&minute));
-    for (minute, fates) in cron.fates.range(trimmed + 1..) {
+    let entries = |minute: i64| record.scheduled().filter(move |entry| entry.minutes().contains(&minute));
+    for (minute, fates) in cron.fates.scheduled.range(trimmed + 1..) {
         for Fate { job, deleted, .. } in fates.values() {
             let finished_first = job.end.is_some() && deleted.is_none_or(|deleted| job.over <= Some(deleted));
             let fits = |entry: &Entry| entry.result != "skipped" && !(finished_first && entry.result == "unknown");
@@ -110,6 +130,7 @@ fn missing_entry(cron: &Cron, record: &Record, period: std::ops::Range<Ms>, sinc
     }
     let came = cron.came.range(since.max((trimmed + 1) * 60_000)..);
     let mut passed = came.take_while(|at| Some(**at) < cron.version().last_schedule).map(|at| at / 60_000);
-    let missing = passed.find(|minute| !cron.fates.contains_key(minute) && entries(*minute).next().is_none())?;
+    let missing =
+        passed.find(|minute| !cron.fates.scheduled.contains_key(minute) && entries(*minute).next().is_none())?;
     Some(format!("lacks the skip of {}", text(missing * 60_000)))
 }
