@@ -57,6 +57,9 @@ impl Target<'_> {
         if self.ping().await? {
             return Ok(());
         }
+        if self.subject.is_observed() {
+            bail!("this needs an adopted CronJob, and this one is only observed. Nothing was changed. {alternative}")
+        }
         let why = match self.subject.cronjob.controller {
             Controller::Ours => "it is down or overloaded, has been removed, or cannot store the run history",
             _ => "it is not installed, not running, or has not adopted the CronJob",

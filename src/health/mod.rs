@@ -111,15 +111,20 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     let (delayed, waiting) = (delay.clone().filter(|it| it.health.is_unhealthy()), delay);
     let stuck = (invalid.clone().or(facts.held_up(&mut timer))).or(delayed).or_else(|| facts.piling_up(&mut timer));
 
-    let mut problems = Vec::from_iter(stuck.clone());
-    problems.extend(facts.failures(resumed));
+    let mut problems = facts.failures(resumed);
+    if let Some(stuck) = stuck.clone() {
+        // A stuck run does not hide the failure of a later one.
+        let is_later =
+            |it: &Concern| (stuck.health, it.health) == (Health::Blocked, Health::Failing) && it.at > stuck.at;
+        problems.insert(problems.iter().position(is_later).map_or(0, |index| index + 1), stuck);
+    }
     let deadline = facts.deadline(resumed);
     let behind = deadline.filter(|(_, by)| timer.has_passed(*by)).map(|(at, _)| facts.behind(at, problems.first()));
     let problem = facts.finding(problems, incident.problem.as_ref());
     let behind = facts.finding(Vec::from_iter(behind), incident.behind.as_ref());
 
     let current = behind.concerns.iter().chain(&problem.concerns).min_by_key(|it| it.is_over);
-    let shown = (suspension.or(invalid).or(pause).or(outage).or(current.cloned()))
+    let shown = (suspension.or(invalid).or(pause).or(outage).or(current.map(|it| facts.counted(it))))
         .or(waiting)
         .or_else(|| facts.starting())
         .or_else(|| facts.unknown());

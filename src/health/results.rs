@@ -11,6 +11,10 @@ const FLAPPING_NEEDS: u8 = 3;
 /// The end of a run is known to the second, by another clock than that of its scheduled time.
 const ROUNDING: TimeDelta = TimeDelta::seconds(5);
 
+fn describe(run: &Run) -> &str {
+    run.message.as_deref().unwrap_or("The last Job failed")
+}
+
 impl Facts<'_> {
     /// The runs that succeeded, failed or were missed, newest first. Ranges of skips do not overlap scheduled runs, but
     /// can contain manual ones.
@@ -46,25 +50,26 @@ impl Facts<'_> {
         for run in open {
             let health = if run.outcome == Outcome::Skipped { Health::Missed } else { Health::Failing };
             if concerns.iter().all(|it| it.health != health) {
-                concerns.push(Concern::about(health, self.describe(run), run));
+                concerns.push(Concern::about(health, describe(run), run));
             }
         }
         concerns
     }
 
-    fn describe(&self, run: &Run) -> String {
-        let message = run.message.as_deref().unwrap_or("The last Job failed");
-        match self.history().consecutive_failures {
-            count @ 2.. if run.outcome.is_failure() => format!("{count} failures in a row. {message}"),
-            _ => message.to_owned(),
+    /// Adds the failures in a row to the message. Notifications have a field for them.
+    pub(super) fn counted(&self, concern: &Concern) -> Concern {
+        let mut concern = concern.clone();
+        if let (Health::Failing, count @ 2..) = (concern.health, self.history().consecutive_failures) {
+            concern.message = format!("{count} failures in a row. {}", concern.message);
         }
+        concern
     }
 
     fn paused_after_failures(&self) -> Option<Concern> {
         let since = self.history().paused.filter(|_| self.plan.cronjob().is_paused_after_failures())?;
         let message = text::cause(&Reason::Failures.into(), true);
         Some(match self.runs.iter().find(|run| run.outcome.is_failure()) {
-            Some(run) => Concern::about(Health::Failing, format!("{message}. {}", self.describe(run)), run),
+            Some(run) => Concern::about(Health::Failing, format!("{message}. {}", describe(run)), run),
             None => Concern::new(Health::Failing, message, since),
         })
     }
@@ -87,7 +92,7 @@ impl Facts<'_> {
     pub(super) fn unknown_result(&self) -> Option<Concern> {
         let last = self.runs.iter().find(|run| run.job.is_some() && run.outcome != Outcome::Running)?;
         let is_unknown = last.outcome == Outcome::Unknown && Some(last.scheduled_time) > self.repaired();
-        is_unknown.then(|| Concern::about(Health::Unknown, self.describe(last), last))
+        is_unknown.then(|| Concern::about(Health::Unknown, describe(last), last))
     }
 
     /// Combines the `concerns` of one condition with its `stored` state.
@@ -117,17 +122,19 @@ impl Facts<'_> {
         let blocks = stored.kinds.iter().any(|kind| matches!(kind, NotificationKind::Missed | NotificationKind::Stuck))
             && newest.peek().is_some_and(|run| run.ended() >= Some(stored.at));
         let count = self.results().take_while(|run| is_success(run) && run.scheduled_time >= stored.at).count();
+        let last = self.runs.iter().find(|run| run.covers(stored.at) && run.is_problem());
         let message = match stored.needs {
             _ if blocks && newest.all(|run| self.has_overrun(run)) => {
                 "Its runs take longer than the time to the next run, and concurrencyPolicy is Forbid".to_owned()
             }
             needs if count >= needs.into() => return None,
             FLAPPING_NEEDS.. => {
-                format!("It flaps, and has {count} of the {} successes in a row that it needs", stored.needs)
+                let last = last.map(|run| format!(". Its last problem: {}", describe(run))).unwrap_or_default();
+                format!("It flaps, and has {count} of the {} successes in a row that it needs{last}", stored.needs)
             }
             _ => "A run was stuck more than once, and has not succeeded yet".to_owned(),
         };
-        let cause = self.runs.iter().find(|run| run.covers(stored.at) && run.is_problem()).and_then(Run::cause_kind);
+        let cause = last.and_then(Run::cause_kind);
         let concern = Concern::new(stored.health, message, stored.at);
         Some(Concern { cause: cause.map(str::to_owned), request: stored.request.clone(), is_over: true, ..concern })
     }

@@ -86,7 +86,9 @@ impl Facts<'_> {
         let edited =
             self.history().cutoff.map(|(cutoff, _)| cutoff.pending.map_or(cutoff.at, |at| at - TimeDelta::seconds(1)));
         let after = last.max(edited).max(self.succeeded).or(self.cronjob.creation_time)?;
-        let at = agenda.nth_run_after(after, 0, &mut Budget::full())?;
+        // The agenda leaves out the last recorded time.
+        let recorded = self.scheduled().map(|run| run.scheduled_time).rfind(|at| *at > after);
+        let at = recorded.into_iter().chain(agenda.nth_run_after(after, 0, &mut Budget::full())).min()?;
         Some((at, resumed.into_iter().fold(agenda.start_time(at), WallTime::max)))
     }
 }

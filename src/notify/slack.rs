@@ -72,15 +72,13 @@ fn request(text: &str, audience: Audience) -> Request {
 }
 
 fn entry(notification: &Notification, audience: Audience) -> String {
-    let Notification { flavor, cronjob, kind, cause, message, outcome, failures_in_a_row, .. } = notification;
+    let Notification { flavor, cronjob, kind, cause, message, outcome, .. } = notification;
     let name = code(&cronjob.to_string(), 120);
     let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
+    let failures = text::failures(notification).map(|it| format!(" Failures in a row: {it}.")).unwrap_or_default();
     let mut lines = vec![
         format!("{} {name} *{}*{cause}", text::noun(*flavor), text::predicate(*kind)),
-        format!(
-            "Scheduled time: {}. Outcome: {outcome}. Failures in a row: {failures_in_a_row}.",
-            text::timestamp(notification.scheduled_time)
-        ),
+        format!("Scheduled time: {}. Outcome: {outcome}.{failures}", text::timestamp(notification.scheduled_time)),
     ];
     lines.extend(message.as_ref().map(|message| code(message, 450)));
     if let Some(log) = audience.termination_message(notification) {
@@ -109,7 +107,8 @@ fn counts(rest: &[Arc<Notification>]) -> String {
         text += &line;
         left -= count;
     }
-    text + "\nNext: `kubectl cron list --all-namespaces`"
+    let filter = if rest.iter().any(|it| it.kind.is_problem()) { " --unhealthy" } else { "" };
+    format!("{text}\nNext: `kubectl cron list --all-namespaces{filter}`")
 }
 
 fn code(text: &str, max_bytes: usize) -> String {

@@ -32,6 +32,11 @@ pub(super) fn message(notification: &Notification) -> Option<Cow<'_, str>> {
     notification.message.as_deref().map(|message| start(message, MAX_TEXT_BYTES))
 }
 
+/// The failures in a row, if there are any. Manual and replaced runs do not count.
+pub(super) fn failures(notification: &Notification) -> Option<String> {
+    (notification.failures_in_a_row > 0).then(|| notification.failures_in_a_row.to_string())
+}
+
 pub(super) fn timestamp(at: WallTime) -> String {
     at.to_rfc3339_opts(SecondsFormat::Secs, true)
 }
@@ -77,7 +82,7 @@ pub(super) fn description(notification: &Notification, audience: Audience) -> St
         ("Outcome", Some(notification.outcome.as_str().into())),
         ("Cause", message(notification).or(notification.cause.as_deref().map(Cow::from))),
         ("Job", notification.job.as_deref().map(Cow::from)),
-        ("Failures in a row", Some(notification.failures_in_a_row.to_string().into())),
+        ("Failures in a row", failures(notification).map(Cow::from)),
         ("Next", Some(notification.command.as_str().into())),
         ("Termination message", audience.termination_message(notification)),
     ];

@@ -10,7 +10,9 @@ use super::{
     Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, Pool, ProblemKind, RunPolicy, RunRequest,
     duration, stable_hash, subscription, upstream,
 };
-use crate::model::{CronJob, HISTORY_ANNOTATION, JobController, PREVIOUS_MANAGERS_ANNOTATION, Policy};
+use crate::model::{
+    CronJob, HISTORY_ANNOTATION, JobController, Kinds, NotificationKind, PREVIOUS_MANAGERS_ANNOTATION, Policy,
+};
 use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
@@ -119,7 +121,7 @@ impl RunPolicy {
             // It decides no run, so a mistake holds none.
             "succeed-within" => match length(value, "a duration such as 30m or 2h", |it| it.num_seconds() > 0) {
                 Ok(within) => self.succeed_within = Some(within),
-                Err(mistake) => doubts.push(mistake),
+                Err(mistake) => self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || mistake),
             },
             _ if value.len() > LONGEST_VALUE_BYTES => {
                 return Err(too_long(if key == "exclude" {
@@ -206,6 +208,12 @@ impl RunPolicy {
             let why = "it is not longer than the jitter, so a run can be behind before it starts";
             let mistake = || Mistake::new(why, "allow for the jitter and the duration of a run");
             self.warn(&format!("{PREFIX}succeed-within"), ProblemKind::Doubtful, mistake);
+        }
+        let problems = self.subscription.kinds.into_iter().flat_map(Kinds::iter).filter(|kind| kind.is_problem());
+        if self.succeed_within.is_none() && problems.eq([NotificationKind::Behind]) {
+            let why = "no problem is reported, because behind needs the annotation succeed-within";
+            let mistake = || Mistake::new(why, "set that, or add failed, missed and stuck");
+            self.warn(&format!("{PREFIX}notify-on"), ProblemKind::Doubtful, mistake);
         }
         let zone =
             cronjob.spec.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok()).unwrap_or(Zone::UTC);

@@ -31,7 +31,10 @@ fn remedy(cause: &Diagnosis) -> Option<Advice> {
         }
         FailureKind::ImagePull => "Check the image's name and tag, the registry and imagePullSecrets.",
         FailureKind::MissingSecret | FailureKind::MissingConfigMap | FailureKind::MissingServiceAccount => {
-            "Create it in the CronJob's namespace, or correct its name in the Job template."
+            let name = cause.object.as_deref().unwrap_or("the missing object");
+            return Some(say(format!(
+                "Create {name} in the CronJob's namespace, or correct its name in the Job template."
+            )));
         }
         FailureKind::Unschedulable => "Lower the Pod's requests, loosen its node constraints, or add a node that fits.",
         FailureKind::PodRejected => "Fix the quota, admission policy or field that rejects the Pod.",
@@ -84,7 +87,18 @@ impl Analysis<'_> {
             ));
             advice.push(say("Limit the runs with concurrencyPolicy Forbid or with activeDeadlineSeconds."));
         }
+        advice.extend(self.for_stuck_job(run).into_iter().flatten());
         advice
+    }
+
+    /// A stuck Job keeps the CronJob unhealthy, whatever became of the `explained` run.
+    fn for_stuck_job(&self, explained: Option<&Run>) -> Option<Vec<Advice>> {
+        let is_covered = |it: &Run| explained.is_some_and(|run| it.job == run.job || it.job == run.blocked_by);
+        let stuck = self.assess().stuck?.job.filter(|it| it.outcome == Outcome::Running && !is_covered(it))?;
+        let name = &self.subject.job(stuck.job.as_deref()?)?.key.name;
+        let text = format!("Job {name} is stuck. If its run is no longer needed");
+        let delete = suggest_kubectl(text, self.kubectl("delete job", name));
+        Some(stuck.cause.as_ref().and_then(remedy).into_iter().chain([delete]).collect())
     }
 
     fn for_state(&self, health: Health) -> Option<Advice> {
@@ -149,6 +163,7 @@ impl Analysis<'_> {
                 controller,
                 say(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
             ],
+            None if run.cause.as_ref().is_some_and(|cause| cause.kind.prevents_start()) => Vec::new(),
             None if run.outcome == Outcome::Unknown && Some(run.scheduled_time) <= self.history().trimmed_through => {
                 vec![say(format!(
                     "Search the controller's log for {job}. A cloudevents receiver can keep every outcome."

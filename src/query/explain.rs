@@ -53,8 +53,9 @@ impl Subject {
             history.map(|it| format!("{it}. Runs are inferred from the current spec, the status, Jobs and events.")),
         );
         if policy.is_set && cronjob.controller != Controller::Ours {
-            let assumed = if cronjob.controller == Controller::Other { "ignored" } else { "assumed to apply" };
-            notes.push(format!("Its policy annotations need cronjob-controller, and are {assumed} here."));
+            let assumed =
+                if cronjob.controller == Controller::Other { "change no run" } else { "are assumed to apply" };
+            notes.push(format!("Its policy annotations need cronjob-controller, and {assumed} here."));
         }
         if self.lacks_installation() {
             notes.push(format!("{}.", text::NO_LEASE));

@@ -5,7 +5,7 @@ use chrono::SecondsFormat;
 use super::analysis::Analysis;
 use super::{AsOf, Evidence, Outcome, Run, Source, Subject};
 use crate::health::Assessment;
-use crate::model::{Announcement, Notification, NotificationKind, Reason};
+use crate::model::{Announcement, Health, Notification, NotificationKind, Reason};
 
 impl Subject {
     /// Returns a function that words an announcement. If its run has left the history, the notification has no cause.
@@ -53,7 +53,11 @@ impl Analysis<'_> {
             _ => blocker.and_then(Run::cause_kind).or(run.label()),
         };
         let held_up = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}")).unwrap_or_default();
-        let own = run.message.clone().filter(|_| kind.is_problem() || is_skip).map(|it| it + &held_up);
+        let was_blocked = self.history().incident().problem.as_ref().is_some_and(|it| it.health == Health::Blocked);
+        let own = match (kind, run.outcome) {
+            (NotificationKind::Recovered, Outcome::Running) if was_blocked => Some("The run is no longer stuck".into()),
+            _ => run.message.clone().filter(|_| kind.is_problem() || is_skip).map(|it| it + &held_up),
+        };
         let is_result = !matches!(kind, NotificationKind::Stuck | NotificationKind::Behind);
         let is_current = match (kind, &to) {
             // Suspended times are checked in when they are due, and recorded later.

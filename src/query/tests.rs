@@ -304,6 +304,18 @@ fn a_pod_that_cannot_start_is_blocked_within_a_minute_and_a_working_init_contain
 }
 
 #[test]
+fn the_advice_names_an_older_job_that_is_stuck() {
+    let mut case = Case::built_in().job("08:00", None).job("09:00", Some(("Complete", "09:05")));
+    case.cronjob["status"]["lastScheduleTime"] = json!(at("09:00"));
+    case.jobs[0]["status"] = json!({"active": 1, "ready": 0});
+    let evidence = pod_in("Pending", "containerStatuses", json!({"waiting": {"reason": "ErrImagePull"}}));
+    let Explanation { run, advice, .. } = case.subject().explain(as_of("09:30"), None, &evidence);
+    assert_eq!(run.unwrap().outcome, Outcome::Succeeded);
+    assert!(advice[0].text.contains("imagePullSecrets"));
+    assert_eq!(advice[1].command, Some(format!("delete job.batch {} -n n", job_name("c", at("08:00")))));
+}
+
+#[test]
 fn text_from_the_history_never_reaches_a_suggested_command() {
     for reason in ["Forbid", "NameTaken"] {
         let mut entry = skipped("09:00", "09:00", reason);

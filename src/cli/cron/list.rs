@@ -120,7 +120,7 @@ fn note_uncertain_forecasts(subjects: &[Subject]) {
     note("policy annotations are assumed to apply, which needs cronjob-controller", |it| {
         it.policy().is_set && it.controller == Controller::Unknown
     });
-    note("policy annotations are ignored, because another controller is in charge", |it| {
+    note("policy annotations change no run, because another controller is in charge", |it| {
         it.policy().is_set && it.controller == Controller::Other
     });
     note("a backfill or manual run is open, and starts runs besides the schedule", |it| {

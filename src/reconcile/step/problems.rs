@@ -7,7 +7,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::Reconcile;
 use crate::model::Adoption;
-use crate::plan::{PREFIX, ProblemKind};
+use crate::plan::{PREFIX, Problem, ProblemKind};
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
 use crate::reconcile::request::Validity;
@@ -55,25 +55,14 @@ impl Reconcile<'_> {
             let half = self.base.adoption.problem().map(|text| ("HalfAdopted", text + effect));
             let warnings =
                 self.base.policy().warnings.iter().filter(|it| self.is_observed() && it.is_about_notifications());
-            return half
-                .into_iter()
-                .chain(warnings.take(MOST_WARNINGS).map(|it| ("AmbiguousAnnotation", it.to_string())))
-                .collect();
+            return half.into_iter().chain(warnings.take(MOST_WARNINGS).map(warning)).collect();
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
         let errors = self
             .plan
             .errors()
             .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
-        let warnings = self.plan.warnings().take(MOST_WARNINGS).map(|warning| {
-            let reason = match warning.kind {
-                ProblemKind::Doubtful => "AmbiguousAnnotation",
-                ProblemKind::IncompleteCalendar(_) => "IncompleteCalendar",
-                ProblemKind::EndingCalendar(_) => "CalendarEnds",
-                _ => "IgnoredAnnotation",
-            };
-            (reason, warning.to_string())
-        });
+        let warnings = self.plan.warnings().take(MOST_WARNINGS).map(|it| warning(&it));
         let mut problems: Vec<_> = errors.chain(warnings).chain(self.limit_conflict()).collect();
         if history.paused.is_some() {
             let message = format!(
@@ -98,4 +87,14 @@ impl Reconcile<'_> {
         problems.extend(waiting.filter_map(|request| message(&request.id)));
         problems
     }
+}
+
+fn warning(problem: &Problem) -> (&'static str, String) {
+    let reason = match problem.kind {
+        ProblemKind::Doubtful => "AmbiguousAnnotation",
+        ProblemKind::IncompleteCalendar(_) => "IncompleteCalendar",
+        ProblemKind::EndingCalendar(_) => "CalendarEnds",
+        _ => "IgnoredAnnotation",
+    };
+    (reason, problem.to_string())
 }

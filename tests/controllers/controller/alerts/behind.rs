@@ -96,7 +96,17 @@ async fn an_invalid_value_warns_and_holds_no_run() {
         scene.expect("08:00:30", "Healthy").await;
         assert_eq!(BATCH.outcomes(&scene.world), ["08:00 succeeded"]);
         let warnings = scene.world.said("c").into_iter().filter(|it| it.message.contains("succeed-within"));
-        assert_eq!(Vec::from_iter(warnings.map(|it| it.reason)), ["AmbiguousAnnotation"]);
+        assert_eq!(Vec::from_iter(warnings.map(|it| it.reason)), ["IgnoredAnnotation"]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn asking_only_for_behind_without_a_deadline_warns() {
+    for (kinds, warnings) in [("behind; recovered", 1), ("behind; failed", 0)] {
+        let scene = Scene::new(Mode::Adopted, BATCH, annotated(failing(BATCH, DAILY), "notify-on", kinds)).await;
+        scene.until("07:59:50").await;
+        assert_eq!(scene.world.said("c").iter().filter(|it| it.message.contains("succeed-within")).count(), warnings);
         scene.end().await;
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::controller::apis::HISTORY;
-use crate::controller::causes::create_pod;
+use crate::controller::causes::{create_pod, no_image};
 use crate::controller::world::run_of;
 
 #[tokio::test(start_paused = true)]
@@ -203,4 +203,23 @@ async fn a_waiter_is_blocked_once_every_holder_of_its_pool_is_stuck() {
     crate::controller::causes::set_pod(&scene.world, "Pending", crate::controller::causes::no_image()).await;
     scene.expect("08:03:05", "Blocked").await;
     scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_stuck_job_stays_a_problem_and_hides_no_later_failure() {
+    for mode in MODES {
+        let scene = Scene::without_jobs(mode, BATCH, BATCH.cronjob(MINUTELY, "5s", json!({}))).await;
+        scene.until("08:00:02").await;
+        create_pod(&scene.world, BATCH, "Pending", no_image()).await;
+        scene.set_job_status(json!({"active": 1, "ready": 0})).await;
+        for (minute, end, health) in [(1, "Complete", "Blocked"), (2, "Failed", "Failing"), (3, "Complete", "Blocked")]
+        {
+            scene.until(&format!("08:0{minute}:05")).await;
+            scene.world.finish("default", &run_of("c", &today(&format!("08:0{minute}:00"))), end).await;
+            scene.expect(&format!("08:0{minute}:30"), health).await;
+            let summary = scene.firing()[0]["annotations"]["summary"].to_string();
+            assert_eq!(summary.contains("failed"), end == "Failed", "{summary}");
+        }
+        scene.end().await;
+    }
 }

@@ -49,6 +49,7 @@ async fn a_stuck_pod_that_starts_ends_the_incident() {
         scene.expect("08:00:55", "Healthy").await;
         assert_eq!(scene.events(), ["08:00 stuck", "08:00 recovered"]);
         assert_eq!(scene.bodies("cloudevents")[1]["data"]["outcome"], "Running");
+        assert_eq!(scene.bodies("cloudevents")[1]["data"]["message"], "The run is no longer stuck");
 
         // Its failure is another problem, which one success ends.
         scene.set_job_status(json!({"active": 0})).await;

@@ -33,7 +33,8 @@ async fn a_problem_that_returns_flaps_until_three_runs_in_a_row_have_succeeded()
         scene.restart(config(&TYPES)).await;
         scene.expect("08:10:30", "Failing").await;
         assert_eq!(scene.chat(), ["failed", "recovered", "failed"]);
-        assert!(scene.listed().await["message"].as_str().unwrap().contains("flaps"));
+        let message = scene.listed().await["message"].to_string();
+        assert!(message.contains("flaps") && message.contains("Its last problem: "), "{message}");
         assert!(scene.bodies("slack")[2]["text"].as_str().unwrap().contains("flaps"));
         scene.expect("08:11:30", "Healthy").await;
         assert_eq!(scene.chat()[3..], ["recovered"]);
@@ -52,4 +53,28 @@ async fn chat_is_reminded_only_of_news_and_a_restart_repeats_nothing() {
         assert_eq!(scene.chat(), vec!["failed"; messages]);
         scene.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_blocks_several_runs_is_stuck_once() {
+    for mode in MODES {
+        let cronjob = BATCH.cronjob("*/5 * * * *", "1000s", json!({"concurrencyPolicy": "Forbid"}));
+        let scene = Scene::new(mode, BATCH, cronjob).await;
+        for time in ["08:06:30", "08:10:05", "08:10:30", "08:15:30"] {
+            scene.expect(time, "Blocked").await;
+        }
+        assert_eq!(scene.events(), ["08:00 stuck", "08:05 missed", "08:10 missed"]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn chat_counts_failures_once_and_only_if_there_are_any() {
+    let scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, "*/30 * * * *")).await;
+    scene.runs_from("09:10:00", "complete", "5s").await;
+    assert!(scene.listed().await["message"].as_str().unwrap().starts_with("3 failures in a row. "));
+    scene.expect("09:31:00", "Healthy").await;
+    let counts = scene.bodies("slack").into_iter().map(|it| it["text"].as_str().unwrap().matches("in a row").count());
+    assert_eq!(Vec::from_iter(counts), [1, 1, 0]);
+    scene.end().await;
 }
