@@ -59,7 +59,7 @@ impl Analysis<'_> {
             let name = request.as_ref().map(|_| job.key.name.clone());
             Some((job, FinishedRun { request, job: name, ..FinishedRun::of(at, job)? }))
         });
-        let deleted = watch.unfinished.iter().filter(|(job, _)| is_foreign(job)).filter_map(|(job, gone)| {
+        let deleted = watch.unfinished.iter().filter(|(job, _)| is_foreign(job)).map(|(job, gone)| {
             let (request, at) = recorded::identity(cronjob, job, self.now);
             let next = self.agenda.as_ref().ok().and_then(|agenda| agenda.times_after(at).next());
             let is_replaced = request.is_none()
@@ -68,7 +68,7 @@ impl Analysis<'_> {
             let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
             let name = request.as_ref().map(|_| job.key.name.clone());
             let ended = (is_replaced || request.is_some()).then_some(*gone);
-            Some((job, FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) }))
+            (job, FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) })
         });
         let mut runs: Vec<_> = finished.chain(deleted).collect();
         runs.retain(|(_, run)| history.lacks(run) && history.cannot_have_dropped(run) || history.lacks_cause(run));
