@@ -209,12 +209,16 @@ impl Assessment {
             || self.health() == Health::Healthy && condition.health != Health::Behind
     }
 
-    /// Whether it would open a condition because something has not happened, which a stale cache also shows.
+    /// Whether it would open or end a condition for a reason that a stale cache also shows.
     pub(crate) fn suspects(&self, incident: &Incident) -> bool {
-        let is_new = |condition: &Option<Condition>| condition.as_ref().is_none_or(|it| it.ended.is_some());
         let is_absence = |it: &Concern| !matches!(it.health, Health::Failing | Health::Invalid);
-        !self.is_acknowledged()
-            && (is_new(&incident.problem) && self.problem.concerns.first().is_some_and(is_absence)
-                || is_new(&incident.behind) && !self.behind.concerns.is_empty())
+        let both = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)];
+        both.into_iter().any(|(stored, finding)| {
+            match (stored.as_ref().filter(|it| it.ended.is_none()), finding.concerns.first()) {
+                (None, Some(concern)) => is_absence(concern) && !self.is_acknowledged(),
+                (Some(open), None) => self.has_unexplained_success && self.shows_end_of(open),
+                _ => false,
+            }
+        })
     }
 }

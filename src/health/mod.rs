@@ -94,8 +94,10 @@ pub(crate) struct Assessment {
     pub(crate) suspended_run: Option<(WallTime, WallTime)>,
     /// A delay is being counted, so the end of a suspension matters.
     pub(crate) has_delay: bool,
-    /// The active Jobs whose not ending is what the concerns rest on.
-    pub(crate) active_jobs: Vec<Arc<str>>,
+    /// Only the status shows the last success. It may be that of an older run, whose end a stale cache lacks.
+    has_unexplained_success: bool,
+    /// The Jobs that the concerns or such a success rest on.
+    pub(crate) decisive_jobs: Vec<Arc<str>>,
     pub(crate) success_expected: Option<WallTime>,
     /// When it may change although no object does.
     pub(crate) look_again_at: Option<WallTime>,
@@ -130,10 +132,14 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
         .or_else(|| facts.unknown());
     let reasons = stuck.iter().chain(&behind.concerns).filter_map(|it| it.job.as_deref());
     let newest = facts.active.last().map(|it| it.run).filter(|_| current.is_some());
-    let mut active_jobs = Vec::from_iter(
-        reasons.chain(newest).filter(|it| it.outcome == Outcome::Running).filter_map(|it| it.job.clone()),
-    );
-    active_jobs.dedup();
+    let active = reasons.chain(newest).filter(|it| it.outcome == Outcome::Running);
+    let has_unexplained_success = facts.unexplained_success().is_some();
+    let sources =
+        facts.active.first().map(|it| it.run).into_iter().chain(facts.scheduled().find(|it| it.job.is_some()));
+    let decisive = active.chain(sources.filter(|_| has_unexplained_success));
+    let mut decisive_jobs = Vec::from_iter(decisive.filter_map(|it| it.job.clone()));
+    decisive_jobs.sort_unstable();
+    decisive_jobs.dedup();
     let success = facts.runs.iter().find(|run| run.outcome == Outcome::Succeeded);
     Assessment {
         shown,
@@ -147,7 +153,8 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
             .map_or(facts.succeeded.is_some(), |run| run.outcome == Outcome::Succeeded),
         suspended_run: facts.suspended_run(),
         has_delay: facts.pending.is_some() || deadline.is_some_and(|(at, _)| at <= facts.now),
-        active_jobs,
+        has_unexplained_success,
+        decisive_jobs,
         success_expected: deadline.map(|(_, by)| by).or_else(|| facts.success_implied(resumed)).filter(|_| !is_stopped),
         look_again_at: timer.next,
     }

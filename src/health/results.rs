@@ -25,15 +25,22 @@ impl Facts<'_> {
         runs.into_iter()
     }
 
+    fn successes(&self) -> impl Iterator<Item = &Run> {
+        self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded)
+    }
+
+    /// The end of a success that only the status shows, as when its Job is gone.
+    pub(super) fn unexplained_success(&self) -> Option<WallTime> {
+        let last_end = self.successes().filter_map(Run::ended).max();
+        self.cronjob.status.last_successful_time.filter(|at| Some(*at - ROUNDING) > last_end)
+    }
+
     /// No failure or miss up to this time counts, and no time up to it is owed.
     pub(super) fn repaired(&self) -> Option<WallTime> {
-        let successes = || self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded);
-        // The status may show a success whose Job is gone. It cannot stand for the newest run, which has its own trace.
-        let last_end = successes().filter_map(Run::ended).max();
-        let unknown = self.cronjob.status.last_successful_time.filter(|at| Some(*at - ROUNDING) > last_end);
+        // The status cannot stand for the newest run, which has its own trace.
         let newest = self.runs.iter().filter(|run| !run.is_deliberate()).map(Run::last_time).max();
-        let unknown = unknown.zip(newest).map(|(at, newest)| at.min(newest - TimeDelta::seconds(1)));
-        successes().map(|run| run.scheduled_time).max().max(self.succeeded).max(unknown)
+        let unknown = self.unexplained_success().zip(newest).map(|(at, newest)| at.min(newest - TimeDelta::seconds(1)));
+        self.successes().map(|run| run.scheduled_time).max().max(self.succeeded).max(unknown)
     }
 
     /// The newest failure and the newest miss that no success has repaired, the newer one first.

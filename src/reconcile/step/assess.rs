@@ -14,8 +14,8 @@ use crate::reconcile::witness::{Observed, Witness};
 const CONFIRM_AGAIN_AFTER: TimeDelta = TimeDelta::seconds(20);
 
 impl Reconcile<'_> {
-    /// A stale cache looks like a run that does not start or end. So before such a run is recorded or announced, the
-    /// objects are read from the API server.
+    /// A stale cache looks like a run that does not start or end. So before such a run is recorded or announced, or a
+    /// success that no Job shows ends an incident, the objects are read from the API server.
     pub(super) fn assess(&mut self, is_confirmed: bool) {
         self.store_cutoff();
         let Some(witness) = self.witness.clone() else { return };
@@ -29,7 +29,7 @@ impl Reconcile<'_> {
             self.todo.push_front(Task::Assess { is_confirmed: true });
             // A create without a response may have made a Job.
             let unconfirmed = self.memory.runs.lookups().next().map(|at| job_name(&self.base.key.name, at).into());
-            for job in review.assessment.active_jobs.into_iter().chain(unconfirmed) {
+            for job in review.assessment.decisive_jobs.into_iter().chain(unconfirmed) {
                 self.todo.push_front(Task::ConfirmJob(job));
             }
             return self.todo.push_front(Task::ConfirmCronJob);

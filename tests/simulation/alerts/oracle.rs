@@ -146,7 +146,7 @@ impl Judge<'_> {
                 ("list", _) => true,
                 // One of two alerts can end while the other fires.
                 (_, "resolved") if self.cron.succeed_within.is_some() => true,
-                (_, "resolved") => moments.any(|it| !it.must_alert || it.is_suspended),
+                (_, "resolved") => moments.any(|it| !it.must_alert || it.gets_suspended),
                 ("CronJobBehind", _) if self.cron.succeed_within.is_none() => false,
                 (_, "up" | "recovered") => moments.any(|it| !it.must_alert),
                 ("check", _) => moments.any(|it| it.may_alert),

@@ -39,6 +39,8 @@ pub(super) struct Facts {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Moment {
     pub(super) is_suspended: bool,
+    /// At any time until the next moment.
+    pub(super) gets_suspended: bool,
     /// An incident must be open, although a suspension silences it.
     pub(super) must_alert: bool,
     pub(super) may_alert: bool,
@@ -81,6 +83,7 @@ impl Facts {
     pub(super) fn timeline(&self, cron: &Cron, times: &[Ms], until: Ms, is_calm: impl Fn(Ms) -> bool) -> Vec<Moment> {
         let mut coming = self.outcomes(cron, times).into_iter().peekable();
         let (mut known, mut incident) = (BTreeMap::<Ms, Outcome>::new(), Incident::default());
+        let mut last_slow = None;
         let moment = |now: Ms| {
             while let Some(outcome) = coming.next_if(|it| it.known <= now) {
                 known.insert(outcome.at, outcome);
@@ -105,9 +108,12 @@ impl Facts {
             let owed = owed.filter(|at| !self.is_suspended(**at) || has_started(at)).last();
             let deadline = owed.zip(cron.succeed_within).map(|(at, within)| resumed.max(*at) + within);
 
+            let slow = oldest.filter(|(_, age)| *age > SLOW).map(|(at, _)| at);
+            // When one hung run ends while the next is not yet at its limit, the problem ends and returns.
+            incident.may_flap |= std::mem::replace(&mut last_slow, slow).zip(slow).is_some_and(|(old, new)| old != new);
             let signs = [
                 bad.is_some(),
-                oldest.is_some_and(|(_, age)| age > SLOW),
+                slow.is_some(),
                 waiting.is_some_and(|since| since + MINUTE <= now + SKEW),
                 deadline.is_some_and(|deadline| deadline <= now + SKEW),
             ];
@@ -120,6 +126,7 @@ impl Facts {
             let must_flap = incident.must_flap && cron.policy == "Allow";
             Moment {
                 is_suspended,
+                gets_suspended: self.suspensions.iter().any(|(from, to)| *from < now + TICK && now < *to),
                 must_alert: is_seen || is_hung || must_be_behind || must_flap,
                 may_alert: incident.is_open,
                 must_be_behind,

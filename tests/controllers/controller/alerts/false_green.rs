@@ -1,5 +1,7 @@
 //! A problem is not hidden.
 
+use cronjob_controller::sandbox::faults::{Action, Fault};
+
 use super::*;
 use crate::controller::apis::HISTORY;
 use crate::controller::causes::{create_pod, no_image};
@@ -115,7 +117,6 @@ async fn a_pod_that_outlasts_its_grace_period_is_stuck_until_it_is_gone() {
 
 #[tokio::test(start_paused = true)]
 async fn a_404_of_a_proxy_ends_no_incident() {
-    use cronjob_controller::sandbox::faults::Fault;
     for plural in ["jobs", "cronjobs"] {
         let mut scene = Scene::idle(Mode::Observed, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
         let built_in = scene.world.start_built_in();
@@ -222,4 +223,18 @@ async fn an_old_stuck_job_stays_a_problem_and_hides_no_later_failure() {
         }
         scene.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_in_the_status_ends_no_incident_while_the_jobs_are_stale() {
+    let mut scene = Scene::new(Mode::Observed, BATCH, failing(BATCH, "0-2 8 * * *")).await;
+    scene.runs_from("08:00:30", "complete", "85s").await;
+    scene.runs_from("08:01:30", "fail", "2s").await;
+    let lag = Action::LagWatch(std::time::Duration::from_secs(200));
+    scene.world.sandbox.faults().install(Fault::new(lag).resource("batch", "jobs"));
+    scene.restart(config(&TYPES)).await;
+    scene.expect("08:10:00", "Failing").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    assert!(!scene.pings().contains(&"up"));
+    scene.end().await;
 }
