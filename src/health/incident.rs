@@ -209,14 +209,14 @@ impl Assessment {
             || self.health() == Health::Healthy && condition.health != Health::Behind
     }
 
-    /// Whether it would open or end a condition for a reason that a stale cache also shows.
+    /// Whether it would open, end or hide a condition for a reason that a stale cache also shows.
     pub(crate) fn suspects(&self, incident: &Incident) -> bool {
         let is_absence = |it: &Concern| !matches!(it.health, Health::Failing | Health::Invalid);
         let both = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)];
         both.into_iter().any(|(stored, finding)| {
             match (stored.as_ref().filter(|it| it.ended.is_none()), finding.concerns.first()) {
                 (None, Some(concern)) => is_absence(concern) && !self.is_acknowledged(),
-                (Some(open), None) => self.has_unexplained_success && self.shows_end_of(open),
+                (Some(_), None) => self.has_unexplained_success,
                 _ => false,
             }
         })

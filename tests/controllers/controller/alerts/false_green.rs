@@ -227,13 +227,16 @@ async fn an_old_stuck_job_stays_a_problem_and_hides_no_later_failure() {
 
 #[tokio::test(start_paused = true)]
 async fn a_success_in_the_status_ends_no_incident_while_the_jobs_are_stale() {
-    let mut scene = Scene::new(Mode::Observed, BATCH, failing(BATCH, "0-2 8 * * *")).await;
+    let mut scene = Scene::new(Mode::Observed, BATCH, failing(BATCH, "0-3 8 * * *")).await;
     scene.runs_from("08:00:30", "complete", "85s").await;
     scene.runs_from("08:01:30", "fail", "2s").await;
     let lag = Action::LagWatch(std::time::Duration::from_secs(200));
     scene.world.sandbox.faults().install(Fault::new(lag).resource("batch", "jobs"));
     scene.restart(config(&TYPES)).await;
-    scene.expect("08:10:00", "Failing").await;
+    // The status shows the result of 08:02 as a success, and that of 08:03 as unknown.
+    for time in ["08:02:40", "08:03:30", "08:10:00"] {
+        scene.expect(time, "Failing").await;
+    }
     assert_eq!(scene.chat(), ["failed"]);
     assert!(!scene.pings().contains(&"up"));
     scene.end().await;
