@@ -13,6 +13,8 @@ const UNWRITTEN_LIMIT: usize = 100;
 const LONGEST_ERROR_BYTES: usize = 300;
 const RETRY_AFTER: TimeDelta = TimeDelta::seconds(5);
 const RETRY_REJECTED_AFTER: TimeDelta = TimeDelta::minutes(10);
+/// Until an incident is stored, the commands may contradict the receivers.
+const RETRY_INCIDENT_AFTER: TimeDelta = TimeDelta::minutes(1);
 /// Another client that overwrites the annotation this soon, this many times in a row, is assumed to do so always.
 const OVERWRITTEN_WITHIN: TimeDelta = TimeDelta::minutes(1);
 const MOST_OVERWRITES: u8 = 3;
@@ -25,9 +27,10 @@ pub(super) struct Journal {
     stored: Option<Arc<History>>,
     /// The working copy has a change that is worth a request of its own.
     dirty: bool,
-    /// The API server rejected the annotation, so status writes leave it out until `retry_at`.
+    /// The API server rejected the annotation, so status writes leave it out until the retry.
     rejected: bool,
-    retry_at: Option<WallTime>,
+    /// When the last write failed, until it is time to retry.
+    failed_at: Option<WallTime>,
     /// Since when the annotation has held only what this actor wrote.
     intact_since: Option<WallTime>,
     /// How often in a row another client has overwritten it within [`OVERWRITTEN_WITHIN`].
@@ -171,8 +174,8 @@ impl Journal {
         if self.history().closed_through.is_some_and(is_ahead) {
             self.change().closed_through = None;
         }
-        if self.retry_at.is_some_and(|at| at <= now || at.signed_duration_since(now) > RETRY_REJECTED_AFTER) {
-            (self.retry_at, self.rejected) = (None, false);
+        if self.failed_at.is_some_and(|at| (now - at).abs() >= self.retry_delay()) {
+            (self.failed_at, self.rejected) = (None, false);
         }
     }
 
@@ -201,11 +204,19 @@ impl Journal {
     }
 
     pub(super) fn needs_write(&self) -> bool {
-        self.dirty && self.retry_at.is_none()
+        self.dirty && self.failed_at.is_none()
     }
 
     pub(super) fn retry_at(&self) -> Option<WallTime> {
-        self.retry_at.filter(|_| self.dirty)
+        self.failed_at.filter(|_| self.dirty)?.checked_add_signed(self.retry_delay())
+    }
+
+    fn retry_delay(&self) -> TimeDelta {
+        match self.stored.as_deref().unwrap_or(History::empty()) {
+            _ if !self.rejected => RETRY_AFTER,
+            stored if stored.incident == self.history().incident => RETRY_REJECTED_AFTER,
+            _ => RETRY_INCIDENT_AFTER,
+        }
     }
 
     /// A write with the [snapshot](Self::snapshot) succeeded. Returns false if the response lacks the record.
@@ -223,7 +234,6 @@ impl Journal {
     }
 
     pub(super) fn on_write_failed(&mut self, rejected: bool, now: WallTime) {
-        self.rejected = rejected;
-        self.retry_at = now.checked_add_signed(if rejected { RETRY_REJECTED_AFTER } else { RETRY_AFTER });
+        (self.rejected, self.failed_at) = (rejected, Some(now));
     }
 }

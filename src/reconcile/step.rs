@@ -333,6 +333,7 @@ impl<'a> Reconcile<'a> {
         let (timetable, is_ours) = (self.observed_timetable().or(timetable), self.is_ours());
         let (is_followed, journal) = (self.is_followed(), &self.memory.runs.journal);
         let assess_at = self.assessment.as_ref().and_then(|it| it.look_again_at);
+        let assess_at = assess_at.into_iter().chain(self.unstored_until()).min();
         Report {
             outcome,
             validity: self.validity,

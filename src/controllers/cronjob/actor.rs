@@ -88,14 +88,13 @@ impl CronJobs {
     /// Sends the requests of `reconcile` until it is done.
     async fn drive(&self, reconcile: &mut Reconcile<'_>, notified: &mut Option<NonZeroU32>, step: &StepContext) {
         let shared = &*self.shared;
-        let (mut started, mut has_notified) = (reconcile.started(), false);
+        let mut started = reconcile.started();
         reconcile.set_time(shared.clock.wall());
         let mut next = reconcile.advance(None);
         loop {
             shared.reporter.report_progress(reconcile);
-            // Before the write, which may leave notifications out of a full history.
-            let is_decided = matches!(next, None | Some(Request::PatchStatus { .. } | Request::PatchHistory { .. }));
-            if is_decided && !std::mem::replace(&mut has_notified, true) {
+            // Before a write, which may leave notifications out of a full history, and after it for those that it stores.
+            if matches!(next, None | Some(Request::PatchStatus { .. } | Request::PatchHistory { .. })) {
                 self.shared.notify(reconcile, notified, step.now);
             }
             let Some(request) = &next else { return };

@@ -8,7 +8,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::shared::Shared;
 use crate::health::Assessment;
-use crate::model::{Announcement, Condition, Health, History, NotificationKind, ObjectKey, Route, WallTime};
+use crate::model::{Announcement, Condition, Health, NotificationKind, ObjectKey, Route, WallTime};
 use crate::notify::Alert;
 use crate::plan::CronJobObject;
 use crate::reconcile::{Reconcile, Witness};
@@ -17,10 +17,17 @@ use crate::reconcile::{Reconcile, Witness};
 pub(super) type Enqueue = OnceLock<Box<dyn Fn(&ObjectKey) + Send + Sync>>;
 
 /// Changes when the notifier has to be told something new.
-fn digest(cronjob: &CronJobObject, history: &History, assessment: &Assessment, now: WallTime) -> Option<NonZeroU32> {
+fn digest(
+    cronjob: &CronJobObject,
+    reconcile: &Reconcile<'_>,
+    assessment: &Assessment,
+    now: WallTime,
+) -> Option<NonZeroU32> {
+    let history = reconcile.history();
     let alerts =
         assessment.alerts(history, now).map(|(it, concern)| (it.kinds, concern.health, concern.at, &concern.cause));
-    let state = (Vec::from_iter(alerts), &history.unsent, assessment.suspended_run, history.consecutive_failures);
+    let state =
+        (Vec::from_iter(alerts), reconcile.announcements(), assessment.suspended_run, history.consecutive_failures);
     let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
 }
@@ -40,7 +47,7 @@ impl Shared {
             && history.incident().conditions().chain(stored.conditions()).all(|it| it.ended.is_some());
         let route = if is_quiet && handed.is_none() { return } else { self.route(base) };
         let cronjob = reconcile.current();
-        let digest = digest(&cronjob, history, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
+        let digest = digest(&cronjob, reconcile, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
         let previous = std::mem::replace(handed, digest);
         if previous == digest {
             return;
@@ -53,7 +60,7 @@ impl Shared {
                 enqueue(&key);
             }
         });
-        for announcement in &history.unsent {
+        for announcement in reconcile.announcements() {
             let was_settled = notifier.is_settled(&announcement.key(&base.uid));
             if !was_settled && notifier.submit(&route, &Arc::new(content(announcement)), enqueue.clone()) {
                 enqueue();

@@ -67,6 +67,11 @@ impl History {
         self.observed = self.observed.or(local.observed);
     }
 
+    /// Whether [`Self::fit`] keeps every unsent notification.
+    pub(crate) fn has_room_for_unsent(&self) -> bool {
+        self.unsent.len() <= MOST_UNSENT
+    }
+
     pub(crate) fn may_need_fitting(&self) -> bool {
         self.incident.is_some()
             || !self.unsent.is_empty()

@@ -6,12 +6,14 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::{Reconcile, Task, cronjob_of, job_of};
 use crate::health::{Assessment, Change, advance};
-use crate::model::{Incident, ObjectKey, Route, Suspension, job_name};
+use crate::model::{Announcement, Incident, ObjectKey, Route, Suspension, WallTime, job_name};
 use crate::reconcile::request::Response;
 use crate::reconcile::witness::{Observed, Witness};
 
 /// When to look again after the API server has not confirmed the caches. The watch event usually comes first.
 const CONFIRM_AGAIN_AFTER: TimeDelta = TimeDelta::seconds(20);
+/// How long a change of the incident waits to be stored before it is announced anyway.
+const STORED_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
 impl Reconcile<'_> {
     /// A stale cache looks like a run that does not start or end. So before such a run is recorded or announced, or a
@@ -48,6 +50,20 @@ impl Reconcile<'_> {
 
     pub(crate) fn assessment(&self) -> Option<&Assessment> {
         self.assessment.as_deref()
+    }
+
+    /// The notifications that may be sent now.
+    pub(crate) fn announcements(&self) -> &[Announcement] {
+        if self.unstored_until().is_some() { &[] } else { &self.history().unsent }
+    }
+
+    /// Until when the notifications wait for a write. A new leader cannot announce the end of what it does not know.
+    pub(super) fn unstored_until(&self) -> Option<WallTime> {
+        let (history, stored) = (self.history(), self.base.history.get());
+        let changes = history.unsent.iter().filter(|it| it.to.is_some() && !stored.unsent.contains(it));
+        let since = changes.filter_map(|it| it.time).min()?;
+        let can_wait = self.can_store_history() && history.has_room_for_unsent();
+        (can_wait && (self.time - since).abs() < STORED_WITHIN).then(|| since + STORED_WITHIN)
     }
 
     pub(super) fn sibling(&self, name: &Arc<str>) -> ObjectKey {

@@ -76,7 +76,7 @@ impl Reconcile<'_> {
                 problems.push(("IgnoredAnnotation", message));
             }
         }
-        let obstacle = match self.can_store_requests() {
+        let obstacle = match self.can_store_history() {
             true => (self.at_capacity().and_then(|cause| Some(format!("Job {} is active", cause.job?))))
                 .or_else(|| self.request_obstacle()),
             false => Some("it needs the run history, which is turned off or cannot be stored".to_owned()),

@@ -104,7 +104,7 @@ impl Reconcile<'_> {
         self.memory.runs.journal.history().requests.iter().all(is_stored)
     }
 
-    pub(super) fn can_store_requests(&self) -> bool {
+    pub(super) fn can_store_history(&self) -> bool {
         self.writes_history && self.base.history != StoredHistory::Newer && !self.memory.runs.journal.is_rejected()
     }
 
@@ -114,7 +114,7 @@ impl Reconcile<'_> {
         // The lookups, if any, have succeeded.
         self.memory.requests_confirmed = !runs.is_empty();
         runs.retain(|run| self.progress_of(run).is_none_or(|progress| !progress.done));
-        if runs.is_empty() || !self.requests_are_stored() || !self.can_store_requests() {
+        if runs.is_empty() || !self.requests_are_stored() || !self.can_store_history() {
             return;
         }
         let is_due = self.pending_run().is_some_and(|at| self.upstream_obstacle(at).is_none());

@@ -241,3 +241,16 @@ async fn a_success_in_the_status_ends_no_incident_while_the_jobs_are_stale() {
     assert!(!scene.pings().contains(&"up"));
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn list_shows_a_replaced_run_soon_after_writes_are_allowed_again() {
+    let cronjob = BATCH.cronjob("0,10 8 * * *", "1h", json!({"concurrencyPolicy": "Replace"}));
+    let scene = Scene::new(Mode::Observed, BATCH, cronjob).await;
+    scene.until("08:09:00").await;
+    scene.fail_writes(403);
+    scene.until("08:12:30").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    scene.world.sandbox.faults().clear();
+    scene.expect("08:13:35", "Failing").await;
+    scene.end().await;
+}

@@ -224,3 +224,29 @@ async fn an_invalid_cronjob_gets_a_minute_for_the_objects_that_are_applied_with_
     assert_eq!(scene.chat(), ["is stuck", "recovered"]);
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn chat_hears_of_no_problem_whose_end_the_next_leader_could_not_announce() {
+    let mut scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
+    scene.until("08:00:02").await;
+    scene.fail_writes(503);
+    scene.until("08:00:30").await;
+    scene.world.kill().await;
+    scene.world.sandbox.faults().clear();
+    scene.run_by_hand("repair", "complete").await;
+    scene.until("08:01:00").await;
+    scene.restart(config(&TYPES)).await;
+    scene.expect("08:07:00", "Healthy").await;
+    assert_eq!(scene.chat(), NOTHING);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn chat_waits_at_most_a_minute_for_the_incident_to_be_stored() {
+    let scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
+    scene.until("08:00:02").await;
+    scene.fail_writes(503);
+    scene.until("08:01:15").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    scene.end().await;
+}

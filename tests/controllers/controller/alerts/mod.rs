@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex};
 use cronjob_controller::cli::Listing;
 use cronjob_controller::controllers::{CronJobScope, Observe};
 use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::Fault;
 use futures::future::BoxFuture;
 use http::Method;
 use serde_json::{Value, json};
@@ -119,6 +121,10 @@ impl Scene {
         let job = json!({"apiVersion": cronjob["apiVersion"], "kind": "Job", "spec": cronjob["spec"]["jobTemplate"]["spec"],
             "metadata": {"name": name, "ownerReferences": [owner], "annotations": annotations}});
         self.world.create(&job).await;
+    }
+
+    fn fail_writes(&self, code: u16) {
+        self.world.sandbox.faults().install(Fault::refuse(code, None).on(Verb::Patch).resource("batch", "cronjobs"));
     }
 
     /// Patches the status of the newest Job.
