@@ -8,6 +8,7 @@
 mod actions;
 pub mod api;
 mod bucket;
+mod cache;
 pub mod cli;
 mod client;
 pub mod clock;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::decode::{DecodeError, Meta, Time, decode, wrong};
+use super::decode::{DecodeError, Time, decode, read, wrong};
+use super::job::{BatchStatus, Condition, WireJob};
 use super::job_policy::{FailurePolicy, SuccessPolicy, condition_status};
 use super::selector::Selector;
 use crate::model::{
-    BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, ObjectKey, PodReplacement, PodTemplate, Uid,
-    UncountedPods,
+    BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, JobController, JobObject, JobTemplate,
+    ObjectKey, PodReplacement, PodTemplate, Uid, UncountedPods,
 };
 
 const KIND: &str = "Job";
@@ -24,19 +25,42 @@ const BACKOFF_LIMIT: i32 = 6;
 /// The text is not JSON, a field that is read has the wrong type, the selector is missing (it would select every Pod) or has an
 /// operator that is none, or the template is not an object.
 pub fn decode_batch_job(text: &str) -> Result<BatchJob, DecodeError> {
-    let WireJob { metadata, spec, status } = decode(KIND, text)?;
-    let mut metadata = metadata.unwrap_or_default();
-    let key = metadata.key();
-    Ok(BatchJob {
-        uid: metadata.uid(),
-        resource_version: metadata.take_resource_version(),
-        generation: metadata.generation.unwrap_or_default(),
-        creation_time: metadata.creation_timestamp.map(|time| time.0),
-        deletion_time: metadata.deletion_time(),
-        spec: spec.unwrap_or_default().into_model(&key)?,
-        status: status.unwrap_or_default().into_model(),
-        key,
-    })
+    decode::<WholeJob<'_>>(KIND, text)?.into_model()
+}
+
+/// Both [`decode_job_object`](super::decode_job_object) and [`decode_batch_job`], in one pass.
+pub(crate) fn decode_whole_job(text: &str) -> Result<(JobObject, BatchJob), DecodeError> {
+    let job = decode::<WholeJob<'_>>(KIND, text)?;
+    Ok((job.summary(), job.into_model()?))
+}
+
+type WholeJob<'a> = WireJob<Spec<'a>, BatchStatus<'a>>;
+
+impl WholeJob<'_> {
+    fn into_model(self) -> Result<BatchJob, DecodeError> {
+        let (key, Self { metadata, spec, status }) = (self.metadata.key(), self);
+        Ok(BatchJob {
+            uid: metadata.uid(),
+            resource_version: metadata.resource_version(),
+            generation: metadata.generation.unwrap_or_default(),
+            creation_time: metadata.creation_time(),
+            deletion_time: metadata.deletion_time(),
+            spec: spec.unwrap_or_default().into_model(&key)?,
+            status: status.into_model(&key)?,
+            key,
+        })
+    }
+}
+
+impl JobController {
+    /// For a CronJob that makes no choice, if `--job-managed-by` names this installation's Job controller. That would
+    /// ignore a field that it does not implement. And deleting its own namespace stops it, so that the Pods there would
+    /// keep their tracking finalizer for ever.
+    pub(crate) fn default_for(template: &JobTemplate, is_own_namespace: bool) -> Self {
+        let job = template.spec_json.as_ref().map(|spec| format!(r#"{{"spec":{spec}}}"#));
+        let is_supported = job.is_none_or(|job| BatchJobSpec::unsupported_fields(job.as_bytes()).is_empty());
+        if is_supported && !is_own_namespace { Self::Configured } else { Self::BuiltIn }
+    }
 }
 
 impl BatchJobSpec {
@@ -45,20 +69,12 @@ impl BatchJobSpec {
         let mut paths = Vec::new();
         // serde_ignored writes `?` for the content of an `Option`.
         let ignored = |path: serde_ignored::Path<'_>| paths.push(path.to_string().replace(".?", ""));
-        let _job: Result<WireJob<'_>, _> =
+        let _job: Result<WholeJob<'_>, _> =
             serde_ignored::deserialize(&mut serde_json::Deserializer::from_slice(job), ignored);
         // Only the API server acts on `manualSelector`.
         paths.retain(|path| path.starts_with("spec.") && path != "spec.manualSelector");
         paths
     }
-}
-
-#[derive(Deserialize)]
-struct WireJob<'a> {
-    metadata: Option<Meta>,
-    #[serde(borrow)]
-    spec: Option<Spec<'a>>,
-    status: Option<Status>,
 }
 
 #[derive(Default, Deserialize)]
@@ -138,72 +154,40 @@ fn template(object: &ObjectKey, part: Option<&RawValue>) -> Result<PodTemplate, 
     Ok(PodTemplate { restarts_in_place: policy.as_deref() == Some("OnFailure"), json: text.into() })
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Status {
-    conditions: Option<Vec<Condition>>,
-    start_time: Option<Time>,
-    completion_time: Option<Time>,
-    active: Option<i32>,
-    ready: Option<i32>,
-    terminating: Option<i32>,
-    succeeded: Option<i32>,
-    failed: Option<i32>,
-    completed_indexes: Option<Box<str>>,
-    failed_indexes: Option<Box<str>>,
-    uncounted_terminated_pods: Option<Uncounted>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize)]
 struct Uncounted {
     succeeded: Option<Vec<Box<str>>>,
     failed: Option<Vec<Box<str>>>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Condition {
-    #[serde(rename = "type")]
-    condition_type: Box<str>,
-    status: Box<str>,
-    reason: Option<Box<str>>,
-    message: Option<Box<str>>,
-    last_probe_time: Option<Time>,
-    last_transition_time: Option<Time>,
-}
-
-impl Status {
-    fn into_model(self) -> BatchJobStatus {
+impl BatchStatus<'_> {
+    fn into_model(self, job: &ObjectKey) -> Result<BatchJobStatus, DecodeError> {
         let uids = |list: Option<Vec<Box<str>>>| list.unwrap_or_default().into_iter().map(Uid::from).collect();
-        BatchJobStatus {
-            conditions: self.conditions.unwrap_or_default().into_iter().map(Condition::into_model).collect(),
+        let condition = |it: Condition<'_>| {
+            Ok(JobCondition {
+                status: condition_status(&it.status),
+                condition_type: it.kind.into(),
+                reason: read(KIND, job, "status.conditions.reason", it.reason)?.unwrap_or_default(),
+                message: read(KIND, job, "status.conditions.message", it.message)?.unwrap_or_default(),
+                last_probe_time: read(KIND, job, "status.conditions.lastProbeTime", it.last_probe_time)?
+                    .map(|time: Time| time.0),
+                last_transition_time: it.last_transition_time.map(|time| time.0),
+            })
+        };
+        Ok(BatchJobStatus {
+            conditions: self.conditions.into_iter().map(condition).collect::<Result<_, _>>()?,
             start_time: self.start_time.map(|time| time.0),
             completion_time: self.completion_time.map(|time| time.0),
-            active: self.active.unwrap_or(0),
-            ready: self.ready,
-            terminating: self.terminating,
-            succeeded: self.succeeded.unwrap_or(0),
-            failed: self.failed.unwrap_or(0),
-            completed_indexes: self.completed_indexes.unwrap_or_default(),
-            failed_indexes: self.failed_indexes,
-            uncounted: self
-                .uncounted_terminated_pods
-                .map(|lists| UncountedPods { succeeded: uids(lists.succeeded), failed: uids(lists.failed) }),
-        }
-    }
-}
-
-impl Condition {
-    fn into_model(self) -> JobCondition {
-        JobCondition {
-            status: condition_status(&self.status),
-            condition_type: self.condition_type,
-            reason: self.reason.unwrap_or_default(),
-            message: self.message.unwrap_or_default(),
-            last_probe_time: self.last_probe_time.map(|time| time.0),
-            last_transition_time: self.last_transition_time.map(|time| time.0),
-        }
+            active: read(KIND, job, "status.active", self.active)?.unwrap_or(0),
+            ready: read(KIND, job, "status.ready", self.ready)?,
+            terminating: read(KIND, job, "status.terminating", self.terminating)?,
+            succeeded: read(KIND, job, "status.succeeded", self.succeeded)?.unwrap_or(0),
+            failed: read(KIND, job, "status.failed", self.failed)?.unwrap_or(0),
+            completed_indexes: read(KIND, job, "status.completedIndexes", self.completed_indexes)?.unwrap_or_default(),
+            failed_indexes: read(KIND, job, "status.failedIndexes", self.failed_indexes)?,
+            uncounted: read(KIND, job, "status.uncountedTerminatedPods", self.uncounted_terminated_pods)?
+                .map(|it: Uncounted| UncountedPods { succeeded: uids(it.succeeded), failed: uids(it.failed) }),
+        })
     }
 }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Deserialize;
 
-use super::decode::{DecodeError, Meta, decode};
+use super::decode::{DecodeError, decode};
+use super::meta::Meta;
 use crate::plan::Calendar;
 
 #[derive(Default, Deserialize)]
@@ -18,13 +19,13 @@ struct ConfigMap {
 
 /// Invalid contents are not an error here; the calendar carries the message.
 pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
-    let ConfigMap { mut metadata, data, binary_data } = decode("ConfigMap", text)?;
+    let ConfigMap { metadata, data, binary_data } = decode("ConfigMap", text)?;
     // kubectl puts a file that is not UTF-8 into `binaryData`.
     let binary = binary_data.into_iter().flatten().map(|(name, data)| (format!("binaryData.{name}"), text_of(data)));
     let texts = data.into_iter().flatten().map(|(name, text)| (format!("data.{name}"), text));
     let (paths, texts): (Vec<_>, Vec<_>) = texts.chain(binary).unzip();
     let calendar = Calendar::parse_fields(metadata.key(), paths.into_iter().zip(texts.iter().map(String::as_str)));
-    Ok(Calendar { uid: metadata.uid(), resource_version: metadata.take_resource_version(), ..calendar })
+    Ok(Calendar { uid: metadata.uid(), resource_version: metadata.resource_version(), ..calendar })
 }
 
 /// Reads UTF-16 by its byte order mark. In the legacy encodings, dates and keywords are ASCII.

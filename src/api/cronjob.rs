@@ -7,8 +7,9 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::authorship::Authorship;
-use super::decode::{DecodeError, Meta, Time, decode, wrong};
+use super::decode::{DecodeError, Time, decode, wrong};
 use super::history::decode_history;
+use super::meta::Meta;
 use crate::model::{
     Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobController, JobTemplate, MANAGED_LABEL,
     METRICS_LABEL, OBSERVED_LABEL, ObjectKey, ObjectReference, Policy, Uid,
@@ -28,12 +29,12 @@ pub fn decode_cronjob(text: &str) -> Result<CronJob, DecodeError> {
 
 fn decode_with_metadata(text: &str) -> Result<(CronJob, Meta), DecodeError> {
     let WireCronJob { metadata, spec, status } = decode(KIND, text)?;
-    let mut metadata = metadata.unwrap_or_default();
+    let metadata = metadata.unwrap_or_default();
     let key = metadata.key();
     let cronjob = CronJob {
         uid: metadata.uid(),
-        resource_version: metadata.take_resource_version(),
-        creation_time: metadata.creation_timestamp.map(|t| t.0),
+        resource_version: metadata.resource_version(),
+        creation_time: metadata.creation_time(),
         deleting: metadata.deleting(),
         spec: spec.unwrap_or_default().into_model(&key)?,
         status: status.unwrap_or_default().into_model(),
@@ -242,27 +243,10 @@ impl Reference {
     }
 }
 
-/// Reads the version of a list, whatever is in it.
-///
-/// # Errors
-/// The text is no list with a version.
-pub fn decode_list_version(text: &str) -> Result<Box<str>, DecodeError> {
-    #[derive(Deserialize)]
-    struct List {
-        metadata: Metadata,
-    }
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Metadata {
-        resource_version: Box<str>,
-    }
-    let List { metadata } = decode("CronJobList", text)?;
-    Ok(metadata.resource_version)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::decode_list_version;
 
     fn read(text: &str) -> Result<CronJob, DecodeError> {
         decode_cronjob(text)

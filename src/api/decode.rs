@@ -1,9 +1,9 @@
-//! What the kinds share when they are decoded: the error, lenient times, and the metadata.
+//! What all decoders share: the error, and lenient fields.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::time::{parse_rfc3339, rfc3339};
-use crate::model::{ObjectKey, OwnerReference, Uid, WallTime};
+use crate::model::{ObjectKey, WallTime};
 
 /// An object that could not be read.
 #[derive(Debug, thiserror::Error)]
@@ -56,81 +56,19 @@ fn object_name(text: &str) -> String {
     format!("{}/{}", part("namespace"), part("name"))
 }
 
-/// `metadata`, as far as a decision reads it.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(super) struct Meta {
-    namespace: Option<Box<str>>,
-    name: Option<Box<str>>,
-    uid: Option<Box<str>>,
-    resource_version: Option<Box<str>>,
-    pub(super) generation: Option<i64>,
-    pub(super) creation_timestamp: Option<Time>,
-    deletion_timestamp: Option<Time>,
-    owner_references: Option<Vec<Owner>>,
-    /// Values that are not texts are the annotation's own trouble, not the object's.
-    pub(super) annotations: Option<std::collections::BTreeMap<String, serde_json::Value>>,
-    labels: serde_json::Value,
-    finalizers: serde_json::Value,
+/// For a field that may be `null`.
+pub(super) fn or_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(from: D) -> Result<T, D::Error> {
+    Option::deserialize(from).map(Option::unwrap_or_default)
 }
 
-impl Meta {
-    pub(super) fn annotation(&self, key: &str) -> Option<&str> {
-        self.annotations.as_ref()?.get(key)?.as_str()
-    }
-
-    pub(super) fn label(&self, key: &str) -> Option<&str> {
-        self.labels.get(key)?.as_str()
-    }
-
-    pub(super) fn finalizer_index(&self, name: &str) -> Option<u32> {
-        self.finalizers.as_array()?.iter().position(|finalizer| finalizer == name)?.try_into().ok()
-    }
-
-    pub(super) fn key(&self) -> ObjectKey {
-        ObjectKey::new(self.namespace.as_deref().unwrap_or_default(), self.name.as_deref().unwrap_or_default())
-    }
-
-    pub(super) fn uid(&self) -> Uid {
-        Uid::from(self.uid.as_deref().unwrap_or_default())
-    }
-
-    pub(super) fn take_resource_version(&mut self) -> Box<str> {
-        self.resource_version.take().unwrap_or_default()
-    }
-
-    pub(super) fn deleting(&self) -> bool {
-        self.deletion_timestamp.is_some()
-    }
-
-    pub(super) fn deletion_time(&self) -> Option<WallTime> {
-        self.deletion_timestamp.map(|time| time.0)
-    }
-
-    pub(super) fn take_controller(&mut self) -> Option<OwnerReference> {
-        controller(self.owner_references.take().unwrap_or_default())
-    }
-}
-
-/// The first owner reference with `controller: true`.
-pub(super) fn controller(owners: Vec<Owner>) -> Option<OwnerReference> {
-    owners.into_iter().find(|owner| owner.controller == Some(true)).map(|owner| OwnerReference {
-        api_version: owner.api_version.unwrap_or_default(),
-        kind: owner.kind.unwrap_or_default(),
-        name: owner.name.unwrap_or_default(),
-        uid: Uid::from(owner.uid.as_deref().unwrap_or_default()),
-    })
-}
-
-/// An owner reference.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Owner {
-    api_version: Option<Box<str>>,
-    kind: Option<Box<str>>,
-    name: Option<Box<str>>,
-    uid: Option<Box<str>>,
-    controller: Option<bool>,
+/// Reads a `field` that only some callers must be able to read, and that was therefore kept as a `Value`.
+pub(super) fn read<T: serde::de::DeserializeOwned>(
+    kind: &'static str,
+    object: &ObjectKey,
+    field: &str,
+    value: serde_json::Value,
+) -> Result<Option<T>, DecodeError> {
+    serde_json::from_value(value).map_err(|error| wrong(kind, object, field, &error.to_string()))
 }
 
 /// A `metav1.Time`.

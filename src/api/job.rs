@@ -4,9 +4,11 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::decode::{DecodeError, Meta, Time, decode};
+use super::decode::{DecodeError, Time, decode, or_default};
+use super::meta::Meta;
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
@@ -27,27 +29,26 @@ pub fn decode_job(flavor: Flavor, text: &str) -> Result<Job, DecodeError> {
 
 /// Like [`decode_job`], with our metadata.
 pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject, DecodeError> {
-    let (metadata, end) = match flavor {
-        Flavor::Kubernetes => {
-            let WireJob { metadata, status } = decode("Job", text)?;
-            (metadata, End::from_conditions(status.unwrap_or_default()))
-        }
+    Ok(match flavor {
+        Flavor::Kubernetes => decode::<WireJob<IgnoredAny, BatchStatus<'_>>>("Job", text)?.summary(),
         Flavor::Volcano => {
-            let WireJob { metadata, status } = decode("Job", text)?;
-            (metadata, End::from_phase(status.unwrap_or_default()))
+            let WireJob::<IgnoredAny, _> { metadata, status, .. } = decode("Job", text)?;
+            summary(flavor, &metadata, End::from_phase(status))
         }
-    };
-    let mut metadata: Meta = metadata.unwrap_or_default();
+    })
+}
+
+fn summary(flavor: Flavor, metadata: &Meta, end: End) -> JobObject {
     let scheduled = metadata.annotation(wire(flavor).scheduled_annotation);
     let job = Job {
         scheduled_time: scheduled.and_then(parse_rfc3339),
         key: metadata.key(),
         uid: metadata.uid(),
-        resource_version: metadata.take_resource_version(),
-        creation_time: metadata.creation_timestamp.map(|t| t.0),
+        resource_version: metadata.resource_version(),
+        creation_time: metadata.creation_time(),
         start_time: end.start_time,
         deleting: metadata.deleting(),
-        controller: metadata.take_controller(),
+        controller: metadata.controller(),
         finish: end.finish,
         succeeded: end.succeeded,
         completion_time: end.completion_time,
@@ -55,63 +56,65 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
     let is_ours = metadata.annotation(CREATED_BY_ANNOTATION).is_some();
     let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
     let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
-    let deletion = job.deleting.then(|| deletion(&job, &metadata, text));
+    let deletion = job.deleting.then(|| {
+        if job.finish.is_some() || end.has_no_pods {
+            Deletion::PodsEnded
+        } else if ["foregroundDeletion", "orphan"].iter().any(|name| metadata.finalizer_index(name).is_some()) {
+            Deletion::Propagating
+        } else {
+            Deletion::PodsRunning
+        }
+    });
     let pool = metadata.label(POOL_LABEL).map(Arc::from);
     let (finalizer, progress) = (metadata.finalizer_index(RUN_FINALIZER), end.progress.map(Box::new));
-    Ok(JobObject { job: Arc::new(job), request, pool, is_ours, deletion, finalizer, progress })
-}
-
-fn deletion(job: &Job, metadata: &Meta, text: &str) -> Deletion {
-    #[derive(Deserialize)]
-    struct Pods {
-        #[serde(default)]
-        active: u32,
-        terminating: u32,
-        #[serde(rename = "startTime")]
-        _start_time: Time,
-    }
-    // Volcano's status has no start time, so only the removal of its Job shows that the Pods have ended.
-    let pods = || serde_json::from_str::<WireJob<Pods>>(text).ok()?.status;
-    if job.finish.is_some() || pods().is_some_and(|pods| (pods.active, pods.terminating) == (0, 0)) {
-        Deletion::PodsEnded
-    } else if ["foregroundDeletion", "orphan"].iter().any(|name| metadata.finalizer_index(name).is_some()) {
-        Deletion::Propagating
-    } else {
-        Deletion::PodsRunning
-    }
+    JobObject { job: Arc::new(job), request, pool, is_ours, deletion, finalizer, progress, batch: None }
 }
 
 #[derive(Deserialize)]
-struct WireJob<S> {
-    metadata: Option<Meta>,
-    status: Option<S>,
+#[serde(bound = "Spec: Deserialize<'de>, Status: Default + Deserialize<'de>")]
+pub(super) struct WireJob<Spec, Status> {
+    #[serde(default, deserialize_with = "or_default")]
+    pub(super) metadata: Meta,
+    pub(super) spec: Option<Spec>,
+    #[serde(default, deserialize_with = "or_default")]
+    pub(super) status: Status,
 }
 
-/// `status` of a batch/v1 Job.
+impl<Spec> WireJob<Spec, BatchStatus<'_>> {
+    pub(super) fn summary(&self) -> JobObject {
+        summary(Flavor::Kubernetes, &self.metadata, End::from_conditions(&self.status))
+    }
+}
+
+/// `status` of a batch/v1 Job. A wrong type in a `Value` makes the Job unreadable only for the Job controller.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct BatchStatus<'a> {
-    start_time: Option<Time>,
-    completion_time: Option<Time>,
-    #[serde(borrow)]
-    conditions: Option<Vec<Condition<'a>>>,
-    // No decision depends on a `Value`, so a wrong type there must not make the Job unreadable.
-    active: Value,
-    ready: Value,
-    succeeded: Value,
-    failed: Value,
+pub(super) struct BatchStatus<'a> {
+    pub(super) start_time: Option<Time>,
+    pub(super) completion_time: Option<Time>,
+    #[serde(borrow, deserialize_with = "or_default")]
+    pub(super) conditions: Vec<Condition<'a>>,
+    pub(super) active: Value,
+    pub(super) ready: Value,
+    pub(super) terminating: Value,
+    pub(super) succeeded: Value,
+    pub(super) failed: Value,
+    pub(super) completed_indexes: Value,
+    pub(super) failed_indexes: Value,
+    pub(super) uncounted_terminated_pods: Value,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Condition<'a> {
+pub(super) struct Condition<'a> {
     #[serde(rename = "type", borrow)]
-    kind: Cow<'a, str>,
+    pub(super) kind: Cow<'a, str>,
     #[serde(borrow)]
-    status: Cow<'a, str>,
-    reason: Value,
-    message: Value,
-    last_transition_time: Option<Time>,
+    pub(super) status: Cow<'a, str>,
+    pub(super) reason: Value,
+    pub(super) message: Value,
+    pub(super) last_probe_time: Value,
+    pub(super) last_transition_time: Option<Time>,
 }
 
 /// `status` of a Volcano Job.
@@ -141,6 +144,8 @@ struct End {
     succeeded: bool,
     completion_time: Option<WallTime>,
     progress: Option<JobProgress>,
+    /// It has started, and has neither active nor terminating Pods. Volcano's status does not show that.
+    has_no_pods: bool,
 }
 
 fn count(value: &Value) -> u32 {
@@ -158,8 +163,8 @@ fn described(kind: &str, reason: &Value, message: &Value) -> (Box<str>, Box<str>
 impl End {
     /// The first condition of type Complete or Failed that is True is *the* outcome; any Complete one means success, even when
     /// a Failed one stands before it. A Job that failed has no completionTime: it ended when its outcome came.
-    fn from_conditions(status: BatchStatus<'_>) -> Self {
-        let conditions = status.conditions.unwrap_or_default();
+    fn from_conditions(status: &BatchStatus<'_>) -> Self {
+        let conditions = &status.conditions;
         let outcome = |condition: &Condition<'_>| match (&*condition.kind, &*condition.status) {
             ("Complete", "True") => Some(Finish::Complete),
             ("Failed", "True") => Some(Finish::Failed),
@@ -184,6 +189,7 @@ impl End {
         };
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
+            has_no_pods: status.start_time.is_some() && count(&status.active) == 0 && status.terminating == 0,
             start_time: status.start_time.map(|t| t.0),
             finish: first.and_then(outcome),
             succeeded,
@@ -217,6 +223,7 @@ impl End {
         };
         Self {
             progress: (finish != Some(Finish::Complete)).then(progress),
+            has_no_pods: false,
             start_time: None,
             finish,
             succeeded: finish == Some(Finish::Complete),

@@ -1,16 +1,15 @@
-//! Pod, from JSON to what the Job controller decides on.
+//! The fields of a Pod that the Job controller or a diagnosis reads.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
-use super::decode::{DecodeError, Owner, Time, controller, decode};
+use super::decode::{DecodeError, decode, or_default, read};
 use super::job_policy::condition_status;
+use super::{Meta, Page};
 use crate::model::{
-    COMPLETION_INDEX, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Labels, ObjectKey, Pod,
-    PodCondition, PodPhase, TRACKING_FINALIZER, Termination, Uid,
+    self, COMPLETION_INDEX, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod, PodCondition, PodPhase,
+    TRACKING_FINALIZER, Termination, WallTime,
 };
 
 /// Reads one Pod from its JSON text (also `RawValue::get`).
@@ -18,14 +17,7 @@ use crate::model::{
 /// # Errors
 /// The text is not JSON, or a field that is read has the wrong type.
 pub fn decode_pod(text: &str) -> Result<Pod, DecodeError> {
-    decode_pod_and_owners(text).map(|(pod, _)| pod)
-}
-
-/// Like [`decode_pod`], with the number of its owner references.
-pub(crate) fn decode_pod_and_owners(text: &str) -> Result<(Pod, usize), DecodeError> {
-    let pod = decode::<WirePod<'_>>("Pod", text)?;
-    let owners = pod.metadata.as_ref().and_then(|meta| meta.owner_references.as_ref()).map_or(0, Vec::len);
-    Ok((pod.into_model(), owners))
+    WirePod::decode(text)?.into_model()
 }
 
 /// A page of a list of Pods.
@@ -44,174 +36,165 @@ pub struct PodPage {
 /// # Errors
 /// The text is no list, or one of the Pods cannot be read.
 pub fn decode_pod_list(text: &str) -> Result<PodPage, DecodeError> {
-    #[derive(Deserialize)]
-    struct List<'a> {
-        metadata: Option<ListMeta>,
-        #[serde(borrow)]
-        items: Option<Vec<&'a RawValue>>,
-    }
-    #[derive(Default, Deserialize)]
-    #[serde(default, rename_all = "camelCase")]
-    struct ListMeta {
-        resource_version: Box<str>,
-        #[serde(rename = "continue")]
-        next: Option<Box<str>>,
-    }
-    let List { metadata, items } = decode("PodList", text)?;
-    let pods = items.unwrap_or_default().into_iter().map(|raw| decode_pod(raw.get()).map(Arc::new));
-    let ListMeta { resource_version, next } = metadata.unwrap_or_default();
-    let next = next.filter(|token| !token.is_empty());
-    Ok(PodPage { resource_version, next, pods: pods.collect::<Result<_, _>>()? })
+    let page = Page::decode("PodList", text)?;
+    let pods = page.items().map(|raw| decode_pod(raw.get()).map(Arc::new)).collect::<Result<_, _>>()?;
+    Ok(PodPage { resource_version: page.version().into(), next: page.next().map(Into::into), pods })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct WirePod {
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) metadata: Meta,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) spec: Spec,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) status: Status,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Spec {
+    node_name: Option<Box<str>>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) restart_policy: Box<str>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) init_containers: Vec<Container>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) containers: Vec<Container>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Container {
+    pub(crate) name: Box<str>,
+    pub(crate) image: Option<Box<str>>,
+    restart_policy: Option<Box<str>>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) resources: Resources,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) struct Resources {
+    pub(crate) limits: Option<Limits>,
 }
 
 #[derive(Deserialize)]
-struct WirePod<'a> {
-    #[serde(borrow)]
-    metadata: Option<Meta<'a>>,
-    spec: Option<Spec>,
-    status: Option<Status>,
-}
-
-/// `metadata`. Annotations of a Pod can be large, and all but three are somebody else's: they stay texts.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Meta<'a> {
-    namespace: Option<Box<str>>,
-    name: Option<Box<str>>,
-    uid: Option<Box<str>>,
-    resource_version: Option<Box<str>>,
-    creation_timestamp: Option<Time>,
-    deletion_timestamp: Option<Time>,
-    deletion_grace_period_seconds: Option<i64>,
-    labels: Option<Labels>,
-    #[serde(borrow)]
-    annotations: Option<BTreeMap<Box<str>, &'a RawValue>>,
-    owner_references: Option<Vec<Owner>>,
-    finalizers: Option<Vec<Box<str>>>,
+pub(crate) struct Limits {
+    /// A quantity may be a number.
+    pub(crate) memory: Option<serde_json::Value>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Spec {
-    node_name: Option<Box<str>>,
-    restart_policy: Option<Box<str>>,
-    init_containers: Option<Vec<InitContainer>>,
+pub(crate) struct Status {
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) phase: Box<str>,
+    pub(crate) reason: Box<str>,
+    pub(crate) message: Box<str>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) conditions: Vec<Condition>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) init_container_statuses: Vec<ContainerStatus>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) container_statuses: Vec<ContainerStatus>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct InitContainer {
-    name: Box<str>,
-    restart_policy: Option<Box<str>>,
+pub(crate) struct Condition {
+    pub(crate) r#type: Box<str>,
+    pub(crate) status: Box<str>,
+    pub(crate) reason: Box<str>,
+    pub(crate) message: Box<str>,
+    last_transition_time: Option<WallTime>,
 }
 
-impl WirePod<'_> {
-    fn into_model(self) -> Pod {
-        let (meta, spec) = (self.metadata.unwrap_or_default(), self.spec.unwrap_or_default());
-        let status = self.status.unwrap_or_default();
-        let annotations = meta.annotations.unwrap_or_default();
-        // A value that is no text is no index.
-        let annotation = |name: &str| annotations.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
-        let always = |container: &&InitContainer| container.restart_policy.as_deref() == Some("Always");
-        let sidecars: Vec<Box<str>> =
-            spec.init_containers.iter().flatten().filter(always).map(|container| container.name.clone()).collect();
-        Pod {
-            key: ObjectKey::new(
-                meta.namespace.as_deref().unwrap_or_default(),
-                meta.name.as_deref().unwrap_or_default(),
-            ),
-            uid: Uid::from(meta.uid.as_deref().unwrap_or_default()),
-            resource_version: meta.resource_version.unwrap_or_default(),
-            creation_time: meta.creation_timestamp.map(|time| time.0),
-            deletion_time: meta.deletion_timestamp.map(|time| time.0),
-            deletion_grace_s: meta.deletion_grace_period_seconds.unwrap_or(0),
-            labels: meta.labels.unwrap_or_default(),
-            controller: controller(meta.owner_references.unwrap_or_default()),
-            tracked: meta.finalizers.iter().flatten().any(|finalizer| &**finalizer == TRACKING_FINALIZER),
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ContainerStatus {
+    pub(crate) name: Box<str>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) restart_count: i32,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) state: State,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) last_state: State,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) struct State {
+    pub(crate) waiting: Option<Detail>,
+    pub(crate) running: Option<Detail>,
+    pub(crate) terminated: Option<Detail>,
+}
+
+/// The fields of all three states.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Detail {
+    pub(crate) reason: Box<str>,
+    pub(crate) message: Box<str>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) exit_code: i32,
+    pub(crate) started_at: Option<WallTime>,
+    pub(crate) finished_at: Option<WallTime>,
+}
+
+impl WirePod {
+    pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
+        decode("Pod", text)
+    }
+
+    /// Whether it is an init container that runs beside the others.
+    pub(crate) fn is_sidecar(&self, status: &ContainerStatus) -> bool {
+        let is_sidecar = |it: &Container| it.name == status.name && it.restart_policy.as_deref() == Some("Always");
+        self.spec.init_containers.iter().any(is_sidecar)
+    }
+
+    pub(crate) fn into_model(mut self) -> Result<Pod, DecodeError> {
+        let labels = self.metadata.labels.take();
+        let (Self { metadata, spec, status }, key) = (&self, self.metadata.key());
+        let annotation = |name| metadata.annotation(name).map(Into::into);
+        let condition = |it: &Condition| PodCondition {
+            condition_type: it.r#type.clone(),
+            status: condition_status(&it.status),
+            last_transition_time: it.last_transition_time,
+        };
+        let end = |it: &Detail| Termination { exit_code: it.exit_code, finished_at: it.finished_at };
+        let container = |it: &ContainerStatus| model::ContainerStatus {
+            name: it.name.clone(),
+            restart_count: it.restart_count,
+            sidecar: self.is_sidecar(it),
+            terminated: it.state.terminated.as_ref().map(end),
+        };
+        Ok(Pod {
+            labels: read("Pod", &key, "metadata.labels", labels)?.unwrap_or_default(),
+            key,
+            uid: metadata.uid(),
+            resource_version: metadata.resource_version(),
+            creation_time: metadata.creation_time(),
+            deletion_time: metadata.deletion_time(),
+            deletion_grace_s: metadata.deletion_grace_s(),
+            controller: metadata.controller(),
+            tracked: metadata.finalizer_index(TRACKING_FINALIZER).is_some(),
             completion_index: annotation(COMPLETION_INDEX),
             failure_count: annotation(INDEX_FAILURE_COUNT),
             ignored_failure_count: annotation(INDEX_IGNORED_FAILURE_COUNT),
-            ends: spec.restart_policy.as_deref() != Some("Always"),
-            scheduled: spec.node_name.is_some_and(|node| !node.is_empty()),
-            phase: phase(status.phase.as_deref()),
-            conditions: status.conditions.unwrap_or_default().into_iter().map(Condition::into_model).collect(),
-            containers: containers(status.container_statuses, &[]),
-            init_containers: containers(status.init_container_statuses, &sidecars),
-        }
+            ends: &*spec.restart_policy != "Always",
+            scheduled: spec.node_name.as_ref().is_some_and(|node| !node.is_empty()),
+            phase: match &*status.phase {
+                "Running" => PodPhase::Running,
+                "Succeeded" => PodPhase::Succeeded,
+                "Failed" => PodPhase::Failed,
+                "Unknown" => PodPhase::Unknown,
+                _ => PodPhase::Pending,
+            },
+            conditions: status.conditions.iter().map(condition).collect(),
+            containers: status.container_statuses.iter().map(container).collect(),
+            init_containers: status.init_container_statuses.iter().map(container).collect(),
+        })
     }
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Status {
-    phase: Option<Box<str>>,
-    conditions: Option<Vec<Condition>>,
-    container_statuses: Option<Vec<Container>>,
-    init_container_statuses: Option<Vec<Container>>,
-}
-
-fn phase(text: Option<&str>) -> PodPhase {
-    match text {
-        Some("Running") => PodPhase::Running,
-        Some("Succeeded") => PodPhase::Succeeded,
-        Some("Failed") => PodPhase::Failed,
-        Some("Unknown") => PodPhase::Unknown,
-        _ => PodPhase::Pending,
-    }
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Condition {
-    #[serde(rename = "type")]
-    condition_type: Box<str>,
-    status: Box<str>,
-    last_transition_time: Option<Time>,
-}
-
-impl Condition {
-    fn into_model(self) -> PodCondition {
-        PodCondition {
-            status: condition_status(&self.status),
-            condition_type: self.condition_type,
-            last_transition_time: self.last_transition_time.map(|time| time.0),
-        }
-    }
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Container {
-    name: Box<str>,
-    restart_count: Option<i32>,
-    state: Option<State>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct State {
-    terminated: Option<Terminated>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Terminated {
-    exit_code: Option<i32>,
-    finished_at: Option<Time>,
-}
-
-fn containers(statuses: Option<Vec<Container>>, sidecars: &[Box<str>]) -> Vec<ContainerStatus> {
-    let termination = |terminated: Terminated| Termination {
-        exit_code: terminated.exit_code.unwrap_or(0),
-        finished_at: terminated.finished_at.map(|time| time.0),
-    };
-    let status = |container: Container| ContainerStatus {
-        sidecar: sidecars.contains(&container.name),
-        name: container.name,
-        restart_count: container.restart_count.unwrap_or(0),
-        terminated: container.state.unwrap_or_default().terminated.map(termination),
-    };
-    statuses.unwrap_or_default().into_iter().map(status).collect()
 }
 
 #[cfg(test)]

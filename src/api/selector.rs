@@ -54,7 +54,7 @@ impl Selector {
 }
 
 /// The value of a query's `labelSelector`, not yet encoded.
-pub(super) fn query_text(selector: &LabelSelector) -> String {
+pub(crate) fn query_text(selector: &LabelSelector) -> String {
     let labels = selector.match_labels.iter().map(|(key, value)| format!("{key}={value}"));
     let requirements = selector.match_expressions.iter().map(|LabelRequirement { key, operator, values }| {
         let values = values.join(",");

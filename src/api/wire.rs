@@ -1,5 +1,7 @@
 //! One row per API: names, versions, annotation and paths; and the paths of Pods.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 use super::selector::query_text;
 use crate::model::{Flavor, LabelSelector};
 
@@ -78,11 +80,7 @@ impl Wire {
     }
 
     fn collection(&self, plural: &str, namespace: Option<&str>) -> String {
-        let api = self.api_version;
-        match namespace {
-            None => format!("/apis/{api}/{plural}"),
-            Some(namespace) => format!("/apis/{api}/namespaces/{}/{plural}", Segment(namespace)),
-        }
+        collection("apis", self.api_version, plural, namespace)
     }
 
     fn object(&self, plural: &str, namespace: &str, name: &str) -> String {
@@ -95,7 +93,7 @@ pub const ALL_PODS_PATH: &str = "/api/v1/pods";
 
 /// Path of the Pods of a namespace (list, POST).
 pub fn pods_path(namespace: &str) -> String {
-    format!("/api/v1/namespaces/{}/pods", Segment(namespace))
+    Resource::Pods.collection(Some(namespace))
 }
 
 /// Path of one Pod (PATCH, DELETE).
@@ -103,37 +101,89 @@ pub fn pod_path(namespace: &str, name: &str) -> String {
     format!("{}/{}", pods_path(namespace), Segment(name))
 }
 
-/// Pods on a page of a list.
-const PODS_PER_PAGE: u32 = 500;
-
 /// Path and query of a page of the Pods of a namespace that a selector selects, as the server has them (no resource version). `next` is the
 /// token that came with the page before; `None` asks for the first.
 pub fn pods_query(namespace: &str, selector: &LabelSelector, next: Option<&str>) -> String {
-    let labels = query_text(selector);
-    let first = format!("{}?limit={PODS_PER_PAGE}&labelSelector={}", pods_path(namespace), Segment(&labels));
-    match next {
-        None => first,
-        Some(token) => format!("{first}&continue={}", Segment(token)),
+    Resource::Pods.page(Some(namespace), &query_text(selector), next)
+}
+
+/// A kind of object that the controllers read or write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resource {
+    CronJobs(Flavor),
+    Jobs(Flavor),
+    Pods,
+    Events,
+    ConfigMaps,
+}
+
+impl Resource {
+    /// The kind, the plural, and the API unless it is the core one.
+    fn names(self) -> (&'static str, &'static str, Option<&'static Wire>) {
+        match self {
+            Self::CronJobs(flavor) => ("CronJob", "cronjobs", Some(wire(flavor))),
+            Self::Jobs(flavor) => ("Job", "jobs", Some(wire(flavor))),
+            Self::Pods => ("Pod", "pods", None),
+            Self::Events => ("Event", "events", None),
+            Self::ConfigMaps => ("ConfigMap", "configmaps", None),
+        }
+    }
+
+    pub(crate) fn kind(self) -> &'static str {
+        self.names().0
+    }
+
+    /// The path of its objects in one namespace, or in all.
+    pub(crate) fn collection(self, namespace: Option<&str>) -> String {
+        let (_, plural, api) = self.names();
+        let (root, version) = api.map_or(("api", "v1"), |api| ("apis", api.api_version));
+        collection(root, version, plural, namespace)
+    }
+
+    /// The path and query of a page of a consistent list. `next` is the token of the page before.
+    pub(crate) fn page(self, namespace: Option<&str>, labels: &str, next: Option<&str>) -> String {
+        let next = next.map(|token| format!("&continue={}", Segment(token))).unwrap_or_default();
+        format!("{}?limit=500&labelSelector={}{next}", self.collection(namespace), Segment(labels))
+    }
+
+    /// The body of a SelfSubjectAccessReview.
+    pub(crate) fn access_review(self, verb: &str, namespace: Option<&str>) -> Vec<u8> {
+        let (_, plural, api) = self.names();
+        let attributes = serde_json::json!({"verb": verb, "group": api.map_or("", |api| api.group), "resource": plural,
+            "namespace": namespace.unwrap_or_default()});
+        let review = serde_json::json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes}});
+        review.to_string().into_bytes()
     }
 }
 
-/// One path segment, percent-encoded: names in a status were written by users and may hold anything.
-struct Segment<'a>(&'a str);
+/// Like `jobs.batch`.
+impl std::fmt::Display for Resource {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.names() {
+            (_, plural, Some(api)) => write!(f, "{plural}.{}", api.group),
+            (_, plural, None) => f.write_str(plural),
+        }
+    }
+}
+
+pub(crate) const ACCESS_REVIEWS_PATH: &str = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+
+fn collection(root: &str, version: &str, plural: &str, namespace: Option<&str>) -> String {
+    match namespace {
+        None => format!("/{root}/{version}/{plural}"),
+        Some(namespace) => format!("/{root}/{version}/namespaces/{}/{plural}", Segment(namespace)),
+    }
+}
+
+/// One path segment or query value, percent-encoded: names in a status were written by users and may hold anything.
+pub(crate) struct Segment<'a>(pub(crate) &'a str);
 
 impl std::fmt::Display for Segment<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
         // A lone dot or two would be swallowed by path normalisation.
-        let dots = matches!(self.0, "." | "..");
-        for byte in self.0.bytes() {
-            match byte {
-                b'.' if dots => f.write_str("%2E")?,
-                b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                    std::fmt::Write::write_char(f, byte.into())?;
-                }
-                _ => write!(f, "%{byte:02X}")?,
-            }
-        }
-        Ok(())
+        utf8_percent_encode(self.0, if matches!(self.0, "." | "..") { NON_ALPHANUMERIC } else { RESERVED }).fmt(f)
     }
 }
 

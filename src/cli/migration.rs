@@ -37,7 +37,8 @@ pub(super) enum MigrationCommand {
     /// Return CronJobs to the built-in controller, record their runs and remove the finalizers of their Jobs.
     #[command(after_help = "Example, before uninstalling:\n  cronjob-controller release -A --all --wait=1h")]
     Release {
-        /// Wait this long for Jobs that only this installation's Job controller can finish, and fail if any remain.
+        /// Wait this long for runs that wait for a pool or an upstream, and for Jobs that only this installation's Job
+        /// controller can finish. Fail if any remain.
         #[arg(long, value_name = "DURATION", value_parser = parse_positive_duration)]
         wait: Option<Duration>,
         /// While the controller is down, recreate its unfinished Jobs for the built-in Job controller. Their Pods keep

@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use super::{FIELD_MANAGER, Marks};
 use crate::api::{DecodeError, decode_cronjob_object, wire};
-use crate::cluster::{Cached, cached_as_target};
+use crate::cluster::{Cached, cached_without_owner, identity_from_fields};
 use crate::model::{Adoption, Flavor, ObjectKey, StoredHistory, Uid, WallTime};
 use crate::plan::CronJobObject;
 
@@ -136,4 +136,4 @@ impl Deref for CronJobRecord {
     }
 }
 
-cached_as_target!(CronJobRecord);
+cached_without_owner!(CronJobRecord);

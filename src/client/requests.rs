@@ -7,13 +7,13 @@ use bytes::Bytes;
 use chrono::DateTime;
 use http::header::{CONTENT_TYPE, DATE};
 use http::{Method, Request};
-use kube::api::{ListMeta, ListParams, Resource};
+use kube::api::{ListParams, Resource};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::Invocation;
+use crate::api::Page;
 use crate::cluster::exchange;
 use crate::model::{ApiFailure, Uid, WallTime};
 
@@ -156,19 +156,16 @@ impl Client {
         selectors: &ListParams,
         mut visit: impl FnMut(&str),
     ) -> Result<(), ApiFailure> {
-        #[derive(Deserialize)]
-        struct Page<'a> {
-            metadata: ListMeta,
-            #[serde(borrow)]
-            items: Vec<&'a RawValue>,
-        }
         let mut params = selectors.clone().limit(PAGE_SIZE);
         loop {
-            let request = kube::core::Request::new(path).list(&params).map_err(|error| failed(error.to_string()))?;
+            let request = kube::core::Request::new(path)
+                .list(&params)
+                .map_err(|error| ApiFailure::unusable(error.to_string()))?;
             let body = self.exchange(Method::GET, &request.uri().to_string(), JSON, Vec::new()).await?;
             let page: Page<'_> = parse(&body)?;
-            page.items.iter().for_each(|item| visit(item.get()));
-            let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else { return Ok(()) };
+            let items = page.items.as_ref().ok_or_else(|| ApiFailure::unreadable("it is not a list".to_owned()))?;
+            items.iter().for_each(|item| visit(item.get()));
+            let Some(token) = page.next() else { return Ok(()) };
             params.continue_token = Some(token);
         }
     }
@@ -184,25 +181,21 @@ impl Client {
             if let Identity::Impersonated(user) = &self.identity {
                 request = request.header("impersonate-user", user);
             }
-            let request = request.body(body.clone().into()).map_err(|error| failed(error.to_string()))?;
+            let request = request.body(body.clone().into()).map_err(|error| ApiFailure::unusable(error.to_string()))?;
             let response = tokio::time::timeout(self.timeout, exchange(&self.kube, request)).await;
-            match response.map_err(|_elapsed| failed(format!("no response within {:?}", self.timeout)))? {
+            match response.map_err(|_elapsed| ApiFailure::unusable(format!("no response within {:?}", self.timeout)))? {
                 Ok((_, body)) => return Ok(body),
                 Err(failure) if matches!(failure.code, 0 | 429 | 500..) && retries < RETRIES => {
                     retries += 1;
                     tokio::time::sleep(failure.retry_after.unwrap_or(RETRY_DELAY * retries)).await;
                 }
                 Err(failure) if failure.code == 0 => {
-                    return Err(failed(format!("cannot reach {}: {failure}", self.host)));
+                    return Err(ApiFailure::unusable(format!("cannot reach {}: {failure}", self.host)));
                 }
                 Err(failure) => return Err(failure),
             }
         }
     }
-}
-
-fn failed(message: String) -> ApiFailure {
-    ApiFailure { message: message.into(), ..ApiFailure::default() }
 }
 
 fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiFailure> {

@@ -20,6 +20,7 @@ struct Status {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Details {
+    name: Option<String>,
     causes: Option<Vec<Cause>>,
     retry_after_seconds: Option<i64>,
 }
@@ -41,9 +42,14 @@ impl ApiFailure {
         };
         let details = status.details.unwrap_or_default();
         let causes = details.causes.unwrap_or_default();
+        // The Status for an unknown path, such as that of a missing API, names no object.
+        let is_credible = |reason: &str| reason != "NotFound" || details.name.as_ref().is_some_and(|it| !it.is_empty());
         Self {
             code,
-            reason: status.reason.filter(|reason| !reason.is_empty()).unwrap_or_else(|| reason_of(code).into()),
+            reason: status
+                .reason
+                .filter(|reason| !reason.is_empty() && is_credible(reason))
+                .unwrap_or_else(|| reason_of(code).into()),
             message: shortened(status.message.unwrap_or_default(), LONGEST_MESSAGE_BYTES).into(),
             namespace_terminating: causes.iter().any(|cause| cause.reason.as_deref() == Some("NamespaceTerminating")),
             retry_after: details
@@ -108,9 +114,16 @@ mod tests {
     #[test]
     fn a_status_without_a_reason_gets_that_of_its_code_but_nothing_is_gone_unless_the_server_says_so() {
         assert!(ApiFailure::from_status(409, br#"{"kind":"Status","message":"no","reason":""}"#).is_conflict());
-        let gone = ApiFailure::from_status(404, br#"{"kind":"Status","message":"gone","reason":"NotFound"}"#);
+        let gone = ApiFailure::from_status(404, br#"{"kind":"Status","reason":"NotFound","details":{"name":"j"}}"#);
         assert!(gone.is_not_found() && !gone.is_retriable());
-        for lost in [&br#"{"kind":"Status","message":"gone","reason":""}"#[..], b"404 page not found", b"<html>", b""] {
+        let unknown_path = br#"{"kind":"Status","reason":"NotFound","details":{}}"#;
+        for lost in [
+            &br#"{"kind":"Status","message":"gone","reason":""}"#[..],
+            unknown_path,
+            b"404 page not found",
+            b"<html>",
+            b"",
+        ] {
             let failure = ApiFailure::from_status(404, lost);
             assert!(!failure.is_not_found() && failure.is_retriable(), "{failure:?}");
         }

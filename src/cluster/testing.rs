@@ -124,7 +124,9 @@ pub(crate) fn reply(code: u16, body: ServerBody) -> Reply {
 
 /// An immediate refusal with a Status, and Retry-After if `retry_after_s` is not zero.
 pub(crate) fn refusal(code: u16, reason: &str, retry_after_s: u64) -> Reply {
-    let status = format!(r#"{{"kind":"Status","code":{code},"reason":"{reason}","message":"refused: {reason}"}}"#);
+    let status = format!(
+        r#"{{"kind":"Status","code":{code},"reason":"{reason}","message":"refused: {reason}","details":{{"name":"n"}}}}"#
+    );
     let mut response = Response::builder().status(code);
     if retry_after_s > 0 {
         response = response.header("retry-after", retry_after_s);

@@ -3,38 +3,36 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
+use tokio::time::timeout_at;
 
-use super::reflectors::Source;
-use crate::cluster::{Cached, Change, Store};
-use crate::model::{ObjectKey, Uid};
+use crate::cache::Cache;
+use crate::cluster::{Change, Store};
+use crate::model::ObjectKey;
 use crate::plan::{Calendar, CronJobObject, Mistake};
 
 /// How long reconciles wait for the first list before they report the calendar as unavailable.
 const FIRST_LIST: Duration = Duration::from_secs(3);
 
-#[derive(Clone, Default)]
-pub(super) struct Calendars {
-    store: Store<Calendar>,
-    needed: CancellationToken,
-    settled: CancellationToken,
-}
+#[derive(Clone)]
+pub(super) struct Calendars(pub(super) Cache<Calendar>);
 
 impl Calendars {
     /// Starts the watch if `cronjob` has a calendar.
     pub(super) fn prepare(&self, cronjob: &CronJobObject) {
         if cronjob.policy().calendar.is_some() {
-            self.needed.cancel();
+            self.0.demand();
         }
     }
 
     pub(super) async fn of(&self, cronjob: &CronJobObject) -> Option<Arc<Calendar>> {
         let key = cronjob.calendar()?;
         self.prepare(cronjob);
-        self.settled.cancelled().await;
+        if let Some(until) = self.0.expected_until(FIRST_LIST) {
+            _ = Box::pin(timeout_at(until, self.0.status().settled())).await;
+        }
         let fix = "give the controller list and watch on configmaps (chart value rbac.calendars)";
-        self.store.get(&key).or_else(|| {
-            Some(Arc::new(if self.store.has_synced() {
+        self.0.get(&key).or_else(|| {
+            Some(Arc::new(if self.0.has_synced() {
                 Calendar::missing(key)
             } else {
                 Calendar::unusable(key, None, Mistake::new("cannot be read", fix))
@@ -42,16 +40,14 @@ impl Calendars {
         })
     }
 
-    /// Runs the watch until `stop`, and passes each CronJob whose calendar has changed to `enqueue`.
-    pub(super) fn watch<F: Fn(&ObjectKey) + Send + Sync + 'static>(
+    /// Passes each CronJob whose calendar has changed to `enqueue`.
+    pub(super) fn subscribe(
         &self,
-        source: &Source<'_>,
         controller: &str,
         cronjobs: Store<CronJobObject>,
-        enqueue: F,
-        stop: CancellationToken,
-    ) -> impl Future<Output = ()> + use<F> {
-        let reflector = source.calendars(controller, &self.store, move |change: Change<Calendar>| {
+        enqueue: impl Fn(&ObjectKey) + Send + Sync + 'static,
+    ) {
+        self.0.subscribe(format!("calendars of {controller}"), move |change| {
             let (candidates, name) = match change {
                 Change::Applied { new: calendar, initial: false, .. } | Change::Deleted { last: calendar } => {
                     (cronjobs.in_namespace(&calendar.key.namespace), Some(calendar.key.name.clone()))
@@ -66,31 +62,5 @@ impl Calendars {
                 }
             }
         });
-        let Self { store, needed, settled } = self.clone();
-        async move {
-            let settled = settled.drop_guard();
-            if stop.run_until_cancelled(needed.cancelled()).await.is_some() {
-                let first_list = async {
-                    let _settled = settled;
-                    stop.run_until_cancelled(tokio::time::timeout(FIRST_LIST, store.synced())).await
-                };
-                futures::future::join(reflector.run(stop.clone()), first_list).await;
-            }
-        }
-    }
-}
-
-impl Cached for Calendar {
-    fn key(&self) -> &ObjectKey {
-        &self.key
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
-    fn owner(&self) -> Option<&Uid> {
-        None
     }
 }

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::controller::Controller;
+use super::controller::Instances;
 use super::readiness::Readiness;
 use crate::notify::Notifier;
 
 const PROBE_EVERY: Duration = Duration::from_secs(10);
 
 /// Never returns.
-pub(super) async fn run(notifier: Notifier, controllers: Vec<Arc<dyn Controller>>, caches: Vec<Readiness>) {
+pub(super) async fn run(notifier: Notifier, controllers: Vec<Arc<Instances>>, caches: Vec<Readiness>) {
     loop {
         tokio::time::sleep(PROBE_EVERY).await;
-        let probes: Vec<_> = controllers.iter().flat_map(|controller| controller.probe()).collect();
+        let probes: Vec<_> = controllers.iter().flat_map(|it| &it.all).filter_map(|it| it.probe()).collect();
         if !probes.is_empty() && !probes.contains(&false) && caches.iter().all(Readiness::is_current) {
             notifier.beat();
         }

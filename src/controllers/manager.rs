@@ -7,16 +7,19 @@ use futures::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::controller::Controller;
+use super::controller::Instances;
 use super::created_jobs::CreatedJobs;
-use super::namespaces::{Instances, warn_of_missing};
+use super::namespaces::{instances, warn_of_missing};
+use super::readiness::Readiness;
 use super::terms::Terms;
 use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by};
+use crate::cache::{Caches, Needs, Source};
 use crate::clock::Clock;
 use crate::cluster::{
     ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
     LeaderMetrics, Leadership, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
 };
+use crate::model::Flavor;
 use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, RunMetrics, Scope};
 use crate::{engine, workqueue};
 
@@ -48,9 +51,14 @@ pub struct Setup {
 
 /// The controllers of one process.
 pub struct Manager {
-    deps: Deps,
+    watches: kube::Client,
+    clock: Clock,
+    health: Health,
     options: Options,
-    controllers: Vec<Arc<dyn Controller>>,
+    run_options: RunOptions,
+    /// One for each namespace scope.
+    caches: Vec<Caches>,
+    controllers: Vec<Arc<Instances>>,
     events: EventTask,
     candidate: Option<Candidate>,
     needs_managed_by: bool,
@@ -110,7 +118,6 @@ impl Manager {
             engine: registry.register(engine::Metrics::register),
             queues: registry.register(workqueue::Metrics::register),
             runs: registry.register(|to| RunMetrics::register(to, clock.clone(), run_options.metrics_limit)),
-            reflectors,
             jobs: job_metrics(&registry, controllers),
         };
         run_options.notifier.register(&registry);
@@ -120,24 +127,31 @@ impl Manager {
         registry.register(|to| {
             crate::telemetry::PoolMetrics::register(to, run_options.metrics_limit, move || pools.usage())
         });
-        let deps = Deps {
-            api,
-            watches: clients.watches,
-            recorder: recorder.with_budget(),
-            created_jobs: CreatedJobs::default(),
-            clock,
-            seed,
-            run_options,
-            namespace: None,
-            metrics,
-            health,
-            observer,
-            leadership,
-            tables,
+        let (watches, recorder, created_jobs) = (clients.watches, recorder.with_budget(), CreatedJobs::default());
+        let needs = needs(controllers, &options, &run_options);
+        let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
+            let (client, clock) = (watches.clone(), clock.clone());
+            let source = Source { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
+            Deps {
+                api: api.clone(),
+                clock: source.clock.clone(),
+                caches: Caches::new(source, needs.clone()),
+                recorder: recorder.clone(),
+                created_jobs: created_jobs.clone(),
+                seed,
+                run_options: run_options.clone(),
+                namespace,
+                metrics: metrics.clone(),
+                observer: observer.clone(),
+                leadership: leadership.clone(),
+                tables: tables.clone(),
+            }
         };
+        let scopes: Vec<_> = instances(&run_options.namespaces, seed).into_iter().map(scope).collect();
         let needs_managed_by = managed_by::is_needed(&options, controllers);
-        let controllers = controllers.iter().map(|r| Arc::new(Instances::new(r, &deps, &options)) as _).collect();
-        Self { deps, options, controllers, events, candidate, needs_managed_by }
+        let controllers = controllers.iter().map(|it| Arc::new(Instances::new(it, &scopes, &options))).collect();
+        let caches = scopes.into_iter().map(|deps| deps.caches).collect();
+        Self { watches, clock, health, options, run_options, caches, controllers, events, candidate, needs_managed_by }
     }
 
     /// A way to ask what each controller holds in memory, also while they run.
@@ -153,7 +167,18 @@ impl Manager {
 
     /// Runs the controllers until `stop`, then ends them gracefully.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { deps, options, controllers, events, candidate, needs_managed_by } = self;
+        let Self {
+            watches,
+            clock,
+            health,
+            options,
+            run_options,
+            caches,
+            controllers,
+            events,
+            candidate,
+            needs_managed_by,
+        } = self;
         let (background, watching) = (TaskTracker::new(), CancellationToken::new());
         // Dropping this future ends what it started.
         let _unwatches = watching.clone().drop_guard();
@@ -161,30 +186,34 @@ impl Manager {
         if candidate.is_some() {
             controllers.iter().for_each(|it| it.stand_by());
         }
-        let readiness: Vec<_> = controllers.iter().map(|it| it.watch(&deps, &background, &watching)).collect();
+        controllers.iter().flat_map(|it| &it.all).for_each(|it| it.subscribe());
+        let readiness = |it: &Arc<Instances>| Readiness::new(&clock, it.all.iter().map(|it| it.required()));
+        let readiness: Vec<_> = controllers.iter().map(readiness).collect();
+        caches.iter().for_each(|it| it.run(&background, &watching));
         for (controller, asked) in controllers.iter().zip(readiness.clone()) {
-            deps.health.check(controller.name(), Scope::Ready, move || asked.check());
+            health.check(controller.name, Scope::Ready, move || asked.check());
         }
         let caches = readiness.clone();
-        deps.health.check("caches", Scope::Live, move || caches.iter().try_for_each(|it| it.check_that_they_move()));
-        background.spawn(beat(deps.health.heartbeat("loop", Scope::Live, &deps.clock, LOOP_TIMEOUT), watching.clone()));
-        let (notifier, until) = (deps.run_options.notifier.clone(), watching.clone());
+        health.check("caches", Scope::Live, move || caches.iter().try_for_each(|it| it.check_that_they_move()));
+        background.spawn(beat(health.heartbeat("loop", Scope::Live, &clock, LOOP_TIMEOUT), watching.clone()));
+        let (notifier, until) = (run_options.notifier.clone(), watching.clone());
         if notifier.has_heartbeat() {
             let probing = heartbeat::run(notifier.clone(), controllers.clone(), readiness.clone());
             background.spawn(watching.clone().run_until_cancelled_owned(probing));
         }
         background.spawn(async move { notifier.run(until).await });
         if needs_managed_by {
-            background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(deps.watches.clone())));
+            background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(watches.clone())));
         }
-        if !deps.run_options.namespaces.is_empty() {
-            let check = warn_of_missing(deps.watches.clone(), deps.run_options.namespaces.clone());
+        if !run_options.namespaces.is_empty() {
+            let check = warn_of_missing(watches.clone(), run_options.namespaces.clone());
             background.spawn(watching.clone().run_until_cancelled_owned(check));
         }
         let budget = options.shutdown_budget;
         match candidate {
             None => {
-                let working = controllers.iter().map(|it| it.work(stop.clone(), budget, CancellationToken::new()));
+                let cut = CancellationToken::new();
+                let working = controllers.iter().map(|it| it.work(&stop, budget, &cut));
                 tokio::join!(join_all(working), stop.cancelled());
             }
             Some(Candidate { elector, events, lease_duration }) => {
@@ -198,6 +227,16 @@ impl Manager {
         background.close();
         background.wait().await;
         event_writer.end().await;
+    }
+}
+
+fn needs(controllers: &[&Registration], options: &Options, run_options: &RunOptions) -> Needs {
+    let runs = |serves| controllers.iter().any(|it| it.serves == serves);
+    Needs {
+        labels: run_options.notifier.labels(),
+        batch_jobs: runs(Serves::Jobs) || runs(Serves::ExpiredJobs),
+        mandate: runs(Serves::Jobs).then(|| options.mandate.clone()),
+        diagnosis: run_options.diagnose && Flavor::ALL.map(Serves::CronJobs).into_iter().any(runs),
     }
 }
 

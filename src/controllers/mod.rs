@@ -3,9 +3,7 @@
 //! Invariants
 //! - A controller is a value. Clients, clocks, randomness and the end come in from outside, so the binary, the sandbox, tests
 //!   and benchmarks run the very same code.
-//! - Controllers share no actors, and caches only through `cronjob::Tables`.
-//!   The one that deletes expired Jobs sends its requests through `job::Calls`, shadow mode through
-//!   `cronjob::Calls`.
+//! - Controllers share the caches, and no actors.
 //! - With an election only the leader steps and writes; the others hold the same caches and wait.
 //! - At the end nothing new is begun, steps in flight finish within the budget, and what was said is still written.
 
@@ -21,9 +19,7 @@ mod manager;
 mod namespaces;
 mod object_recorder;
 mod readiness;
-mod reflectors;
 mod registry;
-mod requests;
 mod run_options;
 pub mod shadow;
 mod term;
@@ -37,14 +33,15 @@ pub use self::manager::{Manager, Setup};
 pub use self::registry::{Gate, REGISTRY, Registration, Serves};
 pub use self::run_options::{CronJobScope, MetricsSelection, Observe, RunOptions};
 
+use crate::cache::Caches;
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, EventRecorder, Leadership, ReflectorMetrics};
+use crate::cluster::{ApiClient, EventRecorder, Leadership};
 use crate::engine;
 use crate::jobs::Mandate;
 use crate::jobs::names::MANAGED_BY_US;
 use crate::model::{EventContent, ObjectKey, WallTime};
 use crate::schedule::Zone;
-use crate::telemetry::{ControllerMetrics, Health, JobMetrics, RunMetrics};
+use crate::telemetry::{ControllerMetrics, JobMetrics, RunMetrics};
 use crate::workqueue::{self, RateLimiterConfig};
 
 /// What every controller gets.
@@ -52,8 +49,7 @@ use crate::workqueue::{self, RateLimiterConfig};
 struct Deps {
     /// For single requests.
     api: ApiClient,
-    /// For lists and watches.
-    watches: kube::Client,
+    caches: Caches,
     recorder: EventRecorder,
     created_jobs: created_jobs::CreatedJobs,
     clock: Clock,
@@ -62,7 +58,6 @@ struct Deps {
     /// The namespace of this instance of the controller; `None` for the whole cluster.
     namespace: Option<Arc<str>>,
     metrics: Metrics,
-    health: Health,
     observer: Option<Arc<dyn Observer>>,
     /// `None` without an election.
     leadership: Option<Leadership>,
@@ -75,7 +70,6 @@ struct Metrics {
     controllers: ControllerMetrics,
     engine: engine::Metrics,
     queues: workqueue::Metrics,
-    reflectors: ReflectorMetrics,
     jobs: JobMetrics,
     runs: RunMetrics,
 }

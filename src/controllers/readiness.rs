@@ -1,75 +1,56 @@
 //! Whether the caches of a controller can be worked on, and whether what fills them moves.
 
-use std::sync::Arc;
-
 use tokio::time::Instant;
 
+use crate::cache::{Status, SyncState};
 use crate::clock::Clock;
-use crate::cluster::{Cached, Reflector, ReflectorHealth, Sink};
+use crate::cluster::ReflectorHealth;
 
 /// The caches of one controller.
 #[derive(Clone)]
 pub(super) struct Readiness {
     clock: Clock,
-    caches: Vec<Cache>,
-}
-
-#[derive(Clone)]
-struct Cache {
-    /// Index of the controller instance, of which there is one per namespace.
-    instance: usize,
-    /// What it holds, in words for people.
-    what: &'static str,
-    synced: Arc<dyn Fn() -> bool + Send + Sync>,
-    health: ReflectorHealth,
+    /// Those of each instance.
+    instances: Vec<Vec<Status>>,
 }
 
 impl Readiness {
-    /// No caches yet.
-    pub(super) fn new(clock: &Clock) -> Self {
-        Self { clock: clock.clone(), caches: Vec::new() }
+    pub(super) fn new<'a>(clock: &Clock, instances: impl Iterator<Item = Vec<&'a Status>>) -> Self {
+        Self { clock: clock.clone(), instances: instances.map(|it| it.into_iter().cloned().collect()).collect() }
     }
 
-    /// One more: that which `reflector` fills.
-    pub(super) fn and<T: Cached, S: Sink<T>>(mut self, what: &'static str, reflector: &Reflector<T, S>) -> Self {
-        let store = reflector.store();
-        let synced = Arc::new(move || store.has_synced());
-        self.caches.push(Cache { instance: 0, what, synced, health: reflector.health() });
-        self
+    fn caches(&self) -> impl Iterator<Item = &Status> {
+        self.instances.iter().flatten()
     }
 
-    /// Combines the instances of one controller.
-    pub(super) fn of_instances(clock: &Clock, instances: impl Iterator<Item = Self>) -> Self {
-        let numbered = |(instance, it): (usize, Self)| it.caches.into_iter().map(move |it| Cache { instance, ..it });
-        Self { clock: clock.clone(), caches: instances.enumerate().flat_map(numbered).collect() }
-    }
-
-    fn instances(&self) -> impl Iterator<Item = &[Cache]> {
-        self.caches.chunk_by(|one, next| one.instance == next.instance)
+    /// Whether a cache is still worth waiting for: it has not synced, and its kind is neither absent nor forbidden.
+    pub(super) fn is_syncing(&self) -> bool {
+        self.caches().any(|cache| cache.state() == SyncState::Syncing)
     }
 
     /// Whether all caches of some instance have synced; those of a kind that the server does not know have not.
     pub(super) fn has_synced(&self) -> bool {
-        self.instances().any(|caches| caches.iter().all(|cache| (cache.synced)()))
+        self.instances.iter().any(|caches| caches.iter().all(|cache| cache.synced.get()))
     }
 
     /// Fails with what they still wait for. Once an instance is ready, caches whose lists fail are not waited for.
     pub(super) fn check(&self) -> Result<(), String> {
-        let check = |cache: &Cache| is_ready(cache.what, (cache.synced)(), &cache.health);
-        let one_is_ready = self.instances().any(|caches| caches.iter().try_for_each(check).is_ok());
-        self.caches.iter().filter(|cache| !one_is_ready || cache.health.report().trouble.is_none()).try_for_each(check)
+        let check =
+            |cache: &Status| is_ready(&format!("{}s", cache.resource.kind()), cache.synced.get(), &cache.health);
+        let one_is_ready = self.instances.iter().any(|caches| caches.iter().try_for_each(check).is_ok());
+        self.caches().filter(|cache| !one_is_ready || cache.health.report().trouble.is_none()).try_for_each(check)
     }
 
     /// Whether every cache that has synced is still being updated.
     pub(super) fn is_current(&self) -> bool {
-        let is_watching = |cache: &Cache| !(cache.synced)() || cache.health.report().trouble.is_none();
-        self.check().is_ok() && self.check_that_they_move().is_ok() && self.caches.iter().all(is_watching)
+        let is_watching = |cache: &Status| !cache.synced.get() || cache.health.report().trouble.is_none();
+        self.check().is_ok() && self.check_that_they_move().is_ok() && self.caches().all(is_watching)
     }
 
     /// Fails when what fills one of the caches has come to a standstill.
     pub(super) fn check_that_they_move(&self) -> Result<(), String> {
         let now = self.clock.mono();
-        self.caches.iter().try_for_each(|cache| moves(cache.what, &cache.health, now))
+        self.caches().try_for_each(|cache| moves(&format!("{}s", cache.resource.kind()), &cache.health, now))
     }
 }
 

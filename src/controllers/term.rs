@@ -2,9 +2,14 @@
 //! from the caches.
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak};
+use std::time::Duration;
 
-use super::namespaces::qualified;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
+
 use super::{Deps, Options, Registration};
+use crate::cache::qualified;
 use crate::clock::Clock;
 use crate::engine::{self, Reconciler, Supervisor};
 use crate::workqueue::{self, RateLimiterConfig};
@@ -149,9 +154,33 @@ impl<B: Blueprint> Term<B> {
     ) {
         self.read().send_gone(key, news);
     }
+}
+
+/// A [`Term`] of any kind of actor.
+pub(super) trait Queue: Send + Sync {
+    fn stand_by(&self);
 
     /// Lets steps run: all that they look at has synced.
-    pub(super) fn begin(&self) {
+    fn begin(&self);
+
+    /// Returns how many reconciles were cut off.
+    fn run(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'static, usize>;
+
+    /// Drops what the actors of the term know and builds those of the next, which stand by.
+    fn replace(&self);
+}
+
+impl<B: Blueprint> Queue for Term<B> {
+    fn stand_by(&self) {
+        self.supervisor().stand_by();
+    }
+
+    fn run(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'static, usize> {
+        let supervisor = self.supervisor();
+        async move { supervisor.run_until_cut(stop, budget, cut).await }.boxed()
+    }
+
+    fn begin(&self) {
         let supervisor = self.supervisor();
         if supervisor.is_standing_by() {
             self.blueprint.on_take_over(&supervisor);
@@ -161,8 +190,7 @@ impl<B: Blueprint> Term<B> {
         }
     }
 
-    /// Drops what the actors of the term know and builds those of the next, which stand by.
-    pub(super) fn replace(&self) {
+    fn replace(&self) {
         let next = self.blueprint.supervisor();
         next.stand_by();
         let last = {

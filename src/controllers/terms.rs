@@ -14,7 +14,7 @@ use futures::future::join_all;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::controller::Controller;
+use super::controller::Instances;
 use super::manager::EventWriter;
 use super::readiness::Readiness;
 use crate::cluster::Elector;
@@ -25,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// The controllers of a process that takes part in an election.
 pub(super) struct Terms {
     pub(super) elector: Elector,
-    pub(super) controllers: Vec<Arc<dyn Controller>>,
+    pub(super) controllers: Vec<Arc<Instances>>,
     /// One for each controller.
     pub(super) readiness: Vec<Readiness>,
     /// How long steps in flight may take at the end.
@@ -56,7 +56,7 @@ impl Terms {
     /// One term; whether it ended because the process does, in order.
     async fn lead(&mut self, stop: &CancellationToken, event_writer: &EventWriter) -> bool {
         let cut = CancellationToken::new();
-        let working = self.controllers.iter().map(|it| it.work(stop.clone(), self.budget, cut.clone()));
+        let working = self.controllers.iter().map(|it| it.work(stop, self.budget, &cut));
         let leadership = self.elector.leadership();
         let ending = async {
             if cut.run_until_cancelled(stop.cancelled()).await.is_some() {
@@ -87,9 +87,8 @@ impl Terms {
     /// Whoever takes over shall do so from complete caches: with none it would keep the Lease from those who can work.
     async fn warm(&self) {
         let all = || self.readiness.iter().all(|it| it.check().is_ok());
-        if timeout(self.patience, until(all)).await.is_err() {
-            until(|| all() || self.readiness.iter().any(Readiness::has_synced)).await;
-        }
+        _ = timeout(self.patience, until(|| !self.readiness.iter().any(Readiness::is_syncing))).await;
+        until(|| all() || self.readiness.iter().any(Readiness::has_synced)).await;
     }
 }
 

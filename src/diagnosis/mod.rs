@@ -3,13 +3,12 @@
 
 mod event;
 mod pod;
-mod pod_status;
 mod text;
 
 use std::sync::Arc;
 
-pub(crate) use self::event::Event;
 pub(crate) use self::pod::{Attempt, PodStage};
+pub(crate) use crate::model::Event;
 use crate::model::{Diagnosis, FailureKind, JobObject, JobState, WallTime};
 
 /// What the Pods of a Job show.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::pod_status::{Condition, Container, ContainerStatus, Detail, Pod};
 use super::{Event, text};
+use crate::api::DecodeError;
+use crate::api::pod::{Condition, Container, ContainerStatus, Detail, WirePod};
 use crate::model::{Diagnosis, FailureKind, ObjectKey, Uid, WallTime};
 
 /// SIGKILL and SIGTERM.
@@ -49,9 +50,11 @@ pub(crate) enum PodStage {
 }
 
 impl Attempt {
-    /// Reads a Pod.
-    pub(crate) fn decode(text: &str) -> serde_json::Result<Self> {
-        let pod: Pod = serde_json::from_str(text)?;
+    pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
+        WirePod::decode(text).map(|pod| Self::of(&pod))
+    }
+
+    pub(crate) fn of(pod: &WirePod) -> Self {
         let states = || {
             pod.statuses().flat_map(|it| [&it.state.running, &it.state.terminated, &it.last_state.terminated]).flatten()
         };
@@ -66,7 +69,7 @@ impl Attempt {
             _ => PodStage::Starting,
         };
         let diagnosis = (stage != PodStage::Succeeded).then(|| pod.diagnosis()).flatten();
-        let restarts = pod.workers().map(|it| it.restart_count).fold(0, u32::saturating_add);
+        let restarts = pod.workers().map(|it| it.restart_count.unsigned_abs()).fold(0, u32::saturating_add);
         let has_failed = |it: &ContainerStatus| match &it.state.terminated {
             Some(end) => pod.is_failure(end),
             None => {
@@ -76,27 +79,27 @@ impl Attempt {
         let is_running = |it: &&ContainerStatus| {
             it.state.running.is_some() || it.state.terminated.as_ref().is_some_and(|end| pod.was_stopped(end))
         };
-        let owners = &pod.metadata.owner_references;
-        let owner = owners.iter().find(|it| it.controller == Some(true)).or(owners.first());
         let metadata = &pod.metadata;
-        Ok(Self {
-            pod: ObjectKey::new(&*metadata.namespace, &*metadata.name),
-            uid: (&*metadata.uid).into(),
-            resource_version: metadata.resource_version.clone(),
-            job: owner.map(|it| (&*it.uid).into()).unwrap_or_default(),
-            job_name: owner.map(|it| it.name.clone()).unwrap_or_default(),
+        let owner = metadata.controller().or_else(|| metadata.owners().next());
+        let (job, job_name) = owner.map(|it| (it.uid, it.name)).unwrap_or_default();
+        Self {
+            pod: metadata.key(),
+            uid: metadata.uid(),
+            resource_version: metadata.resource_version(),
+            job,
+            job_name,
             stage,
-            deleting: metadata.deletion_timestamp.is_some(),
-            grace_end: metadata.deletion_timestamp.filter(|_| stage < PodStage::Succeeded),
-            created: metadata.creation_timestamp,
+            deleting: metadata.deleting(),
+            grace_end: metadata.deletion_time().filter(|_| stage < PodStage::Succeeded),
+            created: metadata.creation_time(),
             started,
             ended: last_end.filter(|_| stage >= PodStage::Succeeded),
             restarts,
             running: pod.workers().find(is_running).map(|it| it.name.clone()),
-            since: last_end.max(metadata.creation_timestamp),
+            since: last_end.max(metadata.creation_time()),
             failures: restarts.saturating_add(pod.workers().any(has_failed).into()),
             diagnosis,
-        })
+        }
     }
 
     /// Adds what an `earlier` state of the Pod showed. Deleting a Pod overwrites the reason why it was waiting.
@@ -113,6 +116,11 @@ impl Attempt {
         merged
     }
 
+    /// The Job of a Pod that ended longer ago has been recorded.
+    pub(crate) fn is_recent(&self, now: WallTime) -> bool {
+        self.ended.is_none_or(|ended| now - ended < TimeDelta::minutes(10))
+    }
+
     pub(crate) fn job_key(&self) -> ObjectKey {
         ObjectKey::new(self.pod.namespace.clone(), &*self.job_name)
     }
@@ -124,7 +132,7 @@ impl Attempt {
     }
 }
 
-impl Pod {
+impl WirePod {
     /// Init containers come first.
     fn statuses(&self) -> impl Iterator<Item = &ContainerStatus> {
         self.status.init_container_statuses.iter().chain(&self.status.container_statuses)
@@ -132,9 +140,7 @@ impl Pod {
 
     /// All but the native sidecars, which are killed when the others have ended.
     fn workers(&self) -> impl Iterator<Item = &ContainerStatus> {
-        let is_sidecar = |it: &Container| it.restart_policy.as_deref() == Some("Always");
-        self.statuses()
-            .filter(move |status| !self.spec.init_containers.iter().any(|it| it.name == status.name && is_sidecar(it)))
+        self.statuses().filter(|status| !self.is_sidecar(status))
     }
 
     fn container(&self, name: &str) -> Option<&Container> {
@@ -151,8 +157,8 @@ impl Pod {
 
     /// Whether the deletion of the Pod ended a running container.
     fn was_stopped(&self, end: &Detail) -> bool {
-        let grace = TimeDelta::seconds(self.metadata.deletion_grace_period_seconds.unwrap_or(0).into());
-        let requested = self.metadata.deletion_timestamp.and_then(|at| at.checked_sub_signed(grace));
+        let grace = TimeDelta::try_seconds(self.metadata.deletion_grace_s()).unwrap_or_default();
+        let requested = self.metadata.deletion_time().and_then(|at| at.checked_sub_signed(grace));
         let is_later =
             |(ended, requested)| ended > requested || ended == requested && SIGNALLED.contains(&end.exit_code);
         &*end.reason != "OOMKilled" && end.finished_at.zip(requested).is_some_and(is_later)
@@ -172,14 +178,14 @@ impl Pod {
                 unschedulable.map(|it| with_message(FailureKind::Unschedulable, without_preemption(&it.message)))
             })
             .or_else(|| self.failing_sidecar())
-            .or_else(|| self.metadata.deletion_timestamp.map(|_| FailureKind::PodDeleted.into()))
+            .or_else(|| self.metadata.deletion_time().map(|_| FailureKind::PodDeleted.into()))
     }
 
     /// What stopped the whole Pod. The exit codes of its containers are only the effect.
     fn disruption(&self) -> Option<Diagnosis> {
         let status = &self.status;
         // The condition is removed again if the eviction does not take place.
-        let has_effect = self.metadata.deletion_timestamp.is_some() || &*status.phase == "Failed";
+        let has_effect = self.metadata.deleting() || &*status.phase == "Failed";
         let condition = self.condition("DisruptionTarget", "True").filter(|_| has_effect);
         let own = (!status.reason.is_empty()).then_some((&*status.reason, &*status.message));
         let (reason, message) = own.or(condition.map(|it| (&*it.reason, &*it.message)))?;
@@ -237,7 +243,7 @@ impl Pod {
         let diagnosis = match &*end.reason {
             "StartError" | "ContainerCannotRun" => Diagnosis { message, ..FailureKind::StartError.into() },
             "OOMKilled" => {
-                let limit = self.container(&status.name).and_then(|it| it.resources.limits.memory.as_ref());
+                let limit = self.container(&status.name).and_then(|it| it.resources.limits.as_ref()?.memory.as_ref());
                 let memory_limit = limit.map(|limit| text::head(limit.to_string().trim_matches('"')));
                 Diagnosis { memory_limit, termination_message: message, ..FailureKind::OomKilled.into() }
             }
@@ -256,10 +262,10 @@ impl Pod {
 
     /// The main container is kubectl's default one.
     fn lingering_sidecar(&self) -> Option<Diagnosis> {
-        let first = self.spec.containers.first().map(|it| &it.name);
-        let main = self.metadata.annotations.default_container.as_ref().or(first)?;
+        let first = self.spec.containers.first().map(|it| &*it.name);
+        let main = self.metadata.annotation("kubectl.kubernetes.io/default-container").or(first)?;
         let statuses = &self.status.container_statuses;
-        let main = statuses.iter().find(|it| it.name == *main)?;
+        let main = statuses.iter().find(|it| *it.name == *main)?;
         let is_final = |end: &&Detail| end.exit_code == 0 || &*self.spec.restart_policy == "Never";
         main.state.terminated.as_ref().filter(is_final).filter(|end| !self.was_stopped(end))?;
         let other = statuses.iter().find(|it| it.state.running.is_some())?;

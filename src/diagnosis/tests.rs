@@ -29,7 +29,16 @@ fn job(reason: Option<&str>) -> JobObject {
         condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),
     };
     let progress = Some(Box::new(progress));
-    JobObject { pool: None, job: job.into(), finalizer: None, deletion: None, is_ours: false, request: None, progress }
+    JobObject {
+        batch: None,
+        pool: None,
+        job: job.into(),
+        finalizer: None,
+        deletion: None,
+        is_ours: false,
+        request: None,
+        progress,
+    }
 }
 
 fn pod(phase: &str, main: Value) -> Value {

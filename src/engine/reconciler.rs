@@ -124,6 +124,13 @@ pub enum Retry {
     AtNextDue,
 }
 
+impl Retry {
+    /// `asked` is the server's `Retry-After`.
+    pub(crate) fn after_or_backoff(asked: Option<Duration>) -> Self {
+        asked.map_or(Self::Backoff, Self::After)
+    }
+}
+
 impl Next {
     /// All is well; due again at `due`.
     pub fn done(due: Option<WallTime>) -> Self {

@@ -11,6 +11,8 @@ use crate::model::Flavor;
 use crate::plan::CronJobObject;
 use crate::schema::{Inspection, names, path};
 
+const NEWER_JOB_FIELDS: [&str; 1] = ["spec.jobTemplate.spec.scheduling"];
+
 pub(super) const JOB_SPEC: &str = "spec.jobTemplate.spec";
 /// A Job's name is 11 characters longer, and may have 63.
 const LONGEST_NAME: usize = 52;
@@ -68,7 +70,11 @@ fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unkn
     let mut allowed = None;
     for field in unknown {
         let fix = allowed.get_or_insert_with(|| AllowedFields::of(flavor, value)).fix(value, field);
-        let finding = if check.object.source_of(field).is_none() {
+        let finding = if flavor == Flavor::Kubernetes && NEWER_JOB_FIELDS.contains(&&**field) {
+            let message = "an alpha field of Kubernetes 1.37, which only the built-in Job controller implements";
+            let fix = "keep it if the cluster has it enabled; its Jobs are left to the built-in Job controller";
+            Finding { severity: Severity::Warning, ..Finding::new(Rule::UnknownField, message, fix) }
+        } else if check.object.source_of(field).is_none() {
             Finding::new(
                 Rule::NotChecked,
                 "the cluster has a field that this version does not know",

@@ -133,7 +133,8 @@ impl Comparison<'_> {
         let namespace = &cronjob.key.namespace;
         let creators = |kind| self.creators.get(&(namespace.clone(), kind))?.as_ref();
         let Some(jobs) = creators(kind) else { return Vec::new() };
-        let default = JobController::default_for(*namespace == installation.service_account.namespace);
+        let default =
+            JobController::default_for(&cronjob.spec.template, *namespace == installation.service_account.namespace);
         let manages_pods = entry.marks().managed_by.as_ref().map_or_else(
             || cronjob.job_controller.unwrap_or(default) == JobController::Configured,
             |name| *name == installation.job_controller,

@@ -17,6 +17,7 @@ mod receivers;
 mod record;
 mod rejections;
 mod release;
+mod waiters;
 
 pub(crate) use adopt::{adopt, adoption_patches};
 pub(crate) use doctor::{check_installation, check_uninstall};

@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use futures::{StreamExt, stream};
+use tokio::time::Instant;
 
 use super::hand_back::HandBack;
 use super::jobs::JobEntry;
 use super::record::recorded_status;
+use super::waiters::Waiters;
 use super::{CONCURRENCY, Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
 use crate::api::{status_patch, wire};
 use crate::client::{Field, Leader, Marks, find_leader};
@@ -19,12 +21,14 @@ use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::reconcile::finalizer::owner_of;
 
 /// Time for a live controller to see the change and finish its requests; also the interval between polls of a Job.
-const PAUSE: Duration = Duration::from_secs(2);
+pub(super) const PAUSE: Duration = Duration::from_secs(2);
+/// A later deadline could overflow.
+const LONGEST_WAIT: Duration = Duration::from_hours(24 * 365);
 
 /// Jobs by the uid of their controller. The uid is empty for Jobs without one.
 type JobsByOwner = BTreeMap<Uid, Vec<JobEntry>>;
 
-/// What to do about the Jobs that need the installation's Job controller.
+/// What to do about the Jobs that need the installation's Job controller. `Wait` also waits for waiting runs.
 #[derive(Clone, Copy)]
 pub(crate) enum UnfinishedJobs {
     Report,
@@ -51,7 +55,17 @@ pub(crate) async fn release(
         entries = this.hand_back(entries).await?;
     }
     let any_marked = entries.iter().any(|entry| entry.marks().adoption() == Adoption::Marked);
-    let released = this.unmark_all(entries).await?;
+    let deadline = match unfinished {
+        UnfinishedJobs::Wait(wait) if client.dry_run == DryRun::None => {
+            Some(installation.clock.mono() + wait.min(LONGEST_WAIT))
+        }
+        _ => None,
+    };
+    let (mut released, total) = (Vec::new(), entries.len());
+    let mut waiters = Waiters::new(client, installation, report, entries, deadline);
+    while let Some(batch) = waiters.next_batch().await {
+        released.extend(this.unmark_all(batch, total - waiters.len(), total).await?);
+    }
     if any_marked && client.dry_run == DryRun::None {
         tokio::time::sleep(PAUSE).await;
     }
@@ -65,17 +79,15 @@ pub(crate) async fn release(
             report.error(format!("{job}: {error:#}"));
         }
     }
-    let wait = match unfinished {
-        UnfinishedJobs::Wait(wait) if client.dry_run == DryRun::None => Some(wait),
-        UnfinishedJobs::HandBack => {
-            // Those Jobs are handed back or reported already.
-            jobs.retain(|owner, _| !selected.contains(owner));
-            None
-        }
-        _ => None,
-    };
-    this.await_jobs(jobs.values().flatten().filter(|job| job.depends_on(&installation.job_controller)).collect(), wait)
-        .await
+    if matches!(unfinished, UnfinishedJobs::HandBack) {
+        // Those Jobs are handed back or reported already.
+        jobs.retain(|owner, _| !selected.contains(owner));
+    }
+    this.await_jobs(
+        jobs.values().flatten().filter(|job| job.depends_on(&installation.job_controller)).collect(),
+        deadline,
+    )
+    .await
 }
 
 struct Release<'a> {
@@ -124,11 +136,16 @@ impl Release<'_> {
         Ok(results.buffered(CONCURRENCY).filter_map(std::future::ready).collect().await)
     }
 
-    /// Returns the CronJobs that are now unmarked.
-    async fn unmark_all(&self, entries: Vec<CronJobRecord>) -> anyhow::Result<Vec<CronJobRecord>> {
-        let (jobs, total) = (&self.jobs().await?, entries.len());
+    /// Returns the CronJobs that are now unmarked. The last of `entries` has the number `last` of `total`.
+    async fn unmark_all(
+        &self,
+        entries: Vec<CronJobRecord>,
+        last: usize,
+        total: usize,
+    ) -> anyhow::Result<Vec<CronJobRecord>> {
+        let (jobs, first) = (&self.jobs().await?, last + 1 - entries.len());
         let results = stream::iter(entries).map(|mut entry| async { (self.unmark(&mut entry, jobs).await, entry) });
-        let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));
+        let mut results = results.buffered(CONCURRENCY).zip(stream::iter(first..));
         let mut released = Vec::new();
         while let Some(((result, entry), count)) = results.next().await {
             match result {
@@ -213,11 +230,11 @@ impl Release<'_> {
     }
 
     /// `spec.managedBy` is immutable, so these Jobs stay with the installation.
-    async fn await_jobs(&self, mut jobs: Vec<&JobEntry>, wait: Option<Duration>) -> anyhow::Result<()> {
+    async fn await_jobs(&self, mut jobs: Vec<&JobEntry>, deadline: Option<Instant>) -> anyhow::Result<()> {
         let manager = &self.installation.job_controller;
-        if let Some(wait) = wait.filter(|_| !jobs.is_empty()) {
+        if let Some(deadline) = deadline.filter(|_| !jobs.is_empty()) {
             self.report.info(format!("waiting for unfinished Jobs of {manager}: {}", jobs.len()));
-            if let Ok(result) = tokio::time::timeout(wait, self.poll(&mut jobs)).await {
+            if let Ok(result) = tokio::time::timeout_at(deadline, self.poll(&mut jobs)).await {
                 return result;
             }
         }
@@ -231,7 +248,7 @@ impl Release<'_> {
                     "{problem}, but no controller holds the Lease {lease}; start the controller, name its Lease with \
                      --lease, or {last}"
                 ));
-            } else if wait.is_some() {
+            } else if deadline.is_some() {
                 self.report.error(format!("{problem}; wait longer or delete the Job"));
             } else {
                 self.report.warning(format!("{problem}; keep the controller installed until it finishes"));

@@ -1,5 +1,25 @@
 //! What is told to users about an object: the content of a Kubernetes Event, before anybody gives it a name or sends it.
 
+use super::{ObjectKey, Uid, WallTime};
+
+/// A stored Event, as far as a diagnosis reads it.
+#[derive(Debug)]
+pub(crate) struct Event {
+    pub(crate) key: ObjectKey,
+    pub(crate) uid: Uid,
+    pub(crate) resource_version: Box<str>,
+    /// The object that it is about.
+    pub(crate) object: Uid,
+    pub(crate) object_kind: Box<str>,
+    pub(crate) object_name: Box<str>,
+    pub(crate) is_warning: bool,
+    pub(crate) reason: String,
+    pub(crate) message: String,
+    pub(crate) count: u32,
+    pub(crate) first: WallTime,
+    pub(crate) last: WallTime,
+}
+
 /// `type` of an Event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EventType {

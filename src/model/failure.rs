@@ -56,6 +56,11 @@ impl ApiFailure {
         Self { reason: UNREADABLE.into(), message: message.into(), ..Self::default() }
     }
 
+    /// A request could not be built, or its response is not from the API server.
+    pub(crate) fn unusable(message: String) -> Self {
+        Self { message: message.into(), ..Self::default() }
+    }
+
     /// No answer came that fits the request.
     pub fn no_answer() -> Self {
         Self { message: "no response to this request".into(), ..Self::default() }

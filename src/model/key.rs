@@ -15,6 +15,10 @@ pub enum Flavor {
     Volcano,
 }
 
+impl Flavor {
+    pub(crate) const ALL: [Self; 2] = [Self::Kubernetes, Self::Volcano];
+}
+
 /// Namespace and name of one object; the key of work queues, actors and caches. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectKey {

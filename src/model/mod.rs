@@ -32,6 +32,7 @@ pub use batch_job::{
 };
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
 pub(crate) use diagnosis::{Diagnosis, FailureKind};
+pub(crate) use event::Event;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;
 pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory};

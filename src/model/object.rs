@@ -38,6 +38,8 @@ pub(crate) struct JobObject {
     pub(crate) request: Option<Box<(Arc<str>, WallTime)>>,
     /// `None` if it has succeeded.
     pub(crate) progress: Option<Box<JobProgress>>,
+    /// Only in the cache, if the Job controller or the TTL controller runs and can decode it.
+    pub(crate) batch: Option<Arc<super::BatchJob>>,
 }
 
 /// What the status of a Job says about its Pods.
@@ -82,14 +84,6 @@ pub(crate) enum JobController {
     /// The one that `--job-managed-by` names.
     Configured,
     BuiltIn,
-}
-
-impl JobController {
-    /// The default for a CronJob that makes no choice. Deleting the installation's own namespace stops its Job
-    /// controller, and the Pods there would keep their tracking finalizer for ever.
-    pub(crate) fn default_for(is_own_namespace: bool) -> Self {
-        if is_own_namespace { Self::BuiltIn } else { Self::Configured }
-    }
 }
 
 impl JobObject {

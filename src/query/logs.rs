@@ -192,7 +192,9 @@ impl Log {
         let response = tokio::time::timeout(client.timeout, client.streams.request_stream(request)).await;
         let response = response.context("no response").map_err(failed)?;
         let mut body = std::pin::pin!(response.map_err(|error| match error {
-            kube::Error::Api(status) if status.reason == "NotFound" => ReadError::Deleted,
+            kube::Error::Api(status)
+                if status.reason == "NotFound" && status.details.as_ref().is_some_and(|it| !it.name.is_empty()) =>
+                ReadError::Deleted,
             kube::Error::Api(status) => ReadError::Rejected(status.message),
             other => failed(other),
         })?);

@@ -84,6 +84,8 @@ pub(crate) struct Reconcile<'a> {
     adopts_none: bool,
     observes: bool,
     witness: Option<Arc<dyn Witness>>,
+    /// See [`Witness::awaits_pods`]. Outcomes are recorded in the meantime, but not announced.
+    pub(crate) awaits_pods: bool,
     /// `None` until the reconcile has come that far, and if the caches turned out to be stale.
     assessment: Option<Box<Assessment>>,
     /// When to reconcile again for work that has to wait.
@@ -167,6 +169,7 @@ impl<'a> Reconcile<'a> {
             beside_built_in,
             adopts_none,
             observes,
+            awaits_pods: witness.as_ref().is_some_and(|witness| witness.awaits_pods(&base)),
             witness,
             assessment: None,
             revisit_at: None,
@@ -210,12 +213,12 @@ impl<'a> Reconcile<'a> {
             return;
         }
         let lacks_history = self.memory.runs.journal.is_blank();
+        let (children, never_shown) = self.memory.writes.children(self.cache, &self.base, self.now);
         // Add what earlier reconciles could not write.
         let (started, success) = (self.memory.started(), self.memory.writes.unwritten_success());
         self.changed = self.status.last_schedule_time < started || self.status.last_successful_time < success;
         self.status.last_schedule_time = self.status.last_schedule_time.max(started);
         self.status.last_successful_time = self.status.last_successful_time.max(success);
-        let (children, never_shown) = self.memory.writes.children(self.cache, &self.base, self.now);
         if let Some(at) = never_shown {
             self.observe(at, Observation::Unconfirmed);
         }

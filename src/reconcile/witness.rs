@@ -12,6 +12,9 @@ pub(crate) trait Witness: fmt::Debug + Send + Sync {
     /// `run` with the cause and the start time that the Pods of its `job` show.
     fn complete(&self, run: FinishedRun, job: &Job) -> FinishedRun;
 
+    /// Whether it has a Job that may need a cause, while Pods and events are still being listed for the first time.
+    fn awaits_pods(&self, cronjob: &CronJobObject) -> bool;
+
     /// `cronjob` has the status and the history that this reconcile is about to write. `None` while its Jobs are
     /// unknown.
     fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Option<Review>;

@@ -125,7 +125,10 @@ impl PendingWrites {
         let expired = self.created.extract_if(.., |created| !is_recent(created.since, now));
         let lost = expired.filter(|created| !created.deleted).filter_map(|created| created.job.scheduled_time).max();
         self.created.shrink_to_fit();
-        children.retain(|child| !self.deleted.contains(&child.uid));
+        // A Job can succeed while it is being deleted, and its finalizer then waits for `lastSuccessfulTime`.
+        let deleted = children.extract_if(.., |child| self.deleted.contains(&child.uid));
+        let success = deleted.filter(|job| job.succeeded).filter_map(|job| job.completion_time).max();
+        self.on_unwritten_success(success.filter(|at| cronjob.status.last_successful_time < Some(*at)));
         children.extend(self.created.iter().filter(|created| !created.deleted).map(|created| created.job.clone()));
         (children, lost)
     }

@@ -171,7 +171,7 @@ impl Watch {
                 }
             }
             let mut until = self.deadline.min(visible.until.unwrap_or(self.deadline));
-            if self.call.options.bookmarks && !self.stalled {
+            if self.has_bookmarks() && !self.stalled {
                 until = until.min(self.bookmark_due());
             }
             tokio::select! {
@@ -215,7 +215,7 @@ impl Watch {
             push_bookmark(&mut out, &view, self.position, true);
         }
         self.gather_changes(ceiling, view, &mut out)?;
-        if self.call.options.bookmarks && now >= self.bookmark_due() && out.len() < BATCH {
+        if self.has_bookmarks() && now >= self.bookmark_due() && out.len() < BATCH {
             // As on the real server, who waits for a version that is still to come hears nothing until then.
             if self.position <= self.shared.read(|store| store.revision()) {
                 push_bookmark(&mut out, &view, self.position, false);
@@ -252,6 +252,11 @@ impl Watch {
     fn bookmark_due(&self) -> Instant {
         let last = self.deadline.checked_sub(LAST_BOOKMARK_BEFORE).unwrap_or(self.deadline);
         if self.last_bookmark_sent { self.next_bookmark } else { self.next_bookmark.min(last) }
+    }
+
+    /// Periodic bookmarks come from the watch cache, which Events do not have.
+    fn has_bookmarks(&self) -> bool {
+        self.call.options.bookmarks && self.call.resource.plural != "events"
     }
 }
 

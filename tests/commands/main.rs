@@ -10,6 +10,7 @@ mod manifests;
 mod notifications;
 mod plugin;
 mod process;
+mod release;
 mod retries;
 
 // The benchmark includes `tests/support`. A second copy would hand out the same ports.

@@ -48,7 +48,9 @@ impl JobCache for Cache {
     }
 }
 
-fn refused(status: Value) -> ApiFailure {
+fn refused(mut status: Value) -> ApiFailure {
+    // The recordings leave out the name of the object that was not found.
+    status["details"]["name"] = "recorded".into();
     let code = status["code"].as_u64().and_then(|code| u16::try_from(code).ok()).unwrap_or_default();
     ApiFailure::from_status(code, status.to_string().as_bytes())
 }

@@ -33,7 +33,6 @@ const ROOMS: &[Room] = &[
     Room { name: "schema", may_use: &[], never: &RUNTIMES },
     Room { name: "schedule", may_use: &["model::WallTime"], never: &RUNTIMES },
     Room { name: "plan", may_use: &["model", "schedule"], never: &RUNTIMES },
-    Room { name: "diagnosis", may_use: &["model"], never: &RUNTIMES },
     Room { name: "workqueue", may_use: &["clock"], never: &KUBERNETES },
     Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file", "escape"], never: &KUBERNETES },
     Room {
@@ -42,6 +41,11 @@ const ROOMS: &[Room] = &[
         never: &KUBERNETES,
     },
     Room { name: "api", may_use: &["model", "plan"], never: &["tokio", "dashmap"] },
+    Room {
+        name: "diagnosis",
+        may_use: &["model", "api"],
+        never: &["kube", "k8s_openapi", "tokio", "dashmap", "serde"],
+    },
     Room { name: "manifest", may_use: &["model", "schema", "plan", "api"], never: &["kube", "tokio", "clap"] },
     Room {
         name: "health",
@@ -68,7 +72,7 @@ const ROOMS: &[Room] = &[
     Room { name: "engine", may_use: &["workqueue", "clock", "latest", "model::WallTime"], never: &KUBERNETES },
     Room {
         name: "cluster",
-        may_use: &["model", "latest", "lru", "clock", "bucket", "file", "telemetry", "plan::CronJobObject"],
+        may_use: &["model", "latest", "lru", "clock", "bucket", "file", "telemetry", "plan::CronJobObject", "api"],
         never: &[],
     },
     Room { name: "sandbox", may_use: &["model", "latest", "clock", "schema", "schedule"], never: &[] },
@@ -79,8 +83,14 @@ const ROOMS: &[Room] = &[
         never: &["axum", "clap"],
     },
     Room {
+        name: "cache",
+        may_use: &["model", "latest", "clock", "plan", "api", "diagnosis", "jobs", "cluster"],
+        never: &["axum", "clap"],
+    },
+    Room {
         name: "controllers",
         may_use: &[
+            "cache",
             "model",
             "lru",
             "clock",

@@ -134,8 +134,9 @@ fn regression_seeds_pass() {
         // Skipped runs were reported twice or dropped from the history.
         (31, 24),
         (47, 24),
-        (368, 24), // No MissSchedule for a CronJob that was resumed during a failover.
-        (12, 24),  // A run that Forbid held back fell into an outage.
+        (368, 24),       // No MissSchedule for a CronJob that was resumed during a failover.
+        (12, 24),        // A run that Forbid held back fell into an outage.
+        (28_720_505, 6), // Replace read a Job that had succeeded while the watch was blind.
     ]);
 }
 

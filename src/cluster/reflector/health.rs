@@ -67,7 +67,7 @@ impl ReflectorHealth {
         self.forbidden.load(Ordering::Relaxed)
     }
 
-    pub(super) fn on_response(&self, code: u16) {
+    pub(crate) fn on_response(&self, code: u16) {
         self.forbidden.fetch_or(code == 403, Ordering::Relaxed);
     }
 

@@ -7,8 +7,8 @@ use kube::client::Body;
 use tokio::time::{sleep, timeout};
 
 use super::run::Trouble;
-use super::wire::Page;
 use super::{Cached, Phase, Reflector, Sink};
+use crate::api::Page;
 use crate::cluster::exchange::open;
 use crate::cluster::failure::{no_answer, too_late};
 use crate::model::ApiFailure;
@@ -32,16 +32,16 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             }
             let body = answer?;
             let page = read_page(&body)?;
-            for item in page.items.as_deref().unwrap_or_default() {
+            for item in page.items() {
                 // A large page must not keep the other tasks of this thread from running.
                 tokio::task::coop::consume_budget().await;
                 self.take_in(item);
             }
             self.health.on_progress(Phase::Listing, self.clock.mono());
-            match page.metadata.next.filter(|token| !token.is_empty()) {
+            match page.next() {
                 Some(token) => next = Some(token),
                 None => {
-                    self.end_list(page.metadata.resource_version);
+                    self.end_list(page.version().to_owned());
                     return Ok(());
                 }
             }
@@ -74,7 +74,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             answer => answer.map_err(Trouble::of)?,
         };
         self.was_cut_off = false;
-        self.refuse_to_go_back(&read_page(&body)?.metadata.resource_version)
+        self.refuse_to_go_back(read_page(&body)?.version())
     }
 
     /// A page, waited for as long as more of it comes.
@@ -96,7 +96,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         let begun = self.clock.mono();
         let answer = self.in_time(open(&self.client, request)).await.flatten();
         let code = answer.as_ref().map_or_else(|failure| failure.code, |response| response.status().as_u16());
-        self.metrics.on_attempt(code, self.clock.mono().saturating_duration_since(begun));
+        self.metrics[0].on_attempt(code, self.clock.mono().saturating_duration_since(begun));
         self.health.on_response(code);
         answer
     }
@@ -108,7 +108,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     }
 
     pub(super) fn begin_list(&mut self) {
-        self.metrics.lists.inc();
+        self.metrics.iter().for_each(|it| _ = it.lists.inc());
         self.store.begin_list();
     }
 }
@@ -117,7 +117,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 fn read_page(body: &[u8]) -> Result<Page<'_>, Trouble> {
     let page: Page<'_> = serde_json::from_slice(body).map_err(|e| Trouble::Again(format!("unreadable list: {e}")))?;
     // Else any object would be an empty list, and take out everything.
-    if page.metadata.resource_version.is_empty() {
+    if page.version().is_empty() {
         return Err(Trouble::Again("the list response has no resourceVersion".to_owned()));
     }
     Ok(page)

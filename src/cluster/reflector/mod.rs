@@ -59,87 +59,52 @@ pub trait Cached: Send + Sync + 'static {
     const UNOWNED_ARE_INDEXED: bool = false;
 }
 
-impl Cached for CronJob {
-    fn key(&self) -> &ObjectKey {
-        &self.key
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
-    fn owner(&self) -> Option<&Uid> {
-        None
-    }
+/// The identity of a type that has the fields `key`, `uid` and `resource_version`, itself or through `Deref`.
+macro_rules! identity_from_fields {
+    () => {
+        fn key(&self) -> &ObjectKey {
+            &self.key
+        }
+        fn uid(&self) -> &Uid {
+            &self.uid
+        }
+        fn resource_version(&self) -> &str {
+            &self.resource_version
+        }
+    };
 }
 
-impl Cached for Job {
-    fn key(&self) -> &ObjectKey {
-        &self.key
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
-    fn owner(&self) -> Option<&Uid> {
-        self.controller.as_ref().map(|owner| &owner.uid)
-    }
-}
-
-/// Caches a wrapper like the object that it dereferences to.
-macro_rules! cached_as_target {
-    ($($wrapper:ty),*) => {$(
-        impl Cached for $wrapper {
-            fn key(&self) -> &ObjectKey {
-                (**self).key()
-            }
-            fn uid(&self) -> &Uid {
-                (**self).uid()
-            }
-            fn resource_version(&self) -> &str {
-                (**self).resource_version()
-            }
+macro_rules! cached_without_owner {
+    ($($kind:ty),*) => {$(
+        impl Cached for $kind {
+            identity_from_fields!();
             fn owner(&self) -> Option<&Uid> {
-                (**self).owner()
+                None
             }
         }
     )*};
 }
 
-pub(crate) use cached_as_target;
-
-cached_as_target!(CronJobObject, JobObject);
-
-impl Cached for BatchJob {
-    fn key(&self) -> &ObjectKey {
-        &self.key
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
-    fn owner(&self) -> Option<&Uid> {
-        None
-    }
+macro_rules! cached_by_controller {
+    ($($kind:ty),*) => {$(
+        impl Cached for $kind {
+            identity_from_fields!();
+            fn owner(&self) -> Option<&Uid> {
+                self.controller.as_ref().map(|owner| &owner.uid)
+            }
+        }
+    )*};
 }
+
+pub(crate) use {cached_without_owner, identity_from_fields};
+
+cached_without_owner!(CronJob, CronJobObject, BatchJob);
+cached_by_controller!(Job, JobObject);
 
 impl Cached for Pod {
     const UNOWNED_ARE_INDEXED: bool = true;
 
-    fn key(&self) -> &ObjectKey {
-        &self.key
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
+    identity_from_fields!();
     fn owner(&self) -> Option<&Uid> {
         self.controller.as_ref().map(|owner| &owner.uid)
     }
@@ -236,7 +201,23 @@ impl ReflectorOptions {
 }
 
 /// Decodes one object; the error is text for the log and names the field.
-type Decode<T> = Box<dyn Fn(&str) -> Result<T, String> + Send + Sync>;
+pub(crate) type Decode<T> = Box<dyn Fn(&str) -> Result<T, String> + Send + Sync>;
+
+/// How one kind differs from the others.
+pub(crate) struct Variant<T> {
+    /// Reads what it can of an object that `decode` rejects. The object is then both stored and unreadable.
+    pub(crate) decode_part: Option<Decode<T>>,
+    /// An object that the store does not keep is reported as applied, not as deleted.
+    pub(crate) reports_unkept: bool,
+    /// The API server sends no bookmarks, so a silent watch is no sign of a fault.
+    pub(crate) lacks_bookmarks: bool,
+}
+
+impl<T> Default for Variant<T> {
+    fn default() -> Self {
+        Self { decode_part: None, reports_unkept: false, lacks_bookmarks: false }
+    }
+}
 
 /// Keeps one store up to date while [`Reflector::run`] runs.
 pub struct Reflector<T, S> {
@@ -249,7 +230,9 @@ pub struct Reflector<T, S> {
     sink: S,
     pauses: Pauses,
     health: ReflectorHealth,
-    metrics: ResourceMetrics,
+    /// Under each of its names.
+    metrics: Vec<ResourceMetrics>,
+    pub(crate) variant: Variant<T>,
     /// Where a watch may resume; `None` when a full list is needed.
     version: Option<String>,
     /// Whether the server was out of reach, or silent, since it last showed anything: who knows what data it came back with.
@@ -304,7 +287,8 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             sink,
             pauses: Pauses::new(options.seed),
             health: ReflectorHealth::new(clock.mono()),
-            metrics: metrics.of(&options.resource),
+            metrics: vec![metrics.of(&options.resource)],
+            variant: Variant::default(),
             version: None,
             was_cut_off: false,
             absent_since: None,
@@ -322,6 +306,12 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     pub fn filling(mut self, store: Store<T>) -> Self {
         self.store = store;
         self
+    }
+
+    /// Reports to `health`, and to the `metrics` of further names.
+    pub(crate) fn reporting(mut self, health: ReflectorHealth, metrics: impl Iterator<Item = ResourceMetrics>) -> Self {
+        self.metrics.extend(metrics);
+        Self { health, ..self }
     }
 
     /// The store that this reflector fills.

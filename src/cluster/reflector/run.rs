@@ -118,7 +118,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
     /// Prepares the next attempt; returns the pause before it.
     pub(super) fn on_trouble(&mut self, trouble: Trouble) -> Duration {
-        self.metrics.on_interruption(trouble.reason());
+        self.metrics.iter().for_each(|it| it.on_interruption(trouble.reason()));
         // Whatever it was, data may have been restored meanwhile; but a server that throttles is there, and is asked for no more.
         self.was_cut_off |= !matches!(trouble, Trouble::Throttled(..));
         let now = self.clock.mono();

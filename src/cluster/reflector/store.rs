@@ -163,6 +163,10 @@ impl<T> Store<T> {
         self.write().version = Some(version.into());
     }
 
+    pub(crate) fn sync_state(&self) -> Latest<bool> {
+        self.shared.synced.clone()
+    }
+
     pub(crate) fn set_synced(&self, synced: bool) {
         self.shared.synced.set(synced);
     }
@@ -212,6 +216,13 @@ impl<T: Cached> Store<T> {
         last
     }
 
+    /// The stored object of that name could be read only in part.
+    pub(crate) fn mark_unreadable(&self, key: &ObjectKey) {
+        let mut state = self.write();
+        let list = state.list;
+        state.unreadable.insert(key.clone(), list);
+    }
+
     /// The object of that name is gone: whether it was one that could not be read.
     pub(crate) fn remove_unreadable(&self, key: &ObjectKey) -> bool {
         self.write().unreadable.remove(key).is_some()
@@ -222,8 +233,12 @@ impl<T: Cached> Store<T> {
         let state = self.read();
         let shown = state.version.as_deref().and_then(|shown| compare_versions(shown, version));
         let is_here = || state.objects.get(key).is_some_and(|entry| entry.object.uid() == uid);
-        let is_complete = state.is_listed && state.unreadable.is_empty();
-        is_complete && shown.is_some_and(Ordering::is_ge) && !is_here()
+        // An object whose name cannot be read has the empty key, and may be any.
+        let is_unreadable = || [key, &ObjectKey::new("", "")].iter().any(|key| state.unreadable.contains_key(key));
+        state.is_listed
+            && (state.unreadable.is_empty() || !is_unreadable())
+            && shown.is_some_and(Ordering::is_ge)
+            && !is_here()
     }
 
     pub(crate) fn put(&self, new: &Arc<T>) -> Put<T> {

@@ -24,6 +24,12 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         let version = object.resource_version().to_owned();
         if object.is_kept() {
             self.put(Arc::new(object));
+        } else if self.variant.reports_unkept {
+            let old = self.store.remove(object.key()).filter(|old| old.uid() == object.uid());
+            let (was_stored, initial) = (old.is_some(), !self.store.has_synced());
+            let change = Change::Applied { old, new: Arc::new(object), initial };
+            // Each list shows it again, which is no sign that the watch has missed it.
+            if was_stored { self.tell(change) } else { self.sink.on_change(change) }
         } else if let Some(last) = self.store.remove(object.key()) {
             self.tell(Change::Deleted { last });
         }
@@ -35,15 +41,17 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         let Some(gone) = identity(raw) else {
             return self.leave_out(raw, "the metadata of a deleted object cannot be read");
         };
-        if self.store.remove_unreadable(&gone.key) {
-            self.tell(Change::UnreadableGone { key: gone.key });
-        } else if let Some(last) = self.store.remove(&gone.key) {
+        let was_unreadable = self.store.remove_unreadable(&gone.key);
+        if let Some(last) = self.store.remove(&gone.key) {
             // The last state is the one in the event: it is newer than ours if an update was folded into the deletion.
             let last = match (self.decode)(raw.get()) {
                 Ok(newer) if newer.uid() == last.uid() => Arc::new(newer),
                 _ => last,
             };
             self.tell(Change::Deleted { last });
+        }
+        if was_unreadable {
+            self.tell(Change::UnreadableGone { key: gone.key });
         }
         Some(gone.version)
     }
@@ -70,7 +78,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     pub(super) fn advance(&mut self, version: String) {
         self.store.set_version(&version);
         self.version = Some(version);
-        self.metrics.unreadable.set(self.store.unreadable().try_into().unwrap_or(i64::MAX));
+        self.count_unreadable();
     }
 
     /// The kind is not there: neither are its objects.
@@ -80,8 +88,13 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         for last in self.store.clear() {
             self.tell(Change::Deleted { last });
         }
-        self.metrics.unreadable.set(0);
+        self.count_unreadable();
         self.version = None;
+    }
+
+    fn count_unreadable(&self) {
+        let unreadable = self.store.unreadable().try_into().unwrap_or(i64::MAX);
+        self.metrics.iter().for_each(|it| _ = it.unreadable.set(unreadable));
     }
 
     fn put(&mut self, new: Arc<T>) {
@@ -102,13 +115,13 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     fn count_held_back(&mut self) {
         for _watch in 0..std::mem::take(&mut self.silent) {
             tracing::warn!(resource = %self.options.resource, "a relist found changes that the watch missed");
-            self.metrics.on_interruption(Interruption::silent);
+            self.metrics.iter().for_each(|it| it.on_interruption(Interruption::silent));
         }
     }
 
-    /// An object that cannot be read is not in the cache, whatever was there before.
+    /// An object that cannot be read is not in the cache, whatever was there before, unless a part of it can be read.
     fn leave_out(&mut self, raw: &RawValue, error: &str) -> Option<String> {
-        self.metrics.undecodable.inc();
+        self.metrics.iter().for_each(|it| _ = it.undecodable.inc());
         let Some(object) = identity(raw) else {
             tracing::error!(resource = %self.options.resource, error, "ignoring an object with invalid metadata");
             // No object has this name: only a list tells whether it is still there.
@@ -116,7 +129,10 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             return None;
         };
         tracing::error!(resource = %self.options.resource, object = %object.key, error, "ignoring an object that cannot be decoded");
-        if let Some(last) = self.store.on_unreadable(&object.key) {
+        if let Some(part) = self.variant.decode_part.as_ref().and_then(|decode| decode(raw.get()).ok()) {
+            self.put(Arc::new(part));
+            self.store.mark_unreadable(&object.key);
+        } else if let Some(last) = self.store.on_unreadable(&object.key) {
             self.tell(Change::Deleted { last });
         }
         self.tell(Change::Unreadable { key: object.key, uid: object.uid, error: error.to_owned() });
@@ -128,7 +144,8 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         if !matches!(change, Change::Unreadable { .. }) {
             self.count_held_back();
         }
-        self.metrics.objects.set(self.store.len().try_into().unwrap_or(i64::MAX));
+        let objects = self.store.len().try_into().unwrap_or(i64::MAX);
+        self.metrics.iter().for_each(|it| _ = it.objects.set(objects));
         self.sink.on_change(change);
     }
 }

@@ -156,7 +156,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
     /// When the next frame must have come.
     fn silent_until(&self, watch: &Watch) -> Instant {
-        watch.dead_at.min(self.clock.mono() + TOO_SILENT)
+        if self.variant.lacks_bookmarks { watch.dead_at } else { watch.dead_at.min(self.clock.mono() + TOO_SILENT) }
     }
 
     fn draw_timeout(&mut self) -> Duration {

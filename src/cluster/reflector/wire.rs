@@ -1,7 +1,6 @@
 //! Requests and answers of lists and watches.
 
 use std::borrow::Cow;
-use std::fmt::Write;
 use std::time::Duration;
 
 use http::header::{ACCEPT, ACCEPT_ENCODING};
@@ -11,6 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use crate::api::Segment;
 use crate::model::{ObjectKey, Uid};
 
 /// Annotation of the bookmark that ends the initial objects of a streamed list (KEP-3157).
@@ -33,25 +33,6 @@ pub(super) fn applied_object(line: &[u8]) -> Option<&str> {
     let rest = std::str::from_utf8(line).ok()?.strip_prefix(r#"{"type":""#)?;
     let rest = rest.strip_prefix("MODIFIED").or_else(|| rest.strip_prefix("ADDED"))?;
     rest.strip_prefix(r#"","object":"#)?.strip_suffix('}')
-}
-
-/// One page of a list. Servers send `items: null` for an empty list of some kinds.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Page<'a> {
-    #[serde(default)]
-    pub(crate) metadata: PageMeta,
-    #[serde(borrow)]
-    pub(crate) items: Option<Vec<&'a RawValue>>,
-}
-
-/// `metadata` of a list.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub(crate) struct PageMeta {
-    pub(crate) resource_version: String,
-    /// Token of the next page; absent or empty on the last one.
-    #[serde(rename = "continue")]
-    pub(crate) next: Option<String>,
 }
 
 /// The metadata that can still be read of an object that as a whole cannot.
@@ -151,17 +132,8 @@ struct Query {
 
 impl Query {
     fn add(&mut self, name: &str, value: &str) {
-        self.uri.push(std::mem::replace(&mut self.separator, '&'));
-        self.uri.push_str(name);
-        self.uri.push('=');
-        for byte in value.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                self.uri.push(char::from(byte));
-            } else {
-                // Writing to a String cannot fail.
-                let _ = write!(self.uri, "%{byte:02X}");
-            }
-        }
+        let separator = std::mem::replace(&mut self.separator, '&');
+        self.uri += &format!("{separator}{name}={}", Segment(value));
     }
 
     fn request(self) -> Result<Request<Body>, http::Error> {
@@ -198,8 +170,9 @@ mod tests {
 
     #[test]
     fn an_empty_list_may_have_null_for_items() {
-        let page: Page<'_> = serde_json::from_str(r#"{"metadata":{"resourceVersion":"7"},"items":null}"#).unwrap();
-        assert_eq!((page.metadata.resource_version.as_str(), page.items.is_none()), ("7", true));
+        let page: crate::api::Page<'_> =
+            serde_json::from_str(r#"{"metadata":{"resourceVersion":"7"},"items":null}"#).unwrap();
+        assert_eq!((page.version(), page.items().count()), ("7", 0));
     }
 
     #[test]

@@ -10,15 +10,15 @@ use super::checks::breach_of;
 use super::coordination::Turn;
 use super::failover::FailoverState;
 use super::permissions::Patch;
+use super::reporter::Unexplained;
 use super::shared::Shared;
 use crate::controllers::CronJobScope;
-use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, ObjectKey, WallTime};
 use crate::plan::{Agenda, CronJobObject, Plan};
 use crate::reconcile::{
-    self, Context, Edit, JobCache, Memory, Outcome, Priority, Protection, Reconcile, Report, Request, Response,
-    Validity, WAKE_DELAY,
+    self, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
+    WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
 
@@ -43,8 +43,14 @@ pub(super) struct Actor {
     invalid: Option<InvalidReason>,
     /// Whether `cron_crowded` counts it.
     crowded: bool,
+    reported: Reported,
+}
+
+#[derive(Default)]
+struct Reported {
     /// Identifies what the notifier was last told.
     notified: Option<NonZeroU32>,
+    unexplained: Unexplained,
 }
 
 impl Actor {
@@ -86,25 +92,26 @@ impl CronJobs {
     }
 
     /// Sends the requests of `reconcile` until it is done.
-    async fn drive(&self, reconcile: &mut Reconcile<'_>, notified: &mut Option<NonZeroU32>, step: &StepContext) {
+    async fn drive(&self, reconcile: &mut Reconcile<'_>, reported: &mut Reported, step: &StepContext) {
         let shared = &*self.shared;
         let mut started = reconcile.started();
         reconcile.set_time(shared.clock.wall());
         let mut next = reconcile.advance(None);
         loop {
-            shared.reporter.report_progress(reconcile);
+            shared.reporter.report_progress(reconcile, &mut reported.unexplained);
             // Before a write, which may leave notifications out of a full history, and after it for those that it stores.
             if matches!(next, None | Some(Request::PatchStatus { .. } | Request::PatchHistory { .. })) {
-                self.shared.notify(reconcile, notified, step.now);
+                self.shared.notify(reconcile, &mut reported.notified, step.now);
             }
-            let Some(request) = &next else { return };
+            let Some(request) = &next else {
+                return shared.reporter.report_explained(reconcile, &mut reported.unexplained);
+            };
             self.check(request, reconcile, step.now, started);
             let priority = reconcile.priority();
-            // A borrow would keep `priority` in the future of each reconcile that waits.
-            if let Priority { run: None, .. } = priority {
+            if priority.run.is_none() {
                 step.give_way();
             }
-            let response = shared.calls.perform(&reconcile.base().key.namespace, priority, request).await;
+            let response = shared.calls.perform(&priority, request).await;
             if let (Request::CreateJob(_), Response::Job(Ok(job))) = (request, &response)
                 && shared.calls.managed_by.is_own
                 && shared.leadership.is_some()
@@ -224,7 +231,7 @@ impl Reconciler for CronJobs {
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
-        self.drive(&mut reconcile, &mut actor.notified, step).await;
+        self.drive(&mut reconcile, &mut actor.reported, step).await;
         let report = reconcile.finish();
         self.conclude(&cronjob, actor, report)
     }
@@ -238,7 +245,7 @@ fn next_of(outcome: &Outcome, requeue_at: Option<WallTime>, assess_at: Option<Wa
         Some((reconcile::Retry::NextDue, _)) => Next::failed(Retry::AtNextDue, due),
         Some((reconcile::Retry::Conflict, _)) => Next::failed(Retry::Conflict, due),
         Some((reconcile::Retry::Backoff, asked)) => {
-            Next::failed(retry_after_or_backoff(asked), due.into_iter().chain(assess_at).min())
+            Next::failed(Retry::after_or_backoff(asked), due.into_iter().chain(assess_at).min())
         }
     }
 }
@@ -255,7 +262,7 @@ mod tests {
         }
         type Arguments = (&'static CronJobs, &'static ObjectKey, &'static mut Actor, &'static StepContext);
         let step = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
-        assert!(step <= 1100, "{step} bytes");
+        assert!(step <= 1150, "{step} bytes");
     }
 
     #[test]

@@ -39,7 +39,7 @@ impl Feed {
             }
             Change::Applied { old, new, initial } => {
                 self.shared.calendars.prepare(&new);
-                if self.shared.runs(&new) || self.shared.observes(&new) {
+                if self.shared.options.diagnose && (self.shared.runs(&new) || self.shared.observes(&new)) {
                     self.shared.pods.prepare();
                 }
                 let edit = old.and_then(|old| {

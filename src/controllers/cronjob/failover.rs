@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::shared::Shared;
-use crate::cluster::Leadership;
+use crate::cluster::{Lane, Leadership};
 use crate::model::compare_versions;
 use crate::reconcile::Failover;
 
@@ -30,7 +30,7 @@ impl FailoverState {
             return;
         }
         let cached = shared.cronjobs.version().unwrap_or_default();
-        match shared.calls.version_of_cronjobs(shared.namespace.as_deref()).await {
+        match shared.calls.cronjobs(Lane::Read).version(shared.namespace.as_deref()).await {
             // After a restore from a backup, versions start lower and the cache has not noticed yet.
             Ok(version) if compare_versions(&cached, &version).is_some_and(Ordering::is_gt) => {}
             Ok(version) => _ = self.version.set(version),

@@ -9,8 +9,7 @@ use chrono::TimeDelta;
 
 use super::shared::Shared;
 use crate::controllers::CronJobScope;
-use crate::controllers::requests::retry_after_or_backoff;
-use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
+use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Uid, WallTime};
 use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
 
@@ -137,7 +136,7 @@ impl Reconciler for Finalizers {
         if job.pool.is_some() && is_running(progress) && progress.deletion_reported.is_none() {
             self.stop_pods(&job, progress).await;
             if is_running(progress) {
-                return Next::failed(retry_after_or_backoff(None), None);
+                return Next::failed(Retry::Backoff, None);
             }
         }
         let released = self.release(&job, progress).await;
@@ -147,6 +146,6 @@ impl Reconciler for Finalizers {
         if is_running(progress) {
             self.stop_pods(&job, progress).await;
         }
-        Next::failed(retry_after_or_backoff(released.err().and_then(|failure| failure.retry_after)), None)
+        Next::failed(Retry::after_or_backoff(released.err().and_then(|failure| failure.retry_after)), None)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::cluster::Store;
+use crate::cache::Cache;
 use crate::lru::Lru;
 use crate::model::{CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
@@ -16,7 +16,7 @@ type Deleted = (Arc<JobObject>, WallTime);
 
 /// The cache of Jobs, and its memory.
 pub(super) struct Jobs {
-    pub(super) store: Store<JobObject>,
+    pub(super) store: Cache<JobObject>,
     /// By the uid of the CronJob.
     vanished: Mutex<Lru<Uid, WallTime>>,
     /// The last state of Jobs that were deleted before their end was recorded.
@@ -27,19 +27,17 @@ pub(super) struct Jobs {
     listed: Mutex<WallTime>,
 }
 
-impl Default for Jobs {
-    fn default() -> Self {
+impl Jobs {
+    pub(super) fn new(store: Cache<JobObject>) -> Self {
         Self {
-            store: Store::default(),
+            store,
             vanished: Mutex::new(Lru::new(REMEMBERED)),
             deleted: Mutex::new(Lru::new(REMEMBERED)),
             observed: Mutex::new(Lru::new(4 * REMEMBERED)),
             listed: Mutex::new(WallTime::MAX_UTC),
         }
     }
-}
 
-impl Jobs {
     /// The Jobs of `cronjob` that are being deleted and whose Pods have ended.
     pub(super) fn ended(&self, cronjob: &CronJob) -> Box<[Uid]> {
         let jobs = self.store.children(&cronjob.uid);

@@ -22,12 +22,13 @@ impl ManagedBy {
         }
         let name = options.job_managed_by.clone();
         let is_own = options.mandate.covers_manager(name.as_deref());
-        Self { name, is_own, own_namespace: run_options.own_namespace.clone().filter(|_| is_own) }
+        Self { name, is_own, own_namespace: run_options.own_namespace.clone() }
     }
 
     /// The value for `job`, unless its template has one.
     pub(super) fn of(&self, job: &NewJob) -> Option<&str> {
-        let default = JobController::default_for(self.own_namespace.as_ref() == Some(&job.cronjob.key.namespace));
-        self.name.as_deref().filter(|_| job.job_controller.unwrap_or(default) == JobController::Configured)
+        let is_own_namespace = self.own_namespace.as_ref() == Some(&job.cronjob.key.namespace);
+        let default = || self.is_own.then(|| JobController::default_for(&job.cronjob.spec.template, is_own_namespace));
+        self.name.as_deref().filter(|_| job.job_controller.or_else(default) != Some(JobController::BuiltIn))
     }
 }

@@ -1,7 +1,6 @@
-//! The CronJob controller of one API: two reflectors feed a supervisor, whose actors step through `reconcile`.
+//! The CronJob controller of one API: the caches feed a supervisor, whose actors step through `reconcile`.
 //!
 //! Invariants
-//! - The reflectors live as long as the process, a supervisor as long as a term of leadership.
 //! - No step runs before both caches have synced; a kind that the server does not know is waited for, and found when it appears.
 //! - `reconcile` makes the decisions. This module supplies its inputs and sends its requests.
 //! - Everything said about a CronJob goes through [`reporter::Reporter`], everything sent through [`calls::Calls`].
@@ -25,12 +24,9 @@ mod witness;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use self::actor::Message;
 use self::caches::Feed;
@@ -44,13 +40,10 @@ use self::reporter::Reporter;
 use self::shared::Shared;
 use self::term::{CronJobBlueprint, FinalizerBlueprint};
 use super::calendars::Calendars;
-use super::controller::{Controller, run_once_begun};
-use super::readiness::Readiness;
-use super::reflectors::Source;
-use super::term::{EngineSetup, Term};
+use super::controller::Controller;
+use super::term::{EngineSetup, Queue, Term};
 use super::{Counts, Deps, Options, Registration};
-use crate::api::decode_job_object;
-use crate::cluster::Store;
+use crate::cache::Status;
 use crate::engine::Wake;
 use crate::model::{Flavor, ObjectKey};
 use crate::reconcile::Settings;
@@ -63,14 +56,14 @@ pub(super) struct CronJobController {
 
 impl CronJobController {
     /// Builds the controller. Nothing runs yet.
-    pub(super) fn initialize(registration: &Registration, flavor: Flavor, deps: &Deps, options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps, options: &Options) -> Self {
         let shared = Arc::new(Shared {
             settings: Settings { flavor, local_zone: options.local_zone },
             options: deps.run_options.clone(),
             namespace: deps.namespace.clone(),
-            cronjobs: Store::default(),
-            jobs: Jobs::default(),
-            pods: Pods::default(),
+            cronjobs: deps.caches.cronjobs[flavor as usize].clone(),
+            jobs: Jobs::new(deps.caches.jobs[flavor as usize].clone()),
+            pods: Pods::new(&deps.caches, flavor),
             created_jobs: deps.created_jobs.clone(),
             enqueue: OnceLock::new(),
             probed: AtomicBool::new(false),
@@ -83,7 +76,7 @@ impl CronJobController {
             permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor, deps.namespace.clone()),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
-            calendars: Calendars::default(),
+            calendars: Calendars(deps.caches.calendars.clone()),
             table: deps.tables.of(&deps.namespace),
             leadership: deps.leadership.clone(),
         });
@@ -99,89 +92,63 @@ impl CronJobController {
         let finalizers = Term::new(FinalizerBlueprint(shared.clone(), engine.named(queue)));
         Self { name: registration.name, feed: Feed { shared, term, finalizers } }
     }
-
-    /// Lets the steps of the term run once the caches have synced, and finds out meanwhile what the caches must reach to show all that
-    /// the leader before did.
-    async fn begin_when_synced(&self) {
-        let Feed { shared, term, finalizers } = &self.feed;
-        let (cronjobs, jobs) = (&shared.cronjobs, &shared.jobs.store);
-        cronjobs.synced().await;
-        jobs.synced().await;
-        let (cronjobs, jobs) = (cronjobs.len(), jobs.len());
-        tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; starting workers");
-        term.begin();
-        finalizers.begin();
-        shared.jobs.store.list().iter().for_each(|job| self.feed.check_finalizer(job));
-        term.supervisor().reconciler().failover.fetch_version(shared).await;
-    }
 }
 
 impl Controller for CronJobController {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn watch(&self, deps: &Deps, tasks: &TaskTracker, stop: &CancellationToken) -> Readiness {
-        let (Shared { settings, cronjobs, jobs, calendars, .. }, source) = (&*self.feed.shared, Source::of(deps));
-        let term = self.feed.term.clone();
+    fn subscribe(&self) {
+        let Shared { settings, options, cronjobs, jobs, pods, calendars, clock, .. } = &*self.feed.shared;
+        let feed = self.feed.clone();
+        cronjobs.subscribe(cronjobs.demand().resource.to_string(), move |change| feed.on_cronjob(change));
+        let feed = self.feed.clone();
+        jobs.store.subscribe(jobs.store.demand().resource.to_string(), move |change| feed.on_job(change));
+        let (feed, term) = (self.feed.clone(), self.feed.term.clone());
         let enqueue = move |key: &ObjectKey| term.send(key.clone(), Message::Changed(Wake::Now));
-        tasks.spawn(calendars.watch(&source, self.name, cronjobs.clone(), enqueue, stop.clone()));
-        if deps.run_options.diagnose {
-            let feed = self.feed.clone();
-            let enqueue = move |job: &ObjectKey| feed.on_findings(job);
-            tasks.spawn(self.feed.shared.pods.watch(&source, settings.flavor, enqueue, stop.clone()));
+        calendars.subscribe(self.name, (**cronjobs).clone(), enqueue);
+        if options.diagnose {
+            pods.subscribe(settings.flavor, clock.clone(), move |job| feed.on_findings(job));
         }
-        let feed = self.feed.clone();
-        let labels = deps.run_options.notifier.labels();
-        let cronjobs = source.cronjobs(settings.flavor, labels, cronjobs, move |change| feed.on_cronjob(change));
-        let feed = self.feed.clone();
-        let jobs = source.jobs(settings.flavor, decode_job_object, &jobs.store, move |change| feed.on_job(change));
-        let readiness = Readiness::new(&deps.clock).and("CronJobs", &cronjobs).and("Jobs", &jobs);
-        tasks.spawn(cronjobs.run(stop.clone()));
-        tasks.spawn(jobs.run(stop.clone()));
-        readiness
     }
 
-    fn stand_by(&self) {
-        self.feed.term.supervisor().stand_by();
-        self.feed.finalizers.supervisor().stand_by();
+    fn required(&self) -> Vec<&Status> {
+        vec![self.feed.shared.cronjobs.status(), self.feed.shared.jobs.store.status()]
+    }
+
+    fn queues(&self) -> Vec<&dyn Queue> {
+        vec![&self.feed.term, &self.feed.finalizers]
+    }
+
+    fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+        let Feed { shared, term, .. } = &self.feed;
+        let catch_up = async move {
+            begin.await;
+            shared.jobs.store.list().iter().for_each(|job| self.feed.check_finalizer(job));
+            term.supervisor().reconciler().failover.fetch_version(shared).await;
+        };
+        let enqueue = |key| term.send(key, Message::Changed(Wake::Now));
+        join(catch_up, coordination::lead(shared, enqueue)).map(drop).boxed()
     }
 
     fn end_term(&self) {
         self.feed.shared.table.end_term();
         self.feed.shared.options.notifier.end_term();
         self.feed.shared.created_jobs.end_term();
-        self.feed.term.replace();
-        self.feed.finalizers.replace();
     }
 
-    fn work(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'_, ()> {
-        let (cronjobs, finalizers) = (self.feed.term.supervisor(), self.feed.finalizers.supervisor());
-        async move {
-            let cronjobs = cronjobs.run_until_cut(stop.clone(), budget, cut.clone());
-            let steps = join(cronjobs, finalizers.run_until_cut(stop, budget, cut)).map(|(one, other)| one + other);
-            let enqueue = |key| self.feed.term.send(key, Message::Changed(Wake::Now));
-            let beside = join(self.begin_when_synced(), coordination::lead(&self.feed.shared, enqueue));
-            let cut_off = run_once_begun(steps, beside.map(drop)).await;
-            tracing::info!(controller = self.name, cut_off, "stopped");
-        }
-        .boxed()
-    }
-
-    fn probe(&self) -> Vec<bool> {
+    fn probe(&self) -> Option<bool> {
         let Feed { shared, term, .. } = &self.feed;
-        if !shared.cronjobs.has_synced() {
-            return Vec::new();
-        }
-        let was_taken = shared.probed.swap(false, Ordering::Relaxed);
-        // No CronJob has an empty name.
-        term.send(ObjectKey::new("", ""), Message::Changed(Wake::Now));
-        vec![was_taken && !term.is_standing_by()]
+        shared.cronjobs.has_synced().then(|| {
+            let was_taken = shared.probed.swap(false, Ordering::Relaxed);
+            // No CronJob has an empty name.
+            term.send(ObjectKey::new("", ""), Message::Changed(Wake::Now));
+            was_taken && !term.is_standing_by()
+        })
     }
 
     fn counts(&self) -> Counts {
+        let mut engine = self.feed.term.supervisor().counts();
+        engine.queues.queued += self.feed.shared.table.wakeups(self.feed.shared.settings.flavor);
         Counts {
-            engine: self.feed.term.supervisor().counts(),
+            engine,
             cronjobs: self.feed.shared.cronjobs.len(),
             jobs: self.feed.shared.jobs.store.len(),
             pods: 0,

@@ -40,7 +40,7 @@ impl Shared {
         if !reconcile.is_followed() && handed.take().is_some() {
             return self.resolve(&base.key);
         }
-        let Some(assessment) = reconcile.assessment() else { return };
+        let Some(assessment) = reconcile.assessment().filter(|_| !reconcile.awaits_pods) else { return };
         let stored = base.history.get().incident();
         let is_quiet = history.unsent.is_empty()
             && assessment.suspended_run.is_none()

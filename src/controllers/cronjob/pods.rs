@@ -1,16 +1,15 @@
-//! The Pods and Warning events from which causes are found. Both permissions are optional, and no reconcile waits for
-//! these caches.
+//! The Pods and Warning events from which causes are found. Both permissions are optional, and no run waits for these
+//! caches.
 
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use chrono::TimeDelta;
-use futures::future::join;
-use tokio_util::sync::CancellationToken;
 
-use super::permissions::await_watch_permission;
+use crate::api::Resource;
+use crate::cache::{Cache, CachedPod, Caches, View};
 use crate::clock::Clock;
-use crate::cluster::{Cached, Change, Store};
-use crate::controllers::reflectors::Source;
+use crate::cluster::Change;
 use crate::diagnosis::{Attempt, Event, PodStage};
 use crate::lru::Lru;
 use crate::model::{Flavor, JobObject, ObjectKey, Uid};
@@ -19,31 +18,33 @@ use crate::query::Evidence;
 /// The Jobs whose former Pods are remembered, and how many of each: the first and the newest.
 const REMEMBERED_JOBS: usize = 8192;
 const REMEMBERED_PODS: usize = 4;
-/// The Job of a Pod that succeeded longer ago has been recorded.
-const RECORDED_WITHIN: TimeDelta = TimeDelta::minutes(10);
+/// How long announcements wait for the first lists.
+const FIRST_LISTS: Duration = Duration::from_secs(15);
 const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 
 #[derive(Clone)]
 pub(super) struct Pods {
-    /// Without the Pods that have succeeded: there are several for each CronJob, and they explain nothing.
-    current: Store<Attempt>,
+    current: View<CachedPod, Attempt>,
     /// By Job: the last state of Pods that have succeeded, or are being deleted, or are gone.
     former: Arc<Mutex<Lru<Uid, Vec<Arc<Attempt>>>>>,
-    events: Store<Event>,
-    needed: CancellationToken,
-}
-
-impl Default for Pods {
-    fn default() -> Self {
-        let former = Arc::new(Mutex::new(Lru::new(REMEMBERED_JOBS)));
-        Self { current: Store::default(), former, events: Store::default(), needed: CancellationToken::new() }
-    }
+    events: Cache<Event>,
 }
 
 impl Pods {
+    pub(super) fn new(caches: &Caches, flavor: Flavor) -> Self {
+        let former = Arc::new(Mutex::new(Lru::new(REMEMBERED_JOBS)));
+        Self { current: caches.attempts(flavor), former, events: caches.events.clone() }
+    }
+
     /// Starts the watches.
     pub(super) fn prepare(&self) {
-        self.needed.cancel();
+        self.current.cache.demand();
+        self.events.demand();
+    }
+
+    /// Whether the watches have just started, and may soon show a cause.
+    pub(super) fn are_expected(&self) -> bool {
+        self.current.cache.expected_until(FIRST_LISTS).or(self.events.expected_until(FIRST_LISTS)).is_some()
     }
 
     /// What is known about `jobs` and about their `cronjob`.
@@ -57,7 +58,7 @@ impl Pods {
         for job in jobs {
             let pods = self.of(&job.uid);
             events.extend(pods.iter().map(|pod| &pod.uid).chain([&job.uid]).flat_map(|uid| self.events.children(uid)));
-            if self.current.has_synced() {
+            if self.current.cache.has_synced() {
                 evidence.add_pods(&job.uid, pods);
             }
         }
@@ -114,10 +115,9 @@ impl Pods {
         if new.stage == PodStage::Succeeded {
             // The deletion of a Pod that succeeded earlier is no news, and its Job may be forgotten by now.
             let is_news = old.is_some() || !new.deleting;
-            if is_news && new.ended.is_none_or(|ended| clock.wall() - ended < RECORDED_WITHIN) {
+            if is_news && new.is_recent(clock.wall()) {
                 self.remember(&new, old.as_ref());
             }
-            self.current.remove(&new.pod);
         } else if is_gone {
             self.remember(&Arc::new(Attempt { grace_end: None, ..Attempt::clone(&new) }), old.as_ref());
         } else if new.deleting {
@@ -147,83 +147,29 @@ impl Pods {
         }
     }
 
-    /// Runs the watches until `stop`, and passes each Job whose diagnosis may have changed to `enqueue`.
-    pub(super) fn watch<F: Fn(&ObjectKey) + Clone + Send + Sync + 'static>(
+    /// Passes each Job whose diagnosis may have changed to `enqueue`.
+    pub(super) fn subscribe(
         &self,
-        source: &Source<'_>,
         flavor: Flavor,
-        enqueue: F,
-        stop: CancellationToken,
-    ) -> impl Future<Output = ()> + use<F> {
-        let (this, clock, on_job) = (self.clone(), source.clock.clone(), enqueue.clone());
-        let pods = source.attempts(flavor, &self.current, move |change| {
+        clock: Clock,
+        enqueue: impl Fn(&ObjectKey) + Clone + Send + Sync + 'static,
+    ) {
+        let (this, on_job, jobs) = (self.clone(), enqueue.clone(), Resource::Jobs(flavor));
+        self.current.subscribe(format!("pods of {jobs}"), move |change| {
             let jobs = match change {
                 Change::Synced => {
                     let matters = |pod: &Arc<Attempt>| pod.stage <= PodStage::Started || this.may_hold_up(&pod.job);
                     this.current.list().into_iter().filter(matters).collect()
                 }
-                change => Vec::from_iter(this.on_pod(change, &clock).filter(|_| this.current.has_synced())),
+                change => Vec::from_iter(this.on_pod(change, &clock).filter(|_| this.current.cache.has_synced())),
             };
             jobs.iter().for_each(|pod| on_job(&pod.job_key()));
         });
         let this = self.clone();
-        let events = source.warnings(flavor, &self.events, move |change: Change<Event>| {
+        self.events.subscribe(format!("events of {jobs}"), move |change| {
             if let Change::Applied { new, .. } = change {
                 this.job_of(&new).iter().for_each(&enqueue);
             }
         });
-        let (client, namespace, needed) =
-            (source.watches.clone(), source.namespace.map(str::to_owned), self.needed.clone());
-        async move {
-            if stop.run_until_cancelled(needed.cancelled()).await.is_none() {
-                return;
-            }
-            let permitted =
-                |resource| stop.run_until_cancelled(await_watch_permission(&client, resource, namespace.as_deref()));
-            let pods = async {
-                if permitted("pods").await.is_some() {
-                    pods.run(stop.clone()).await;
-                }
-            };
-            let events = async {
-                if permitted("events").await.is_some() {
-                    events.run(stop.clone()).await;
-                }
-            };
-            join(pods, events).await;
-        }
-    }
-}
-
-impl Cached for Attempt {
-    fn key(&self) -> &ObjectKey {
-        &self.pod
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
-    fn owner(&self) -> Option<&Uid> {
-        Some(&self.job)
-    }
-}
-
-impl Cached for Event {
-    fn key(&self) -> &ObjectKey {
-        &self.key
-    }
-    fn uid(&self) -> &Uid {
-        &self.uid
-    }
-    fn resource_version(&self) -> &str {
-        &self.resource_version
-    }
-    fn owner(&self) -> Option<&Uid> {
-        Some(&self.object)
-    }
-    fn is_kept(&self) -> bool {
-        self.can_explain()
     }
 }

@@ -10,8 +10,9 @@ use super::notifications::Enqueue;
 use super::permissions::Permissions;
 use super::pods::Pods;
 use super::reporter::Reporter;
+use crate::cache::Cache;
 use crate::clock::Clock;
-use crate::cluster::{Leadership, Store};
+use crate::cluster::Leadership;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::{CronJobScope, RunOptions};
@@ -25,7 +26,7 @@ pub(super) struct Shared {
     pub(super) options: RunOptions,
     /// `None` for the whole cluster.
     pub(super) namespace: Option<Arc<str>>,
-    pub(super) cronjobs: Store<CronJobObject>,
+    pub(super) cronjobs: Cache<CronJobObject>,
     pub(super) jobs: Jobs,
     pub(super) pods: Pods,
     pub(super) created_jobs: CreatedJobs,

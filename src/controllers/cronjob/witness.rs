@@ -49,6 +49,10 @@ impl Witness for Shared {
         FinishedRun { cause: cause.map(|cause| self.storable(cause).into()), start_s, ..run }
     }
 
+    fn awaits_pods(&self, cronjob: &CronJobObject) -> bool {
+        self.pods.are_expected() && self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded)
+    }
+
     fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Option<Review> {
         let mut unfinished = self.jobs.deleted_of(&cronjob.uid);
         unfinished.retain(|(job, _)| job.finish.is_none());

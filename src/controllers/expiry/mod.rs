@@ -4,24 +4,16 @@
 //! - A Job is deleted only after the server itself showed that its time is over, and only if it still has the same uid.
 //! - Only Jobs that have ended and name a time have an actor.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt;
-use futures::future::BoxFuture;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
-
-use super::controller::{Controller, run_once_begun};
+use super::controller::Controller;
 use super::job::Calls;
-use super::readiness::Readiness;
-use super::reflectors::Source;
-use super::requests::retry_after_or_backoff;
-use super::term::{Blueprint, EngineSetup, Term};
+use super::term::{Blueprint, EngineSetup, Queue, Term};
 use super::{Counts, Deps, Options, Registration};
 use crate::api::delete_body;
+use crate::cache::{JobView, Status};
 use crate::clock::Clock;
-use crate::cluster::{Change, Lane, Store};
+use crate::cluster::{Change, Lane};
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::jobs::expires_at;
 use crate::model::{ApiFailure, BatchJob, ObjectKey, WallTime};
@@ -35,7 +27,7 @@ const REFUSED_FOR_MOST: Duration = Duration::from_secs(1000);
 /// All Jobs that have ended and will be deleted, as the engine sees them.
 #[derive(Clone)]
 pub(super) struct ExpiredJobs {
-    jobs: Store<BatchJob>,
+    jobs: JobView,
     calls: Calls,
     clock: Clock,
     metrics: JobMetrics,
@@ -56,9 +48,8 @@ impl ExpiredJobs {
         }
         match due(&live) {
             Some(at) if at <= self.clock.wall() => {
-                let body = delete_body(live.uid.as_str(), Some("Foreground"));
-                let gone = self.calls.delete_job(&cached.key, body).await;
-                match gone {
+                let body = || delete_body(live.uid.as_str(), Some("Foreground"));
+                match self.calls.jobs(Lane::Delete).delete(&cached.key, body).await {
                     Ok(()) => {}
                     // Somebody else was first, or it is another of its name: either way not to be deleted any more.
                     Err(failure) if failure.is_not_found() || failure.is_other_uid() => return Ok(None),
@@ -129,7 +120,7 @@ fn retry_after(failure: &ApiFailure, refusals: &mut u32) -> Retry {
     if failure.is_conflict() {
         Retry::Conflict
     } else if failure.is_retriable() {
-        retry_after_or_backoff(failure.retry_after)
+        Retry::after_or_backoff(failure.retry_after)
     } else {
         let wait = REFUSED_FOR.saturating_mul(2_u32.saturating_pow(*refusals));
         *refusals = refusals.saturating_add(1);
@@ -171,29 +162,22 @@ fn will_go(job: &BatchJob) -> bool {
 /// The controller.
 pub(super) struct ExpiryController {
     name: &'static str,
-    jobs: Store<BatchJob>,
-    term: Arc<Term<ExpiryBlueprint>>,
+    jobs: JobView,
+    term: Term<ExpiryBlueprint>,
 }
 
 impl ExpiryController {
     /// Builds the controller. Nothing runs yet.
-    pub(super) fn initialize(registration: &Registration, deps: &Deps, options: &Options) -> Self {
-        let jobs = Store::default();
+    pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
+        let jobs = deps.caches.batch_jobs();
         let engine = EngineSetup::new(registration, deps, options).stepping(options.concurrent_job_syncs);
         let expired = ExpiredJobs {
             jobs: jobs.clone(),
-            calls: Calls::new(deps.api.clone()),
+            calls: Calls(deps.api.clone()),
             clock: deps.clock.clone(),
             metrics: deps.metrics.jobs.clone(),
         };
-        Self { name: registration.name, jobs, term: Arc::new(Term::new(ExpiryBlueprint { expired, engine })) }
-    }
-
-    /// Lets the steps of the term run once the caches have synced.
-    async fn begin_when_synced(&self) {
-        self.jobs.synced().await;
-        tracing::info!(controller = self.name, jobs = self.jobs.len(), "caches have synced; starting workers");
-        self.term.begin();
+        Self { name: registration.name, jobs, term: Term::new(ExpiryBlueprint { expired, engine }) }
     }
 }
 
@@ -211,39 +195,21 @@ fn on_job(term: &Term<ExpiryBlueprint>, change: Change<BatchJob>) {
 }
 
 impl Controller for ExpiryController {
-    fn name(&self) -> &'static str {
-        self.name
+    fn subscribe(&self) {
+        let (term, resource) = (self.term.clone(), self.jobs.cache.demand().resource);
+        self.jobs.subscribe(format!("{resource} of {}", self.name), move |change| on_job(&term, change));
     }
 
-    fn watch(&self, deps: &Deps, tasks: &TaskTracker, stop: &CancellationToken) -> Readiness {
-        let term = self.term.clone();
-        let sink = move |change| on_job(&term, change);
-        let jobs = Source::of(deps).batch_jobs(self.name, |_| false, &self.jobs, sink);
-        let readiness = Readiness::new(&deps.clock).and("Jobs", &jobs);
-        tasks.spawn(jobs.run(stop.clone()));
-        readiness
+    fn required(&self) -> Vec<&Status> {
+        vec![self.jobs.cache.status()]
     }
 
-    fn stand_by(&self) {
-        self.term.supervisor().stand_by();
-    }
-
-    fn end_term(&self) {
-        self.term.replace();
-    }
-
-    fn work(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'_, ()> {
-        let supervisor = self.term.supervisor();
-        async move {
-            let steps = supervisor.run_until_cut(stop, budget, cut);
-            let cut_off = run_once_begun(steps, self.begin_when_synced()).await;
-            tracing::info!(controller = self.name, cut_off, "stopped");
-        }
-        .boxed()
+    fn queues(&self) -> Vec<&dyn Queue> {
+        vec![&self.term]
     }
 
     fn counts(&self) -> Counts {
         let engine = self.term.supervisor().counts();
-        Counts { engine, jobs: self.jobs.len(), ..Counts::default() }
+        Counts { engine, jobs: self.jobs.cache.len(), ..Counts::default() }
     }
 }

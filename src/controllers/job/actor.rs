@@ -8,35 +8,21 @@ use futures::stream::FuturesUnordered;
 
 use super::calls::Calls;
 use super::reporter::Reporter;
+use crate::api::decode_batch_job;
+use crate::cache::{JobView, PodView};
 use crate::clock::Clock;
-use crate::cluster::Store;
 use crate::controllers::created_jobs::CreatedJobs;
-use crate::controllers::requests::retry_after_or_backoff;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::jobs::{
-    self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, PodCache, Step, StepError, deadline, with_ready_pods,
+    self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, Step, StepError, deadline, with_ready_pods,
 };
-use crate::model::{BatchJob, BatchJobSpec, ObjectKey, Pod, Uid, WallTime};
-
-impl PodCache for Store<Pod> {
-    fn owned(&self, job: &Uid) -> Vec<Arc<Pod>> {
-        self.children(job)
-    }
-
-    fn unowned(&self, namespace: &str) -> Vec<Arc<Pod>> {
-        Self::unowned(self, namespace)
-    }
-
-    fn version(&self) -> Option<Box<str>> {
-        Self::version(self)
-    }
-}
+use crate::model::{BatchJob, BatchJobSpec, ObjectKey, WallTime};
 
 /// All Jobs that are ours, as the engine sees them.
 pub(super) struct BatchJobs {
     pub(super) mandate: Mandate,
-    pub(super) jobs: Store<BatchJob>,
-    pub(super) pods: Store<Pod>,
+    pub(super) jobs: JobView,
+    pub(super) pods: PodView,
     pub(super) calls: Calls,
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,
@@ -58,7 +44,7 @@ impl BatchJobs {
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
                         context.give_way();
                     }
-                    self.perform_all(&job.key, &calls, &mut step).await;
+                    self.perform_all(&calls, &mut step).await;
                 }
                 jobs::Next::Done(mut outcome) => {
                     self.reporter.report_events(job, std::mem::take(&mut outcome.events));
@@ -69,8 +55,8 @@ impl BatchJobs {
     }
 
     /// Sends all calls of a batch at once. The step learns of each answer as it comes, so that one cut off here knows what was done.
-    async fn perform_all(&self, key: &ObjectKey, calls: &[Call], step: &mut Step<'_>) {
-        let sent = |(place, call)| async move { (place, self.perform(key, call).await) };
+    async fn perform_all(&self, calls: &[Call], step: &mut Step<'_>) {
+        let sent = |(place, call)| async move { (place, self.perform(call).await) };
         let mut answers: FuturesUnordered<_> = calls.iter().enumerate().map(sent).collect();
         while let Some((place, answer)) = answers.next().await {
             step.answer(place, answer);
@@ -79,16 +65,18 @@ impl BatchJobs {
 
     /// Sends one call. The cache holds only the fields we implement, so the response to a Job's first status write is
     /// checked for others (rule `unsupported-field-warns`).
-    async fn perform(&self, key: &ObjectKey, call: &Call) -> Answer {
+    async fn perform(&self, call: &Call) -> Answer {
         match call {
             Call::PatchStatus { base, status } if base.status.uncounted.is_none() => {
                 let status = || with_ready_pods(status, &self.pods.children(&base.uid));
-                Answer::Job(self.calls.write_status(base, status).await.map(|(job, json)| {
-                    self.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(&json));
-                    job
-                }))
+                let decode = |text: &str| {
+                    let job = decode_batch_job(text)?;
+                    self.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(text.as_bytes()));
+                    Ok(Arc::new(job))
+                };
+                Answer::Job(self.calls.write_status(base, status).await.and_then(|it| it.decode(decode)))
             }
-            _ => self.calls.perform(&key.namespace, call).await,
+            _ => self.calls.perform(call).await,
         }
     }
 }
@@ -122,7 +110,7 @@ impl Reconciler for BatchJobs {
     async fn step(&self, key: &ObjectKey, memory: &mut Memory, _mail: (), context: &StepContext) -> Next {
         // Its name may belong to a Job of somebody else by now.
         let Some(job) = self.jobs.get(key).filter(|job| self.mandate.covers(job)) else { return Next::gone() };
-        if !self.pods.has_synced() {
+        if !self.pods.cache.has_synced() {
             // Somebody answered that there are no Pods at all, server or not: what runs is not known, and would be made again.
             return Next::failed(Retry::Backoff, None);
         }
@@ -150,5 +138,5 @@ fn next_of(outcome: &Outcome, now: WallTime) -> Next {
 
 /// How to go on after an error.
 pub(super) fn retry_of(error: &StepError) -> Retry {
-    if error.conflict { Retry::Conflict } else { retry_after_or_backoff(error.retry_after) }
+    if error.conflict { Retry::Conflict } else { Retry::after_or_backoff(error.retry_after) }
 }

@@ -1,21 +1,20 @@
-//! The caches of Jobs and Pods, and how their changes reach the actors.
+//! Passes the watch events of Jobs and Pods to the actors.
 
 use std::sync::Arc;
 
-use super::leftovers::{COLLECTED_WITHIN, CoOwned};
+use super::leftovers::COLLECTED_WITHIN;
 use super::orphans::Suspect;
 use super::reporter::Reporter;
 use super::term::{JobBlueprint, OrphanBlueprint};
-use crate::cluster::{Change, Reflector, Sink, Store};
-use crate::controllers::Deps;
-use crate::controllers::reflectors::Source;
+use crate::cache::{JobView, PodView};
+use crate::cluster::Change;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
 use crate::jobs::{
     Mandate, Operation, Reaction, on_job_added, on_job_deleted, on_job_updated, on_pod_added, on_pod_deleted,
     on_pod_updated,
 };
-use crate::model::{BatchJob, ObjectKey, Pod, Uid};
+use crate::model::{BatchJob, ObjectKey, Pod};
 
 /// What both caches' changes have in common: whom they concern, and where they go.
 #[derive(Clone)]
@@ -25,27 +24,12 @@ pub(super) struct Feed {
     /// Is told nothing while standing by, for nobody would ever look at it: [`Feed::suspect_pods`] makes up for it.
     pub(super) orphans: Term<OrphanBlueprint>,
     pub(super) reporter: Reporter,
-    pub(super) jobs: Store<BatchJob>,
-    pub(super) pods: Store<Pod>,
-    pub(super) co_owned: CoOwned,
+    pub(super) jobs: JobView,
+    pub(super) pods: PodView,
 }
 
 impl Feed {
-    /// The reflector of Jobs; its changes go to this feed. Jobs that will start no Pod are kept without their template.
-    pub(super) fn job_reflector(&self, name: &str, deps: &Deps) -> Reflector<BatchJob, impl Sink<BatchJob> + use<>> {
-        let (feed, mandate) = (self.clone(), self.mandate.clone());
-        let starts_pods = move |job: &BatchJob| mandate.covers(job) && !job.finished();
-        Source::of(deps).batch_jobs(name, starts_pods, &self.jobs, move |change| feed.on_job(change))
-    }
-
-    /// The reflector of Pods; its changes go to this feed.
-    pub(super) fn pod_reflector(&self, deps: &Deps) -> Reflector<Pod, impl Sink<Pod> + use<>> {
-        let (feed, co_owned) = (self.clone(), self.co_owned.clone());
-        let on_co_owned = move |pod: &Uid| _ = co_owned.insert(pod.clone());
-        Source::of(deps).pods(on_co_owned, &self.pods, move |change| feed.on_pod(change))
-    }
-
-    fn on_job(&self, change: Change<BatchJob>) {
+    pub(super) fn on_job(&self, change: Change<BatchJob>) {
         match change {
             // What came and went unheard left its mark in the Pods, which are heard of by themselves.
             Change::Synced | Change::Relisted => {}
@@ -73,7 +57,7 @@ impl Feed {
         self.send(on_job_deleted(last), false);
     }
 
-    fn on_pod(&self, change: Change<Pod>) {
+    pub(super) fn on_pod(&self, change: Change<Pod>) {
         let (reaction, initial) = match change {
             // Synced anew, too: while the server did not know Pods, some may have gone.
             Change::Synced | Change::Relisted => return self.look_at_running(),
@@ -81,10 +65,7 @@ impl Feed {
             Change::Unreadable { .. } | Change::UnreadableGone { .. } => return,
             Change::Applied { old: None, new, initial } => (on_pod_added(&new, &self.jobs), initial),
             Change::Applied { old: Some(old), new, initial } => (on_pod_updated(&old, &new, &self.jobs), initial),
-            Change::Deleted { last } => {
-                self.co_owned.remove(&last.uid);
-                (on_pod_deleted(&last, &self.jobs), false)
-            }
+            Change::Deleted { last } => (on_pod_deleted(&last, &self.jobs), false),
         };
         self.send(reaction, initial);
     }

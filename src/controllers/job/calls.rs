@@ -1,142 +1,84 @@
-//! Sends what a step of a Job asks for and turns the answers into what the step expects. Nothing is decided here.
+//! Sends the requests of a Job's reconcile and decodes the responses.
 
 use std::borrow::Borrow;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::Method;
-
 use crate::api::{
-    NewPod, adopt_patch, decode_batch_job, decode_pod, decode_pod_list, delete_body, delete_unchanged_body,
-    job_status_patch, pod_body, pod_path, pods_path, pods_query, release_patch, untrack_patch, wire,
+    NewPod, Resource, adopt_patch, decode_batch_job, decode_pod, delete_body, delete_unchanged_body, job_status_patch,
+    pod_body, query_text, release_patch, untrack_patch,
 };
-use crate::cluster::{ApiClient, ApiRequest, Lane, Urgency, WriteKind};
-use crate::controllers::requests::{
-    JSON, MERGE_PATCH, STRATEGIC_MERGE_PATCH, answer_about, answer_of, deleted, request, unusable,
-};
+use crate::cluster::{ApiClient, Lane, Objects, Patch, Received};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
-use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, Pod, Uid};
+use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, Pod};
 
-/// The requests of the steps of Jobs. Cheap to clone.
+/// No request has a scheduled time, so those of a due CronJob go first in their lane and namespace.
 #[derive(Clone)]
-pub(in crate::controllers) struct Calls {
-    api: ApiClient,
-}
+pub(in crate::controllers) struct Calls(pub(in crate::controllers) ApiClient);
 
 impl Calls {
-    pub(in crate::controllers) fn new(api: ApiClient) -> Self {
-        Self { api }
+    pub(in crate::controllers) fn jobs(&self, lane: Lane) -> Objects<'_> {
+        self.0.objects(Resource::Jobs(Flavor::Kubernetes), lane)
     }
 
-    /// Sends one call of an object in the namespace `tenant`.
-    pub(super) async fn perform(&self, tenant: &Arc<str>, call: &Call) -> Answer {
-        let lane = lane(call);
+    fn pods(&self, lane: Lane) -> Objects<'_> {
+        self.0.objects(Resource::Pods, lane)
+    }
+
+    /// Pods wait for what a reconcile reads, so reads have the lane of creates.
+    pub(super) async fn perform(&self, call: &Call) -> Answer {
+        let pod =
+            |received: Result<Received, _>| Answer::Pod(received.and_then(|it| it.decode(decode_pod)).map(Arc::new));
         match call {
-            Call::GetJob { key } => Answer::Job(self.read(lane, key).await),
-            Call::ListPods { namespace, selector } => Answer::Pods(self.list_pods(lane, namespace, selector).await),
+            Call::GetJob { key } => Answer::Job(self.read(Lane::Create, key).await),
+            Call::ListPods { namespace, selector } => Answer::Pods(self.list_pods(namespace, selector).await),
             Call::CreatePod { job, additions } => {
-                let sent = self.write(lane, Some(WriteKind::CreatePod), tenant, || create_pod(job, additions)).await;
-                Answer::Pod(sent.and_then(|body| pod(&body)))
+                pod(self.pods(Lane::Create).create(&job.key.namespace, || new_pod(job, additions)).await)
             }
             Call::PatchPod { key, patch } => {
-                let sent = self.write(lane, Some(WriteKind::PatchPod), tenant, || patch_pod(key, patch)).await;
-                Answer::Pod(sent.and_then(|body| patched(&body, key)))
+                pod(self.pods(Lane::Status).patch(key, Patch::Strategic, || pod_patch(patch)).await)
             }
-            Call::DeletePod { key, uid } => {
-                let sent = self.write(lane, Some(WriteKind::DeletePod), tenant, || delete_pod(key, uid)).await;
-                Answer::Deleted(sent.and_then(|body| deleted("Pod", &body)))
-            }
+            Call::DeletePod { key, uid } => Answer::Deleted(
+                self.pods(Lane::Delete).delete(key, || delete_body(uid.as_str(), Some("Background"))).await,
+            ),
             Call::PatchStatus { base, status } => {
-                Answer::Job(self.write_status(base, || &**status).await.map(|(job, _)| job))
+                let written = self.write_status(base, || &**status).await;
+                Answer::Job(written.and_then(|it| it.decode(decode_batch_job)).map(Arc::new))
             }
         }
     }
 
-    /// Writes the `status` that a Job has when the request can be sent. Returns the stored Job, decoded and as JSON.
+    /// Writes the `status` that a Job has when the request can be sent.
     pub(super) async fn write_status<S: Borrow<BatchJobStatus>>(
         &self,
         base: &BatchJob,
         status: impl FnOnce() -> S,
-    ) -> Result<(Arc<BatchJob>, Bytes), ApiFailure> {
-        let body =
-            self.write(Lane::Status, None, &base.key.namespace, || patch_status(base, status().borrow())).await?;
-        Ok((job(&body, &base.key)?, body))
+    ) -> Result<Received, ApiFailure> {
+        let body = || job_status_patch(&base.status, status().borrow(), &base.resource_version);
+        self.jobs(Lane::Status).patch(&base.key, Patch::Status, body).await
     }
 
-    /// Sends a write. Its request is made once it can go: the Pods of a single Job would fill the memory while they wait.
-    async fn write(
-        &self,
-        lane: Lane,
-        kind: Option<WriteKind>,
-        tenant: &Arc<str>,
-        make: impl FnOnce() -> Result<ApiRequest, ApiFailure>,
-    ) -> Result<Bytes, ApiFailure> {
-        let urgency = Urgency { lane, due: None, tenant: tenant.clone() };
-        let turn = self.api.turn_for(&urgency, true, kind).await?;
-        turn.send(make()?).await
-    }
-
-    /// The Job as the server has it.
     pub(in crate::controllers) async fn read(&self, lane: Lane, key: &ObjectKey) -> Result<Arc<BatchJob>, ApiFailure> {
-        let path = wire(Flavor::Kubernetes).job_path(&key.namespace, &key.name);
-        let urgency = Urgency { lane, due: None, tenant: key.namespace.clone() };
-        self.api.send(urgency, request(Method::GET, path, JSON, Vec::new())?).await.and_then(|body| job(&body, key))
+        self.jobs(lane).get(key).await?.decode(decode_batch_job).map(Arc::new)
     }
 
-    /// The Pods that the selector selects, page by page: a Job may have more than fit into memory as the server tells them.
-    async fn list_pods(
-        &self,
-        lane: Lane,
-        namespace: &Arc<str>,
-        selector: &LabelSelector,
-    ) -> Result<PodList, ApiFailure> {
-        let mut all = PodList::default();
-        let mut next: Option<Box<str>> = None;
-        loop {
-            let urgency = Urgency { lane, due: None, tenant: namespace.clone() };
-            let query = pods_query(namespace, selector, next.as_deref());
-            let body = self.api.send(urgency, request(Method::GET, query, JSON, Vec::new())?).await?;
-            let page = answer_of("PodList", &body, decode_pod_list)?;
-            all.resource_version = page.resource_version;
-            all.pods.extend(page.pods);
-            next = page.next;
-            if next.is_none() {
-                return Ok(all);
-            }
-        }
+    async fn list_pods(&self, namespace: &str, selector: &LabelSelector) -> Result<PodList, ApiFailure> {
+        let mut pods = Vec::new();
+        let visit = |text: &str| decode_pod(text).map(|pod| pods.push(Arc::new(pod)));
+        let resource_version = self.pods(Lane::Create).list(Some(namespace), &query_text(selector), visit).await?;
+        Ok(PodList { resource_version, pods })
     }
 
     /// Deletes `pod` unless it has changed, as it does when it is orphaned or gets another owner.
     pub(super) async fn delete_if_unchanged(&self, pod: &Pod) -> Result<(), ApiFailure> {
-        let ObjectKey { namespace, name } = &pod.key;
-        let body = || delete_unchanged_body(&pod.uid, &pod.resource_version);
-        let delete = || request(Method::DELETE, pod_path(namespace, name), JSON, body());
-        match self.write(Lane::Delete, Some(WriteKind::DeletePod), namespace, delete).await {
+        match self.pods(Lane::Delete).delete(&pod.key, || delete_unchanged_body(&pod.uid, &pod.resource_version)).await
+        {
             Err(failure) if !failure.is_not_found() && !failure.is_conflict() => Err(failure),
             _ => Ok(()),
         }
     }
-
-    /// Deletes a Job with this body.
-    pub(in crate::controllers) async fn delete_job(&self, key: &ObjectKey, body: Vec<u8>) -> Result<(), ApiFailure> {
-        let path = wire(Flavor::Kubernetes).job_path(&key.namespace, &key.name);
-        let kind = Some(WriteKind::DeleteJob(Flavor::Kubernetes));
-        let sent = self.write(Lane::Delete, kind, &key.namespace, || request(Method::DELETE, path, JSON, body)).await;
-        deleted("Job", &sent?)
-    }
 }
 
-/// Without a due instant: among the requests of its lane and namespace, what a CronJob is due for goes first.
-fn lane(call: &Call) -> Lane {
-    match call {
-        // What a step reads, Pods wait for.
-        Call::CreatePod { .. } | Call::GetJob { .. } | Call::ListPods { .. } => Lane::Create,
-        Call::PatchStatus { .. } | Call::PatchPod { .. } => Lane::Status,
-        Call::DeletePod { .. } => Lane::Delete,
-    }
-}
-
-fn create_pod(job: &BatchJob, additions: &PodAdditions) -> Result<ApiRequest, ApiFailure> {
+fn new_pod(job: &BatchJob, additions: &PodAdditions) -> Result<Vec<u8>, ApiFailure> {
     let index = additions.index.as_ref();
     let new = NewPod {
         template_json: &job.spec.template.json,
@@ -147,39 +89,15 @@ fn create_pod(job: &BatchJob, additions: &PodAdditions) -> Result<ApiRequest, Ap
         hostname: index.map(|index| &*index.hostname),
         variable: index.map(|_| IndexAdditions::variable()),
     };
-    let body = pod_body(&new).map_err(|error| unusable(format!("the Pod template cannot be read: {error}")))?;
-    request(Method::POST, pods_path(&job.key.namespace), JSON, body)
+    pod_body(&new).map_err(|error| ApiFailure::unusable(format!("the Pod template cannot be read: {error}")))
 }
 
-fn patch_pod(key: &ObjectKey, patch: &PodPatch) -> Result<ApiRequest, ApiFailure> {
-    let body = match patch {
+fn pod_patch(patch: &PodPatch) -> Vec<u8> {
+    match patch {
         PodPatch::Untrack { uid, version } => untrack_patch(uid.as_str(), version.as_deref()),
         PodPatch::Adopt { owner, uid } => adopt_patch(owner, uid.as_str()),
         PodPatch::Release { job, uid } => release_patch(job.as_str(), uid.as_str()),
-    };
-    request(Method::PATCH, pod_path(&key.namespace, &key.name), STRATEGIC_MERGE_PATCH, body)
-}
-
-fn delete_pod(key: &ObjectKey, uid: &Uid) -> Result<ApiRequest, ApiFailure> {
-    let body = delete_body(uid.as_str(), Some("Background"));
-    request(Method::DELETE, pod_path(&key.namespace, &key.name), JSON, body)
-}
-
-fn patch_status(base: &BatchJob, status: &BatchJobStatus) -> Result<ApiRequest, ApiFailure> {
-    let path = wire(Flavor::Kubernetes).job_status_path(&base.key.namespace, &base.key.name);
-    request(Method::PATCH, path, MERGE_PATCH, job_status_patch(&base.status, status, &base.resource_version))
-}
-
-fn job(body: &Bytes, key: &ObjectKey) -> Result<Arc<BatchJob>, ApiFailure> {
-    answer_about("Job", key, body, decode_batch_job).map(Arc::new)
-}
-
-fn patched(body: &Bytes, key: &ObjectKey) -> Result<Arc<Pod>, ApiFailure> {
-    answer_about("Pod", key, body, decode_pod).map(Arc::new)
-}
-
-fn pod(body: &Bytes) -> Result<Arc<Pod>, ApiFailure> {
-    answer_of("Pod", body, decode_pod).map(Arc::new)
+    }
 }
 
 #[cfg(test)]
@@ -202,20 +120,20 @@ mod tests {
         let client = kube::Client::new(tower::service_fn(silence), "default");
         let concurrency = Concurrency { start: 1, min: 1, max: 1 };
         let options = ApiClientOptions { concurrency, ..ApiClientOptions::default() };
-        Calls::new(ApiClient::new(client, Clock::system(), options, RequestMetrics::default()))
+        Calls(ApiClient::new(client, Clock::system(), options, RequestMetrics::default()))
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_body_of_a_pod_is_made_once_it_can_be_sent() {
         let unusable = r#"{"metadata":{"namespace":"ns","name":"j"},"spec":{"selector":{},"template":{"metadata":7}}}"#;
         let job = Arc::new(decode_batch_job(unusable).unwrap());
-        let (tenant, calls) = (job.key.namespace.clone(), calls());
+        let calls = calls();
         let create = Call::CreatePod { job: job.clone(), additions: PodAdditions::new(&job, None) };
-        let refused = calls.perform(&tenant, &create).now_or_never();
+        let refused = calls.perform(&create).now_or_never();
         assert!(matches!(refused, Some(Answer::Pod(Err(_)))), "this template makes no body: {refused:?}");
         let get = Call::GetJob { key: job.key.clone() };
-        let mut holds_the_slot = pin!(calls.perform(&tenant, &get));
+        let mut holds_the_slot = pin!(calls.perform(&get));
         assert!(holds_the_slot.as_mut().now_or_never().is_none());
-        assert!(calls.perform(&tenant, &create).now_or_never().is_none(), "a body was made while others are sent");
+        assert!(calls.perform(&create).now_or_never().is_none(), "a body was made while others are sent");
     }
 }

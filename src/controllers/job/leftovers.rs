@@ -3,27 +3,27 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use dashmap::DashSet;
 use futures::future::try_join_all;
 
 use super::orphans::Orphans;
+use crate::cache::CachedPod;
 use crate::jobs::MAX_PODS_PER_STEP;
 use crate::model::{ObjectKey, PodPhase, Uid};
 
 /// How long the garbage collector gets.
 pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(2);
 
-/// The cached Pods that have, or had, an owner besides their controller. A Pod is added before the cache shows it.
-pub(super) type CoOwned = Arc<DashSet<Uid>>;
-
 impl Orphans {
     /// Deletes the finished Pods of a Job that was last seen at `version`, and returns whether others still run. A failed
     /// request is not retried: the garbage collector gets to its Pod in the end.
     pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> bool {
-        let mut pods = self.pods.children(uid);
-        pods.retain(|pod| !pod.deleting() && !self.co_owned.contains(&pod.uid));
+        let is_left = |entry: &Arc<CachedPod>| match &**entry {
+            CachedPod::Whole { pod, is_co_owned: false, .. } if !pod.deleting() => Some(pod.clone()),
+            _ => None,
+        };
+        let pods: Vec<_> = self.pods.cache.children(uid).iter().filter_map(is_left).collect();
         // A Job that has become unreadable is also reported as deleted.
-        if pods.is_empty() || !self.jobs.knows_gone(job, uid, version) {
+        if pods.is_empty() || !self.jobs.cache.knows_gone(job, uid, version) {
             return false;
         }
         let (finished, running): (Vec<_>, Vec<_>) =

@@ -1,8 +1,7 @@
-//! The controller of `batch/v1` Jobs: two reflectors, of Jobs and of Pods, feed a supervisor whose actors step through `jobs`, and a
+//! The controller of `batch/v1` Jobs: the caches of Jobs and Pods feed a supervisor whose actors step through `jobs`, and a
 //! second one that frees Pods which lost their Job.
 //!
 //! Invariants
-//! - The reflectors live as long as the process, the supervisors as long as a term of leadership.
 //! - No step runs before both caches have synced.
 //! - What a watch event means is decided in `jobs::watch`, what a step does in `jobs::step`; here is only the wiring.
 //! - Only Jobs that the mandate covers have an actor, and the step looks once more.
@@ -15,21 +14,17 @@ mod orphans;
 mod reporter;
 mod term;
 
-use std::time::Duration;
-
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
 use self::reporter::Reporter;
 use self::term::{JobBlueprint, OrphanBlueprint, Parts};
-use super::controller::{Controller, run_once_begun};
-use super::readiness::Readiness;
-use super::term::{EngineSetup, Term};
+use super::controller::Controller;
+use super::term::{EngineSetup, Queue, Term};
 use super::{Counts, Deps, Options, Registration};
+use crate::cache::Status;
 use crate::workqueue::RateLimiterConfig;
 
 /// Name of the second queue; the peer's is `job_orphan_pod`.
@@ -43,86 +38,47 @@ pub(super) struct JobController {
 
 impl JobController {
     /// Builds the controller. Nothing runs yet.
-    pub(super) fn initialize(registration: &Registration, deps: &Deps, options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
         let name = registration.name;
         let engine = EngineSetup::new(registration, deps, options)
             .limited_by(RateLimiterConfig::Job)
             .stepping(options.concurrent_job_syncs);
         let parts = Parts {
             mandate: options.mandate.clone(),
-            jobs: Default::default(),
-            pods: Default::default(),
-            co_owned: Default::default(),
-            calls: Calls::new(deps.api.clone()),
+            jobs: deps.caches.batch_jobs(),
+            pods: deps.caches.pods(),
+            calls: Calls(deps.api.clone()),
             reporter: Reporter::new(name, deps),
             clock: deps.clock.clone(),
             engine,
             created: deps.created_jobs.clone(),
         };
         let of_orphans = Parts { engine: parts.engine.clone().named(ORPHANS), ..parts.clone() };
-        let Parts { mandate, jobs, pods, co_owned, reporter, .. } = parts.clone();
+        let Parts { mandate, jobs, pods, reporter, .. } = parts.clone();
         let (term, orphans) = (Term::new(JobBlueprint(parts)), Term::new(OrphanBlueprint(of_orphans)));
-        Self { name, feed: Feed { mandate, term, orphans, reporter, jobs, pods, co_owned } }
-    }
-
-    /// Lets the steps of the term run once the caches have synced.
-    async fn begin_when_synced(&self) {
-        let Feed { jobs, pods, term, orphans, .. } = &self.feed;
-        jobs.synced().await;
-        pods.synced().await;
-        tracing::info!(
-            controller = self.name,
-            jobs = jobs.len(),
-            pods = pods.len(),
-            "caches have synced; starting workers"
-        );
-        let took_over = orphans.is_standing_by();
-        term.begin();
-        orphans.begin();
-        if took_over {
-            self.feed.suspect_pods(self.feed.pods.list());
-        }
+        Self { name, feed: Feed { mandate, term, orphans, reporter, jobs, pods } }
     }
 }
 
 impl Controller for JobController {
-    fn name(&self) -> &'static str {
-        self.name
+    fn subscribe(&self) {
+        let (Feed { jobs, pods, .. }, feed) = (&self.feed, self.feed.clone());
+        jobs.subscribe(format!("{} of {}", jobs.cache.demand().resource, self.name), move |change| feed.on_job(change));
+        let feed = self.feed.clone();
+        pods.subscribe(pods.cache.demand().resource.to_string(), move |change| feed.on_pod(change));
     }
 
-    fn watch(&self, deps: &Deps, tasks: &TaskTracker, stop: &CancellationToken) -> Readiness {
-        let jobs = self.feed.job_reflector(self.name, deps);
-        let pods = self.feed.pod_reflector(deps);
-        let readiness = Readiness::new(&deps.clock).and("Jobs", &jobs).and("Pods", &pods);
-        tasks.spawn(jobs.run(stop.clone()));
-        tasks.spawn(pods.run(stop.clone()));
-        readiness
+    fn required(&self) -> Vec<&Status> {
+        vec![self.feed.jobs.cache.status(), self.feed.pods.cache.status()]
     }
 
-    fn stand_by(&self) {
-        self.feed.term.supervisor().stand_by();
-        self.feed.orphans.supervisor().stand_by();
+    fn queues(&self) -> Vec<&dyn Queue> {
+        vec![&self.feed.term, &self.feed.orphans]
     }
 
-    fn end_term(&self) {
-        self.feed.term.replace();
-        self.feed.orphans.replace();
-    }
-
-    fn work(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'_, ()> {
-        let (jobs, orphans) = (self.feed.term.supervisor(), self.feed.orphans.supervisor());
-        async move {
-            let steps = async {
-                let (of_jobs, of_orphans) = tokio::join!(
-                    jobs.run_until_cut(stop.clone(), budget, cut.clone()),
-                    orphans.run_until_cut(stop, budget, cut)
-                );
-                of_jobs + of_orphans
-            };
-            let cut_off = run_once_begun(steps, self.begin_when_synced()).await;
-            tracing::info!(controller = self.name, cut_off, "stopped");
-        }
-        .boxed()
+    fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+        let takes_over = self.feed.orphans.is_standing_by();
+        begin.map(move |()| _ = takes_over.then(|| self.feed.suspect_pods(self.feed.pods.list()))).boxed()
     }
 
     fn counts(&self) -> Counts {
@@ -130,9 +86,9 @@ impl Controller for JobController {
         Counts {
             engine: self.feed.term.supervisor().counts() + orphans,
             cronjobs: 0,
-            jobs: self.feed.jobs.len(),
-            pods: self.feed.pods.len(),
-            owners: self.feed.pods.owners(),
+            jobs: self.feed.jobs.cache.len(),
+            pods: self.feed.pods.cache.len(),
+            owners: self.feed.pods.cache.owners(),
         }
     }
 }

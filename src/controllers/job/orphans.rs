@@ -9,24 +9,14 @@ use futures::future::join_all;
 
 use super::actor::retry_of;
 use super::calls::Calls;
-use super::leftovers::{COLLECTED_WITHIN, CoOwned};
+use super::leftovers::COLLECTED_WITHIN;
 use super::reporter::Reporter;
-use crate::cluster::{Lane, Store};
+use crate::cache::{JobView, PodView};
+use crate::cluster::Lane;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::jobs::{self, Answer, JobCache, MAX_PODS_PER_STEP, Mandate, StepError, free, is_gone, orphan, sweep_result};
+use crate::jobs::{self, Answer, MAX_PODS_PER_STEP, Mandate, StepError, free, is_gone, orphan, sweep_result};
 use crate::lru::Lru;
-use crate::model::{BatchJob, LabelSelector, Labels, ObjectKey, Pod, Uid, WallTime};
-
-impl JobCache for Store<BatchJob> {
-    fn get(&self, key: &ObjectKey) -> Option<Arc<BatchJob>> {
-        Self::get(self, key)
-    }
-
-    fn selecting(&self, namespace: &str, labels: &Labels) -> Vec<ObjectKey> {
-        let all = self.in_namespace(&namespace.into());
-        all.iter().filter(|job| job.spec.selector.matches(labels)).map(|job| job.key.clone()).collect()
-    }
-}
+use crate::model::{LabelSelector, ObjectKey, Pod, Uid, WallTime};
 
 /// How long to wait for the cache to show a Pod that has changed, before the same is tried again.
 const NEWS_AWAITED_FOR: Duration = Duration::from_secs(120);
@@ -67,12 +57,11 @@ impl fmt::Display for Suspect {
 /// All that may have lost its Job, as the engine sees it. An actor lives until its suspect is cleared.
 pub(super) struct Orphans {
     pub(super) mandate: Mandate,
-    pub(super) jobs: Store<BatchJob>,
-    pub(super) pods: Store<Pod>,
+    pub(super) jobs: JobView,
+    pub(super) pods: PodView,
     pub(super) calls: Calls,
     pub(super) reporter: Reporter,
     pub(super) gone: Gone,
-    pub(super) co_owned: CoOwned,
 }
 
 /// Jobs that are gone, as the server said. A uid never comes back, and each change of each Pod of such a Job raises the question anew.
@@ -107,7 +96,7 @@ impl Orphans {
     }
 
     /// Takes the finalizer off those of the Pods that lost their Job.
-    async fn free_all(&self, tenant: &Arc<str>, pods: &[Arc<Pod>]) -> Result<(), StepError> {
+    async fn free_all(&self, pods: &[Arc<Pod>]) -> Result<(), StepError> {
         let mut asked = BTreeMap::new();
         let mut calls = Vec::new();
         for pod in pods {
@@ -134,7 +123,7 @@ impl Orphans {
         }
         let mut result = Ok(());
         for portion in calls.chunks(MAX_PODS_PER_STEP) {
-            let answers = join_all(portion.iter().map(|call| self.calls.perform(tenant, call))).await;
+            let answers = join_all(portion.iter().map(|call| self.calls.perform(call))).await;
             result = result.and(sweep_result(answers));
         }
         result
@@ -171,7 +160,7 @@ impl Reconciler for Orphans {
             return Next::done(Some(context.now + COLLECTED_WITHIN));
         }
         let pods = self.suspected(suspect);
-        match self.free_all(suspect.namespace(), &pods).await {
+        match self.free_all(&pods).await {
             Ok(()) => Next::gone(),
             // A Pod has changed since the cache showed it: nothing to tell of, and the news of it wakes us.
             Err(error) if error.conflict => Next::failed(Retry::After(NEWS_AWAITED_FOR), None),

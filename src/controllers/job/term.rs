@@ -4,24 +4,21 @@ use std::sync::OnceLock;
 
 use super::actor::BatchJobs;
 use super::calls::Calls;
-use super::leftovers::CoOwned;
 use super::orphans::{Gone, Orphans};
 use super::reporter::Reporter;
+use crate::cache::{JobView, PodView};
 use crate::clock::Clock;
-use crate::cluster::Store;
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::term::{Blueprint, EngineSetup};
 use crate::engine::{Supervisor, Wake};
 use crate::jobs::Mandate;
-use crate::model::{BatchJob, Pod};
 
 /// What both have in common.
 #[derive(Clone)]
 pub(super) struct Parts {
     pub(super) mandate: Mandate,
-    pub(super) jobs: Store<BatchJob>,
-    pub(super) pods: Store<Pod>,
-    pub(super) co_owned: CoOwned,
+    pub(super) jobs: JobView,
+    pub(super) pods: PodView,
     pub(super) calls: Calls,
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,
@@ -65,9 +62,9 @@ impl Blueprint for OrphanBlueprint {
     type Reconciler = Orphans;
 
     fn supervisor(&self) -> Supervisor<Orphans> {
-        let Parts { mandate, jobs, pods, co_owned, calls, reporter, engine, .. } = self.0.clone();
+        let Parts { mandate, jobs, pods, calls, reporter, engine, .. } = self.0.clone();
         let options = engine.options();
-        Supervisor::new(Orphans { mandate, jobs, pods, calls, reporter, gone: Gone::default(), co_owned }, options)
+        Supervisor::new(Orphans { mandate, jobs, pods, calls, reporter, gone: Gone::default() }, options)
     }
 
     /// Nobody is suspected while standing by; see [`super::caches::Feed::suspect_pods`].

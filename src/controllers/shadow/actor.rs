@@ -4,7 +4,7 @@
 //! controller in charge did, and closes what can be judged. While a watch is broken, and where something may not have been told, it only
 //! takes the mail in.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use chrono::TimeDelta;
 
@@ -35,8 +35,7 @@ pub(super) struct Shadows {
     pub(super) planner: Planner,
     pub(super) judge: Judge,
     pub(super) cronjobs: Store<CronJobObject>,
-    /// Both watches, once they run.
-    pub(super) watches: OnceLock<[ReflectorHealth; 2]>,
+    pub(super) watches: [ReflectorHealth; 2],
 }
 
 /// What the shadow of one CronJob knows.
@@ -204,7 +203,7 @@ impl Shadows {
     /// Whether both watches run, each on a complete list; else what is not seen may have happened all the same.
     fn is_seeing(&self) -> bool {
         let runs = |health: &ReflectorHealth| health.report().phase == Phase::Watching;
-        self.watches.get().is_none_or(|watches| watches.iter().all(runs))
+        self.watches.iter().all(runs)
     }
 
     fn next_wake(&self, ledger: &Ledger, now: WallTime) -> Option<WallTime> {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
+use super::Jobs;
 use super::plan::{Plan, Touched};
-use crate::cluster::Store;
 use crate::model::{Finish, Flavor, Job, ObjectKey, Policy, WallTime, job_name};
 use crate::reconcile::{Rule, Settings, Timetable, effective_schedule};
 use crate::schedule::{GO_DURATION_MAX_S, Schedule, Timing, Zone, next_start};
@@ -19,7 +19,7 @@ const LONGEST_WALK: usize = 10_000;
 /// What a difference is explained from.
 pub(super) struct Question<'a> {
     pub(super) settings: Settings,
-    pub(super) jobs: &'a Store<Job>,
+    pub(super) jobs: &'a Jobs,
     /// The plan, with the state that it was made on.
     pub(super) plan: &'a Plan,
     /// The edit floor.

@@ -10,7 +10,6 @@ use crate::cluster::{Change, Store};
 use crate::engine::{Supervisor, Wake};
 use crate::model::{Job, ObjectKey, WallTime};
 use crate::plan::CronJobObject;
-use crate::reconcile::Settings;
 
 /// Most changes that wait for one actor. Beyond, the oldest are dropped, and the actor begins anew with what the caches show.
 const MOST_WAITING: usize = 1024;
@@ -95,7 +94,6 @@ impl Inbox {
 /// Takes the changes of both watches to the actors.
 #[derive(Clone)]
 pub(super) struct Feed {
-    pub(super) settings: Settings,
     pub(super) supervisor: Supervisor<Shadows>,
     pub(super) cronjobs: Store<CronJobObject>,
 }

@@ -20,10 +20,11 @@ mod tally;
 mod view;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
+use futures::FutureExt;
+use futures::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -39,19 +40,20 @@ use super::calendars::Calendars;
 use super::controller::run_once_begun;
 use super::cronjob::{Calls, ManagedBy};
 use super::manager::{LOOP_TIMEOUT, beat};
-use super::namespaces::{instances, qualified, warn_of_missing};
+use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
-use super::reflectors::Source;
 use super::{Options, Registration, RunOptions, Serves, Setup};
-use crate::api::decode_job;
+use crate::cache::{Cache, Caches, Needs, Source, Status, View, qualified};
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics, Store};
+use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics};
 use crate::engine::{self, Supervisor};
-use crate::model::{Job, ObjectKey};
+use crate::model::{Job, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::telemetry::{Health, Scope};
 use crate::workqueue;
+
+type Jobs = View<JobObject, Job>;
 
 /// The shadows of one process, one for each controller that is compared with.
 pub struct Shadow {
@@ -69,7 +71,8 @@ struct Shared {
     clock: Clock,
     namespaces: BTreeSet<Arc<str>>,
     health: Health,
-    reflectors: ReflectorMetrics,
+    /// One for each namespace scope.
+    caches: Vec<Caches>,
 }
 
 /// The shadow of one controller.
@@ -77,10 +80,9 @@ struct Shared {
 struct Controller {
     name: &'static str,
     /// `None` for the whole cluster.
-    namespace: Option<Arc<str>>,
-    seed: u64,
     feed: Feed,
-    jobs: Store<Job>,
+    cronjobs: Cache<CronJobObject>,
+    jobs: Jobs,
 }
 
 impl Shadow {
@@ -108,24 +110,34 @@ impl Shadow {
         let names = controllers.iter().map(|registration| registration.name);
         let tally = Tally::new(shadow_metrics, report, names, clock.wall());
         let open = Arc::new(AtomicUsize::new(0));
-        let shared = Shared { watches: clients.watches, clock, namespaces: run_options.namespaces, health, reflectors };
-        let initialize = |(registration, (namespace, seed)): (&&Registration, (Option<Arc<str>>, u64))| {
+        let (watches, namespaces) = (clients.watches, run_options.namespaces);
+        let scope = |(namespace, seed)| Source {
+            client: watches.clone(),
+            clock: clock.clone(),
+            seed,
+            metrics: reflectors.clone(),
+            namespace,
+        };
+        let sources: Vec<_> = instances(&namespaces, seed).into_iter().map(scope).collect();
+        let caches = sources.iter().map(|source| Caches::new(source.clone(), Needs::default())).collect();
+        let shared = Shared { watches, clock, namespaces, health, caches };
+        let initialize = |(registration, (source, caches)): (&&Registration, (&Source, &Caches))| {
             let Serves::CronJobs(flavor) = registration.serves else { return None };
             let engine_options = engine::Options {
                 shards: options.shards,
                 concurrent_steps: options.concurrent_syncs,
                 rate_limiter: options.rate_limiter,
-                seed,
+                seed: source.seed,
                 queue_metrics: Some((queues.clone(), registration.name.to_owned())),
-                metrics: Some(metrics.supervisor(&qualified(registration.name, namespace.as_deref()))),
+                metrics: Some(metrics.supervisor(&qualified(registration.name, source.namespace.as_deref()))),
                 ..engine::Options::new(shared.clock.clone())
             };
             let settings = Settings { flavor, local_zone: options.local_zone };
             let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, ManagedBy::default());
             let judge = Judge { controller: registration.name, tally: tally.clone(), open: open.clone() };
-            Some(Controller::new(settings, calls, judge, engine_options, namespace))
+            Some(Controller::new(settings, calls, judge, engine_options, caches))
         };
-        let per_namespace = |registration| std::iter::repeat(registration).zip(instances(&shared.namespaces, seed));
+        let per_namespace = |registration| std::iter::repeat(registration).zip(sources.iter().zip(&shared.caches));
         let controllers = controllers.iter().flat_map(per_namespace).filter_map(initialize).collect();
         Self { shared, options, controllers, tally, open }
     }
@@ -137,11 +149,17 @@ impl Shadow {
         // Dropping this future ends what it started.
         let _stops = stop.clone().drop_guard();
         for instances in controllers.chunk_by(|one, next| one.name == next.name) {
-            let started =
-                instances.iter().map(|it| it.clone().start(&shared, &tasks, options.shutdown_budget, stop.clone()));
-            let readiness = Readiness::of_instances(&shared.clock, started);
+            let readiness = Readiness::new(&shared.clock, instances.iter().map(Controller::subscribe));
             shared.health.check(instances[0].name, Scope::Ready, move || readiness.check());
         }
+        let watching = CancellationToken::new();
+        shared.caches.iter().for_each(|caches| caches.run(&tasks, &watching));
+        let run = |it: &Controller| {
+            let (it, stop) = (it.clone(), stop.clone());
+            async move { run_once_begun(it.feed.supervisor.run(stop, options.shutdown_budget), it.open_when_synced()).await }
+        };
+        let shadows = join_all(controllers.iter().map(run));
+        tasks.spawn(shadows.map(move |_| watching.cancel()));
         tasks.spawn(stop.clone().run_until_cancelled_owned(warn_of_missing(shared.watches, shared.namespaces)));
         tasks.spawn(beat(shared.health.heartbeat("loop", Scope::Live, &shared.clock, LOOP_TIMEOUT), stop.clone()));
         tasks.close();
@@ -152,53 +170,32 @@ impl Shadow {
 }
 
 impl Controller {
-    fn new(
-        settings: Settings,
-        calls: Calls,
-        judge: Judge,
-        engine: engine::Options,
-        namespace: Option<Arc<str>>,
-    ) -> Self {
-        let (name, seed) = (judge.controller, engine.seed);
-        let (cronjobs, jobs): (Store<CronJobObject>, Store<Job>) = Default::default();
-        let planner = Planner { settings, jobs: jobs.clone(), calendars: Calendars::default(), calls };
-        let kind = Shadows { planner, judge, cronjobs: cronjobs.clone(), watches: OnceLock::new() };
-        let supervisor = Supervisor::new(kind, engine);
-        Self { name, namespace, seed, feed: Feed { settings, supervisor, cronjobs }, jobs }
+    fn new(settings: Settings, calls: Calls, judge: Judge, engine: engine::Options, caches: &Caches) -> Self {
+        let (name, index) = (judge.controller, settings.flavor as usize);
+        let (cronjobs, jobs) = (caches.cronjobs[index].clone(), View::new(&caches.jobs[index], |it| Some(&it.job)));
+        let planner = Planner { settings, jobs: jobs.clone(), calendars: Calendars(caches.calendars.clone()), calls };
+        let watches = [cronjobs.status(), jobs.cache.status()].map(|it| it.health.clone());
+        let kind = Shadows { planner, judge, cronjobs: (*cronjobs).clone(), watches };
+        let feed = Feed { supervisor: Supervisor::new(kind, engine), cronjobs: (*cronjobs).clone() };
+        Self { name, feed, cronjobs, jobs }
     }
 
-    /// Spawns the watches and the supervisor, which run until `stop`.
-    fn start(self, shared: &Shared, tasks: &TaskTracker, budget: Duration, stop: CancellationToken) -> Readiness {
-        let Shared { watches, clock, reflectors, .. } = shared;
-        let (flavor, namespace) = (self.feed.settings.flavor, self.namespace.as_deref());
-        let source = Source { watches, clock, seed: self.seed, metrics: reflectors, namespace };
-        let told = self.feed.clone();
-        let cronjobs = source.cronjobs(flavor, Vec::new(), &self.feed.cronjobs, move |change| told.on_cronjob(change));
-        let told = self.feed.clone();
-        let jobs = source.jobs(flavor, decode_job, &self.jobs, move |change| told.on_job(change));
-        let watching = [cronjobs.health(), jobs.health()];
-        // Set once: an instance is started once.
-        drop(self.feed.supervisor.reconciler().watches.set(watching));
-        let readiness = Readiness::new(clock).and("CronJobs", &cronjobs).and("Jobs", &jobs);
-        let watched = CancellationToken::new();
-        tasks.spawn(cronjobs.run(watched.clone()));
-        tasks.spawn(jobs.run(watched.clone()));
-        let (supervisor, calendars) =
-            (self.feed.supervisor.clone(), &self.feed.supervisor.reconciler().planner.calendars);
+    /// Returns the caches that it waits for.
+    fn subscribe(&self) -> Vec<&Status> {
+        let (feed, cronjobs, jobs) = (self.feed.clone(), self.cronjobs.demand(), self.jobs.cache.demand());
+        self.cronjobs.subscribe(cronjobs.resource.to_string(), move |change| feed.on_cronjob(change));
+        let (feed, supervisor) = (self.feed.clone(), self.feed.supervisor.clone());
+        self.jobs.subscribe(jobs.resource.to_string(), move |change| feed.on_job(change));
         let enqueue = move |key: &ObjectKey| supervisor.send(key.clone(), News::Listed);
-        tasks.spawn(calendars.watch(&source, self.name, self.feed.cronjobs.clone(), enqueue, watched.clone()));
-        tasks.spawn(async move {
-            run_once_begun(self.feed.supervisor.run(stop, budget), self.open_when_synced()).await;
-            watched.cancel();
-        });
-        readiness
+        self.feed.supervisor.reconciler().planner.calendars.subscribe(self.name, self.feed.cronjobs.clone(), enqueue);
+        vec![cronjobs, jobs]
     }
 
     /// Lets the shadows look once the caches have synced.
     async fn open_when_synced(&self) {
         self.feed.cronjobs.synced().await;
-        self.jobs.synced().await;
-        let (cronjobs, jobs) = (self.feed.cronjobs.len(), self.jobs.len());
+        self.jobs.cache.synced().await;
+        let (cronjobs, jobs) = (self.feed.cronjobs.len(), self.jobs.cache.len());
         tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; observing the active controller");
         self.feed.supervisor.open();
     }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
+use super::Jobs;
 use super::view::{Scene, View};
 use crate::api::wire;
-use crate::cluster::Store;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::cronjob::Calls;
 use crate::model::{
@@ -107,7 +107,7 @@ pub(super) struct Touched {
 /// Makes plans.
 pub(super) struct Planner {
     pub(super) settings: Settings,
-    pub(super) jobs: Store<Job>,
+    pub(super) jobs: Jobs,
     pub(super) calendars: Calendars,
     pub(super) calls: Calls,
 }
@@ -204,7 +204,7 @@ impl Planner {
             (Some(answer), _) => answer,
             (None, Ask::Copy) => copy_of(call, scene),
             (None, Ask::Server) => {
-                let answer = self.calls.perform(&scene.view.cronjob.key.namespace, Priority::default(), call).await;
+                let answer = self.calls.perform(&Priority::default(), call).await;
                 if is_answered(&answer) { answer } else { copy_of(call, scene) }
             }
         };

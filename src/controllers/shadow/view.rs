@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use crate::cluster::Store;
+use super::Jobs;
 use crate::model::{CronJobStatus, Job, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
@@ -19,7 +19,7 @@ pub(super) struct View {
 
 impl View {
     /// What the caches show.
-    pub(super) fn of(cronjob: Arc<CronJobObject>, jobs: &Store<Job>) -> Self {
+    pub(super) fn of(cronjob: Arc<CronJobObject>, jobs: &Jobs) -> Self {
         let jobs = jobs.children(&cronjob.uid);
         Self { cronjob, jobs }
     }
@@ -68,7 +68,7 @@ impl View {
 /// What a decision reads: a view first, and the cache for what belongs to others.
 pub(super) struct Scene<'a> {
     pub(super) view: &'a View,
-    pub(super) cache: &'a Store<Job>,
+    pub(super) cache: &'a Jobs,
 }
 
 impl JobCache for Scene<'_> {

@@ -12,6 +12,7 @@ use crate::reconcile::witness::{Observed, Witness};
 
 /// When to look again after the API server has not confirmed the caches. The watch event usually comes first.
 const CONFIRM_AGAIN_AFTER: TimeDelta = TimeDelta::seconds(20);
+const LOOK_FOR_PODS_AFTER: TimeDelta = TimeDelta::seconds(1);
 /// How long a change of the incident waits to be stored before it is announced anyway.
 const STORED_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
@@ -26,7 +27,7 @@ impl Reconcile<'_> {
         let is_miss = |it: &Observed| matches!(it, Observed::Skipped(runs, _) if !runs.cause.reason.is_wanted());
         let is_guess = review.wrong_zone.is_some()
             || review.outcomes.iter().any(is_miss)
-            || !route.0.is_empty() && review.assessment.suspects(self.history().incident());
+            || !route.0.is_empty() && !self.awaits_pods && review.assessment.suspects(self.history().incident());
         if is_guess && !is_confirmed {
             self.todo.push_front(Task::Assess { is_confirmed: true });
             // A create without a response may have made a Job.
@@ -42,7 +43,11 @@ impl Reconcile<'_> {
         }
         self.revisit(review.revisit_at);
         self.follow_suspension(&review.assessment);
-        if !review.is_ahead {
+        if self.awaits_pods {
+            if !route.0.is_empty() || self.history().last_failure.is_some() {
+                review.assessment.look_again_at = Some(self.time + LOOK_FOR_PODS_AFTER);
+            }
+        } else if !review.is_ahead {
             self.follow_incident(&mut review.assessment, &route, &*witness);
         }
         self.assessment = Some(Box::new(review.assessment));

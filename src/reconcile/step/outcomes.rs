@@ -1,6 +1,6 @@
 //! Feeds the run ledger with the ends of Jobs, and reports its transitions.
 
-use super::Reconcile;
+use super::{Reconcile, is_child};
 use crate::model::{
     EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, RunRecord, RunResult, SkippedRuns,
     WallTime, unix_minutes,
@@ -119,6 +119,19 @@ impl Reconcile<'_> {
             self.observe(at, Observation::Ended { run: self.completed(run, job), is_news });
         } else {
             self.amend(run, job);
+        }
+    }
+
+    /// Rule `read-job-counts`: the watch may never show the end that a response has shown. This reconcile goes on as
+    /// upstream would, and the next one writes `lastSuccessfulTime`.
+    pub(super) fn on_job_read(&mut self, job: &Job) {
+        if job.finish.is_none() || !self.is_ours() || !is_child(job, &self.base, self.profile) {
+            return;
+        }
+        self.observe_end(job);
+        if job.succeeded && job.completion_time > self.status.last_successful_time {
+            self.memory.writes.on_unwritten_success(job.completion_time);
+            self.revisit(Some(self.now));
         }
     }
 

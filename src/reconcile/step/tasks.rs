@@ -113,6 +113,9 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn on_response(&mut self, task: Task, response: Response) {
+        if let Response::Job(Ok(job)) = &response {
+            self.on_job_read(job);
+        }
         match task {
             Task::Recover(failover) => {
                 if self.on_refreshed(response) {

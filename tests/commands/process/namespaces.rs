@@ -137,7 +137,8 @@ async fn roles_are_sufficient_and_a_forbidden_namespace_blocks_no_other() {
     let (_, metrics) = get_plain(running.port("metrics-bind-address"), "/metrics").await.unwrap();
     assert!(metrics.contains("engine_actors{name=\"kubernetes-cronjob in j\"} 1\n"), "{metrics}");
     assert!(metrics.lines().filter(|line| line.contains("code=\"403\"")).all(|it| it.ends_with(" 0")), "{metrics}");
-    running.logged("cache synced", |line| line["resource"] == "jobs.batch of kubernetes-ttl-after-finished in j");
+    assert!(metrics.contains("reflector_lists_total{resource=\"jobs.batch of kubernetes-ttl-after-finished in j\"} 1"));
+    running.logged("cache synced", |line| line["resource"] == "jobs.batch in j");
     drop(running);
 
     populate(&client, "forbidden").await;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::{Action, Fault};
 use http::Method;
 use serde_json::{Value, json};
 
@@ -37,7 +39,7 @@ async fn delete_pod(world: &World) {
     world.pass(Duration::from_secs(1)).await;
 }
 
-fn oom_killed() -> Value {
+pub(crate) fn oom_killed() -> Value {
     json!({"terminated": {"exitCode": 137, "reason": "OOMKilled", "message": "password=hunter2",
         "startedAt": today("08:00:03"), "finishedAt": today("08:00:04")}})
 }
@@ -155,5 +157,28 @@ async fn a_success_has_a_start_time_and_equal_causes_are_stored_once() {
     assert_eq!(API.outcomes(&world), ["08:00 succeeded", "08:01 failed", "08:02 failed"]);
     assert!(history["runs"][0]["start"].is_u64(), "{history}");
     assert_eq!((history["causes"].as_array().map(Vec::len), &history["causes"][0]["exitCode"]), (Some(1), &json!(1)));
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quiet_watch_of_events_is_left_alone() {
+    let world = started(|_| {}).await;
+    world.pass(Duration::from_secs(1500)).await;
+    let requests = [Verb::List, Verb::Watch].map(|verb| world.sandbox.requests().of(verb, "", "events"));
+    assert_eq!(requests, [0, 1]);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_relist_does_not_take_succeeded_pods_for_missed_changes() {
+    let world = started(|_| {}).await;
+    create_pod(&world, API, "Succeeded", json!({"terminated": {"exitCode": 0, "finishedAt": today("08:00:04")}})).await;
+    world.sandbox.faults().install(Fault::new(Action::StallWatch).on(Verb::Watch).resource("", "pods").times(2));
+    world.sandbox.cut_watches();
+    world.pass(Duration::from_secs(300)).await;
+    let of_pods =
+        |metric: &str, more: &str| world.metric(&format!(r#"{metric}{{resource="pods of jobs.batch"{more}}}"#));
+    assert_eq!(of_pods("reflector_lists_total", ""), 2.0);
+    assert_eq!(of_pods("reflector_interruptions_total", r#",reason="silent""#), 0.0);
     world.end().await;
 }

@@ -104,10 +104,8 @@ async fn a_kind_that_cannot_be_listed_keeps_nobody_else_from_working() {
     replicas.world.sandbox.faults().install(Fault::refuse(403, None).resource("batch.volcano.sh", "cronjobs"));
     let only = replicas.start();
     replicas.settle().await;
-    // A replica whose caches are complete would come first, if there was one.
-    assert!(!only.leadership.is_ours() && !only.is_ready().await);
-    replicas.pass_until("2026-03-01T10:01:30Z").await;
     assert!(only.leadership.is_ours() && !only.is_ready().await);
+    replicas.pass_until("2026-03-01T10:01:30Z").await;
     assert_eq!(replicas.creations(), [job("k", "2026-03-01T10:01:00Z")]);
     only.stop().await;
 }

@@ -8,6 +8,7 @@ use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault, Hold, Release};
 use serde_json::json;
 
+use crate::controller::apis::APIS;
 use crate::controller::world::{World, at, cronjob, cronjobs, jobs, volcano_cronjob, volcano_cronjobs, volcano_jobs};
 
 #[tokio::test(start_paused = true)]
@@ -312,5 +313,44 @@ async fn nothing_starts_before_the_jobs_are_listed() {
     world.pass_until("2026-03-01T10:20:30Z").await;
     assert_eq!(world.created("batch.volcano.sh"), 1);
     assert_eq!(world.status(volcano_cronjobs(), "default", "v")["active"].as_array().map(Vec::len), Some(1));
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_job_counts() {
+    // The Job succeeds before the GET, or between the GET and the DELETE.
+    for (ends_at, is_read) in [("2026-03-01T10:00:30Z", true), ("2026-03-01T10:01:02Z", false)] {
+        let mut world = World::new("2026-03-01T09:59:30Z");
+        let mut manifest = cronjob("c", "0,1 10 * * *", json!({"concurrencyPolicy": "Replace"}));
+        manifest["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = 600.into();
+        world.create(&manifest).await;
+        world.start();
+        world.pass_until("2026-03-01T10:00:10Z").await;
+        world.sandbox.hold_cache(jobs(), Hold { until: Release::Told, lists: true });
+        world.sandbox.faults().install(Fault::new(Action::Delay(Duration::from_secs(5))).on(Verb::Delete));
+        world.pass_until(ends_at).await;
+        let first = world.job_names(jobs(), "c").await.remove(0);
+        world.finish("default", &first, "Complete").await;
+        world.pass_until("2026-03-01T10:01:20Z").await;
+        world.sandbox.heal();
+        world.pass_until("2026-03-01T10:02:00Z").await;
+        assert_eq!(world.status(cronjobs(), "default", "c")["lastSuccessfulTime"], ends_at);
+        let job = world.sandbox.get(jobs(), "default", &first).unwrap_or_default();
+        assert!(job["metadata"]["finalizers"][0].is_null(), "{job}");
+        assert!(!is_read || APIS[0].outcomes(&world)[0] == "10:00 succeeded");
+        world.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_json_404_for_the_whole_api_ends_no_run() {
+    let mut world = World::new("2026-03-01T09:59:30Z");
+    world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Replace"}))).await;
+    world.start();
+    world.pass_until("2026-03-01T10:00:30Z").await;
+    let unknown_path = Action::Refuse(cronjob_controller::sandbox::status::Refusal::no_such_path());
+    world.sandbox.faults().install(Fault::new(unknown_path).on(Verb::Get).resource("batch", "jobs"));
+    world.pass_until("2026-03-01T10:01:30Z").await;
+    assert_eq!(world.created("batch"), 1, "the active Job was taken for deleted");
     world.end().await;
 }

@@ -490,6 +490,9 @@ async fn a_pod_that_ended_unseen_keeps_no_job_from_ending() {
 async fn leftover_pods_deleted() {
     let world = World::collecting_every(seconds(3600));
     let other = world.create("other", json!({"suspend": true})).await;
+    let mut unreadable = world.create("unreadable", json!({"suspend": true})).await;
+    unreadable["status"]["startTime"] = 7.into();
+    assert!(world.sandbox.store_unvalidated(jobs(), &unreadable));
     world.create("gone", json!({"completions": 3, "parallelism": 3})).await;
     world.settle().await;
     let pods = world.active("gone").await;

@@ -6,4 +6,5 @@ mod indexed;
 mod lifecycle;
 mod nodes;
 mod policies;
+mod with_cronjobs;
 mod world;

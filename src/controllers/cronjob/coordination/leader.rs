@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures::future::join;
-use tokio::time::{sleep, sleep_until};
+use tokio::time::{sleep, sleep_until, timeout};
 
 use super::pools::Unseen;
 use super::{Api, Id, Shared, State, Table, held_pool};
@@ -26,11 +26,12 @@ pub(super) fn unseen(job: Option<&Job>, clock: &Clock) -> Unseen {
 pub(in crate::controllers::cronjob) async fn lead(shared: &Shared, enqueue: impl Fn(ObjectKey)) {
     let (table, flavor) = (&shared.table, shared.settings.flavor);
     let Some(api) = table.api(flavor) else { return };
+    table.lock().wakeups[flavor as usize] = Some(Vec::new());
     table.needed.cancelled().await;
     let wake = async {
         loop {
-            let wakeups = std::mem::take(&mut table.lock().wakeups[flavor as usize]);
-            wakeups.into_iter().for_each(&enqueue);
+            let wakeups = table.lock().wakeups[flavor as usize].replace(Vec::new());
+            wakeups.into_iter().flatten().for_each(&enqueue);
             api.has_wakeups.notified().await;
         }
     };
@@ -67,27 +68,26 @@ async fn open(shared: &Shared) {
 }
 
 async fn list_holders(shared: &Shared) -> Result<(), ApiFailure> {
-    let (Shared { table, cronjobs, jobs, calls, clock, .. }, mut page) = (shared, None);
-    loop {
-        let (listed, next) = match calls.list_pool_jobs(shared.namespace.as_deref(), page.as_deref()).await {
-            // The cluster lacks this API, or the controller may not use it.
-            Err(failure) if matches!(failure.code, 403 | 404) && !jobs.store.has_synced() => return Ok(()),
-            result => result?,
-        };
-        table.change(|state| {
-            for job in &listed {
-                let id = Id::new(shared.settings.flavor, &job.key);
-                if let Some(pool) = held_pool(state, &id, job) {
-                    table.hold_unseen(state, &id, Some(pool), unseen(Some(job), clock));
-                }
+    let Shared { table, cronjobs, jobs, calls, clock, .. } = shared;
+    let listed = match calls.list_pool_jobs(shared.namespace.as_deref()).await {
+        // The cluster lacks this API, or the controller may not use it.
+        Err(failure) if matches!(failure.code, 403 | 404) && !jobs.store.has_synced() => return Ok(()),
+        result => result?,
+    };
+    table.change(|state| {
+        for job in &listed {
+            let id = Id::new(shared.settings.flavor, &job.key);
+            if let Some(pool) = held_pool(state, &id, job) {
+                table.hold_unseen(state, &id, Some(pool), unseen(Some(job), clock));
             }
-        });
-        page = next;
-        if page.is_none() {
-            join(cronjobs.synced(), jobs.store.synced()).await;
-            return Ok(());
+        }
+    });
+    for cache in [cronjobs.status(), jobs.store.status()] {
+        while timeout(LONGEST_RETRY, cache.settled()).await.is_err() {
+            tracing::warn!(resource = %cache.resource, "the cache has not synced; the runs of pools wait");
         }
     }
+    Ok(())
 }
 
 /// No watch event may ever come for these Jobs, and their CronJob may be gone.
@@ -109,7 +109,11 @@ async fn check_unseen(shared: &Shared, api: &Api) {
         }
         let job = match shared.calls.read_job(&id.key).await {
             Err(failure) if !failure.is_not_found() && !failure.is_unreadable() => {
-                sleep(LONGEST_RETRY).await;
+                // The other holders are checked in the meantime.
+                let later = Unseen { check_at: clock.mono() + LONGEST_RETRY, ..before.clone() };
+                table.lock().pools.update(&id, None, |evidence| {
+                    evidence.unseen.iter_mut().filter(|it| **it == before).for_each(|it| it.clone_from(&later));
+                });
                 continue;
             }
             result => result.ok(),

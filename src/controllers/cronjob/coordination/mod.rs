@@ -23,7 +23,8 @@ pub(super) use self::leader::lead;
 use self::pools::{Pools, Unseen};
 pub(super) use self::turn::Turn;
 use super::shared::Shared;
-use crate::cluster::{Change, Store};
+use crate::cache::{Cache, SyncState};
+use crate::cluster::Change;
 use crate::model::{Flavor, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
 use crate::reconcile::finalizer::owner_of;
@@ -77,8 +78,8 @@ pub(super) struct Table {
 }
 
 struct Api {
-    cronjobs: Store<CronJobObject>,
-    jobs: Store<JobObject>,
+    cronjobs: Cache<CronJobObject>,
+    jobs: Cache<JobObject>,
     has_wakeups: Notify,
     has_unseen: Notify,
 }
@@ -89,17 +90,21 @@ struct State {
     chains: Chains,
     /// By API: whether this term has listed its holders, or found that the cluster lacks it.
     is_listed: [bool; 2],
-    /// By API: the CronJobs to enqueue.
-    wakeups: [Vec<ObjectKey>; 2],
+    /// By API: the CronJobs to enqueue. `None` on a standby replica, whose next term reconciles them all.
+    wakeups: [Option<Vec<ObjectKey>>; 2],
 }
 
 impl State {
     fn wake(&mut self, cronjobs: impl IntoIterator<Item = Id>) {
-        cronjobs.into_iter().for_each(|id| self.wakeups[id.flavor as usize].push(id.key));
+        for id in cronjobs {
+            if let Some(wakeups) = &mut self.wakeups[id.flavor as usize] {
+                wakeups.push(id.key);
+            }
+        }
     }
 
     fn wake_dependents(&mut self, upstream: &ObjectKey) {
-        self.chains.dependents(upstream).for_each(|id| self.wakeups[id.flavor as usize].push(id.key));
+        self.wake(Vec::from_iter(self.chains.dependents(upstream)));
     }
 }
 
@@ -118,10 +123,14 @@ impl Table {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// How many keys wait to be enqueued.
+    pub(super) fn wakeups(&self, flavor: Flavor) -> usize {
+        self.lock().wakeups[flavor as usize].as_ref().map_or(0, Vec::len)
+    }
+
     /// Whether a CronJob that no cache shows does not exist.
     fn knows_all_cronjobs(&self) -> bool {
-        let mut apis = self.apis.iter().zip(self.lock().is_listed);
-        apis.all(|(api, is_listed)| is_listed || api.get().is_none_or(|api| api.cronjobs.has_synced()))
+        self.apis.iter().filter_map(OnceLock::get).all(|api| api.cronjobs.status().state() != SyncState::Syncing)
     }
 
     /// Changes the state, and passes on the wake-ups that follow.
@@ -130,7 +139,8 @@ impl Table {
         let result = change(&mut state);
         let granted = std::mem::take(&mut state.pools.granted);
         state.wake(granted);
-        for (api, _) in self.apis.iter().zip(&state.wakeups).filter(|(_, wakeups)| !wakeups.is_empty()) {
+        for (api, _) in self.apis.iter().zip(&state.wakeups).filter(|(_, keys)| keys.iter().flatten().next().is_some())
+        {
             api.get().inspect(|api| api.has_wakeups.notify_one());
         }
         result

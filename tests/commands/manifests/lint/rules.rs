@@ -134,3 +134,11 @@ fn calendars_are_checked_and_applied() {
         ),
     ]);
 }
+
+#[test]
+fn a_job_field_of_a_newer_kubernetes_is_no_error_and_may_stay() {
+    let report = super::report("a", &[("a", &with("template", "scheduling: {}"))]);
+    let [finding] = &super::columns(&report, &["/id", "/severity", "/fix"])[..] else { panic!("{report}") };
+    assert!(finding.starts_with("unknown-field") && finding.contains("warning"), "{finding}");
+    assert!(finding.contains("keep it if the cluster has it"), "{finding}");
+}

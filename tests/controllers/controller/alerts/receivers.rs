@@ -121,3 +121,36 @@ async fn a_resent_event_keeps_its_id_and_its_time() {
     assert_eq!((sent.len(), &sent[0]), (2, &sent[1]));
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn after_a_restart_an_announcement_waits_for_the_pods_and_a_run_does_not() {
+    use cronjob_controller::sandbox::faults::Action;
+
+    use crate::controller::causes::{create_pod, oom_killed};
+
+    for (mode, delay_s, cause) in
+        [(Mode::Adopted, 5, "OOMKilled"), (Mode::Observed, 5, "OOMKilled"), (Mode::Adopted, 25, "JobFailed")]
+    {
+        let mut scene = Scene::without_jobs(mode, BATCH, BATCH.cronjob(MINUTELY, "5s", json!({}))).await;
+        scene.until("08:00:05").await;
+        scene.world.kill().await;
+        create_pod(&scene.world, BATCH, "Failed", oom_killed()).await;
+        scene.world.finish("default", &crate::controller::world::run_of("c", &today("08:00:00")), "Failed").await;
+        scene.until("08:00:59").await;
+        let slow = Fault::new(Action::Delay(std::time::Duration::from_secs(delay_s)));
+        scene.world.sandbox.faults().install(slow.on(Verb::Watch).resource("", "pods"));
+        scene.restart(config(&TYPES)).await;
+        scene.until("08:01:01").await;
+        assert_eq!(scene.world.created("batch"), 2);
+        scene.until("08:01:18").await;
+        let causes = Vec::from_iter(scene.bodies("cloudevents").iter().map(|it| it["data"]["cause"].clone()));
+        assert_eq!(
+            (causes, scene.chat()),
+            (vec![json!(cause.replace("Job", ""))], vec!["failed".to_owned()]),
+            "{mode:?}"
+        );
+        let series = format!(r#"cron_run_failures_total{{controller="kubernetes-cronjob",cause="{cause}"}}"#);
+        assert_eq!(scene.world.metric(&series), 1.0);
+        scene.end().await;
+    }
+}

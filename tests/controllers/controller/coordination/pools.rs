@@ -8,6 +8,7 @@ use super::{Crowd, HOURLY};
 use crate::controller::apis::{APIS, Api, today};
 use crate::controller::policies::restart;
 use crate::controller::replicas::Replicas;
+use crate::controller::world::run_of;
 
 /// A mutex that `a` holds from 08:00 to 08:10. `c` waits from 08:01 and `b` from 08:02, each for a run of a minute.
 async fn queue(api: Api) -> Crowd {
@@ -256,4 +257,38 @@ async fn requests_queue_unless_they_are_forced() {
         crowd.assert_follows(8, 7);
         crowd.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pool_opens_whichever_kind_of_the_other_api_is_absent_or_forbidden() {
+    for (plural, code) in [("cronjobs", 404), ("cronjobs", 403), ("jobs", 404), ("jobs", 403)] {
+        let mut crowd = queue(APIS[0]).await;
+        crowd.add("load", HOURLY, "1m", json!({"after": "absent"})).await;
+        crowd.sandbox.faults().install(Fault::refuse(code, None).resource(APIS[1].group, plural));
+        restart(&mut crowd).await;
+        crowd.until("08:15:00").await;
+        assert_eq!(crowd.order(), "a c b", "{plural} {code}");
+        assert_eq!(crowd.history("load")["blocked"]["reason"], "InvalidAnnotation", "{plural} {code}");
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_that_cannot_be_read_delays_the_check_of_no_other() {
+    let crowd = Crowd::new(APIS[0]);
+    for (name, schedule, pool) in [("a", HOURLY, "one"), ("b", "1 * * * *", "two"), ("c", "2 * * * *", "two")] {
+        crowd.add(name, schedule, "1m", json!({"pool": pool})).await;
+    }
+    let lost =
+        crowd.sandbox.faults().install(Fault::new(Action::LostRequest).on(Verb::Create).resource("batch", "jobs"));
+    crowd.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Get).name(&run_of("a", &today("08:00:00"))));
+    for (name, time) in [("a", "08:00:01"), ("b", "08:01:01")] {
+        crowd.until(time).await;
+        crowd.delete(crowd.api.cronjobs(), "default", name).await;
+    }
+    crowd.until("08:01:30").await;
+    crowd.sandbox.faults().remove(lost);
+    crowd.until("08:05:00").await;
+    assert_eq!(crowd.order(), "c");
+    crowd.end().await;
 }

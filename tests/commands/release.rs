@@ -1,0 +1,84 @@
+//! `release` of CronJobs whose runs wait, while the test plays the controller.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use cronjob_controller::clock::Clock;
+use cronjob_controller::sandbox::resources::find;
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::dashboard::cluster::Cluster;
+use crate::support::process::{KillOnDrop, binary, text};
+
+const MANAGED: &str = "cronjob-controller.dev/managed";
+
+/// `second` waits for a slot, and `load` for `extract`.
+async fn busy() -> Cluster {
+    let cluster = Cluster::start().await;
+    for (name, key, value) in
+        [("first", "pool", "db"), ("second", "pool", "db"), ("extract", "jitter", "1s"), ("load", "after", "extract")]
+    {
+        let annotations = json!({format!("cronjob-controller.dev/{key}"): value});
+        let metadata = json!({"labels": {MANAGED: "true"}, "annotations": annotations});
+        cluster.add("bulk", name, json!({"metadata": metadata, "spec": {"startingDeadlineSeconds": 0}})).await;
+    }
+    set_blocked(&cluster, "second", json!({"at": cluster.due, "reason": "Pool"}));
+    set_blocked(&cluster, "load", json!({"at": cluster.due, "reason": "Dependency"}));
+    let renewed = Clock::system().wall().format("%Y-%m-%dT%H:%M:%S%.6fZ").to_string();
+    let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "leader"},
+        "spec": {"holderIdentity": "a", "renewTime": renewed, "leaseDurationSeconds": 3600}});
+    cluster.send(Method::POST, "/apis/coordination.k8s.io/v1/namespaces/bulk/leases", lease).await;
+    cluster
+}
+
+fn get(cluster: &Cluster, name: &str) -> Value {
+    cluster.sandbox.get(find("batch", "v1", "cronjobs").unwrap(), "bulk", name).unwrap()
+}
+
+fn set_blocked(cluster: &Cluster, name: &str, blocked: Value) {
+    let mut cronjob = get(cluster, name);
+    let history = json!({"v": 1, "uid": cronjob["metadata"]["uid"], "blocked": blocked, "runs": []});
+    cronjob["metadata"]["annotations"]["cronjob-controller.dev/history"] = history.to_string().into();
+    assert!(cluster.sandbox.store_unvalidated(find("batch", "v1", "cronjobs").unwrap(), &cronjob));
+}
+
+fn adopted(cluster: &Cluster) -> Vec<&'static str> {
+    let is_adopted = |name: &&str| get(cluster, name)["metadata"]["labels"][MANAGED] == "true";
+    ["extract", "first", "load", "second"].into_iter().filter(is_adopted).collect()
+}
+
+fn release(cluster: &Cluster, flags: &[&str]) -> Command {
+    let mut command = binary();
+    command.args(["release", "--all", "-n", "bulk", "--lease", "bulk/leader"]).args(flags);
+    command.arg("--kubeconfig").arg(cluster.kubeconfig.path());
+    command
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_wait_the_waiting_runs_are_named_first() {
+    let cluster = busy().await;
+    let output = release(&cluster, &[]).output().unwrap();
+    let warnings = text(&output.stderr);
+    let first: Vec<_> = warnings.lines().take(2).collect();
+    assert!(first[0].contains("bulk/load") && first[0].contains("waits for its upstream"), "{warnings}");
+    assert!(first[1].contains("bulk/second") && first[1].contains("pool db") && first[1].contains("--wait"));
+    assert_eq!((output.status.code(), adopted(&cluster)), (Some(0), vec![]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_wait_a_cronjob_is_released_once_its_run_has_started() {
+    let cluster = busy().await;
+    let output = release(&cluster, &["--wait", "1s"]).output().unwrap();
+    assert_eq!((output.status.code(), adopted(&cluster)), (Some(1), vec!["extract", "load", "second"]));
+    assert!(text(&output.stderr).contains("bulk/second is not released"), "{}", text(&output.stderr));
+
+    let mut process = KillOnDrop::spawn(release(&cluster, &["--wait", "5m"]).stdout(Stdio::piped()));
+    let mut lines = BufReader::new(process.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    lines.find(|line| line.contains("waiting for")).unwrap();
+    set_blocked(&cluster, "second", Value::Null);
+    lines.find(|line| line.contains("bulk/second released")).unwrap();
+    assert_eq!(adopted(&cluster), ["extract", "load"]);
+    set_blocked(&cluster, "load", Value::Null);
+    assert_eq!((process.0.wait().unwrap().code(), adopted(&cluster)), (Some(0), vec![]));
+}
