@@ -124,6 +124,14 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) run_history: bool,
 
+    /// In `memory`: give each CronJob an active Job with a running Pod.
+    #[arg(long)]
+    pub(crate) running_pods: bool,
+
+    /// In `memory`: also run the Job controller, which caches Jobs and Pods whole.
+    #[arg(long)]
+    pub(crate) job_controller: bool,
+
     /// Processes of ours; of several one leads and the others stand by. In `sustained` 2, as in the install.
     #[arg(default_value_if("scenario", "sustained", "2"))]
     #[arg(long, value_name = "R", default_value_t = 1, value_parser = at_least_one)]
@@ -177,7 +185,7 @@ pub(crate) struct Args {
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 30] = {
+const HEEDED: [(&str, &[Scenario]); 32] = {
     use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Query, Steady, Sustained};
     const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query];
     [
@@ -188,6 +196,8 @@ const HEEDED: [(&str, &[Scenario]); 30] = {
         ("jitter", &[Herd, Query]),
         ("marked", &[Pods]),
         ("run_history", &[Memory, Query]),
+        ("running_pods", &[Memory]),
+        ("job_controller", &[Memory]),
         ("others", &[Herd]),
         ("server", WITH_SERVER),
         ("kubeconfig", WITH_SERVER),

@@ -4,19 +4,22 @@
 use std::time::Duration;
 
 use anyhow::Context;
+use chrono::{DurationRound, TimeDelta};
+use cronjob_controller::api::{pod_path, rfc3339};
 use cronjob_controller::clock::Clock;
 use http::Method;
 use kube::Client;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::args::{Args, Choice, Scenario};
 use super::counts::Counts;
 use super::gate::Gate;
+use super::pods::create_job_and_pod;
 use super::progress::{bar, spinner};
 use super::report::{Report, idle_report};
 use super::server::{Server, WATCH_HISTORY};
 use super::subject::Subject;
-use super::world::{Extras, Schedule, World, each, send};
+use super::world::{Extras, MERGE, Schedule, World, each, send, start};
 
 /// Memory in MiB, times in seconds.
 #[derive(Debug, Default)]
@@ -51,6 +54,9 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
     };
     (found.cronjobs, found.history) = (world.cronjobs, world.history);
     world.create(&admin.requests, "idle CronJobs").await?;
+    if args.running_pods {
+        start_pods(&admin.requests, &world).await?;
+    }
     let gate = Gate::to(server.address().await?).await?;
     let gated = args.server == Choice::Sandbox;
     let kubeconfig = if gated { server.kubeconfig_through(gate.port).await? } else { server.kubeconfig().to_owned() };
@@ -70,6 +76,30 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
     subject.check()?;
     subject.keep_logs(args)?;
     Ok(idle_report(args, &found))
+}
+
+/// Gives each CronJob a Job whose Pod has the status that a kubelet writes for a running one.
+async fn start_pods(client: &Client, world: &World) -> anyhow::Result<()> {
+    let (cronjobs, now) = (world.stored(client).await?, Clock::system().wall());
+    let (at, time) = (now.duration_trunc(TimeDelta::minutes(1))?, rfc3339(now, 0));
+    let conditions = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"]
+        .map(|kind| json!({"type": kind, "status": "True", "lastTransitionTime": time}));
+    let run = |number: usize| {
+        let (client, job, time, conditions) =
+            (client.clone(), start(&cronjobs[number], at), time.clone(), conditions.clone());
+        async move {
+            let pod: Value = serde_json::from_slice(&create_job_and_pod(client.clone(), job).await?)?;
+            let container = json!({"name": pod["spec"]["containers"][0]["name"], "image": "report", "imageID": "",
+                "ready": true, "restartCount": 0, "state": {"running": {"startedAt": time}}});
+            let status =
+                json!({"status": {"phase": "Running", "conditions": conditions, "containerStatuses": [container]}});
+            let [namespace, name] = ["namespace", "name"].map(|it| pod["metadata"][it].as_str().unwrap_or_default());
+            send(&client, Method::PATCH, &(pod_path(namespace, name) + "/status"), MERGE, status.to_string())
+                .await
+                .map(drop)
+        }
+    };
+    each(cronjobs.len(), 64, run).await
 }
 
 /// What the process weighs without any object.

@@ -11,6 +11,7 @@ use cronjob_controller::api::{NewPod, decode_batch_job, pod_body, pods_path};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::jobs::PodAdditions;
 use cronjob_controller::model::WallTime;
+use futures::TryFutureExt;
 use http::Method;
 use kube::Client;
 use serde_json::Value;
@@ -58,11 +59,12 @@ async fn bare_client(args: &Args, lead_s: i64) -> anyhow::Result<Option<Run>> {
     let client = server.clients().await?.requests;
     let Some(mut burst) = Burst::begin(&server, &world, Vec::new(), due).await? else { return Ok(None) };
     tokio::time::sleep(clock.until(due)).await;
-    each(jobs.len(), IN_FLIGHT, |number| create_job_and_pod(client.clone(), jobs[number].clone())).await?;
+    each(jobs.len(), IN_FLIGHT, |number| create_job_and_pod(client.clone(), jobs[number].clone()).map_ok(drop)).await?;
     burst.measure(BARE, due).await.map(Some)
 }
 
-async fn create_job_and_pod(client: Client, (path, body): (String, Bytes)) -> anyhow::Result<()> {
+/// Returns the Pod.
+pub(crate) async fn create_job_and_pod(client: Client, (path, body): (String, Bytes)) -> anyhow::Result<Bytes> {
     let job = send(&client, Method::POST, &path, JSON, body).await?;
     let job = decode_batch_job(std::str::from_utf8(&job)?)?;
     let PodAdditions { generate_name, owner, .. } = PodAdditions::new(&job, None);
@@ -75,7 +77,7 @@ async fn create_job_and_pod(client: Client, (path, body): (String, Bytes)) -> an
         hostname: None,
         variable: None,
     })?;
-    send(&client, Method::POST, &pods_path(&job.key.namespace), JSON, pod).await.map(drop)
+    send(&client, Method::POST, &pods_path(&job.key.namespace), JSON, pod).await
 }
 
 /// Returns `None` if the setup took longer than `lead_s`.

@@ -31,6 +31,7 @@ fn our_flags(args: &Args) -> &'static [&'static str] {
         }
         Scenario::Pods => &[BOTH, "--job-controller=all"],
         Scenario::Jobs => &["--controllers=kubernetes-job", "--job-controller=all"],
+        _ if args.job_controller => &[BOTH],
         _ => &["--controllers=kubernetes-cronjob"],
     }
 }

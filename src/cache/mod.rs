@@ -28,7 +28,7 @@ use crate::model::{BatchJob, Flavor, JobObject, ObjectKey, Pod, PodTemplate, Uid
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 
 /// Resuming a quiet watch of Events takes a new list, which scans them all in etcd.
-const EVENT_WATCH_TIMEOUT: (Duration, Duration) = (Duration::from_mins(30), Duration::from_mins(60));
+const EVENT_WATCH_TIMEOUT: (Duration, Duration) = (Duration::from_secs(1800), Duration::from_secs(3600));
 
 pub(crate) type JobView = View<JobObject, BatchJob>;
 pub(crate) type PodView = View<CachedPod, Pod>;

@@ -14,29 +14,26 @@ use crate::clock::Clock;
 use crate::engine::{self, Reconciler, Supervisor};
 use crate::workqueue::{self, RateLimiterConfig};
 
-/// What the supervisors of a controller are made of, one after the other.
-pub(super) trait Blueprint: Send + Sync + 'static {
-    /// What its actors do.
-    type Reconciler: Reconciler;
-
-    /// A supervisor without actors.
-    fn supervisor(&self) -> Supervisor<Self::Reconciler>;
+/// A reconciler that is replaced when its term ends.
+pub(super) trait Renewable: Reconciler + Sized {
+    /// The same without what it has learnt in its term.
+    fn renewed(&self) -> Self;
 
     /// Tells `next`, which stands by, of every object in the caches; `last` is what it replaces.
-    fn refill(&self, last: &Supervisor<Self::Reconciler>, next: &Supervisor<Self::Reconciler>);
+    fn refill(&self, _last: &Supervisor<Self>, _next: &Supervisor<Self>) {}
 
-    /// The actors take over from another leader from now on.
-    fn on_take_over(&self, _supervisor: &Supervisor<Self::Reconciler>) {}
+    /// Its actors take over from another leader from now on.
+    fn on_take_over(&self) {}
 }
 
 /// How the supervisors of one controller run.
 #[derive(Clone)]
 pub(super) struct EngineSetup {
     /// Of the queue.
-    name: &'static str,
+    pub(super) name: &'static str,
     namespace: Option<Arc<str>>,
-    rate_limiter: RateLimiterConfig,
-    concurrent_steps: usize,
+    pub(super) rate_limiter: RateLimiterConfig,
+    pub(super) concurrent_steps: usize,
     shards: usize,
     seed: u64,
     clock: Clock,
@@ -59,23 +56,7 @@ impl EngineSetup {
         }
     }
 
-    /// The same under another name, for a further queue.
-    pub(super) fn named(self, name: &'static str) -> Self {
-        Self { name, ..self }
-    }
-
-    /// The same with so many steps at a time.
-    pub(super) fn stepping(self, concurrent_steps: usize) -> Self {
-        Self { concurrent_steps, ..self }
-    }
-
-    /// The same with these waits after errors.
-    pub(super) fn limited_by(self, rate_limiter: RateLimiterConfig) -> Self {
-        Self { rate_limiter, ..self }
-    }
-
-    /// The options of a supervisor.
-    pub(super) fn options(&self) -> engine::Options {
+    fn options(&self) -> engine::Options {
         engine::Options {
             shards: self.shards,
             concurrent_steps: self.concurrent_steps,
@@ -89,50 +70,45 @@ impl EngineSetup {
 }
 
 /// The term of the moment. Clones share it.
-pub(super) struct Term<B: Blueprint> {
-    blueprint: Arc<B>,
+pub(super) struct Term<R: Renewable> {
+    engine: EngineSetup,
     /// Replaced when a term ends; read by whoever sends.
-    present: Arc<RwLock<Supervisor<B::Reconciler>>>,
+    present: Arc<RwLock<Supervisor<R>>>,
 }
 
-impl<B: Blueprint> Clone for Term<B> {
+impl<R: Renewable> Clone for Term<R> {
     fn clone(&self) -> Self {
-        Self { blueprint: self.blueprint.clone(), present: self.present.clone() }
+        Self { engine: self.engine.clone(), present: self.present.clone() }
     }
 }
 
 /// For parts that the supervisor itself owns.
-pub(super) struct WeakTerm<B: Blueprint>(Weak<RwLock<Supervisor<B::Reconciler>>>);
+pub(super) struct WeakTerm<R: Renewable>(Weak<RwLock<Supervisor<R>>>);
 
-impl<B: Blueprint> WeakTerm<B> {
-    pub(super) fn send(
-        &self,
-        key: <B::Reconciler as Reconciler>::Key,
-        message: <B::Reconciler as Reconciler>::Message,
-    ) {
+impl<R: Renewable> WeakTerm<R> {
+    pub(super) fn send(&self, key: R::Key, message: R::Message) {
         if let Some(present) = self.0.upgrade() {
             present.read().unwrap_or_else(PoisonError::into_inner).send(key, message);
         }
     }
 }
 
-impl<B: Blueprint> Term<B> {
-    pub(super) fn downgrade(&self) -> WeakTerm<B> {
+impl<R: Renewable> Term<R> {
+    pub(super) fn downgrade(&self) -> WeakTerm<R> {
         WeakTerm(Arc::downgrade(&self.present))
     }
 
-    pub(super) fn new(blueprint: B) -> Self {
-        let present = Arc::new(RwLock::new(blueprint.supervisor()));
-        Self { blueprint: Arc::new(blueprint), present }
+    pub(super) fn new(reconciler: R, engine: EngineSetup) -> Self {
+        Self { present: Arc::new(RwLock::new(Supervisor::new(reconciler, engine.options()))), engine }
     }
 
     /// Its supervisor.
-    pub(super) fn supervisor(&self) -> Supervisor<B::Reconciler> {
+    pub(super) fn supervisor(&self) -> Supervisor<R> {
         self.read().clone()
     }
 
     /// The same. No other takes its place while this is held, so the next one learns of all that was sent to it.
-    fn read(&self) -> RwLockReadGuard<'_, Supervisor<B::Reconciler>> {
+    fn read(&self) -> RwLockReadGuard<'_, Supervisor<R>> {
         self.present.read().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -142,16 +118,12 @@ impl<B: Blueprint> Term<B> {
     }
 
     /// Hands news to the actor of `key`.
-    pub(super) fn send(&self, key: <B::Reconciler as Reconciler>::Key, news: <B::Reconciler as Reconciler>::Message) {
+    pub(super) fn send(&self, key: R::Key, news: R::Message) {
         self.read().send(key, news);
     }
 
     /// Hands news to the actor of `key` that its object is gone.
-    pub(super) fn send_gone(
-        &self,
-        key: <B::Reconciler as Reconciler>::Key,
-        news: <B::Reconciler as Reconciler>::Message,
-    ) {
+    pub(super) fn send_gone(&self, key: R::Key, news: R::Message) {
         self.read().send_gone(key, news);
     }
 }
@@ -170,7 +142,7 @@ pub(super) trait Queue: Send + Sync {
     fn replace(&self);
 }
 
-impl<B: Blueprint> Queue for Term<B> {
+impl<R: Renewable> Queue for Term<R> {
     fn stand_by(&self) {
         self.supervisor().stand_by();
     }
@@ -183,7 +155,7 @@ impl<B: Blueprint> Queue for Term<B> {
     fn begin(&self) {
         let supervisor = self.supervisor();
         if supervisor.is_standing_by() {
-            self.blueprint.on_take_over(&supervisor);
+            supervisor.reconciler().on_take_over();
             supervisor.take_over();
         } else {
             supervisor.open();
@@ -191,12 +163,12 @@ impl<B: Blueprint> Queue for Term<B> {
     }
 
     fn replace(&self) {
-        let next = self.blueprint.supervisor();
+        let next = Supervisor::new(self.supervisor().reconciler().renewed(), self.engine.options());
         next.stand_by();
         let last = {
             let mut present = self.present.write().unwrap_or_else(PoisonError::into_inner);
             std::mem::replace(&mut *present, next.clone())
         };
-        self.blueprint.refill(&last, &next);
+        next.reconciler().refill(&last, &next);
     }
 }

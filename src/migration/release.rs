@@ -23,7 +23,7 @@ use crate::reconcile::finalizer::owner_of;
 /// Time for a live controller to see the change and finish its requests; also the interval between polls of a Job.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 /// A later deadline could overflow.
-const LONGEST_WAIT: Duration = Duration::from_hours(24 * 365);
+const LONGEST_WAIT: Duration = Duration::from_secs(365 * 86_400);
 
 /// Jobs by the uid of their controller. The uid is empty for Jobs without one.
 type JobsByOwner = BTreeMap<Uid, Vec<JobEntry>>;

@@ -13,7 +13,8 @@ use super::permissions::Patch;
 use super::reporter::Unexplained;
 use super::shared::Shared;
 use crate::controllers::CronJobScope;
-use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
+use crate::controllers::term::Renewable;
+use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, ObjectKey, WallTime};
 use crate::plan::{Agenda, CronJobObject, Plan};
 use crate::reconcile::{
@@ -166,6 +167,25 @@ impl CronJobs {
     fn timetable(&self, key: &ObjectKey, edit: Option<&Edit>, now: WallTime) -> Option<Agenda> {
         let plan = Plan::of(self.shared.cronjobs.get(key)?, None, self.shared.settings.local_zone, now);
         Some(plan.running()?.closed(edit.map(|edit| edit.at).filter(|at| *at <= now)))
+    }
+}
+
+impl Renewable for CronJobs {
+    fn renewed(&self) -> Self {
+        Self { shared: self.shared.clone(), failover: FailoverState::default() }
+    }
+
+    /// Edits are facts about the objects and stay known.
+    fn refill(&self, last: &Supervisor<Self>, next: &Supervisor<Self>) {
+        self.shared.reporter.reset_gauges();
+        for cronjob in self.shared.cronjobs.list() {
+            let message = Message::Inherited(last.mail(&cronjob.key).flatten());
+            next.send_existing(cronjob.key.clone(), message, |key| self.shared.cronjobs.get(key).is_some());
+        }
+    }
+
+    fn on_take_over(&self) {
+        self.failover.begin(&self.shared);
     }
 }
 

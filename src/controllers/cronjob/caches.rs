@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use super::actor::Message;
-use super::finalizers::needs_work;
+use super::actor::{CronJobs, Message};
+use super::finalizers::{Finalizers, needs_work};
 use super::shared::Shared;
-use super::term::{CronJobBlueprint, FinalizerBlueprint};
 use crate::cluster::Change;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::Term;
@@ -22,8 +21,8 @@ use crate::reconcile::{
 #[derive(Clone)]
 pub(super) struct Feed {
     pub(super) shared: Arc<Shared>,
-    pub(super) term: Term<CronJobBlueprint>,
-    pub(super) finalizers: Term<FinalizerBlueprint>,
+    pub(super) term: Term<CronJobs>,
+    pub(super) finalizers: Term<Finalizers>,
 }
 
 impl Feed {

@@ -9,6 +9,7 @@ use chrono::TimeDelta;
 
 use super::shared::Shared;
 use crate::controllers::CronJobScope;
+use crate::controllers::term::Renewable;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Uid, WallTime};
 use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
@@ -97,6 +98,13 @@ impl Finalizers {
             let owner = owner.as_ref().map(|owner| &*owner.cronjob);
             self.0.reporter.warn_about_job(job, owner, reason, format!("Cannot {action}: {}", failure.brief()));
         }
+    }
+}
+
+/// A standby replica queues nothing. The held Jobs are listed when a term begins.
+impl Renewable for Finalizers {
+    fn renewed(&self) -> Self {
+        Self(self.0.clone())
     }
 }
 

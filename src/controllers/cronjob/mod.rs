@@ -19,7 +19,6 @@ mod permissions;
 mod pods;
 mod reporter;
 mod shared;
-mod term;
 mod witness;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,17 +27,18 @@ use std::sync::{Arc, OnceLock};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
-use self::actor::Message;
+use self::actor::{CronJobs, Message};
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
 pub(super) use self::coordination::Tables;
+use self::failover::FailoverState;
+use self::finalizers::Finalizers;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 use self::permissions::Permissions;
 use self::pods::Pods;
 use self::reporter::Reporter;
 use self::shared::Shared;
-use self::term::{CronJobBlueprint, FinalizerBlueprint};
 use super::calendars::Calendars;
 use super::controller::Controller;
 use super::term::{EngineSetup, Queue, Term};
@@ -81,15 +81,15 @@ impl CronJobController {
             leadership: deps.leadership.clone(),
         });
         shared.table.add_api(&shared);
-        let engine = EngineSetup::new(registration, deps, options);
-        let term = Term::new(CronJobBlueprint(shared.clone(), engine.clone()));
+        let mut engine = EngineSetup::new(registration, deps, options);
+        let term = Term::new(CronJobs { shared: shared.clone(), failover: FailoverState::default() }, engine.clone());
         let weak = term.downgrade();
         shared.enqueue.get_or_init(|| Box::new(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed))));
-        let queue = match flavor {
+        engine.name = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
             Flavor::Volcano => "volcano-cronjob-finalizers",
         };
-        let finalizers = Term::new(FinalizerBlueprint(shared.clone(), engine.named(queue)));
+        let finalizers = Term::new(Finalizers(shared.clone()), engine);
         Self { name: registration.name, feed: Feed { shared, term, finalizers } }
     }
 }

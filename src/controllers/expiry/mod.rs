@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::controller::Controller;
 use super::job::Calls;
-use super::term::{Blueprint, EngineSetup, Queue, Term};
+use super::term::{EngineSetup, Queue, Renewable, Term};
 use super::{Counts, Deps, Options, Registration};
 use crate::api::delete_body;
 use crate::cache::{JobView, Status};
@@ -133,21 +133,13 @@ fn done(later: Option<WallTime>) -> Next {
     later.map_or_else(Next::gone, |later| Next::done(Some(later)))
 }
 
-/// What its supervisors are made of.
-struct ExpiryBlueprint {
-    expired: ExpiredJobs,
-    engine: EngineSetup,
-}
-
-impl Blueprint for ExpiryBlueprint {
-    type Reconciler = ExpiredJobs;
-
-    fn supervisor(&self) -> Supervisor<ExpiredJobs> {
-        Supervisor::new(self.expired.clone(), self.engine.options())
+impl Renewable for ExpiredJobs {
+    fn renewed(&self) -> Self {
+        self.clone()
     }
 
-    fn refill(&self, _last: &Supervisor<ExpiredJobs>, next: &Supervisor<ExpiredJobs>) {
-        let jobs = &self.expired.jobs;
+    fn refill(&self, _last: &Supervisor<Self>, next: &Supervisor<Self>) {
+        let jobs = &self.jobs;
         for job in jobs.list().into_iter().filter(|job| will_go(job)) {
             let still_goes = |key: &ObjectKey| jobs.get(key).is_some_and(|job| will_go(&job));
             next.send_existing(job.key.clone(), Wake::Listed, still_goes);
@@ -163,25 +155,26 @@ fn will_go(job: &BatchJob) -> bool {
 pub(super) struct ExpiryController {
     name: &'static str,
     jobs: JobView,
-    term: Term<ExpiryBlueprint>,
+    term: Term<ExpiredJobs>,
 }
 
 impl ExpiryController {
     /// Builds the controller. Nothing runs yet.
     pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
         let jobs = deps.caches.batch_jobs();
-        let engine = EngineSetup::new(registration, deps, options).stepping(options.concurrent_job_syncs);
+        let mut engine = EngineSetup::new(registration, deps, options);
+        engine.concurrent_steps = options.concurrent_job_syncs;
         let expired = ExpiredJobs {
             jobs: jobs.clone(),
             calls: Calls(deps.api.clone()),
             clock: deps.clock.clone(),
             metrics: deps.metrics.jobs.clone(),
         };
-        Self { name: registration.name, jobs, term: Term::new(ExpiryBlueprint { expired, engine }) }
+        Self { name: registration.name, jobs, term: Term::new(expired, engine) }
     }
 }
 
-fn on_job(term: &Term<ExpiryBlueprint>, change: Change<BatchJob>) {
+fn on_job(term: &Term<ExpiredJobs>, change: Change<BatchJob>) {
     match change {
         Change::Applied { new, initial, .. } if will_go(&new) => {
             term.send(new.key.clone(), if initial { Wake::Listed } else { Wake::Now });

@@ -6,39 +6,28 @@ use chrono::{SubsecRound, TimeDelta};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 
-use super::calls::Calls;
-use super::reporter::Reporter;
+use super::shared::Shared;
 use crate::api::decode_batch_job;
-use crate::cache::{JobView, PodView};
-use crate::clock::Clock;
-use crate::controllers::created_jobs::CreatedJobs;
-use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::jobs::{
-    self, Answer, BATCH_PERIOD, Call, Mandate, Memory, Outcome, Step, StepError, deadline, with_ready_pods,
-};
+use crate::controllers::term::Renewable;
+use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
+use crate::jobs::{self, Answer, BATCH_PERIOD, Call, Memory, Outcome, Step, StepError, deadline, with_ready_pods};
 use crate::model::{BatchJob, BatchJobSpec, ObjectKey, WallTime};
 
 /// All Jobs that are ours, as the engine sees them.
 pub(super) struct BatchJobs {
-    pub(super) mandate: Mandate,
-    pub(super) jobs: JobView,
-    pub(super) pods: PodView,
-    pub(super) calls: Calls,
-    pub(super) reporter: Reporter,
-    pub(super) clock: Clock,
+    pub(super) shared: Arc<Shared>,
     /// When these actors took over from another leader, if they did.
     pub(super) taken_over: OnceLock<WallTime>,
-    pub(super) created: CreatedJobs,
 }
 
 impl BatchJobs {
     /// Drives one step of `job` to its end, saying what there is to say as it comes.
     async fn drive(&self, job: &Arc<BatchJob>, memory: &mut Memory, context: &StepContext) -> Outcome {
-        let mut step = Step::begin(&self.mandate, job.clone(), &self.pods, memory, context.now);
+        let mut step = Step::begin(&self.shared.mandate, job.clone(), &self.shared.pods, memory, context.now);
         loop {
             match step.advance() {
                 jobs::Next::Calls(calls) => {
-                    self.reporter.report_events(job, step.take_events());
+                    self.shared.reporter.report_events(job, step.take_events());
                     // A status write queues behind every create. If it kept its worker, other Jobs could not even
                     // queue their Pods.
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
@@ -47,7 +36,7 @@ impl BatchJobs {
                     self.perform_all(&calls, &mut step).await;
                 }
                 jobs::Next::Done(mut outcome) => {
-                    self.reporter.report_events(job, std::mem::take(&mut outcome.events));
+                    self.shared.reporter.report_events(job, std::mem::take(&mut outcome.events));
                     return *outcome;
                 }
             }
@@ -68,16 +57,35 @@ impl BatchJobs {
     async fn perform(&self, call: &Call) -> Answer {
         match call {
             Call::PatchStatus { base, status } if base.status.uncounted.is_none() => {
-                let status = || with_ready_pods(status, &self.pods.children(&base.uid));
+                let status = || with_ready_pods(status, &self.shared.pods.children(&base.uid));
                 let decode = |text: &str| {
                     let job = decode_batch_job(text)?;
-                    self.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(text.as_bytes()));
+                    self.shared.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(text.as_bytes()));
                     Ok(Arc::new(job))
                 };
-                Answer::Job(self.calls.write_status(base, status).await.and_then(|it| it.decode(decode)))
+                Answer::Job(self.shared.calls.write_status(base, status).await.and_then(|it| it.decode(decode)))
             }
-            _ => self.calls.perform(call).await,
+            _ => self.shared.calls.perform(call).await,
         }
+    }
+}
+
+impl Renewable for BatchJobs {
+    fn renewed(&self) -> Self {
+        Self { shared: self.shared.clone(), taken_over: OnceLock::new() }
+    }
+
+    fn refill(&self, _last: &Supervisor<Self>, next: &Supervisor<Self>) {
+        let Shared { jobs, mandate, .. } = &*self.shared;
+        for job in jobs.list().into_iter().filter(|job| mandate.covers(job)) {
+            next.send_existing(job.key.clone(), Wake::Listed, |key| jobs.get(key).is_some());
+        }
+    }
+
+    /// If our clock is behind the server's, its newest Job shows that it is later.
+    fn on_take_over(&self) {
+        let created = self.shared.jobs.list().into_iter().filter_map(|job| job.creation_time);
+        self.taken_over.get_or_init(|| created.fold(self.shared.clock.wall(), WallTime::max));
     }
 }
 
@@ -100,7 +108,7 @@ impl Reconciler for BatchJobs {
     fn collect(&self, _key: &ObjectKey, _mailbox: &()) {}
 
     fn due(&self, key: &ObjectKey, _mail: &(), _now: WallTime) -> Option<WallTime> {
-        self.jobs.get(key).filter(|job| !job.finished()).and_then(|job| deadline(&job))
+        self.shared.jobs.get(key).filter(|job| !job.finished()).and_then(|job| deadline(&job))
     }
 
     fn new_state(&self, _key: &ObjectKey) -> Memory {
@@ -109,18 +117,20 @@ impl Reconciler for BatchJobs {
 
     async fn step(&self, key: &ObjectKey, memory: &mut Memory, _mail: (), context: &StepContext) -> Next {
         // Its name may belong to a Job of somebody else by now.
-        let Some(job) = self.jobs.get(key).filter(|job| self.mandate.covers(job)) else { return Next::gone() };
-        if !self.pods.cache.has_synced() {
+        let Some(job) = self.shared.jobs.get(key).filter(|job| self.shared.mandate.covers(job)) else {
+            return Next::gone();
+        };
+        if !self.shared.pods.cache.has_synced() {
             // Somebody answered that there are no Pods at all, server or not: what runs is not known, and would be made again.
             return Next::failed(Retry::Backoff, None);
         }
         // The first status write settles the trust in a Job of this term. If it fails, the next reconcile reads.
-        if let Some(at) = self.taken_over.get().filter(|_| !self.created.take(&job.uid)) {
+        if let Some(at) = self.taken_over.get().filter(|_| !self.shared.created.take(&job.uid)) {
             memory.on_taken_over(*at);
         }
-        let begun = self.clock.mono();
+        let begun = self.shared.clock.mono();
         let outcome = self.drive(&job, memory, context).await;
-        self.reporter.report(&job, &outcome, self.clock.mono().saturating_duration_since(begun));
+        self.shared.reporter.report(&job, &outcome, self.shared.clock.mono().saturating_duration_since(begun));
         next_of(&outcome, context.now)
     }
 }

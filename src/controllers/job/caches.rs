@@ -2,30 +2,25 @@
 
 use std::sync::Arc;
 
+use super::actor::BatchJobs;
 use super::leftovers::COLLECTED_WITHIN;
-use super::orphans::Suspect;
-use super::reporter::Reporter;
-use super::term::{JobBlueprint, OrphanBlueprint};
-use crate::cache::{JobView, PodView};
+use super::orphans::{Orphans, Suspect};
+use super::shared::Shared;
 use crate::cluster::Change;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
 use crate::jobs::{
-    Mandate, Operation, Reaction, on_job_added, on_job_deleted, on_job_updated, on_pod_added, on_pod_deleted,
-    on_pod_updated,
+    Operation, Reaction, on_job_added, on_job_deleted, on_job_updated, on_pod_added, on_pod_deleted, on_pod_updated,
 };
 use crate::model::{BatchJob, ObjectKey, Pod};
 
 /// What both caches' changes have in common: whom they concern, and where they go.
 #[derive(Clone)]
 pub(super) struct Feed {
-    pub(super) mandate: Mandate,
-    pub(super) term: Term<JobBlueprint>,
+    pub(super) shared: Arc<Shared>,
+    pub(super) term: Term<BatchJobs>,
     /// Is told nothing while standing by, for nobody would ever look at it: [`Feed::suspect_pods`] makes up for it.
-    pub(super) orphans: Term<OrphanBlueprint>,
-    pub(super) reporter: Reporter,
-    pub(super) jobs: JobView,
-    pub(super) pods: PodView,
+    pub(super) orphans: Term<Orphans>,
 }
 
 impl Feed {
@@ -34,14 +29,14 @@ impl Feed {
             // What came and went unheard left its mark in the Pods, which are heard of by themselves.
             Change::Synced | Change::Relisted => {}
             Change::Unreadable { key, uid, error } if !self.term.is_standing_by() => {
-                self.reporter.report_unreadable(&key, uid, error);
+                self.shared.reporter.report_unreadable(&key, uid, error);
             }
             Change::Unreadable { .. } => {}
             // Which Pods were its own nobody knows; looking at one whose Job is there costs no request.
-            Change::UnreadableGone { key } => self.suspect_pods(self.pods.in_namespace(&key.namespace)),
-            Change::Applied { old: None, new, initial } => self.send(on_job_added(&self.mandate, &new), initial),
+            Change::UnreadableGone { key } => self.suspect_pods(self.shared.pods.in_namespace(&key.namespace)),
+            Change::Applied { old: None, new, initial } => self.send(on_job_added(&self.shared.mandate, &new), initial),
             Change::Applied { old: Some(old), new, initial } => {
-                self.send(on_job_updated(&self.mandate, &old, &new), initial);
+                self.send(on_job_updated(&self.shared.mandate, &old, &new), initial);
             }
             Change::Deleted { last } => self.on_job_gone(&last),
         }
@@ -49,7 +44,7 @@ impl Feed {
 
     /// The actor of the Job goes; its Pods are looked at.
     fn on_job_gone(&self, last: &BatchJob) {
-        if self.mandate.covers(last) {
+        if self.shared.mandate.covers(last) {
             self.term.send_gone(last.key.clone(), Wake::Now);
             let (job, uid, version) = (last.key.clone(), last.uid.clone(), last.resource_version.clone());
             self.suspect(Suspect::Leftovers { job, uid, version }, Wake::After(COLLECTED_WITHIN));
@@ -63,9 +58,11 @@ impl Feed {
             Change::Synced | Change::Relisted => return self.look_at_running(),
             // The reflector has logged what cannot be read.
             Change::Unreadable { .. } | Change::UnreadableGone { .. } => return,
-            Change::Applied { old: None, new, initial } => (on_pod_added(&new, &self.jobs), initial),
-            Change::Applied { old: Some(old), new, initial } => (on_pod_updated(&old, &new, &self.jobs), initial),
-            Change::Deleted { last } => (on_pod_deleted(&last, &self.jobs), false),
+            Change::Applied { old: None, new, initial } => (on_pod_added(&new, &self.shared.jobs), initial),
+            Change::Applied { old: Some(old), new, initial } => {
+                (on_pod_updated(&old, &new, &self.shared.jobs), initial)
+            }
+            Change::Deleted { last } => (on_pod_deleted(&last, &self.shared.jobs), false),
         };
         self.send(reaction, initial);
     }
@@ -73,7 +70,7 @@ impl Feed {
     /// All Pods were listed anew. One that came and went while the watch was silent is in no cache and in no event, and its Job may wait
     /// for it. Who does not wait sends no request.
     fn look_at_running(&self) {
-        for job in self.jobs.list() {
+        for job in self.shared.jobs.list() {
             if !job.finished() {
                 self.wake(job.key.clone(), Wake::Listed);
             }
@@ -82,7 +79,7 @@ impl Feed {
 
     /// Hands a reaction to the actors and counts what it tells, also while standing by: whoever takes over counts out what was counted in.
     fn send(&self, reaction: Reaction, initial: bool) {
-        self.reporter.count(&reaction);
+        self.shared.reporter.count(&reaction);
         let now = if initial { Wake::Listed } else { Wake::Now };
         for operation in reaction.operations {
             match operation {
@@ -98,7 +95,7 @@ impl Feed {
 
     /// Jobs of others have no actor.
     fn wake(&self, key: ObjectKey, wake: Wake) {
-        if self.jobs.get(&key).is_some_and(|job| self.mandate.covers(&job)) {
+        if self.shared.jobs.get(&key).is_some_and(|job| self.shared.mandate.covers(&job)) {
             self.term.send(key, wake);
         }
     }

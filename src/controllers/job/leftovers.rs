@@ -21,15 +21,15 @@ impl Orphans {
             CachedPod::Whole { pod, is_co_owned: false, .. } if !pod.deleting() => Some(pod.clone()),
             _ => None,
         };
-        let pods: Vec<_> = self.pods.cache.children(uid).iter().filter_map(is_left).collect();
+        let pods: Vec<_> = self.shared.pods.cache.children(uid).iter().filter_map(is_left).collect();
         // A Job that has become unreadable is also reported as deleted.
-        if pods.is_empty() || !self.jobs.cache.knows_gone(job, uid, version) {
+        if pods.is_empty() || !self.shared.jobs.cache.knows_gone(job, uid, version) {
             return false;
         }
         let (finished, running): (Vec<_>, Vec<_>) =
             pods.into_iter().partition(|pod| matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed));
         for batch in finished.chunks(MAX_PODS_PER_STEP) {
-            if let Err(error) = try_join_all(batch.iter().map(|pod| self.calls.delete_if_unchanged(pod))).await {
+            if let Err(error) = try_join_all(batch.iter().map(|pod| self.shared.calls.delete_if_unchanged(pod))).await {
                 tracing::debug!(%job, %error, "the Pods of a deleted Job are left to the garbage collector");
                 return false;
             }

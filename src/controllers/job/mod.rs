@@ -12,15 +12,19 @@ mod calls;
 mod leftovers;
 mod orphans;
 mod reporter;
-mod term;
+mod shared;
+
+use std::sync::{Arc, OnceLock};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
+use self::actor::BatchJobs;
 use self::caches::Feed;
 pub(super) use self::calls::Calls;
+use self::orphans::{Gone, Orphans};
 use self::reporter::Reporter;
-use self::term::{JobBlueprint, OrphanBlueprint, Parts};
+use self::shared::Shared;
 use super::controller::Controller;
 use super::term::{EngineSetup, Queue, Term};
 use super::{Counts, Deps, Options, Registration};
@@ -40,36 +44,34 @@ impl JobController {
     /// Builds the controller. Nothing runs yet.
     pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
         let name = registration.name;
-        let engine = EngineSetup::new(registration, deps, options)
-            .limited_by(RateLimiterConfig::Job)
-            .stepping(options.concurrent_job_syncs);
-        let parts = Parts {
+        let shared = Arc::new(Shared {
             mandate: options.mandate.clone(),
             jobs: deps.caches.batch_jobs(),
             pods: deps.caches.pods(),
             calls: Calls(deps.api.clone()),
             reporter: Reporter::new(name, deps),
             clock: deps.clock.clone(),
-            engine,
             created: deps.created_jobs.clone(),
-        };
-        let of_orphans = Parts { engine: parts.engine.clone().named(ORPHANS), ..parts.clone() };
-        let Parts { mandate, jobs, pods, reporter, .. } = parts.clone();
-        let (term, orphans) = (Term::new(JobBlueprint(parts)), Term::new(OrphanBlueprint(of_orphans)));
-        Self { name, feed: Feed { mandate, term, orphans, reporter, jobs, pods } }
+        });
+        let mut engine = EngineSetup::new(registration, deps, options);
+        (engine.rate_limiter, engine.concurrent_steps) = (RateLimiterConfig::Job, options.concurrent_job_syncs);
+        let term = Term::new(BatchJobs { shared: shared.clone(), taken_over: OnceLock::new() }, engine.clone());
+        engine.name = ORPHANS;
+        let orphans = Term::new(Orphans { shared: shared.clone(), gone: Gone::default() }, engine);
+        Self { name, feed: Feed { shared, term, orphans } }
     }
 }
 
 impl Controller for JobController {
     fn subscribe(&self) {
-        let (Feed { jobs, pods, .. }, feed) = (&self.feed, self.feed.clone());
+        let (Shared { jobs, pods, .. }, feed) = (&*self.feed.shared, self.feed.clone());
         jobs.subscribe(format!("{} of {}", jobs.cache.demand().resource, self.name), move |change| feed.on_job(change));
         let feed = self.feed.clone();
         pods.subscribe(pods.cache.demand().resource.to_string(), move |change| feed.on_pod(change));
     }
 
     fn required(&self) -> Vec<&Status> {
-        vec![self.feed.jobs.cache.status(), self.feed.pods.cache.status()]
+        vec![self.feed.shared.jobs.cache.status(), self.feed.shared.pods.cache.status()]
     }
 
     fn queues(&self) -> Vec<&dyn Queue> {
@@ -78,17 +80,12 @@ impl Controller for JobController {
 
     fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
         let takes_over = self.feed.orphans.is_standing_by();
-        begin.map(move |()| _ = takes_over.then(|| self.feed.suspect_pods(self.feed.pods.list()))).boxed()
+        begin.map(move |()| _ = takes_over.then(|| self.feed.suspect_pods(self.feed.shared.pods.list()))).boxed()
     }
 
     fn counts(&self) -> Counts {
-        let orphans = self.feed.orphans.supervisor().counts();
-        Counts {
-            engine: self.feed.term.supervisor().counts() + orphans,
-            cronjobs: 0,
-            jobs: self.feed.jobs.cache.len(),
-            pods: self.feed.pods.cache.len(),
-            owners: self.feed.pods.cache.owners(),
-        }
+        let (Feed { shared, term, orphans }, pods) = (&self.feed, &self.feed.shared.pods.cache);
+        let engine = term.supervisor().counts() + orphans.supervisor().counts();
+        Counts { engine, cronjobs: 0, jobs: shared.jobs.cache.len(), pods: pods.len(), owners: pods.owners() }
     }
 }

@@ -8,13 +8,12 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use super::actor::retry_of;
-use super::calls::Calls;
 use super::leftovers::COLLECTED_WITHIN;
-use super::reporter::Reporter;
-use crate::cache::{JobView, PodView};
+use super::shared::Shared;
 use crate::cluster::Lane;
+use crate::controllers::term::Renewable;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::jobs::{self, Answer, MAX_PODS_PER_STEP, Mandate, StepError, free, is_gone, orphan, sweep_result};
+use crate::jobs::{self, Answer, MAX_PODS_PER_STEP, StepError, free, is_gone, orphan, sweep_result};
 use crate::lru::Lru;
 use crate::model::{LabelSelector, ObjectKey, Pod, Uid, WallTime};
 
@@ -56,11 +55,7 @@ impl fmt::Display for Suspect {
 
 /// All that may have lost its Job, as the engine sees it. An actor lives until its suspect is cleared.
 pub(super) struct Orphans {
-    pub(super) mandate: Mandate,
-    pub(super) jobs: JobView,
-    pub(super) pods: PodView,
-    pub(super) calls: Calls,
-    pub(super) reporter: Reporter,
+    pub(super) shared: Arc<Shared>,
     pub(super) gone: Gone,
 }
 
@@ -86,11 +81,12 @@ impl Gone {
 impl Orphans {
     fn suspected(&self, suspect: &Suspect) -> Vec<Arc<Pod>> {
         match suspect {
-            Suspect::Pod(key) => self.pods.get(key).into_iter().collect(),
+            Suspect::Pod(key) => self.shared.pods.get(key).into_iter().collect(),
             Suspect::Leftovers { .. } => Vec::new(),
             Suspect::Of { namespace, uid, selector } => {
-                let unowned = self.pods.unowned(namespace).into_iter().filter(|pod| selector.matches(&pod.labels));
-                self.pods.children(uid).into_iter().chain(unowned).collect()
+                let unowned =
+                    self.shared.pods.unowned(namespace).into_iter().filter(|pod| selector.matches(&pod.labels));
+                self.shared.pods.children(uid).into_iter().chain(unowned).collect()
             }
         }
     }
@@ -100,14 +96,14 @@ impl Orphans {
         let mut asked = BTreeMap::new();
         let mut calls = Vec::new();
         for pod in pods {
-            let lost = match orphan(&self.mandate, pod, &self.jobs) {
+            let lost = match orphan(&self.shared.mandate, pod, &self.shared.jobs) {
                 jobs::Orphan::No => false,
                 jobs::Orphan::Yes => true,
                 jobs::Orphan::Unless { uid, .. } if self.gone.knows(&uid) => true,
                 jobs::Orphan::Unless { job, uid } => match asked.get(&uid) {
                     Some(known) => *known,
                     None => {
-                        let live = self.calls.read(Lane::Status, &job).await;
+                        let live = self.shared.calls.read(Lane::Status, &job).await;
                         let is_gone = is_gone(&uid, Answer::Job(live))?;
                         if is_gone {
                             self.gone.learn(uid.clone());
@@ -123,10 +119,17 @@ impl Orphans {
         }
         let mut result = Ok(());
         for portion in calls.chunks(MAX_PODS_PER_STEP) {
-            let answers = join_all(portion.iter().map(|call| self.calls.perform(call))).await;
+            let answers = join_all(portion.iter().map(|call| self.shared.calls.perform(call))).await;
             result = result.and(sweep_result(answers));
         }
         result
+    }
+}
+
+/// A standby replica queues nothing. The Pods are listed when a term begins.
+impl Renewable for Orphans {
+    fn renewed(&self) -> Self {
+        Self { shared: self.shared.clone(), gone: Gone::default() }
     }
 }
 
@@ -165,7 +168,7 @@ impl Reconciler for Orphans {
             // A Pod has changed since the cache showed it: nothing to tell of, and the news of it wakes us.
             Err(error) if error.conflict => Next::failed(Retry::After(NEWS_AWAITED_FOR), None),
             Err(error) => {
-                self.reporter.report_failed(suspect, &error);
+                self.shared.reporter.report_failed(suspect, &error);
                 Next::failed(retry_of(&error), None)
             }
         }
