@@ -17,6 +17,8 @@ use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, RUN_FINALIZER, StoredHistory};
 use crate::notify::Directory;
+use crate::plan::CronJobObject;
+use crate::query::{Snapshot, Subject};
 use crate::schedule::Zone;
 
 const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
@@ -73,6 +75,7 @@ pub(crate) async fn check_installation(
             report.warning(format!("{entry} is paused after failures; `{resume}` ends the pause"));
         }
     }
+    check_chains(scope, &cronjobs, report);
     check_adopted(client, installation, &cronjobs, report).await;
     check_rejections(client, scope, installation, &cronjobs, &jobs, report).await;
     if leader.is_ok_and(|leader| !leader.is_elected()) {
@@ -97,6 +100,19 @@ fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Repo
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
         entry.policy().warnings.iter().for_each(|text| report.warning(format!("{entry}: {text}")));
+    }
+}
+
+fn check_chains(scope: &Scope, cronjobs: &[CronJobRecord], report: &dyn Report) {
+    let subject = |it: &CronJobRecord| {
+        let cronjob = CronJobRecord::of(it.flavor, CronJobObject::clone(it), it.controller).into();
+        Subject { cronjob, jobs: None, calendar: None, leader: None, neighbours: None }
+    };
+    let snapshot = Snapshot::new(cronjobs.iter().map(subject), scope.api.is_none());
+    for entry in cronjobs.iter().filter(|entry| !entry.policy().after.is_empty()) {
+        if let Some(chain) = subject(entry).among(&snapshot).broken_chain() {
+            report.error(format!("{entry}: {}", chain.problem()));
+        }
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) async fn release(
         _ => None,
     };
     let (mut released, total) = (Vec::new(), entries.len());
-    let mut waiters = Waiters::new(client, installation, report, entries, deadline);
+    let mut waiters = Waiters::new(&this, selection, entries, deadline).await;
     while let Some(batch) = waiters.next_batch().await {
         released.extend(this.unmark_all(batch, total - waiters.len(), total).await?);
     }
@@ -90,11 +90,11 @@ pub(crate) async fn release(
     .await
 }
 
-struct Release<'a> {
-    client: &'a Client,
-    scope: &'a Scope,
-    installation: &'a Installation,
-    report: &'a dyn Report,
+pub(super) struct Release<'a> {
+    pub(super) client: &'a Client,
+    pub(super) scope: &'a Scope,
+    pub(super) installation: &'a Installation,
+    pub(super) report: &'a dyn Report,
 }
 
 impl Release<'_> {

@@ -145,7 +145,7 @@ impl Subject {
         upstream_apis(self.cronjob.flavor).into_iter().find_map(|flavor| neighbours.find(flavor, &self.sibling(name)))
     }
 
-    pub(super) fn broken_chain(&self) -> Option<BrokenChain> {
+    pub(crate) fn broken_chain(&self) -> Option<BrokenChain> {
         let neighbours = self.neighbours.as_deref().filter(|_| !self.after().is_empty())?;
         // Only the controller knows what it observes, unless an upstream has a history.
         let is_held =

@@ -50,7 +50,7 @@ fn adopted(cluster: &Cluster) -> Vec<&'static str> {
 
 fn release(cluster: &Cluster, flags: &[&str]) -> Command {
     let mut command = binary();
-    command.args(["release", "--all", "-n", "bulk", "--lease", "bulk/leader"]).args(flags);
+    command.args(["release", "-n", "bulk", "--lease", "bulk/leader"]).args(flags);
     command.arg("--kubeconfig").arg(cluster.kubeconfig.path());
     command
 }
@@ -58,7 +58,7 @@ fn release(cluster: &Cluster, flags: &[&str]) -> Command {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_wait_the_waiting_runs_are_named_first() {
     let cluster = busy().await;
-    let output = release(&cluster, &[]).output().unwrap();
+    let output = release(&cluster, &["--all"]).output().unwrap();
     let warnings = text(&output.stderr);
     let first: Vec<_> = warnings.lines().take(2).collect();
     assert!(first[0].contains("bulk/load") && first[0].contains("waits for its upstream"), "{warnings}");
@@ -67,13 +67,13 @@ async fn without_wait_the_waiting_runs_are_named_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_wait_a_cronjob_is_released_once_its_run_has_started() {
+async fn with_wait_a_pool_or_a_chain_is_released_once_no_run_in_it_waits() {
     let cluster = busy().await;
-    let output = release(&cluster, &["--wait", "1s"]).output().unwrap();
-    assert_eq!((output.status.code(), adopted(&cluster)), (Some(1), vec!["extract", "load", "second"]));
+    let output = release(&cluster, &["--all", "--wait", "1s"]).output().unwrap();
+    assert_eq!((output.status.code(), adopted(&cluster)), (Some(1), vec!["extract", "first", "load", "second"]));
     assert!(text(&output.stderr).contains("bulk/second is not released"), "{}", text(&output.stderr));
 
-    let mut process = KillOnDrop::spawn(release(&cluster, &["--wait", "5m"]).stdout(Stdio::piped()));
+    let mut process = KillOnDrop::spawn(release(&cluster, &["--all", "--wait", "5m"]).stdout(Stdio::piped()));
     let mut lines = BufReader::new(process.0.stdout.take().unwrap()).lines().map(Result::unwrap);
     lines.find(|line| line.contains("waiting for")).unwrap();
     set_blocked(&cluster, "second", Value::Null);
@@ -81,4 +81,24 @@ async fn with_wait_a_cronjob_is_released_once_its_run_has_started() {
     assert_eq!(adopted(&cluster), ["extract", "load"]);
     set_blocked(&cluster, "load", Value::Null);
     assert_eq!((process.0.wait().unwrap().code(), adopted(&cluster)), (Some(0), vec![]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_waiters_and_dependents_that_stay_adopted_count_too() {
+    let cluster = busy().await;
+    let output = release(&cluster, &["first", "extract", "--wait", "1s"]).output().unwrap();
+    let errors = text(&output.stderr);
+    assert_eq!((output.status.code(), adopted(&cluster).len()), (Some(1), 4), "{errors}");
+    assert!(errors.contains("bulk/first is not released: a run of second still waits"), "{errors}");
+
+    let output = release(&cluster, &["extract"]).output().unwrap();
+    let warnings = text(&output.stderr);
+    assert!(warnings.contains("bulk/load stays adopted and runs after extract"), "{warnings}");
+    assert!(!warnings.contains("second"), "{warnings}");
+
+    set_blocked(&cluster, "load", json!({"at": cluster.due, "reason": "InvalidAnnotation"}));
+    let mut doctor = binary();
+    doctor.args(["doctor", "-n", "bulk", "--lease", "bulk/leader", "--kubeconfig"]).arg(cluster.kubeconfig.path());
+    let findings = text(&doctor.output().unwrap().stderr);
+    assert!(findings.contains("CronJob extract is neither adopted nor observed"), "{findings}");
 }

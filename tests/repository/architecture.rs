@@ -131,6 +131,7 @@ const ROOMS: &[Room] = &[
             "api",
             "reconcile",
             "cluster",
+            "query",
             "jobs::PodAdditions",
             "controllers::managed_by",
             "notify::Directory",

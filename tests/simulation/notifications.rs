@@ -154,7 +154,10 @@ pub(crate) fn judge(seed: u64, entries: &[Entry]) -> Vec<Violation> {
     let is_covered = |id: &str| {
         let (uid, _) = id.split_once('/').unwrap();
         let mut later = sent.range(id..).take_while(|it| it.starts_with(uid));
-        sent.contains(id) || id.ends_with("/missed") && later.any(|it| it.ends_with("/missed"))
+        // A run has one event, so an unsent success can still become the recovery.
+        let has_recovered =
+            id.strip_suffix("/succeeded").is_some_and(|run| sent.contains(&*format!("{run}/recovered")));
+        sent.contains(id) || has_recovered || id.ends_with("/missed") && later.any(|it| it.ends_with("/missed"))
     };
     let lost = owed.into_iter().filter(|(id, _)| !is_covered(id) && !deleted.contains(id));
     let lost =
