@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use chrono::{DurationRound, TimeDelta};
-use cronjob_controller::api::{pod_path, rfc3339};
+use cronjob_controller::api::{pod_path, rfc3339, wire};
 use cronjob_controller::clock::Clock;
+use cronjob_controller::model::Flavor;
 use http::Method;
 use kube::Client;
 use serde_json::{Value, json};
@@ -87,6 +88,8 @@ async fn start_pods(client: &Client, world: &World) -> anyhow::Result<()> {
     let run = |number: usize| {
         let (client, job, time, conditions) =
             (client.clone(), start(&cronjobs[number], at), time.clone(), conditions.clone());
+        let owner =
+            wire(Flavor::Kubernetes).cronjob_status_path(&cronjobs[number].key.namespace, &cronjobs[number].key.name);
         async move {
             let pod: Value = serde_json::from_slice(&create_job_and_pod(client.clone(), job).await?)?;
             let container = json!({"name": pod["spec"]["containers"][0]["name"], "image": "report", "imageID": "",
@@ -94,6 +97,10 @@ async fn start_pods(client: &Client, world: &World) -> anyhow::Result<()> {
             let status =
                 json!({"status": {"phase": "Running", "conditions": conditions, "containerStatuses": [container]}});
             let [namespace, name] = ["namespace", "name"].map(|it| pod["metadata"][it].as_str().unwrap_or_default());
+            let job = &pod["metadata"]["ownerReferences"][0];
+            let active = json!({"apiVersion": "batch/v1", "kind": "Job", "namespace": namespace, "name": job["name"], "uid": job["uid"]});
+            let listed = json!({"status": {"lastScheduleTime": rfc3339(at, 0), "active": [active]}});
+            send(&client, Method::PATCH, &owner, MERGE, listed.to_string()).await?;
             send(&client, Method::PATCH, &(pod_path(namespace, name) + "/status"), MERGE, status.to_string())
                 .await
                 .map(drop)

@@ -164,7 +164,7 @@ impl BatchStatus<'_> {
     fn into_model(self, job: &ObjectKey) -> Result<BatchJobStatus, DecodeError> {
         let uids = |list: Option<Vec<Box<str>>>| list.unwrap_or_default().into_iter().map(Uid::from).collect();
         let condition = |it: Condition<'_>| {
-            Ok(JobCondition {
+            Ok::<_, DecodeError>(JobCondition {
                 status: condition_status(&it.status),
                 condition_type: it.kind.into(),
                 reason: read(KIND, job, "status.conditions.reason", it.reason)?.unwrap_or_default(),
@@ -174,8 +174,13 @@ impl BatchStatus<'_> {
                 last_transition_time: it.last_transition_time.map(|time| time.0),
             })
         };
+        // `collect` would reuse the larger allocation of the wire form, and the cache would keep it.
+        let mut conditions = Vec::with_capacity(self.conditions.len());
+        for it in self.conditions {
+            conditions.push(condition(it)?);
+        }
         Ok(BatchJobStatus {
-            conditions: self.conditions.into_iter().map(condition).collect::<Result<_, _>>()?,
+            conditions,
             start_time: self.start_time.map(|time| time.0),
             completion_time: self.completion_time.map(|time| time.0),
             active: read(KIND, job, "status.active", self.active)?.unwrap_or(0),
