@@ -87,7 +87,7 @@ impl Terms {
     /// Whoever takes over shall do so from complete caches: with none it would keep the Lease from those who can work.
     async fn warm(&self) {
         let all = || self.readiness.iter().all(|it| it.check().is_ok());
-        _ = timeout(self.patience, until(|| !self.readiness.iter().any(Readiness::is_syncing))).await;
+        _ = timeout(self.patience, until(|| all() || !self.readiness.iter().any(Readiness::is_syncing))).await;
         until(|| all() || self.readiness.iter().any(Readiness::has_synced)).await;
     }
 }

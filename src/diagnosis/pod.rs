@@ -9,6 +9,7 @@ use crate::api::DecodeError;
 use crate::api::pod::{Condition, Container, ContainerStatus, Detail, WirePod};
 use crate::model::{Diagnosis, FailureKind, ObjectKey, Uid, WallTime};
 
+const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 /// SIGKILL and SIGTERM.
 const SIGNALLED: [i32; 2] = [137, 143];
 
@@ -263,7 +264,7 @@ impl WirePod {
     /// The main container is kubectl's default one.
     fn lingering_sidecar(&self) -> Option<Diagnosis> {
         let first = self.spec.containers.first().map(|it| &*it.name);
-        let main = self.metadata.annotation("kubectl.kubernetes.io/default-container").or(first)?;
+        let main = self.metadata.annotation(DEFAULT_CONTAINER).or(first)?;
         let statuses = &self.status.container_statuses;
         let main = statuses.iter().find(|it| *it.name == *main)?;
         let is_final = |end: &&Detail| end.exit_code == 0 || &*self.spec.restart_policy == "Never";

@@ -25,7 +25,10 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         if object.is_kept() {
             self.put(Arc::new(object));
         } else if self.variant.reports_unkept {
-            let old = self.store.remove(object.key()).filter(|old| old.uid() == object.uid());
+            let mut old = self.store.remove(object.key());
+            if let Some(last) = old.take_if(|old| old.uid() != object.uid()) {
+                self.tell(Change::Deleted { last });
+            }
             let (was_stored, initial) = (old.is_some(), !self.store.has_synced());
             let change = Change::Applied { old, new: Arc::new(object), initial };
             // Each list shows it again, which is no sign that the watch has missed it.
