@@ -2,8 +2,10 @@
 
 use std::collections::HashSet;
 
+use tokio::time::Instant;
+
 use super::target::{POLL, Target};
-use crate::model::{Diagnosis, FailureKind, JobObject, JobState};
+use crate::model::{Diagnosis, FailureKind, JobObject, JobState, WallTime};
 use crate::query::follow::is_transient;
 use crate::query::{Evidence, PodStage};
 
@@ -16,19 +18,18 @@ const SLOW: u64 = 5;
 /// Returns the last cause, since a Job that fails under `OnFailure` or by its deadline deletes its Pods.
 pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&str)) -> Option<Diagnosis> {
     let (cronjob, mut reported, mut version) = (target.cronjob(), HashSet::new(), None);
-    let mut cause = None;
+    let (mut cause, started) = (None, Instant::now());
     report(&format!("Job {name} was created; waiting for its Pod to start"));
     for poll in 0_u64.. {
         match JobObject::read(target.client, &cronjob, name).await {
             Ok(Some(job)) => {
                 let is_changed = version.replace(job.resource_version.clone()).as_ref() != Some(&job.resource_version);
                 if is_changed || poll < FAST_POLLS || poll.is_multiple_of(SLOW) {
-                    let evidence = Evidence::read_job(target.client, &cronjob, &job).await;
-                    cause = evidence
-                        .diagnosis(&job)
-                        .filter(|it| it.is_specific() && it.kind != FailureKind::PodDeleted)
-                        .or(cause);
-                    facts(&evidence, &job)
+                    let now = target.as_of.now + started.elapsed();
+                    let evidence = Evidence::read_job(target.client, &cronjob, &job, now).await;
+                    let found = evidence.findings(&job, now).cause;
+                    cause = found.filter(|it| it.is_specific() && it.kind != FailureKind::PodDeleted).or(cause);
+                    facts(&evidence, &job, now)
                         .into_iter()
                         .filter(|it| reported.insert(it.clone()))
                         .for_each(|it| report(&it));
@@ -48,21 +49,22 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
     cause
 }
 
-fn facts(evidence: &Evidence, job: &JobObject) -> Vec<String> {
+fn facts(evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<String> {
     let (events, mut facts) = (evidence.events_of(job), Vec::new());
     for attempt in evidence.attempts(job) {
         let pod = &attempt.pod.name;
         facts.extend((attempt.stage == PodStage::Queued).then(|| format!("Pod {pod} is held by a scheduling gate")));
         facts.extend(attempt.started.map(|_| format!("Pod {pod} started")));
-        if let Some(cause) = attempt.diagnosis.as_ref().filter(|cause| !cause.kind.is_obstacle()) {
+        if let Some(cause) = attempt.failure(&events).filter(|_| !attempt.has_succeeded()) {
             let times = if attempt.failures > 1 { format!(" {} times", attempt.failures) } else { String::new() };
             facts.push(format!("Pod {pod} failed{times}: {cause}"));
         }
-        facts.extend(attempt.obstacle(&events).map(|cause| format!("Pod {pod} is waiting: {cause}")));
+        facts.extend(attempt.obstacle(job, &events, now).map(|cause| format!("Pod {pod} is waiting: {cause}")));
     }
-    let rejection = evidence.diagnosis(job).filter(|cause| cause.kind == FailureKind::PodRejected);
-    facts.extend(rejection.map(|cause| cause.to_string()));
-    facts.extend((job.state() == Some(JobState::Held)).then(|| "The Job is suspended or queued".to_owned()));
-    facts.extend((job.state() == Some(JobState::Aborted)).then(|| "The Job is aborted".to_owned()));
+    let findings = evidence.findings(job, now);
+    let own = findings.cause.filter(|cause| cause.kind.is_obstacle() && findings.pod.is_none());
+    let is_held = own.is_none() && job.state() == Some(JobState::Held);
+    facts.extend(own.map(|cause| cause.to_string()));
+    facts.extend(is_held.then(|| "The Job is suspended or queued".to_owned()));
     facts
 }

@@ -7,7 +7,7 @@ use anyhow::{bail, ensure};
 
 use super::target::{POLL, Target};
 use crate::api::wire;
-use crate::model::{Diagnosis, JobObject, JobResult};
+use crate::model::{Diagnosis, Flavor, JobObject, JobResult, JobState};
 use crate::plan::RunId;
 use crate::query::follow::is_transient;
 use crate::query::{Evidence, Outcome, Run, text};
@@ -34,14 +34,20 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Optio
         let failed =
             history.finished().filter(|run| run.request.as_deref() == Some(&id) && run.result == JobResult::Failed);
         let failed = failed.map(|run| RunId::of_finished(run, history).job_name(&cronjob));
-        let names: BTreeSet<_> =
-            failed.filter(|name| !reported.contains(&Some(Arc::from(&**name)))).chain(job.map(str::to_owned)).collect();
+        // An aborted Volcano Job has no outcome.
+        let open = RunId::open_in(history).filter(|_| job.is_none() && cronjob.flavor == Flavor::Volcano);
+        let open =
+            open.filter(|(run, _)| run.request().is_some_and(|it| **it == id)).map(|(run, _)| run.job_name(&cronjob));
+        let unreported = failed.filter(|name| !reported.contains(&Some(Arc::from(&**name))));
+        let names: BTreeSet<_> = unreported.chain(open).chain(job.map(str::to_owned)).collect();
         target.subject.jobs = match read_jobs(target, &names).await {
             // The run history has the outcome too.
             Err(_) if progress.is_some() => None,
             jobs => Some(jobs?).filter(|jobs| !jobs.is_empty()),
         };
-        let has_failed = target.subject.jobs.iter().flatten().any(|job| job.finish.is_some() && !job.succeeded);
+        let jobs = || target.subject.jobs.iter().flatten();
+        let aborted = jobs().find(|job| job.state() == Some(JobState::Aborted)).map(|job| job.key.name.clone());
+        let has_failed = aborted.is_some() || jobs().any(|job| job.finish.is_some() && !job.succeeded);
         let evidence =
             if has_failed { Evidence::read(target.client, &target.subject).await } else { Evidence::default() };
         let mut runs = target.subject.runs(target.as_of, &evidence);
@@ -49,6 +55,12 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Optio
         for run in runs.iter().rev().filter(|run| run.outcome != Outcome::Running && reported.insert(run.job.clone())) {
             unsuccessful += usize::from(run.outcome != Outcome::Succeeded);
             report(target, run, seen.as_ref());
+        }
+        if let Some(name) = aborted {
+            let cause = runs.iter().find(|run| run.job.as_ref() == Some(&name)).and_then(|run| run.cause.as_ref());
+            let cause = cause.filter(|it| it.is_specific()).or(seen.as_ref());
+            let why = cause.map(|it| format!(". {}", Diagnosis { job_reason: None, ..it.clone() })).unwrap_or_default();
+            bail!("Job {name} is aborted, and stays so until it is resumed or deleted{why}");
         }
         if !cronjob.open_requests().any(|it| *it.id == id) && runs.iter().all(|run| run.outcome != Outcome::Running) {
             if job.is_none() {

@@ -31,7 +31,7 @@ pub fn decode_batch_job(text: &str) -> Result<BatchJob, DecodeError> {
 /// Both [`decode_job_object`](super::decode_job_object) and [`decode_batch_job`], in one pass.
 pub(crate) fn decode_whole_job(text: &str) -> Result<(JobObject, BatchJob), DecodeError> {
     let job = decode::<WholeJob<'_>>(KIND, text)?;
-    Ok((job.summary(), job.into_model()?))
+    Ok((job.summary(job.spec.as_ref().and_then(|spec| spec.template)), job.into_model()?))
 }
 
 type WholeJob<'a> = WireJob<Spec<'a>, BatchStatus<'a>>;

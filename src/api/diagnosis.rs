@@ -2,12 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Diagnosis, FailureKind};
+use crate::model::{Circumstance, Diagnosis, FailureKind, Member};
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WireDiagnosis {
     kind: Box<str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    circumstance: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    task: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    index: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     job_reason: Option<Box<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -31,6 +37,9 @@ impl WireDiagnosis {
         let it = diagnosis.clone();
         Self {
             kind: it.kind.as_str().into(),
+            circumstance: it.circumstance.map(|it| it.as_str().into()),
+            task: it.member.task,
+            index: it.member.index,
             job_reason: it.job_reason,
             container: it.container,
             exit_code: it.exit_code,
@@ -46,6 +55,8 @@ impl WireDiagnosis {
     pub(super) fn into_model(self) -> Diagnosis {
         Diagnosis {
             kind: FailureKind::parse(&self.kind).unwrap_or(FailureKind::JobFailed),
+            circumstance: self.circumstance.as_deref().and_then(Circumstance::parse),
+            member: Member { task: self.task, index: self.index },
             job_reason: self.job_reason,
             container: self.container,
             exit_code: self.exit_code,

@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::Meta;
 use super::decode::{DecodeError, decode};
-use crate::model::{Event, WallTime, shortened};
+use crate::model::{Event, Job, WallTime, shortened};
 
 const LONGEST_MESSAGE_BYTES: usize = 600;
 
@@ -29,6 +29,27 @@ struct Object {
     kind: Box<str>,
     name: Box<str>,
     uid: Box<str>,
+    /// Such as `spec.containers{main}`.
+    field_path: Box<str>,
+}
+
+impl Object {
+    /// Volcano names a PodGroup after the name and the uid of its Job.
+    fn subject(&self) -> &str {
+        const UID_BYTES: usize = 36;
+        let start = self.name.len().checked_sub(UID_BYTES).filter(|_| &*self.kind == "PodGroup");
+        start.and_then(|start| self.name.get(start..)).unwrap_or(&self.uid)
+    }
+
+    fn container(&self) -> Option<&str> {
+        self.field_path.split_once('{')?.1.strip_suffix('}')
+    }
+}
+
+/// Volcano prints the API server's error as a Go struct.
+fn status_message(message: &str) -> Option<String> {
+    let (_, quoted) = message.split_once("StatusError{")?.1.split_once(" Message:")?;
+    serde_json::Deserializer::from_str(quoted).into_iter().next()?.ok()
 }
 
 #[derive(Default, Deserialize)]
@@ -39,22 +60,29 @@ struct Series {
 }
 
 impl Event {
+    /// The field selector for the Normal events about the PodGroup of a Volcano Job.
+    pub(crate) fn about_pod_group_of(job: &Job) -> String {
+        format!("involvedObject.kind=PodGroup,involvedObject.name={}-{},type=Normal", job.key.name, job.uid)
+    }
+
     pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
         let wire: Wire = decode("Event", text)?;
         let (metadata, series) = (wire.metadata, wire.series.unwrap_or_default());
         let first = wire.first_timestamp.or(wire.event_time).or(metadata.creation_time()).unwrap_or_default();
         let message = wire.message.unwrap_or_default();
         let message = message.trim_start_matches("(combined from similar events): ");
+        let message = status_message(message).unwrap_or_else(|| message.to_owned());
         Ok(Self {
             key: metadata.key(),
             uid: metadata.uid(),
             resource_version: metadata.resource_version(),
-            object: wire.involved_object.uid.into(),
+            object: wire.involved_object.subject().into(),
+            container: wire.involved_object.container().map(Into::into),
             object_kind: wire.involved_object.kind,
             object_name: wire.involved_object.name,
             is_warning: wire.r#type.as_deref() == Some("Warning"),
             reason: wire.reason.unwrap_or_default(),
-            message: shortened(message.to_owned(), LONGEST_MESSAGE_BYTES),
+            message: shortened(message, LONGEST_MESSAGE_BYTES),
             count: series.count.or(wire.count).unwrap_or(1),
             first,
             last: series.last_observed_time.or(wire.last_timestamp).unwrap_or(first),

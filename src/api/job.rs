@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::decode::{DecodeError, Time, decode, or_default};
 use super::meta::Meta;
@@ -30,15 +30,45 @@ pub fn decode_job(flavor: Flavor, text: &str) -> Result<Job, DecodeError> {
 /// Like [`decode_job`], with our metadata.
 pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject, DecodeError> {
     Ok(match flavor {
-        Flavor::Kubernetes => decode::<WireJob<IgnoredAny, BatchStatus<'_>>>("Job", text)?.summary(),
+        Flavor::Kubernetes => {
+            let job = decode::<WireJob<&RawValue, BatchStatus<'_>>>("Job", text)?;
+            job.summary(job.spec)
+        }
         Flavor::Volcano => {
-            let WireJob::<IgnoredAny, _> { metadata, status, .. } = decode("Job", text)?;
-            summary(flavor, &metadata, End::from_phase(status))
+            let WireJob::<&RawValue, _> { metadata, status, spec } = decode("Job", text)?;
+            summary(flavor, &metadata, spec, End::from_phase(status))
         }
     })
 }
 
-fn summary(flavor: Flavor, metadata: &Meta, end: End) -> JobObject {
+/// A part of a Job that has containers somewhere below it: its spec, a task, a template or a Pod's spec.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Part {
+    tasks: Vec<Self>,
+    template: Option<Box<Self>>,
+    spec: Option<Box<Self>>,
+    containers: Vec<Named>,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    name: Box<str>,
+}
+
+impl Part {
+    fn containers(&self) -> Vec<&str> {
+        let below = self.tasks.iter().chain(self.template.as_deref()).chain(self.spec.as_deref());
+        self.containers.iter().map(|it| &*it.name).chain(below.flat_map(Self::containers)).collect()
+    }
+}
+
+/// `templates` is a [`Part`]. If it cannot be read, the Job still can.
+fn summary(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut end: End) -> JobObject {
+    if let Some(progress) = end.progress.as_mut().filter(|it| it.state != JobState::NoPod) {
+        let part: Option<Part> = templates.and_then(|part| serde_json::from_str(part.get()).ok());
+        progress.containers = part.unwrap_or_default().containers().join(" ").into();
+    }
     let scheduled = metadata.annotation(wire(flavor).scheduled_annotation);
     let job = Job {
         scheduled_time: scheduled.and_then(parse_rfc3339),
@@ -81,8 +111,8 @@ pub(super) struct WireJob<Spec, Status> {
 }
 
 impl<Spec> WireJob<Spec, BatchStatus<'_>> {
-    pub(super) fn summary(&self) -> JobObject {
-        summary(Flavor::Kubernetes, &self.metadata, End::from_conditions(&self.status))
+    pub(super) fn summary(&self, templates: Option<&RawValue>) -> JobObject {
+        summary(Flavor::Kubernetes, &self.metadata, templates, End::from_conditions(&self.status))
     }
 }
 
@@ -186,6 +216,13 @@ impl End {
             failed_pods: count(&status.failed),
             condition: condition.map(|it| described(&it.kind, &it.reason, &it.message)),
             since: condition.and_then(|it| it.last_transition_time).map(|t| t.0),
+            completed: status
+                .completed_indexes
+                .as_str()
+                .filter(|_| count(&status.failed) > 0)
+                .unwrap_or_default()
+                .into(),
+            containers: Box::default(),
         };
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
@@ -220,6 +257,8 @@ impl End {
             failed_pods: count(&status.failed),
             condition: phase.map(|phase| described(phase, &state.reason, &state.message)),
             since: phase.and(state.last_transition_time).map(|t| t.0),
+            completed: Box::default(),
+            containers: Box::default(),
         };
         Self {
             progress: (finish != Some(Finish::Complete)).then(progress),

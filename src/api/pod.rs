@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::decode::{DecodeError, decode, or_default, read};
 use super::job_policy::condition_status;
@@ -62,6 +63,9 @@ pub(crate) struct Spec {
     pub(crate) init_containers: Vec<Container>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) containers: Vec<Container>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) resources: Resources,
+    pub(crate) termination_grace_period_seconds: Option<i64>,
 }
 
 #[derive(Default, Deserialize)]
@@ -72,6 +76,16 @@ pub(crate) struct Container {
     restart_policy: Option<Box<str>>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) resources: Resources,
+    pub(crate) liveness_probe: Option<Probe>,
+    pub(crate) startup_probe: Option<Probe>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Probe {
+    pub(crate) exec: Option<IgnoredAny>,
+    pub(crate) failure_threshold: Option<i32>,
+    pub(crate) termination_grace_period_seconds: Option<i64>,
 }
 
 #[derive(Default, Deserialize)]
@@ -107,7 +121,7 @@ pub(crate) struct Condition {
     pub(crate) status: Box<str>,
     pub(crate) reason: Box<str>,
     pub(crate) message: Box<str>,
-    last_transition_time: Option<WallTime>,
+    pub(crate) last_transition_time: Option<WallTime>,
 }
 
 #[derive(Default, Deserialize)]

@@ -141,9 +141,11 @@ impl Resource {
     }
 
     /// The path and query of a page of a consistent list. `next` is the token of the page before.
-    pub(crate) fn page(self, namespace: Option<&str>, labels: &str, next: Option<&str>) -> String {
+    pub(crate) fn page(self, namespace: Option<&str>, selector: &str, next: Option<&str>) -> String {
+        // Events have no labels.
+        let by = if matches!(self, Self::Events) { "field" } else { "label" };
         let next = next.map(|token| format!("&continue={}", Segment(token))).unwrap_or_default();
-        format!("{}?limit=500&labelSelector={}{next}", self.collection(namespace), Segment(labels))
+        format!("{}?limit=500&{by}Selector={}{next}", self.collection(namespace), Segment(selector))
     }
 
     /// The body of a SelfSubjectAccessReview.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::api::pod::WirePod;
 use crate::api::{DecodeError, job_name_label};
 use crate::cluster::{Cached, Store};
-use crate::diagnosis::{Attempt, PodStage};
+use crate::diagnosis::Attempt;
 use crate::model::{Flavor, ObjectKey, Pod, PodPhase, Uid, WallTime};
 
 pub(crate) enum CachedPod {
@@ -21,8 +21,10 @@ pub(crate) enum CachedPod {
 }
 
 impl CachedPod {
-    pub(super) fn decode_attempt(text: &str) -> Result<Self, DecodeError> {
-        Attempt::decode(text).map(|attempt| Self::Attempt(attempt.into()))
+    pub(super) fn decode_attempt(text: &str, store: &Store<Self>) -> Result<Self, DecodeError> {
+        let wire = WirePod::decode(text)?;
+        let old = store.get(&wire.metadata.key());
+        Ok(Self::Attempt(Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it)).into()))
     }
 
     /// `diagnosed` is the store, if causes are looked for. A success has an attempt only when it is news.
@@ -31,10 +33,11 @@ impl CachedPod {
         let is_co_owned = wire.metadata.owners().len() > 1;
         let flavor = Flavor::ALL.into_iter().find(|flavor| wire.metadata.label(job_name_label(*flavor)).is_some());
         let attempt = flavor.zip(diagnosed).and_then(|(flavor, store)| {
-            let attempt = Attempt::of(&wire);
+            let old = store.get(&wire.metadata.key());
+            let attempt = Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it));
             let has_succeeded = |pod: &Arc<Pod>| pod.uid == attempt.uid && pod.phase == PodPhase::Succeeded;
-            let is_known = || store.get(&attempt.pod).is_some_and(|old| old.pod().is_some_and(has_succeeded));
-            let is_needed = attempt.stage != PodStage::Succeeded || attempt.is_recent(now) && !is_known();
+            let is_known = old.is_some_and(|old| old.pod().is_some_and(has_succeeded));
+            let is_needed = !attempt.has_succeeded() || attempt.is_recent(now) && !is_known;
             is_needed.then(|| (flavor, Arc::new(attempt)))
         });
         Ok(Self::Whole { pod: Arc::new(wire.into_model()?), is_co_owned, attempt })
@@ -42,6 +45,13 @@ impl CachedPod {
 
     pub(crate) fn pod(&self) -> Option<&Arc<Pod>> {
         if let Self::Whole { pod, .. } = self { Some(pod) } else { None }
+    }
+
+    fn any_attempt(&self) -> Option<&Arc<Attempt>> {
+        match self {
+            Self::Whole { attempt, .. } => attempt.as_ref().map(|(_, it)| it),
+            Self::Attempt(attempt) => Some(attempt),
+        }
     }
 
     pub(super) fn attempt(&self, wanted: Flavor) -> Option<&Arc<Attempt>> {
@@ -78,7 +88,7 @@ impl Cached for CachedPod {
     fn is_kept(&self) -> bool {
         match self {
             Self::Whole { pod, .. } => pod.concerns_jobs(),
-            Self::Attempt(attempt) => attempt.stage != PodStage::Succeeded,
+            Self::Attempt(attempt) => !attempt.has_succeeded(),
         }
     }
 }

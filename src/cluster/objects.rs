@@ -107,16 +107,16 @@ impl<'a> Objects<'a> {
         futures::TryFutureExt::map_ok(self.send(Verb::Delete(key), || Ok(body())), drop)
     }
 
-    /// Visits the objects with these `labels`, page by page, and returns the version of the list.
+    /// Visits the objects that match `selector`, page by page, and returns the version of the list.
     pub(crate) async fn list(
         self,
         namespace: Option<&str>,
-        labels: &str,
+        selector: &str,
         mut visit: impl FnMut(&str) -> Result<(), DecodeError>,
     ) -> Result<Box<str>, ApiFailure> {
         let mut next = None;
         loop {
-            let list = (namespace, self.resource.page(namespace, labels, next.as_deref()));
+            let list = (namespace, self.resource.page(namespace, selector, next.as_deref()));
             let received = self.send(Verb::List(&list), || Ok(Vec::new())).await?;
             let page = received.decode(|text| {
                 let page = Page::decode("List", text)?;

@@ -104,7 +104,7 @@ impl Coordination {
             let queue = (1..).zip(&pool.queue).filter(|(place, (_, name, _))| *place <= WIDTH || name == own);
             Some(Pool {
                 limit: pool.limit,
-                members: pool.members,
+                members: pool.members.len(),
                 held: pool.holders.len(),
                 waiting: pool.queue.len(),
                 holders: holders.collect(),

@@ -88,7 +88,7 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice
         figures: figures(&series),
         coordination: Coordination::new(&subject, &snapshot, as_of),
         durations: Durations::new(&series),
-        job: job.zip(job_facts.as_deref()).map(|(job, facts)| JobPanel::new(job, facts)),
+        job: job.zip(job_facts.as_deref()).map(|(job, facts)| JobPanel::new(job, facts, as_of.now)),
         is_job_deleted: job.is_none() && subject.jobs.is_some() && run.is_some_and(|run| run.job.is_some()),
         summary: &explanation.cron_job,
         explanation: &explanation,

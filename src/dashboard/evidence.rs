@@ -57,9 +57,10 @@ impl EvidenceCache {
 
     pub(super) fn of_job(&self, options: &Options, subject: &Subject, job: &Arc<JobObject>) -> Arc<Read<JobFacts>> {
         let (client, cronjob, own) = (options.client.clone(), subject.cronjob.clone(), job.clone());
+        let now = options.now();
         self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, async move {
             let (evidence, pods) =
-                futures::join!(Evidence::read_job(&client, &cronjob, &own), Pods::read(&client, &cronjob, &own));
+                futures::join!(Evidence::read_job(&client, &cronjob, &own, now), Pods::read(&client, &cronjob, &own));
             JobFacts { evidence, pods: pods.unwrap_or_default() }
         })
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::evidence::JobFacts;
-use crate::model::{Diagnosis, JobObject};
+use crate::model::{Diagnosis, JobObject, WallTime};
 use crate::query::logs::{Containers, Log};
 use crate::query::{Attempt, Event, PodStage, text};
 
@@ -12,6 +12,8 @@ const MOST_EVENTS: usize = 30;
 const MOST_LOGS: usize = 100;
 
 pub(super) struct JobPanel<'a> {
+    job: &'a JobObject,
+    now: WallTime,
     pub(super) name: Arc<str>,
     /// The newest ones, oldest first.
     pub(super) attempts: &'a [Arc<Attempt>],
@@ -19,24 +21,28 @@ pub(super) struct JobPanel<'a> {
     /// Newest first.
     pub(super) events: Vec<Arc<Event>>,
     pub(super) logs: Vec<Log>,
-    /// What `logs` would print last.
+    /// The one that is open at first.
     pub(super) default_log: Option<Log>,
     /// What could not be read.
     pub(super) failures: &'a [String],
 }
 
 impl<'a> JobPanel<'a> {
-    pub(super) fn new(job: &'a JobObject, JobFacts { evidence, pods }: &'a JobFacts) -> Self {
+    pub(super) fn new(job: &'a JobObject, JobFacts { evidence, pods }: &'a JobFacts, now: WallTime) -> Self {
         let (attempts, mut logs) = (evidence.attempts(job), pods.logs(&Containers::All));
         let (omitted, attempts) = attempts.split_at(attempts.len().saturating_sub(MOST_ATTEMPTS));
         logs.drain(..logs.len().saturating_sub(MOST_LOGS));
+        let default_log = pods.default_log(job);
+        logs.splice(..0, default_log.clone().filter(|log| !logs.contains(log)));
         Self {
+            job,
+            now,
             name: job.key.name.clone(),
             attempts,
             omitted_attempts: omitted.len(),
             events: evidence.events_of(job),
             logs,
-            default_log: pods.logs(&Containers::Default).pop(),
+            default_log,
             failures: &evidence.failures,
         }
     }
@@ -46,15 +52,15 @@ impl<'a> JobPanel<'a> {
     }
 
     pub(super) fn cause(&self, attempt: &Attempt) -> Option<Diagnosis> {
-        attempt.obstacle(&self.events).or_else(|| attempt.diagnosis.clone())
+        attempt.obstacle(self.job, &self.events, self.now).or_else(|| attempt.failure(&self.events))
     }
 
     /// The label and the tone.
     pub(super) fn badge(&self, attempt: &Attempt) -> (&'static str, &'static str) {
         match (attempt.stage, self.cause(attempt)) {
-            (PodStage::Succeeded, _) => ("Succeeded", "good"),
-            (PodStage::Failed, _) => ("Failed", "bad"),
-            _ if attempt.deleting => ("Stopping", "idle"),
+            _ if attempt.has_succeeded() => ("Succeeded", "good"),
+            (PodStage::Succeeded | PodStage::Failed, _) => ("Failed", "bad"),
+            _ if attempt.is_deleting() => ("Stopping", "idle"),
             (_, Some(cause)) if cause.kind.is_obstacle() => ("Stuck", "warn"),
             (_, Some(_)) => ("Retrying", "warn"),
             (PodStage::Started, None) => ("Running", "busy"),

@@ -1,89 +1,146 @@
 //! Why a Job failed or makes no progress, as a pure function of the Job, its Pods and their events. The controller, the
 //! commands and the dashboard all use it.
 
+mod attempt;
+mod culprit;
 mod event;
-mod pod;
+mod former;
+mod probe;
+mod sidecar;
+mod status;
 mod text;
 
 use std::sync::Arc;
 
-pub(crate) use self::pod::{Attempt, PodStage};
+pub(crate) use self::attempt::{Attempt, PodStage};
+pub(crate) use self::former::FormerPods;
+pub(crate) use self::sidecar::{DEFAULT_CONTAINER, is_known_sidecar};
 pub(crate) use crate::model::Event;
-use crate::model::{Diagnosis, FailureKind, JobObject, JobState, WallTime};
+use crate::model::{Circumstance, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime};
 
 /// What the Pods of a Job show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Findings {
     /// Why it failed. For an unfinished Job: what holds it up, or else why its last attempt failed.
     pub(crate) cause: Option<Diagnosis>,
+    /// The Pod that `cause` is about.
+    pub(crate) pod: Option<Arc<Attempt>>,
     /// Since when an obstacle has held up the unfinished Job.
     pub(crate) held_since: Option<WallTime>,
+    /// When that obstacle ends although no object changes.
+    pub(crate) expiry: Option<WallTime>,
+    /// An OOM kill or a disruption. Even a Job that succeeds after one may have left work undone.
+    pub(crate) setback: Option<Diagnosis>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
 }
 
 /// `pods` are those of `job`, oldest first, and may include deleted ones. `events` are newest first.
-pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Event>]) -> Findings {
-    let started = pods.iter().filter_map(|pod| pod.started).min();
-    let Some(progress) = &job.progress else { return Findings { started, ..Findings::default() } };
-    let condition = progress.condition.as_ref().filter(|_| progress.state == JobState::Failed);
-    let job_reason = condition.map(|(reason, _)| reason.clone());
-    let failure = last_failure(pods);
-    let (cause, held_since) = match condition {
-        Some((reason, _)) if **reason == *FailureKind::Deadline.as_str() => {
-            let container = pods.last().and_then(|pod| pod.running.clone());
-            let cause = obstacle(job, pods, events, |pod| pod.stage < PodStage::Succeeded || pod.deleting)
-                .map(|(cause, _)| cause)
-                .or(failure.filter(|cause| cause.kind != FailureKind::PodDeleted && container.is_none()));
-            (cause.or(Some(Diagnosis { container, ..FailureKind::Deadline.into() })), None)
-        }
-        Some((_, message)) => {
-            let own = || Diagnosis { message: Some(text::head(message)), ..FailureKind::JobFailed.into() };
-            (Some(failure.unwrap_or_else(own)), None)
-        }
-        // Suspending a Job deletes its Pods.
-        None if matches!(progress.state, JobState::Held | JobState::Aborted) => (None, None),
-        None => {
-            match obstacle(job, pods, events, |pod| pod.stage < PodStage::Succeeded && (job.deleting || !pod.deleting))
-            {
-                Some((cause, since)) => (Some(cause), since),
-                None => (failure.filter(|cause| !job.deleting || cause.kind != FailureKind::PodDeleted), None),
-            }
-        }
-    };
-    let attempts = pods.iter().map(|pod| pod.failures).fold(0, u32::saturating_add);
-    let complete = |cause: Diagnosis| {
-        let counts = !cause.kind.is_obstacle() && cause.kind != FailureKind::Deadline;
-        Diagnosis { job_reason, attempts: if counts { attempts.max(progress.failed_pods) } else { 0 }, ..cause }
-    };
-    Findings { cause: cause.map(complete), held_since, started }
-}
-
-/// When one Pod fails the Job, the Job controller deletes the others. So a deletion counts last.
-fn last_failure(pods: &[Arc<Attempt>]) -> Option<Diagnosis> {
-    let failed = pods.iter().filter(|pod| pod.stage != PodStage::Succeeded);
-    let causes = failed.filter_map(|pod| Some((pod.diagnosis.as_ref()?, pod.ended)));
-    let rank = |(cause, ended): &(&Diagnosis, Option<WallTime>)| {
-        (cause.kind != FailureKind::PodDeleted, !cause.kind.is_obstacle(), ended.unwrap_or(WallTime::MAX_UTC))
-    };
-    causes.max_by_key(rank).map(|(cause, _)| cause.clone())
-}
-
-/// What keeps the current Pods from starting or ending, or the Job from having any, and since when.
-fn obstacle(
-    job: &JobObject,
-    pods: &[Arc<Attempt>],
-    events: &[Arc<Event>],
-    is_current: impl Fn(&Attempt) -> bool,
-) -> Option<(Diagnosis, Option<WallTime>)> {
-    let mut current = pods.iter().filter(|pod| is_current(pod)).peekable();
-    if current.peek().is_some() {
-        return current.find_map(|pod| Some((pod.obstacle(events)?, pod.since)));
+pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Event>], now: WallTime) -> Findings {
+    let found = job.progress.as_deref().and_then(|progress| Case { job, progress, pods, events, now }.cause());
+    let setback = pods.iter().rev().find_map(|pod| Some(about(pod, pod.failure(&[]).filter(Diagnosis::is_setback)?)));
+    Findings {
+        setback: setback.and_then(|it| it.cause),
+        started: pods.iter().filter_map(|pod| pod.started).min(),
+        ..found.unwrap_or_default()
     }
-    let has_pods = matches!(job.state(), Some(JobState::NotReady | JobState::Running));
-    let newest_pod = pods.iter().filter_map(|pod| pod.created).max();
-    let mut own = events.iter().filter(|event| !has_pods && event.object == job.uid && Some(event.last) > newest_pod);
-    own.find_map(|event| Some((event.rejection()?, Some(event.first))))
+}
+
+fn about(pod: &Arc<Attempt>, cause: Diagnosis) -> Findings {
+    Findings { pod: Some(pod.clone()), ..of_job(Diagnosis { member: pod.member.clone(), ..cause }) }
+}
+
+fn of_job(cause: Diagnosis) -> Findings {
+    Findings { cause: Some(cause), ..Findings::default() }
+}
+
+/// A Job that has not succeeded.
+struct Case<'a> {
+    job: &'a JobObject,
+    progress: &'a JobProgress,
+    pods: &'a [Arc<Attempt>],
+    events: &'a [Arc<Event>],
+    now: WallTime,
+}
+
+impl Case<'_> {
+    fn cause(&self) -> Option<Findings> {
+        let culprit = culprit::find(self.progress, self.pods);
+        let failure = culprit.as_ref().and_then(|it| self.failure(it.pod));
+        let is_own = |_: &Findings| culprit.as_ref().is_some_and(|it| !it.pod.is_only_deleted());
+        let (own, was_stopped) = (failure.clone().filter(is_own), |pod: &Attempt| pod.is_deleting());
+        let (reason, found) = match (self.progress.state, &self.progress.condition) {
+            (JobState::Failed, Some((reason, _))) if **reason == *FailureKind::Deadline.as_str() => {
+                let unrecovered = own.filter(|_| culprit.is_some_and(|it| !it.has_recovered));
+                (&**reason, self.obstacle(was_stopped).or(unrecovered).unwrap_or_else(|| self.overrun()))
+            }
+            (JobState::Failed, Some((reason, message))) => {
+                let found = own.or_else(|| self.obstacle(was_stopped)).or(failure);
+                (&**reason, found.unwrap_or_else(|| own_reason(message)))
+            }
+            (JobState::Aborted, Some((_, message))) => {
+                let found = own.or_else(|| self.obstacle(was_stopped));
+                (Diagnosis::ABORTED, found.unwrap_or_else(|| own_reason(message)))
+            }
+            // Suspending a Job deletes its Pods.
+            (JobState::Held, Some(_)) => return None,
+            _ if self.job.deleting => return self.obstacle(|pod| pod.stage < PodStage::Succeeded).or(own),
+            _ => return self.obstacle(|_| false).or(failure),
+        };
+        let cause = found.cause.map(|cause| Diagnosis { job_reason: Some(reason.into()), ..cause });
+        Some(Findings { cause, held_since: None, ..found })
+    }
+
+    fn failure(&self, pod: &Arc<Attempt>) -> Option<Findings> {
+        let cause = pod.failure(self.events)?;
+        let counts = cause.kind != FailureKind::Deadline;
+        let attempts = if counts { culprit::attempts(self.progress, self.pods, pod) } else { 0 };
+        Some(about(pod, Diagnosis { attempts, ..cause }))
+    }
+
+    /// The deadline, and a container that it stopped.
+    fn overrun(&self) -> Findings {
+        let running = self.pods.iter().rev().find_map(|pod| Some((pod, pod.running.clone()?.0)));
+        let stopped = |(pod, name)| about(pod, Diagnosis { container: Some(name), ..FailureKind::Deadline.into() });
+        running.map_or_else(|| of_job(FailureKind::Deadline.into()), stopped)
+    }
+
+    /// What keeps the current Pods from starting or ending, or the Job from having any. A deleted Pod needs `counts`.
+    fn obstacle(&self, counts: impl Fn(&Attempt) -> bool) -> Option<Findings> {
+        let is_current =
+            |pod: &&Arc<Attempt>| if pod.is_deleting() { counts(pod) } else { pod.stage < PodStage::Succeeded };
+        let current = || self.pods.iter().filter(is_current);
+        let obstacles = current().filter_map(|pod| Some((pod, pod.obstacle(self.job, self.events, self.now)?)));
+        let waits_for_gang = |cause: &Diagnosis| cause.circumstance == Some(Circumstance::Gang);
+        let of_pod = obstacles.min_by_key(|(_, cause)| (waits_for_gang(cause), cause.kind.usually_heals()));
+        let lacks_pods = of_pod.as_ref().map_or(current().next().is_none(), |(_, cause)| waits_for_gang(cause));
+        let of_job = lacks_pods.then(|| self.creation(of_pod.is_some())).flatten();
+        of_job.or(of_pod.map(|(pod, cause)| Findings { held_since: pod.since, ..about(pod, cause) }))
+    }
+
+    /// Why Pods are not created. `has_gang`: the Job's Pods only wait for further ones.
+    fn creation(&self, has_gang: bool) -> Option<Findings> {
+        let has_had_pods = match self.progress.state {
+            JobState::NotReady | JobState::Running => !has_gang,
+            JobState::Failed | JobState::Aborted => self.progress.failed_pods > 0,
+            JobState::NoPod | JobState::Held => false,
+        };
+        let newest_pod = self.pods.iter().filter_map(|pod| pod.created).max();
+        // A Volcano Job without Pods may be past a rejection, and waiting in its queue.
+        let expiry = |it: &Event| (it.is_warning && self.job.is_queued()).then(|| it.expiry(self.job.creation_time, 1));
+        let is_over = |it: &Event| expiry(it).is_some_and(|expiry| expiry <= self.now);
+        let is_current = |it: &&Arc<Event>| it.object == self.job.uid && Some(it.last) > newest_pod && !is_over(it);
+        let events = || self.events.iter().filter(|_| !has_had_pods).filter(is_current);
+        let cause = events().find_map(|event| event.rejection().or_else(|| event.refusal()))?;
+        let rejections = || events().filter(|event| event.rejection().is_some());
+        let (held_since, expiry) =
+            (rejections().map(|it| it.first).min(), rejections().filter_map(|it| expiry(it)).max());
+        Some(Findings { held_since, expiry, ..of_job(cause) })
+    }
+}
+
+fn own_reason(message: &str) -> Findings {
+    of_job(Diagnosis { message: Some(text::head(message)), ..FailureKind::JobFailed.into() })
 }
 
 #[cfg(test)]

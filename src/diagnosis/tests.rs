@@ -1,10 +1,17 @@
+mod first;
+
 use serde_json::{Value, json};
 
 use super::*;
-use crate::model::{Job, JobProgress, ObjectKey};
+use crate::api::pod::WirePod;
+use crate::model::{COMPLETION_INDEX, Job, ObjectKey};
+
+fn at(second: u32) -> WallTime {
+    "2026-03-02T08:00:00Z".parse::<WallTime>().unwrap() + chrono::TimeDelta::seconds(second.into())
+}
 
 fn time(second: u32) -> String {
-    format!("2026-03-02T08:00:{second:02}Z")
+    at(second).format("%FT%TZ").to_string()
 }
 
 /// `reason`: why it has failed.
@@ -26,6 +33,8 @@ fn job(reason: Option<&str>) -> JobObject {
         since: None,
         state: if reason.is_some() { JobState::Failed } else { JobState::NoPod },
         failed_pods: 0,
+        completed: "".into(),
+        containers: "".into(),
         condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),
     };
     let progress = Some(Box::new(progress));
@@ -87,7 +96,7 @@ fn event(object: &str, reason: &str, message: &str, count: u32) -> Arc<Event> {
 
 fn sentence(reason: Option<&str>, pods: &[Value], events: &[Arc<Event>]) -> String {
     let pods: Vec<_> = pods.iter().map(attempt).map(Arc::new).collect();
-    diagnose(&job(reason), &pods, events).cause.map(|cause| cause.to_string()).unwrap_or_default()
+    diagnose(&job(reason), &pods, events, at(10)).cause.map(|cause| cause.to_string()).unwrap_or_default()
 }
 
 fn failed(pods: &[Value]) -> String {
@@ -117,8 +126,8 @@ fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() 
     assert_eq!(failed(&[restarted]), "Container main exited with code 1 (2 failed attempts)");
     let pods = [
         pod("Failed", ended(3, "Error", 5)),
-        pod("Failed", ended(4, "Error", 9)),
-        deleted(pod("Failed", ended(143, "Error", 41))),
+        with(pod("Failed", ended(4, "Error", 9)), "metadata", "creationTimestamp", json!(time(6))),
+        with(deleted(pod("Failed", ended(143, "Error", 41))), "metadata", "creationTimestamp", json!(time(19))),
     ];
     assert_eq!(failed(&pods), "Container main exited with code 4 (2 failed attempts)");
     assert_eq!(failed(&pods[2..]), "The Pod was deleted before it finished");
@@ -129,7 +138,7 @@ fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() 
 fn a_termination_message_stays_out_of_the_sentence_and_a_start_error_keeps_its_end() {
     let mut state = ended(1, "Error", 5);
     state["terminated"]["message"] = format!("{}\nFATAL: password\u{1b} é\n", "é".repeat(300)).into();
-    let cause = attempt(&pod("Failed", state.clone())).diagnosis.unwrap();
+    let cause = attempt(&pod("Failed", state.clone())).failure(&[]).unwrap();
     assert_eq!(cause.to_string(), "Container main exited with code 1");
     assert!(cause.termination_message.is_some_and(|it| it.len() <= 200 && it.ends_with(" FATAL: password é")));
     state["terminated"]["reason"] = "StartError".into();
@@ -212,8 +221,9 @@ fn obstacles_come_from_the_status_or_from_events() {
 #[test]
 fn a_deadline_names_what_the_job_was_waiting_for() {
     let unknown = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
-    let last = attempt(&deleted(pod("Failed", unknown))).after(&attempt(&pod("Pending", waiting("ErrImagePull", ""))));
-    let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[]).cause.unwrap();
+    let last = WirePod::decode(&deleted(pod("Failed", unknown)).to_string()).unwrap();
+    let last = Attempt::of(&last, Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))));
+    let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[], at(50)).cause.unwrap();
     assert_eq!(cause.to_string(), "The Job exceeded its deadline. The image report:v9 cannot be pulled");
     let killed = deleted(pod("Failed", ended(137, "Error", 42)));
     assert_eq!(

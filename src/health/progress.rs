@@ -29,6 +29,8 @@ pub(crate) struct Active<'a> {
     pub(crate) pods: Option<&'a [Arc<Attempt>]>,
     /// Since when the obstacle in the cause of `run` has lasted.
     pub(crate) held_since: Option<WallTime>,
+    /// When it ends by itself.
+    pub(crate) expiry: Option<WallTime>,
 }
 
 impl Active<'_> {
@@ -61,6 +63,7 @@ impl Facts<'_> {
         let longest = self.longest_success();
         let usual = longest.filter(|_| self.durations().count() >= ENOUGH);
         self.active.iter().find_map(|active| {
+            active.expiry.inspect(|expiry| _ = timer.has_passed(*expiry));
             let limits = [self.start_limit(active, longest), Self::stop_limit(active), self.run_limit(active, usual)];
             let (_, why) = limits.into_iter().flatten().find(|(limit, _)| timer.has_passed(*limit))?;
             self.about_active(active.run, Health::Blocked, why)
@@ -71,6 +74,7 @@ impl Facts<'_> {
         let (run, is_unready) = (active.run, active.state() == Some(JobState::NotReady));
         let stored = self.history().stuck(run.job.as_deref()?);
         let limit = match run.cause.as_ref().filter(|cause| cause.kind.is_obstacle()) {
+            Some(cause) if cause.is_queued() => return None,
             Some(cause) => {
                 // The other container may have work of its own, as it had in earlier runs.
                 let usual = longest.filter(|_| cause.kind == FailureKind::Sidecar).unwrap_or_default();
@@ -80,7 +84,7 @@ impl Facts<'_> {
             None if active.lacks_pod() => run.created() + STARTUP,
             None if active.pods.is_none() => stored.filter(|it| is_unready || it.cause.is_some()).map(|_| self.now)?,
             None => {
-                active.pods().find(|pod| is_unready && pod.stage == PodStage::Starting && !pod.deleting)?.created?
+                active.pods().find(|pod| is_unready && pod.stage == PodStage::Starting && !pod.is_deleting())?.created?
                     + STARTUP
             }
         };

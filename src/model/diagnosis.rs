@@ -11,6 +11,8 @@ named! {
         OomKilled "OOMKilled",
         /// The runtime could not execute the container's command.
         StartError "StartError",
+        /// The kubelet stopped the container because its liveness or startup probe failed.
+        ProbeFailed "ProbeFailed",
         Evicted "Evicted",
         Preempted "Preempted",
         PodDeleted "PodDeleted",
@@ -20,6 +22,7 @@ named! {
         MissingSecret "MissingSecret",
         MissingConfigMap "MissingConfigMap",
         MissingServiceAccount "MissingServiceAccount",
+        MissingClaim "MissingClaim",
         ContainerConfig "ContainerConfig",
         /// A volume or the network of the Pod cannot be set up.
         PodSetup "PodSetup",
@@ -32,6 +35,49 @@ named! {
         Deadline "DeadlineExceeded",
         /// Only the Job's own reason is known.
         JobFailed "JobFailed",
+    }
+}
+
+named! {
+    /// Tells apart the cases of one [`FailureKind`] that need different advice. The names are stored in histories.
+    Circumstance {
+        /// Evicted for its own limit of ephemeral storage or of an emptyDir volume.
+        StorageLimit "StorageLimit",
+        /// Failed with the condition `DisruptionTarget`.
+        Disruption "Disruption",
+        /// OOM-killed without a limit of its own, under that of the Pod.
+        PodMemoryLimit "PodMemoryLimit",
+        /// Unschedulable until a claim is bound.
+        UnboundClaim "UnboundClaim",
+        /// Unschedulable only because of other Pods of its gang.
+        Gang "Gang",
+        /// The Job waits in a Volcano queue.
+        NotAdmitted "NotAdmitted",
+    }
+}
+
+/// The place of a Pod in a parallel Job, which its retries share.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Member {
+    /// The task of a Volcano Job.
+    pub(crate) task: Option<Box<str>>,
+    /// The completion index, or the index within the task.
+    pub(crate) index: Option<u32>,
+}
+
+impl Member {
+    pub(crate) fn is_none(&self) -> bool {
+        self.task.is_none() && self.index.is_none()
+    }
+
+    fn parts(&self) -> impl Iterator<Item = String> {
+        self.task.iter().map(|task| format!("task {task}")).chain(self.index.map(|index| format!("index {index}")))
+    }
+}
+
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.parts()).join(", "))
     }
 }
 
@@ -53,6 +99,7 @@ impl FailureKind {
                 | Self::MissingSecret
                 | Self::MissingConfigMap
                 | Self::MissingServiceAccount
+                | Self::MissingClaim
                 | Self::ContainerConfig
                 | Self::PodSetup
                 | Self::Unschedulable
@@ -64,14 +111,16 @@ impl FailureKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub(crate) kind: FailureKind,
+    pub(crate) circumstance: Option<Circumstance>,
+    pub(crate) member: Member,
     /// The reason of the Job's failure, such as `BackoffLimitExceeded`.
     pub(crate) job_reason: Option<Box<str>>,
     pub(crate) container: Option<Box<str>>,
     pub(crate) exit_code: Option<i32>,
     pub(crate) memory_limit: Option<Box<str>>,
-    /// The image, Secret, ConfigMap or service account that is missing.
+    /// The image or the object that is missing, or the probe that failed.
     pub(crate) object: Option<Box<str>>,
-    /// Failed Pods and restarts.
+    /// Failed Pods and restarts of `member`.
     pub(crate) attempts: u32,
     /// From the kubelet, the scheduler or the Job controller.
     pub(crate) message: Option<Box<str>>,
@@ -81,13 +130,26 @@ pub(crate) struct Diagnosis {
 
 impl From<FailureKind> for Diagnosis {
     fn from(kind: FailureKind) -> Self {
-        let (job_reason, container, exit_code, memory_limit, object, attempts, message, termination_message) =
-            Default::default();
-        Self { kind, job_reason, container, exit_code, memory_limit, object, attempts, message, termination_message }
+        Self {
+            kind,
+            circumstance: None,
+            member: Member::default(),
+            job_reason: None,
+            container: None,
+            exit_code: None,
+            memory_limit: None,
+            object: None,
+            attempts: 0,
+            message: None,
+            termination_message: None,
+        }
     }
 }
 
 impl Diagnosis {
+    /// The `job_reason` of a Volcano Job that waits to be resumed.
+    pub(crate) const ABORTED: &str = "Aborted";
+
     /// Whether it says more than the Job does.
     pub(crate) fn is_specific(&self) -> bool {
         match self.kind {
@@ -101,6 +163,21 @@ impl Diagnosis {
         self.job_reason.as_deref() == Some(FailureKind::Deadline.as_str())
     }
 
+    pub(crate) fn is_aborted(&self) -> bool {
+        self.job_reason.as_deref() == Some(Self::ABORTED)
+    }
+
+    /// Whether it is worth a mention even if the Job succeeds.
+    pub(crate) fn is_setback(&self) -> bool {
+        use FailureKind::{Evicted, OomKilled, Preempted};
+        matches!(self.kind, OomKilled | Evicted | Preempted) || self.circumstance == Some(Circumstance::Disruption)
+    }
+
+    /// Whether the Job only waits for its turn, which may take any time.
+    pub(crate) fn is_queued(&self) -> bool {
+        self.circumstance == Some(Circumstance::NotAdmitted)
+    }
+
     fn headline(&self) -> String {
         let with = |prefix: &str, name: &Option<Box<str>>| name.as_ref().map(|name| format!("{prefix}{name}"));
         let container = with("Container ", &self.container).unwrap_or_else(|| "A container".into());
@@ -111,8 +188,11 @@ impl Diagnosis {
                 None => format!("{container} failed"),
             },
             FailureKind::OomKilled => {
-                format!("{container} was OOM-killed{}", with(", memory limit ", &self.memory_limit).unwrap_or_default())
+                let is_shared = self.circumstance == Some(Circumstance::PodMemoryLimit);
+                let limit = if is_shared { ", the Pod's memory limit " } else { ", memory limit " };
+                format!("{container} was OOM-killed{}", with(limit, &self.memory_limit).unwrap_or_default())
             }
+            FailureKind::ProbeFailed => format!("{container} was stopped by its{object} probe"),
             FailureKind::StartError => format!("{container} could not be started"),
             FailureKind::Evicted => "The Pod was evicted".into(),
             FailureKind::Preempted => "The Pod was preempted".into(),
@@ -122,8 +202,10 @@ impl Diagnosis {
             FailureKind::MissingSecret => format!("Secret{object} does not exist"),
             FailureKind::MissingConfigMap => format!("ConfigMap{object} does not exist"),
             FailureKind::MissingServiceAccount => format!("Service account{object} does not exist"),
+            FailureKind::MissingClaim => format!("PersistentVolumeClaim{object} does not exist"),
             FailureKind::ContainerConfig => format!("{container} cannot be created"),
             FailureKind::PodSetup => "The Pod cannot be set up on its node".into(),
+            FailureKind::Unschedulable if self.is_queued() => "The Job is not admitted to its queue".into(),
             FailureKind::Unschedulable => "The Pod cannot be scheduled".into(),
             FailureKind::PodRejected => "The Pod cannot be created".into(),
             FailureKind::Sidecar => format!("{container} keeps the Pod running after the main container has finished"),
@@ -143,12 +225,16 @@ impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.exceeded_deadline() && self.kind != FailureKind::Deadline {
             f.write_str("The Job exceeded its deadline. ")?;
+        } else if self.is_aborted() && self.kind != FailureKind::JobFailed {
+            f.write_str("The Job is aborted. ")?;
         }
         match &self.message {
             Some(message) if self.kind == FailureKind::JobFailed => f.write_str(message)?,
             Some(message) => write!(f, "{}: {message}", self.headline())?,
             None => f.write_str(&self.headline())?,
         }
-        if self.attempts > 1 { write!(f, " ({} failed attempts)", self.attempts) } else { Ok(()) }
+        let attempts = (self.attempts > 1).then(|| format!("{} failed attempts", self.attempts));
+        let notes = Vec::from_iter(self.member.parts().chain(attempts));
+        if notes.is_empty() { Ok(()) } else { write!(f, " ({})", notes.join(", ")) }
     }
 }

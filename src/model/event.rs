@@ -8,10 +8,12 @@ pub(crate) struct Event {
     pub(crate) key: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) resource_version: Box<str>,
-    /// The object that it is about.
+    /// The object that it is about. For a Volcano PodGroup, that is its Job.
     pub(crate) object: Uid,
     pub(crate) object_kind: Box<str>,
     pub(crate) object_name: Box<str>,
+    /// The container of a Pod.
+    pub(crate) container: Option<Box<str>>,
     pub(crate) is_warning: bool,
     pub(crate) reason: String,
     pub(crate) message: String,

@@ -31,7 +31,7 @@ pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,
 };
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
-pub(crate) use diagnosis::{Diagnosis, FailureKind};
+pub(crate) use diagnosis::{Circumstance, Diagnosis, FailureKind, Member};
 pub(crate) use event::Event;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;

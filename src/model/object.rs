@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{CronJob, Health, Job, Reason, WallTime, job_name};
+use super::{CronJob, Health, Job, ObjectKey, Reason, WallTime, job_name};
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
@@ -51,6 +51,36 @@ pub(crate) struct JobProgress {
     pub(crate) condition: Option<(Box<str>, Box<str>)>,
     /// When that condition began.
     pub(crate) since: Option<WallTime>,
+    /// `status.completedIndexes`, such as `1,3-5`, once a Pod has failed.
+    pub(crate) completed: Box<str>,
+    /// The containers of its templates, separated by spaces, once it has Pods.
+    pub(crate) containers: Box<str>,
+}
+
+impl JobProgress {
+    /// Whether a container of this name must have been injected.
+    pub(crate) fn lacks_container(&self, name: &str) -> bool {
+        !self.containers.is_empty() && self.containers.split(' ').all(|it| it != name)
+    }
+
+    /// Whether a rule of its `podFailurePolicy` failed it for `pod`.
+    pub(crate) fn blames(&self, pod: &ObjectKey) -> bool {
+        let message = self.condition.as_ref().filter(|(reason, _)| &**reason == "PodFailurePolicy");
+        let is_pod = |word: &str| word.split_once('/') == Some((&pod.namespace, &pod.name));
+        message.is_some_and(|(_, message)| message.split(' ').any(is_pod))
+    }
+
+    /// Returns the test of whether an index has succeeded.
+    pub(crate) fn completed_indexes(&self) -> impl Fn(u32) -> bool + use<> {
+        let range = |part: &str| {
+            let (first, last) = part.split_once('-').unwrap_or((part, part));
+            first.parse::<u32>().ok().zip(last.parse::<u32>().ok())
+        };
+        let ranges = Vec::from_iter(self.completed.split(',').filter_map(range));
+        move |index| {
+            ranges.get(ranges.partition_point(|(_, last)| *last < index)).is_some_and(|(first, _)| *first <= index)
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +125,11 @@ impl JobObject {
 
     pub(crate) fn state(&self) -> Option<JobState> {
         self.progress.as_ref().map(|progress| progress.state)
+    }
+
+    /// Whether it waits in a Volcano queue, or for Volcano to create its Pods.
+    pub(crate) fn is_queued(&self) -> bool {
+        self.progress.as_ref().is_some_and(|it| it.state == JobState::Held && it.condition.is_none())
     }
 
     pub(crate) fn may_have_pods(&self) -> bool {

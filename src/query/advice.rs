@@ -3,10 +3,10 @@
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
+use super::{Advice, Controller, Explanation, Health, Outcome, Run, remedy, text};
 use crate::api::wire;
 use crate::client::Invocation;
-use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, POOL_LABEL, Reason, job_name};
+use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, JobState, POOL_LABEL, Reason, job_name};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
 fn say(text: impl Into<String>) -> Advice {
@@ -21,27 +21,8 @@ fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
     Advice { command: Some(arguments), ..say(text) }
 }
 
-/// What to change in the CronJob or the cluster.
-fn remedy(cause: &Diagnosis) -> Option<Advice> {
-    Some(say(match cause.kind {
-        FailureKind::OomKilled => "Raise the container's memory limit, or make it use less.",
-        FailureKind::StartError => "Check that the container's command exists in its image and is executable.",
-        FailureKind::Evicted | FailureKind::Preempted => {
-            "To retry after a disruption, raise backoffLimit or ignore DisruptionTarget in a podFailurePolicy."
-        }
-        FailureKind::ImagePull => "Check the image's name and tag, the registry and imagePullSecrets.",
-        FailureKind::MissingSecret | FailureKind::MissingConfigMap | FailureKind::MissingServiceAccount => {
-            let name = cause.object.as_deref().unwrap_or("the missing object");
-            return Some(say(format!(
-                "Create {name} in the CronJob's namespace, or correct its name in the Job template."
-            )));
-        }
-        FailureKind::Unschedulable => "Lower the Pod's requests, loosen its node constraints, or add a node that fits.",
-        FailureKind::PodRejected => "Fix the quota, admission policy or field that rejects the Pod.",
-        FailureKind::Sidecar => "Make it a native sidecar: move it to initContainers, with restartPolicy Always.",
-        FailureKind::Deadline => "If the Job needs more time, raise activeDeadlineSeconds.",
-        _ => return None,
-    }))
+fn remedy(cause: &Diagnosis, flavor: Flavor) -> Option<Advice> {
+    remedy::of(cause, flavor).map(say)
 }
 
 impl Explanation {
@@ -74,8 +55,9 @@ impl Analysis<'_> {
             self.recorded.iter().find(|run| is_plain && health == Health::Failing && run.outcome.is_failure());
         if let Some(run) = failure.or(run).filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
-            advice.extend(run.cause.as_ref().and_then(remedy));
+            advice.extend(run.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor)));
             advice.extend(self.for_job(run));
+            advice.extend(self.for_aborted_job(run));
             advice.extend(run.is_problem().then(|| self.repeat(run)));
         }
         if let Some((Run { job: Some(job), .. }, ..)) = self.facts(None).pile().filter(|(.., limit)| *limit <= self.now)
@@ -98,7 +80,15 @@ impl Analysis<'_> {
         let name = &self.subject.job(stuck.job.as_deref()?)?.key.name;
         let text = format!("Job {name} is stuck. If its run is no longer needed");
         let delete = suggest_kubectl(text, self.kubectl("delete job", name));
-        Some(stuck.cause.as_ref().and_then(remedy).into_iter().chain([delete]).collect())
+        let remedy = stuck.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor));
+        Some(remedy.into_iter().chain([self.for_aborted_job(&stuck).unwrap_or(delete)]).collect())
+    }
+
+    fn for_aborted_job(&self, run: &Run) -> Option<Advice> {
+        let job = self.subject.job(run.job.as_deref()?).filter(|job| job.state() == Some(JobState::Aborted))?;
+        let (name, namespace) = (&job.key.name, &job.key.namespace);
+        let text = format!("Continue it with `vcctl job resume -N {name} -n {namespace}`, or delete it");
+        Some(suggest_kubectl(text, self.kubectl("delete job", name)))
     }
 
     fn for_state(&self, health: Health) -> Option<Advice> {
@@ -146,8 +136,16 @@ impl Analysis<'_> {
             Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run),
             Some(Reason::Dependency) => self.for_upstream(run),
             Some(Reason::Pool) => Vec::from_iter(self.cronjob.pool().map(|pool| {
-                let group = wire(self.subject.cronjob.flavor).group;
-                let jobs = format!("get jobs.{group} -n {} -l {POOL_LABEL}={}", key.namespace, pool.name);
+                // kubectl rejects a kind that the cluster does not serve.
+                let is_used = |flavor: &Flavor| {
+                    *flavor == self.subject.cronjob.flavor
+                        || self.pool().is_some_and(|pool| {
+                            pool.members.contains(flavor) || pool.holders.iter().any(|it| it.flavor == *flavor)
+                        })
+                };
+                let kinds = Flavor::ALL.into_iter().filter(is_used).map(|it| format!("jobs.{}", wire(it).group));
+                let kinds = Vec::from_iter(kinds).join(",");
+                let jobs = format!("get {kinds} -n {} -l {POOL_LABEL}={}", key.namespace, pool.name);
                 suggest_kubectl("List the Jobs of the pool", jobs)
             })),
             Some(Reason::CreateFailed) => {
@@ -200,7 +198,9 @@ impl Analysis<'_> {
             let blocker = self.recorded.iter().find(|it| it.job == run.blocked_by);
             let message = blocker.and_then(|it| it.message.as_ref());
             advice.extend(message.map(|message| say(format!("The active Job: {message}"))));
-            advice.extend(blocker.and_then(|it| it.cause.as_ref()).and_then(remedy));
+            advice.extend(
+                blocker.and_then(|it| it.cause.as_ref()).and_then(|it| remedy(it, self.subject.cronjob.flavor)),
+            );
             advice.push(suggest_kubectl(
                 format!("If that Job is stuck (active for {age})"),
                 self.kubectl("delete job", &job.key.name),
@@ -220,6 +220,8 @@ impl Analysis<'_> {
         let has_no_logs =
             run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError);
         Some(match (run.outcome, job) {
+            // More time does not help a Job that has not started.
+            (Outcome::TimedOut | Outcome::Replaced, _) if has_no_logs => return None,
             (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
             (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
             (Outcome::Failed | Outcome::Running, Some(job))

@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 use super::{CronJobRecord, Subject, pods};
 use crate::client::{Client, collection};
 use crate::diagnosis::{Attempt, Event, Findings, diagnose};
-use crate::model::{ApiFailure, Diagnosis, Finish, Flavor, JobObject, JobState, Uid, WallTime};
+use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Uid, WallTime};
 
 /// The newest Jobs of one CronJob whose Pods are read.
 const MOST_JOBS: usize = 20;
@@ -25,6 +25,7 @@ const CONCURRENT_LISTS: usize = 8;
 /// Most Pods are ready by then, so a list during a burst reads few.
 const READY_WITHIN: TimeDelta = TimeDelta::seconds(10);
 const WARNINGS: &str = "type=Warning";
+const ADMISSIONS: &str = "involvedObject.kind=PodGroup,type=Normal";
 
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
@@ -37,28 +38,32 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    /// The events of `subject`, and the Pods and Warning events of its Jobs that have not succeeded.
+    /// The events of `subject`, the Pods of its Jobs, and the events that may explain those that have not succeeded.
     pub(crate) async fn read(client: &Client, subject: &Subject) -> Self {
         let cronjob = &subject.cronjob;
-        let mut jobs: Vec<_> = subject.jobs.iter().flatten().filter(|job| !job.succeeded).map(|job| &**job).collect();
-        jobs.sort_by_key(|job| Reverse(job.creation_time));
+        let mut jobs: Vec<_> = subject.jobs.iter().flatten().map(|job| &**job).collect();
+        jobs.sort_by_key(|job| (job.succeeded, Reverse(job.creation_time)));
         // The oldest unfinished Job is the one that blocks others.
         let oldest = jobs.iter().skip(MOST_JOBS).rfind(|job| job.finish.is_none()).copied();
         jobs.truncate(MOST_JOBS);
         jobs.extend(oldest);
         let mut selectors = vec![format!("involvedObject.uid={}", cronjob.uid)];
-        let kinds = ["Job", "Pod"].into_iter().filter(|_| !jobs.is_empty());
+        let kinds = ["Job", "Pod"].into_iter().filter(|_| jobs.iter().any(|job| !job.succeeded));
         selectors.extend(kinds.map(|kind| format!("involvedObject.kind={kind},{WARNINGS}")));
+        selectors.extend(jobs.iter().any(|job| job.is_queued()).then(|| ADMISSIONS.to_owned()));
         Self::list(client, cronjob.flavor, &cronjob.key.namespace, &jobs, &selectors).await
     }
 
-    /// The Pods of one Job, and all events about it and its newest Pods.
-    pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobObject) -> Self {
+    /// The Pods of one Job, and all events about it, the Pod that failed and its newest Pods.
+    pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> Self {
         const MOST_PODS: usize = 6;
         let (flavor, namespace, about) =
             (cronjob.flavor, &job.key.namespace, |uid: &Uid| format!("involvedObject.uid={uid}"));
-        let mut evidence = Self::list(client, flavor, namespace, &[job], &[about(&job.uid)]).await;
-        let pods: Vec<_> = evidence.attempts(job).iter().rev().take(MOST_PODS).map(|pod| about(&pod.uid)).collect();
+        let own = [about(&job.uid)].into_iter().chain(job.is_queued().then(|| Event::about_pod_group_of(job)));
+        let mut evidence = Self::list(client, flavor, namespace, &[job], &Vec::from_iter(own)).await;
+        let culprit = evidence.findings(job, now).pod;
+        let others = evidence.attempts(job).iter().rev().filter(|pod| Some(*pod) != culprit.as_ref());
+        let pods: Vec<_> = culprit.iter().chain(others).take(MOST_PODS).map(|pod| about(&pod.uid)).collect();
         evidence.absorb(Self::list(client, flavor, namespace, &[], &pods).await);
         evidence
     }
@@ -72,8 +77,9 @@ impl Evidence {
         let mut lists = Vec::new();
         for ((flavor, namespace), jobs) in &by_namespace {
             for (index, batch) in jobs.chunks(JOBS_PER_LIST).enumerate() {
-                let needs_events = index == 0 && jobs.iter().any(|job| job.finish.is_none());
-                let selectors = Vec::from_iter(needs_events.then(|| WARNINGS.to_owned()));
+                let admissions = jobs.iter().any(|job| job.is_queued()).then_some(ADMISSIONS);
+                let selectors = [WARNINGS].into_iter().chain(admissions).filter(|_| index == 0);
+                let selectors = Vec::from_iter(selectors.map(str::to_owned));
                 lists.push(async move { Self::list(client, *flavor, namespace, batch, &selectors).await });
             }
         }
@@ -142,12 +148,8 @@ impl Evidence {
         self.pods.contains_key(&job.uid)
     }
 
-    pub(crate) fn findings(&self, job: &JobObject) -> Findings {
-        diagnose(job, self.attempts(job), &self.events_of(job))
-    }
-
-    pub(crate) fn diagnosis(&self, job: &JobObject) -> Option<Diagnosis> {
-        self.findings(job).cause
+    pub(crate) fn findings(&self, job: &JobObject, now: WallTime) -> Findings {
+        diagnose(job, self.attempts(job), &self.events_of(job), now)
     }
 
     /// An event that says why the unfinished `job` stays, although nothing is wrong with its Pods.
@@ -167,7 +169,7 @@ impl Subject {
     fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobObject> {
         let (history, jobs) = (self.cronjob.history.get(), || self.jobs.iter().flatten().map(|job| &**job));
         let is_slow = |job: &&JobObject| {
-            matches!(job.state(), Some(JobState::NoPod | JobState::NotReady))
+            (job.is_queued() || matches!(job.state(), Some(JobState::NoPod | JobState::NotReady | JobState::Aborted)))
                 && job.creation_time.is_some_and(|created| created + READY_WITHIN <= now)
         };
         let is_stored = |job: &&JobObject| history.stuck(&job.key.name).is_some_and(|it| it.cause.is_some());

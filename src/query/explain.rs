@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Subject, text};
+use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Source, Subject, text};
 use crate::health::GRACE;
 use crate::model::{Adoption, Reason, StoredHistory, WallTime};
 
@@ -181,7 +181,7 @@ impl Analysis<'_> {
             (None, None) => "No record says why; a suspension or a controller outage would do that".to_owned(),
         };
         let late = format!("It started {} late. {cause}", text::duration((run.created() - due).num_seconds()));
-        let own = run.message.take().filter(|_| run.outcome != Outcome::Succeeded);
+        let own = run.message.take().filter(|_| run.outcome != Outcome::Succeeded || run.source != Source::Inferred);
         run.message = Some(own.into_iter().fold(late, |late, own| format!("{own}. {late}")));
         run
     }

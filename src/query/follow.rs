@@ -13,7 +13,7 @@ use super::CronJobRecord;
 use super::logs::{self, Containers, Log, Pods, ReadError};
 use crate::api::wire;
 use crate::client::Client;
-use crate::model::{ApiFailure, JobObject};
+use crate::model::{ApiFailure, JobObject, JobState, Member};
 
 const POLL: Duration = Duration::from_secs(1);
 
@@ -29,14 +29,16 @@ impl JobObject {
         Ok(object.map(|object| Self::decode(cronjob.flavor, &object.to_string())).transpose()?)
     }
 
-    /// Whether it will start no further container.
+    /// Whether it will start no further container, unless a user resumes it.
     pub(crate) fn is_over(&self) -> bool {
-        self.finish.is_some() || self.deleting
+        self.finish.is_some() || self.deleting || self.state() == Some(JobState::Aborted)
     }
 }
 
 /// Receives logs. `is_one_of_many`: other Pods or containers are printed too.
 pub(crate) trait Sink {
+    /// Only the Pods of `member` follow.
+    fn on_narrowed(&self, member: &Member);
     fn on_start(&self, log: &Log);
     /// Returns false to stop.
     fn on_line(&self, log: &Log, is_one_of_many: bool, line: &[u8]) -> bool;
@@ -52,10 +54,13 @@ pub(crate) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Reads the latest log of each chosen container.
+    /// Reads the latest log of each chosen container. By default, a failed Job has only those of the failure.
     pub(crate) async fn read(&self, job: &JobObject) -> anyhow::Result<()> {
-        let pods = Pods::read(self.client, self.cronjob, job).await?;
+        let mut pods = Pods::read(self.client, self.cronjob, job).await?;
         pods.check(&self.containers)?;
+        if let Some(member) = matches!(self.containers, Containers::Default).then(|| pods.narrow(job)).flatten() {
+            self.sink.on_narrowed(&member);
+        }
         let logs: Vec<_> = pods.logs(&self.containers).into_iter().filter(|log| log.is_latest).collect();
         let state = State { is_many: Cell::new(logs.len() > 1), ..State::default() };
         for log in &logs {

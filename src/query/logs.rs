@@ -1,5 +1,7 @@
 //! Which logs the Pods of a run have, and reading one.
 
+use std::sync::Arc;
+
 use anyhow::{Context, bail};
 use futures::{AsyncBufReadExt, AsyncReadExt};
 use k8s_openapi::api::core::v1::{Container, ContainerState, ContainerStatus, Pod};
@@ -9,13 +11,14 @@ use kube::core::subresource::LogParams;
 use super::{CronJobRecord, pods};
 use crate::api::{pods_path, wire};
 use crate::client::Client;
-use crate::model::JobObject;
+use crate::diagnosis::{Attempt, DEFAULT_CONTAINER, Findings, diagnose, is_known_sidecar};
+use crate::model::{JobObject, JobState, Member, WallTime};
 
 /// Longer lines are split.
 const LONGEST_LINE_BYTES: u64 = 1 << 20;
 
 pub(crate) enum Containers {
-    /// The one that has failed, or else kubectl's default, or else the init container that it waits for.
+    /// The one that has failed, or else the main one, or else the init container that it waits for.
     Default,
     Named(String),
     All,
@@ -64,6 +67,31 @@ impl Pods {
         self.0.iter().flat_map(of_pod).collect()
     }
 
+    /// Without events, so the time does not matter.
+    fn findings(&self, job: &JobObject) -> Findings {
+        diagnose(job, &Vec::from_iter(self.0.iter().filter_map(pods::attempt)), &[], WallTime::UNIX_EPOCH)
+    }
+
+    /// The Pod that made `job` fail, if it has a log.
+    fn culprit(&self, job: &JobObject) -> Option<Arc<Attempt>> {
+        let has_failed = matches!(job.state(), Some(JobState::Failed | JobState::Aborted));
+        has_failed.then(|| self.findings(job).pod).flatten().filter(|pod| pod.started.is_some())
+    }
+
+    /// The log to open first: that of the failure, or else the newest.
+    pub(crate) fn default_log(&self, job: &JobObject) -> Option<Log> {
+        let (mut logs, culprit) = (self.logs(&Containers::Default), self.culprit(job));
+        let own = logs.iter().rfind(|log| culprit.as_ref().is_some_and(|it| *it.pod.name == log.pod));
+        own.cloned().or_else(|| logs.pop())
+    }
+
+    /// Keeps only the attempts of the index or task that made `job` fail. Returns it, if there were others.
+    pub(super) fn narrow(&mut self, job: &JobObject) -> Option<Member> {
+        let (member, count) = (self.culprit(job)?.member.clone(), self.0.len());
+        self.0.retain(|pod| pods::attempt(pod).is_some_and(|it| it.member == member));
+        (self.0.len() < count).then_some(member)
+    }
+
     /// Fails if the Pods have no container of the given name.
     pub(crate) fn check(&self, containers: &Containers) -> anyhow::Result<()> {
         let (Containers::Named(name), Some(pod)) = (containers, self.0.last()) else { return Ok(()) };
@@ -76,7 +104,8 @@ impl Pods {
     /// The error for a Job that has no log of `containers`.
     pub(crate) fn no_logs(&self, cronjob: &CronJobRecord, job: &JobObject, containers: &Containers) -> anyhow::Error {
         let name = format!("job.{} {}", wire(cronjob.flavor).group, job.key);
-        let why = self.0.iter().rev().find_map(pods::problem).map(|it| format!(". {it}")).unwrap_or_default();
+        let why =
+            self.findings(job).cause.filter(|it| it.is_specific()).map(|it| format!(". {it}")).unwrap_or_default();
         anyhow::Error::msg(match containers {
             _ if self.0.is_empty() && job.finish.is_some() => {
                 format!("{name} has no Pods left, and logs are deleted with their Pod")
@@ -94,7 +123,10 @@ impl Containers {
         if !matches!(self, Self::Default) {
             return self.wanted(pod);
         }
-        let failed = pods::problem(pod).filter(|it| it.exit_code.is_some()).and_then(|it| it.container);
+        let failed = pods::attempt(pod)
+            .and_then(|it| it.failure(&[]))
+            .filter(|it| it.exit_code.is_some())
+            .and_then(|it| it.container);
         let failed = names(pod).find(|name| Some(*name) == failed.as_deref());
         let init = init_containers(pod).iter().rev().filter(|it| it.restart_policy.is_none()).map(|it| &*it.name);
         let has_log = |name: &&str| status(pod, name).is_some_and(|it| Log::all(pod, it).next().is_some());
@@ -108,9 +140,10 @@ impl Containers {
             Self::All => names(pod).collect(),
             Self::Default => {
                 let annotations = pod.metadata.annotations.as_ref();
-                let annotated = annotations.and_then(|it| it.get("kubectl.kubernetes.io/default-container"));
+                let annotated = annotations.and_then(|it| it.get(DEFAULT_CONTAINER));
                 let annotated = names(pod).find(|name| Some(*name) == annotated.map(String::as_str));
-                Vec::from_iter(annotated.or(main_containers(pod).first().map(|it| &*it.name)))
+                let main = main_containers(pod).iter().map(|it| &*it.name).min_by_key(|name| is_known_sidecar(name));
+                Vec::from_iter(annotated.or(main))
             }
         }
     }

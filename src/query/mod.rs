@@ -17,6 +17,7 @@ mod pods;
 mod read;
 mod record;
 mod recorded;
+mod remedy;
 mod review;
 mod summary;
 mod view;

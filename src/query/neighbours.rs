@@ -21,7 +21,8 @@ pub(crate) trait Neighbours: Debug + Send + Sync {
 #[derive(Debug)]
 pub(crate) struct PoolState {
     pub(crate) limit: u32,
-    pub(crate) members: usize,
+    /// The API of each member.
+    pub(crate) members: Vec<Flavor>,
     pub(crate) holders: Vec<Holder>,
     /// The CronJobs that wait, in order.
     pub(crate) queue: Vec<(WallTime, Arc<str>, Flavor)>,
@@ -93,7 +94,7 @@ impl PoolState {
         let (limit, _) = Pool::strictest(members.iter().map(|it| &**it.cronjob))?;
         let mut queue: Vec<_> = members.iter().filter_map(|it| it.place()).collect();
         queue.sort();
-        Some(Self { limit, members: members.len(), holders: Vec::new(), queue })
+        Some(Self { limit, members: members.iter().map(|it| it.cronjob.flavor).collect(), holders: Vec::new(), queue })
     }
 }
 

@@ -1,5 +1,7 @@
 //! The Pods of Jobs.
 
+use std::sync::Arc;
+
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::api::ListParams;
 
@@ -7,7 +9,7 @@ use super::CronJobRecord;
 use crate::api::{job_name_label, pods_path};
 use crate::client::Client;
 use crate::diagnosis::Attempt;
-use crate::model::{ApiFailure, Diagnosis, Flavor, JobObject};
+use crate::model::{ApiFailure, Flavor, JobObject};
 
 /// Visits the Pods that have the name of one of `jobs` in their label. The Jobs share a namespace.
 pub(super) async fn list(
@@ -44,6 +46,6 @@ pub(super) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
     pod.status.iter().flat_map(|it| it.init_container_statuses.iter().chain(&it.container_statuses)).flatten()
 }
 
-pub(super) fn problem(pod: &Pod) -> Option<Diagnosis> {
-    Attempt::decode(&serde_json::to_string(pod).ok()?).ok()?.diagnosis
+pub(super) fn attempt(pod: &Pod) -> Option<Arc<Attempt>> {
+    Attempt::decode(&serde_json::to_string(pod).ok()?).ok().map(Arc::new)
 }

@@ -73,18 +73,26 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
         Some(run) => (outcome(run.result), run),
         None => (Outcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
     };
-    let (history, findings) = (cronjob.history.get(), evidence.findings(job));
+    let (history, findings) = (cronjob.history.get(), evidence.findings(job, now));
     let is_entry = |run: &&FinishedRun| run.request == request && unix_minutes(run.at) == unix_minutes(at);
     let entry = history.finished().chain(&history.last_failure).find(is_entry);
+    let stored = entry.and_then(|run| run.cause.as_deref());
+    let setback = stored.or(findings.setback.as_ref()).filter(|_| outcome == Outcome::Succeeded).map(despite);
     let cause = match job.finish {
-        Some(_) => best_cause(entry.and_then(|run| run.cause.as_deref()), findings.cause),
+        Some(_) if outcome == Outcome::Succeeded => None,
+        Some(_) => best_cause(stored, findings.cause),
+        // Volcano deletes the Pods of an aborted Job.
+        None if job.state() == Some(JobState::Aborted) => {
+            best_cause(stuck_cause(history, &job.key.name).filter(Diagnosis::is_aborted).as_ref(), findings.cause)
+        }
         None if evidence.knows_pods_of(job) => findings.cause,
         None => stuck_cause(history, &job.key.name).or(findings.cause),
     };
-    let note = evidence.note_on(job).map(|event| (event.reason.clone(), event.message.clone()));
+    let note = evidence.note_on(job).filter(|it| cause.is_none() || it.reason != "PodGroupPending");
+    let note = note.map(|event| (event.reason.clone(), event.message.clone()));
     let (reason, state) = state_of(job, evidence).unzip();
     let (noted_reason, note) = note.unzip();
-    let message = cause.as_ref().map(ToString::to_string).or(state).into_iter().chain(note);
+    let message = cause.as_ref().map(ToString::to_string).or(state).or(setback).into_iter().chain(note);
     let (reason, message) = (reason.or(noted_reason), message.reduce(|first, second| format!("{first}. {second}")));
     Run {
         start_seconds: entry.and_then(|run| run.start_s).or(seconds_between(job.creation_time, findings.started)),
@@ -99,10 +107,17 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
     }
 }
 
+fn despite(setback: &Diagnosis) -> String {
+    format!("It succeeded, but may have left work undone. {setback}")
+}
+
 /// The controller saw Pods that may be gone by now. Only a Pod has the termination message, unless that is stored.
 fn best_cause(stored: Option<&Diagnosis>, live: Option<Diagnosis>) -> Option<Diagnosis> {
     let Some(stored) = stored.filter(|it| it.is_specific()) else { return live };
-    let is_same = |live: &Diagnosis| live.kind == stored.kind && live.attempts >= stored.attempts;
+    let is_same = |live: &Diagnosis| {
+        (live.kind, &live.member, live.exit_code) == (stored.kind, &stored.member, stored.exit_code)
+            && live.attempts >= stored.attempts
+    };
     live.filter(|live| live.is_specific() && is_same(live)).or_else(|| Some(stored.clone()))
 }
 
@@ -124,7 +139,7 @@ fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
             ("Queued", "Its Pod is queued by a scheduling gate".to_owned())
         }
         (_, Some(pod)) => match &pod.running {
-            Some(container) => ("Started", format!("Container {container} is running")),
+            Some((container, _)) => ("Started", format!("Container {container} is running")),
             None => (NOT_READY, "Its Pod is starting".to_owned()),
         },
         (JobState::NotReady, None) => (NOT_READY, "None of the Job's Pods is ready".to_owned()),
@@ -162,13 +177,18 @@ fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
         JobResult::TimedOut => Some("The Job exceeded max-duration and was deleted"),
         JobResult::Unknown => Some("The Job was deleted before its result was recorded"),
     };
-    let sentences = message.map(str::to_owned).into_iter().chain(run.cause.as_ref().map(ToString::to_string));
+    let (cause, setback) = match run.result {
+        JobResult::Succeeded => (None, run.cause.as_deref()),
+        _ => (run.cause.as_deref(), None),
+    };
+    let sentences =
+        message.map(str::to_owned).into_iter().chain(cause.map(ToString::to_string)).chain(setback.map(despite));
     Run {
         job: Some(run.job.clone().unwrap_or_else(derived)),
         request: run.request.clone(),
-        reason: run.cause.as_ref().and_then(|cause| cause.job_reason.as_deref()).map(str::to_owned),
+        reason: cause.and_then(|cause| cause.job_reason.as_deref()).map(str::to_owned),
         message: sentences.reduce(|first, second| format!("{first}. {second}")),
-        cause: run.cause.as_deref().cloned(),
+        cause: cause.cloned(),
         start_seconds: run.start_s,
         delay_seconds: run.delay_s,
         duration_seconds: run.duration_s,

@@ -5,6 +5,7 @@ use rustc_hash::FxHashMap;
 use super::analysis::Analysis;
 use super::{AsOf, Controller, Evidence, Outcome, Run, Subject, Summary};
 use crate::api::wire;
+use crate::diagnosis::Findings;
 use crate::health::{Active, Assessment, Facts, assess};
 use crate::model::WallTime;
 
@@ -59,8 +60,9 @@ impl Analysis<'_> {
         let active = self.recorded.iter().rev().filter(|run| run.outcome == Outcome::Running).map(|run| {
             let job = run.job.as_ref().and_then(|name| unfinished.get(name).copied());
             let pods = job.filter(|job| self.evidence.knows_pods_of(job)).map(|job| self.evidence.attempts(job));
-            let held_since = job.filter(|_| run.cause.is_some()).and_then(|job| self.evidence.findings(job).held_since);
-            Active { run, job, pods, held_since }
+            let findings = job.filter(|_| run.cause.is_some()).map(|job| self.evidence.findings(job, self.now));
+            let Findings { held_since, expiry, .. } = findings.unwrap_or_default();
+            Active { run, job, pods, held_since, expiry }
         });
         Facts {
             cronjob: &subject.cronjob,

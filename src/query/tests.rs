@@ -1,3 +1,4 @@
+mod recordings;
 mod waiting;
 
 use std::sync::Arc;

@@ -48,7 +48,7 @@ impl Analysis<'_> {
         upstream.or_else(|| Some(Cause::with_job(Reason::Pool, Some(pool()?.holders.first()?.job.clone()))))
     }
 
-    fn pool(&self) -> Option<&PoolState> {
+    pub(super) fn pool(&self) -> Option<&PoolState> {
         self.subject.neighbours.as_ref()?.pool(&self.subject.pool_key()?)
     }
 

@@ -12,3 +12,4 @@ mod side_by_side;
 #[path = "../support/mod.rs"]
 mod support;
 mod versions;
+mod volcano;

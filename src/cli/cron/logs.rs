@@ -11,7 +11,7 @@ use super::when::{Direction, When};
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Report;
-use crate::model::JobObject;
+use crate::model::{JobObject, Member};
 use crate::query::follow::{Reader, Sink};
 use crate::query::logs::{Containers, Log, ReadError};
 use crate::query::{Evidence, Subject, text};
@@ -29,10 +29,10 @@ pub(in crate::cli) struct LogsArgs {
     /// The run with this Job.
     #[arg(long, value_name = "NAME", conflicts_with = "at")]
     job: Option<String>,
-    /// Container. Default: one that has failed, or else the Pod's default, or the init container that it waits for.
+    /// Container. Default: one that has failed, or else the main one, or the init container that it waits for.
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,
-    /// All containers, including init containers.
+    /// All containers of all Pods, including init containers.
     #[arg(long, conflicts_with = "container")]
     all_containers: bool,
     /// Stream the logs, including those of retries, until the Job ends.
@@ -96,6 +96,10 @@ pub(super) struct Printer<'a> {
 }
 
 impl Sink for Printer<'_> {
+    fn on_narrowed(&self, member: &Member) {
+        terminal::note(format!("The first to fail: {member}. --all-containers prints the other Pods too"));
+    }
+
     fn on_start(&self, log: &Log) {
         if log.restart > 0 {
             terminal::note(format!("{}: restart {}", log.source(), log.restart));

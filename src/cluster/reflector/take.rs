@@ -45,10 +45,12 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             return self.leave_out(raw, "the metadata of a deleted object cannot be read");
         };
         let was_unreadable = self.store.remove_unreadable(&gone.key);
+        // The last state is the one in the event: it is newer than ours if an update was folded into the deletion. Its
+        // decoder may read the stored one.
+        let newer = self.store.get(&gone.key).and_then(|_| (self.decode)(raw.get()).ok());
         if let Some(last) = self.store.remove(&gone.key) {
-            // The last state is the one in the event: it is newer than ours if an update was folded into the deletion.
-            let last = match (self.decode)(raw.get()) {
-                Ok(newer) if newer.uid() == last.uid() => Arc::new(newer),
+            let last = match newer {
+                Some(newer) if newer.uid() == last.uid() => Arc::new(newer),
                 _ => last,
             };
             self.tell(Change::Deleted { last });

@@ -248,6 +248,10 @@ impl Reconciler for CronJobs {
             let next = self.timetable(key, edit.as_deref(), step.now).and_then(|timetable| timetable.next_due());
             return Next::failed(Retry::Backoff, next.and_then(|next| next.checked_add_signed(WAKE_DELAY)));
         }
+        if shared.settings.flavor == Flavor::Volcano {
+            let first_due = || self.timetable(key, edit.as_deref(), step.now)?.first_due();
+            Box::pin(shared.read_admissions(&cronjob, || first_due().is_some_and(|at| at <= step.now), step.now)).await;
+        }
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);

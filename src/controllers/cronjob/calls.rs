@@ -10,7 +10,7 @@ use crate::api::{
 };
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, Lane, Objects, Patch, Received};
-use crate::model::{ApiFailure, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, WallTime};
+use crate::model::{ApiFailure, Event, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::{Priority, Request, Response};
 
@@ -109,6 +109,17 @@ impl Calls {
         };
         self.jobs(Lane::Create).due(Some(WallTime::UNIX_EPOCH)).list(namespace, POOL_LABEL, visit).await?;
         Ok(jobs)
+    }
+
+    pub(super) async fn list_pod_group_events(&self, job: &Job) -> Result<Vec<Event>, ApiFailure> {
+        let mut events = Vec::new();
+        let visit = |text: &str| {
+            events.extend(Event::decode(text));
+            Ok(())
+        };
+        let objects = self.api.objects(Resource::Events, Lane::Read);
+        objects.list(Some(&job.key.namespace), &Event::about_pod_group_of(job), visit).await?;
+        Ok(events)
     }
 
     fn job(&self, received: Result<Received, ApiFailure>) -> Result<Arc<Job>, ApiFailure> {

@@ -6,6 +6,7 @@
 //! - Everything said about a CronJob goes through [`reporter::Reporter`], everything sent through [`calls::Calls`].
 
 mod actor;
+mod admission;
 mod caches;
 mod calls;
 mod checks;

@@ -1,7 +1,7 @@
 //! The Pods and Warning events from which causes are found. Both permissions are optional, and no run waits for these
 //! caches.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use chrono::TimeDelta;
@@ -10,14 +10,12 @@ use crate::api::Resource;
 use crate::cache::{Cache, CachedPod, Caches, View};
 use crate::clock::Clock;
 use crate::cluster::Change;
-use crate::diagnosis::{Attempt, Event, PodStage};
+use crate::diagnosis::{Attempt, Event, FormerPods, PodStage};
 use crate::lru::Lru;
-use crate::model::{Flavor, JobObject, ObjectKey, Uid};
+use crate::model::{Flavor, JobObject, ObjectKey, Uid, WallTime};
 use crate::query::Evidence;
 
-/// The Jobs whose former Pods are remembered, and how many of each: the first and the newest.
 const REMEMBERED_JOBS: usize = 8192;
-const REMEMBERED_PODS: usize = 4;
 /// How long announcements wait for the first lists.
 const FIRST_LISTS: Duration = Duration::from_secs(15);
 const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
@@ -25,15 +23,23 @@ const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 #[derive(Clone)]
 pub(super) struct Pods {
     current: View<CachedPod, Attempt>,
-    /// By Job: the last state of Pods that have succeeded, or are being deleted, or are gone.
-    former: Arc<Mutex<Lru<Uid, Vec<Arc<Attempt>>>>>,
+    remembered: Arc<Mutex<Lru<Uid, Remembered>>>,
     events: Cache<Event>,
+}
+
+/// What the caches lack about a Job.
+#[derive(Clone, Default)]
+struct Remembered {
+    /// The last state of Pods that have succeeded, or are being deleted, or are gone.
+    pods: FormerPods,
+    /// When the events of its PodGroup were read, and the one that says why it is not admitted.
+    admission: Option<Box<(WallTime, Option<Arc<Event>>)>>,
 }
 
 impl Pods {
     pub(super) fn new(caches: &Caches, flavor: Flavor) -> Self {
-        let former = Arc::new(Mutex::new(Lru::new(REMEMBERED_JOBS)));
-        Self { current: caches.attempts(flavor), former, events: caches.events.clone() }
+        let remembered = Arc::new(Mutex::new(Lru::new(REMEMBERED_JOBS)));
+        Self { current: caches.attempts(flavor), remembered, events: caches.events.clone() }
     }
 
     /// Starts the watches.
@@ -47,6 +53,11 @@ impl Pods {
         self.current.cache.expected_until(FIRST_LISTS).or(self.events.expected_until(FIRST_LISTS)).is_some()
     }
 
+    /// Whether events may be listed.
+    pub(super) fn has_events(&self) -> bool {
+        self.events.has_synced()
+    }
+
     /// What is known about `jobs` and about their `cronjob`.
     pub(super) fn evidence<'a>(
         &self,
@@ -56,7 +67,11 @@ impl Pods {
         let mut evidence = Evidence::default();
         let mut events = cronjob.map(|uid| self.events.children(uid)).unwrap_or_default();
         for job in jobs {
-            let pods = self.of(&job.uid);
+            // In this order, because a Pod moves from the cache to the memory.
+            let current = self.current.children(&job.uid);
+            let remembered = self.remembered().get(&job.uid).cloned().unwrap_or_default();
+            let pods = remembered.pods.with(current);
+            events.extend(remembered.admission.and_then(|read| read.1));
             events.extend(pods.iter().map(|pod| &pod.uid).chain([&job.uid]).flat_map(|uid| self.events.children(uid)));
             if self.current.cache.has_synced() {
                 evidence.add_pods(&job.uid, pods);
@@ -69,39 +84,35 @@ impl Pods {
     /// Whether something may hold up `job`. It is much cheaper than a diagnosis.
     fn may_hold_up(&self, job: &Uid) -> bool {
         let has_events = |uid| !self.events.children(uid).is_empty();
-        has_events(job) || self.current.children(job).iter().any(|pod| pod.diagnosis.is_some() || has_events(&pod.uid))
+        has_events(job) || self.current.children(job).iter().any(|pod| pod.is_troubled() || has_events(&pod.uid))
+    }
+
+    fn remembered(&self) -> MutexGuard<'_, Lru<Uid, Remembered>> {
+        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn forget(&self, job: &Uid) {
-        self.former.lock().unwrap_or_else(PoisonError::into_inner).remove(job);
+        self.remembered().remove(job);
     }
 
-    fn of(&self, job: &Uid) -> Vec<Arc<Attempt>> {
-        // In this order, because a Pod moves from the first cache to the second.
-        let current = self.current.children(job);
-        let mut pods = self.former.lock().unwrap_or_else(PoisonError::into_inner).get(job).cloned().unwrap_or_default();
-        let known = pods.len();
-        for pod in current {
-            if !pods[..known].iter().any(|former| former.uid == pod.uid) {
-                pods.push(pod);
-            }
-        }
-        pods
+    fn remember(&self, pod: Arc<Attempt>) {
+        let job = pod.job.clone();
+        self.remembered()
+            .get_or_put(job.clone(), Remembered::default)
+            .pods
+            .remember(pod, || self.current.children(&job));
     }
 
-    /// `earlier` is the state of the Pod before `pod`.
-    fn remember(&self, pod: &Arc<Attempt>, earlier: Option<&Arc<Attempt>>) {
-        let mut former = self.former.lock().unwrap_or_else(PoisonError::into_inner);
-        let pods = former.get_or_put(pod.job.clone(), || Vec::with_capacity(1));
-        match pods.iter_mut().find(|it| it.uid == pod.uid) {
-            Some(known) => *known = Arc::new(pod.after(known)),
-            None => pods.push(earlier.map_or_else(|| pod.clone(), |earlier| Arc::new(pod.after(earlier)))),
-        }
-        if pods.len() > REMEMBERED_PODS {
-            // A failed Pod must not give way to its siblings that were deleted because of it.
-            let is_plain = |it: &Arc<Attempt>| it.failures == 0;
-            pods.remove(1 + pods[1..].iter().position(is_plain).unwrap_or(0));
-        }
+    pub(super) fn admission_read_at(&self, job: &Uid) -> Option<WallTime> {
+        Some(self.remembered().get(job)?.admission.as_ref()?.0)
+    }
+
+    /// Without a new `refusal`, the known one stays.
+    pub(super) fn set_admission(&self, job: &Uid, now: WallTime, refusal: Option<Event>) {
+        let mut remembered = self.remembered();
+        let admission = &mut remembered.get_or_put(job.clone(), Remembered::default).admission;
+        let refusal = refusal.map(Arc::new).or(admission.take().and_then(|read| read.1));
+        *admission = Some(Box::new((now, refusal)));
     }
 
     /// Returns the Pod if its diagnosis has changed.
@@ -112,18 +123,18 @@ impl Pods {
             _ => return None,
         };
         let is_gone = old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &new));
-        if new.stage == PodStage::Succeeded {
+        if new.has_succeeded() {
             // The deletion of a Pod that succeeded earlier is no news, and its Job may be forgotten by now.
-            let is_news = old.is_some() || !new.deleting;
+            let is_news = old.is_some() || !new.is_deleting();
             if is_news && new.is_recent(clock.wall()) {
-                self.remember(&new, old.as_ref());
+                self.remember(new.clone());
             }
         } else if is_gone {
-            self.remember(&Arc::new(Attempt { grace_end: None, ..Attempt::clone(&new) }), old.as_ref());
-        } else if new.deleting {
-            self.remember(&new, old.as_ref());
+            self.remember(Arc::new(new.gone(clock.wall())));
+        } else if new.is_deleting() {
+            self.remember(new.clone());
         }
-        let kind = |pod: &Attempt| pod.diagnosis.as_ref().map(|it| it.kind);
+        let kind = |pod: &Attempt| Some((pod.kind(), pod.is_lingering())).filter(|_| pod.is_troubled());
         // A Pod that starts late may end an incident.
         let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
         let has_started = || {

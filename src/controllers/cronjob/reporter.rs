@@ -105,7 +105,7 @@ impl Reporter {
                 delay_s = run.delay_s,
                 duration_s = run.duration_s,
                 start_s = run.start_s,
-                cause = run.cause.as_ref().map(|cause| cause.kind.as_str()),
+                cause = run.cause.as_ref().filter(|_| run.result != JobResult::Succeeded).map(|cause| cause.kind.as_str()),
                 detail = run.cause.as_ref().map(ToString::to_string),
                 "run finished"
             ),

@@ -38,9 +38,10 @@ impl Shared {
 impl Witness for Shared {
     fn complete(&self, run: FinishedRun, job: &Job) -> FinishedRun {
         let known = self.jobs.find(job);
-        let findings = known.map(|job| self.pods.evidence(None, [&*job]).findings(&job)).unwrap_or_default();
+        let findings = known.map(|job| self.pods.evidence(None, [&*job]).findings(&job, self.clock.wall()));
+        let findings = findings.unwrap_or_default();
         let cause = match run.result {
-            JobResult::Succeeded => None,
+            JobResult::Succeeded => findings.setback,
             // The watch of Jobs may be behind the response that showed the failure.
             JobResult::Failed => findings.cause.or(Some(FailureKind::JobFailed.into())),
             _ => findings.cause,

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::node::client::Node;
+use crate::node::client::{Node, name};
+use crate::node::expected::{self, Mode};
 use crate::node::workload::{cronjob, history, mark_adopted, pod_spec};
 
 /// The CronJob, the cause and a part of its message.
@@ -53,5 +54,27 @@ pub(crate) fn a_cause_outlasts_its_pod_job_and_events(node: &Node) {
         assert_eq!((&run["cause"]["kind"], &run["source"]), (&json!(kind), &json!("history")), "{name}: {run}");
         assert!(run["message"].as_str().unwrap().contains(message), "{name}: {run}");
     }
+    node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
+}
+
+pub(crate) fn the_cause_is_the_first_thing_that_went_wrong(node: &Node) {
+    let cronjobs = expected::run(node, "kubernetes.yaml", &[Mode::Adopted, Mode::Observed], || {
+        let pods = node.wait_for("the Pods to drain", || {
+            let mut pods = node.list(&["pods", "--field-selector=status.phase=Running"]);
+            pods.retain(|pod| name(pod).starts_with("drained-"));
+            (pods.len() == 2).then_some(pods)
+        });
+        for pod in pods.iter().map(name) {
+            let file = node.directory().join("eviction.json");
+            let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
+            std::fs::write(&file, eviction.to_string()).unwrap();
+            let path = format!("/api/v1/namespaces/{}/pods/{pod}/eviction", node.namespace);
+            node.kubectl(&["create", "--raw", &path, "--filename", file.to_str().unwrap()]);
+        }
+    });
+    let (log, notes) = node.cron(&["logs", "corrupt-shard-observed"]);
+    assert_eq!(log, "corrupt shard\n");
+    assert!(notes.contains("The first to fail: index 1"), "{notes}");
+    expected::assert_stored(node, &cronjobs);
     node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
 }

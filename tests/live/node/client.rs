@@ -1,5 +1,6 @@
 //! Runs kubectl, Helm and other commands on the node that `tests/node/cluster` has started.
 
+use std::fmt::Display;
 use std::io::{BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -50,6 +51,10 @@ impl Node {
         let directory = self.state.join("tests").join(&self.namespace);
         std::fs::create_dir_all(&directory).unwrap();
         directory
+    }
+
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
+        self.state.join("admin.kubeconfig")
     }
 
     /// Imports the image of deploy/Dockerfile under this name.
@@ -128,14 +133,23 @@ impl Node {
 
     /// Polls until there is a value. After `TIMEOUT`, panics with a description of the cluster.
     pub(crate) fn wait_for<T>(&self, what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+        self.wait_for_ok(what, || poll().ok_or(""))
+    }
+
+    /// The panic also has the last error.
+    pub(crate) fn wait_for_ok<T, E: Display>(&self, what: &str, mut poll: impl FnMut() -> Result<T, E>) -> T {
         let clock = Clock::system();
         let deadline = clock.mono() + TIMEOUT;
         loop {
-            if let Some(value) = poll() {
-                eprintln!("{} {}: {what}", clock.wall().format("%T"), self.namespace);
-                return value;
+            match poll() {
+                Ok(value) => {
+                    eprintln!("{} {}: {what}", clock.wall().format("%T"), self.namespace);
+                    return value;
+                }
+                Err(last) => {
+                    assert!(clock.mono() < deadline, "timed out waiting for {what}\n{last}\n{}", self.describe())
+                }
             }
-            assert!(clock.mono() < deadline, "timed out waiting for {what}\n{}", self.describe());
             thread::sleep(Duration::from_secs(1));
         }
     }

@@ -4,14 +4,16 @@
 //! would compete for the same CronJobs. `CRONJOB_NODE_CASES=NAME,NAME` selects some of them.
 
 mod causes;
-mod client;
+pub(crate) mod client;
+pub(crate) mod expected;
 mod helm_ownership;
 mod installation;
 mod lifecycle;
 mod manifest;
 mod max_duration;
+mod recording;
 mod replica;
-mod workload;
+pub(crate) mod workload;
 
 use std::thread;
 
@@ -20,7 +22,8 @@ use crate::node::client::Node;
 type Case = fn(&Node);
 
 /// Cases that run side by side, each in the namespace of its name. Each needs a leader and leaves nothing adopted.
-const CASES: [(&str, Case); 5] = [
+const CASES: [(&str, Case); 6] = [
+    ("first-cause", causes::the_cause_is_the_first_thing_that_went_wrong),
     ("causes", causes::a_cause_outlasts_its_pod_job_and_events),
     ("max-duration", max_duration::forbid_waits_for_the_pod_of_a_timed_out_run),
     ("helm-adopt", helm_ownership::helm_owns_the_deadline_again_after_release),

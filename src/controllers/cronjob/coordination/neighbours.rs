@@ -48,7 +48,7 @@ impl Table {
         };
         Some(PoolState {
             limit: limit as u32,
-            members: 0,
+            members: Vec::new(),
             holders: jobs.into_iter().map(holder).collect(),
             queue: Vec::new(),
         })

@@ -1,6 +1,7 @@
 //! What the four kinds of receivers, `list` and the metrics say about one CronJob, adopted and observed.
 
 mod behind;
+mod causes;
 mod false_green;
 mod false_red;
 mod floods;

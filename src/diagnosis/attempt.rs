@@ -1,0 +1,194 @@
+//! One Pod of a Job, and what happened to it first.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::probe::Probe;
+use super::sidecar::Lingering;
+use super::status::Status;
+use super::{Event, text};
+use crate::api::DecodeError;
+use crate::api::pod::WirePod;
+use crate::model::{COMPLETION_INDEX, Diagnosis, FailureKind, JobObject, Member, ObjectKey, Uid, WallTime};
+
+const TASK: &str = "volcano.sh/task-spec";
+const TASK_INDEX: &str = "volcano.sh/task-index";
+
+/// One Pod of a Job, reduced to what a diagnosis needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Attempt {
+    pub(crate) pod: ObjectKey,
+    pub(crate) uid: Uid,
+    pub(crate) resource_version: Box<str>,
+    pub(crate) job: Uid,
+    pub(crate) job_name: Box<str>,
+    pub(crate) member: Member,
+    pub(crate) stage: PodStage,
+    /// Its volumes and its network are ready.
+    is_set_up: bool,
+    /// When its deletion was first requested. The kubelet's final request overwrites that in the Pod.
+    pub(crate) deleted: Option<WallTime>,
+    /// The end of its grace period, while it is being deleted and has neither ended nor gone.
+    pub(crate) grace_end: Option<WallTime>,
+    pub(crate) created: Option<WallTime>,
+    /// When its first container started.
+    pub(crate) started: Option<WallTime>,
+    pub(crate) ended: Option<WallTime>,
+    pub(crate) restarts: u32,
+    /// The container that is running, or was when the Pod was stopped, and since when.
+    pub(crate) running: Option<(Box<str>, Option<WallTime>)>,
+    /// When a container last ended, or else when the Pod was created.
+    pub(crate) since: Option<WallTime>,
+    /// How often it has failed.
+    pub(crate) failures: u32,
+    pub(super) problem: Option<Box<Problem>>,
+    pub(super) lingering: Option<Box<Lingering>>,
+}
+
+/// What the status of a Pod shows to be wrong.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Problem {
+    pub(super) diagnosis: Diagnosis,
+    /// `None` for an obstacle, and for what a Pod has survived.
+    pub(super) failed_at: Option<WallTime>,
+    /// Those of the container that exited.
+    pub(super) probes: Vec<Probe>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PodStage {
+    /// A scheduling gate holds it, as Kueue does.
+    Queued,
+    /// No container has started.
+    Starting,
+    Started,
+    Succeeded,
+    Failed,
+}
+
+impl Attempt {
+    pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
+        WirePod::decode(text).map(|pod| Self::of(&pod, None))
+    }
+
+    /// `earlier` is what was last known under the name of `pod`.
+    pub(crate) fn of(pod: &WirePod, earlier: Option<&Self>) -> Self {
+        let (metadata, uid) = (&pod.metadata, pod.metadata.uid());
+        let earlier = earlier.filter(|earlier| earlier.uid == uid);
+        let status = Status::new(pod, earlier.and_then(|earlier| earlier.deleted));
+        let (stage, last_end) = (status.stage(), status.last_end());
+        let owner = metadata.controller().or_else(|| metadata.owners().next());
+        let (job, job_name) = owner.map(|it| (it.uid, it.name)).unwrap_or_default();
+        let index = metadata.annotation(COMPLETION_INDEX).or(metadata.annotation(TASK_INDEX));
+        let attempt = Self {
+            pod: metadata.key(),
+            uid,
+            resource_version: metadata.resource_version(),
+            job,
+            job_name,
+            member: Member {
+                task: metadata.annotation(TASK).map(text::head),
+                index: index.and_then(|index| index.parse().ok()),
+            },
+            stage,
+            is_set_up: status.is_set_up(),
+            deleted: status.deleted,
+            grace_end: metadata.deletion_time().filter(|_| stage < PodStage::Succeeded),
+            created: metadata.creation_time(),
+            started: earlier.and_then(|earlier| earlier.started).or(status.started()),
+            ended: last_end.filter(|_| stage >= PodStage::Succeeded),
+            restarts: status.restarts(),
+            running: status.running(),
+            since: last_end.max(metadata.creation_time()),
+            failures: status.failures(),
+            problem: status.problem().map(Box::new),
+            lingering: Lingering::of(&status).map(Box::new),
+        };
+        match earlier {
+            Some(earlier) if attempt.is_deleting() => attempt.deleted_after(earlier),
+            _ => attempt,
+        }
+    }
+
+    /// Stopping a Pod overwrites why it was waiting or had failed.
+    fn deleted_after(self, earlier: &Self) -> Self {
+        let says_more = earlier.problem.is_some() && !earlier.is_only_deleted() && self.is_only_deleted();
+        let had_ended = earlier.stage >= PodStage::Succeeded && (earlier.problem.is_some() || self.is_only_deleted());
+        Self {
+            running: if had_ended { earlier.running.clone() } else { earlier.running.clone().or(self.running) },
+            failures: self.failures.max(earlier.failures),
+            problem: if says_more || had_ended { earlier.problem.clone() } else { self.problem },
+            lingering: earlier.lingering.clone(),
+            ..self
+        }
+    }
+
+    /// Its state once it no longer exists. A list after a gap in the watch does not show when it was deleted.
+    pub(crate) fn gone(&self, now: WallTime) -> Self {
+        Self { grace_end: None, deleted: self.deleted.or(Some(now)), ..self.clone() }
+    }
+
+    pub(crate) fn is_lingering(&self) -> bool {
+        self.lingering.is_some()
+    }
+
+    pub(crate) fn is_deleting(&self) -> bool {
+        self.deleted.is_some()
+    }
+
+    /// What its status shows, without events.
+    pub(crate) fn kind(&self) -> Option<FailureKind> {
+        self.problem.as_ref().map(|problem| problem.diagnosis.kind)
+    }
+
+    /// Whether its status shows anything that may fail or hold up its Job.
+    pub(crate) fn is_troubled(&self) -> bool {
+        self.problem.is_some() || self.is_lingering()
+    }
+
+    pub(super) fn failed_at(&self) -> Option<WallTime> {
+        self.problem.as_ref()?.failed_at
+    }
+
+    /// Whether nothing was wrong with it when it was deleted.
+    pub(super) fn is_only_deleted(&self) -> bool {
+        self.kind() == Some(FailureKind::PodDeleted)
+    }
+
+    /// False if a container exited with 0 only because the Pod was stopped. The Job then counts it as failed.
+    pub(crate) fn has_succeeded(&self) -> bool {
+        self.stage == PodStage::Succeeded && self.failed_at().is_none()
+    }
+
+    /// Whether it may have been created in place of `failed`.
+    pub(super) fn replaces(&self, failed: &Self) -> bool {
+        self.member == failed.member && self.created > failed.created && self.created >= failed.failed_at()
+    }
+
+    /// The Job of a Pod that ended longer ago has been recorded.
+    pub(crate) fn is_recent(&self, now: WallTime) -> bool {
+        self.ended.is_none_or(|ended| now - ended < TimeDelta::minutes(10))
+    }
+
+    pub(crate) fn job_key(&self) -> ObjectKey {
+        ObjectKey::new(self.pod.namespace.clone(), &*self.job_name)
+    }
+
+    /// Why it has failed or was deleted, or what it has survived.
+    pub(crate) fn failure(&self, events: &[Arc<Event>]) -> Option<Diagnosis> {
+        let problem = self.problem.as_deref().filter(|problem| !problem.diagnosis.kind.is_obstacle())?;
+        Some(Probe::kill(&self.uid, problem, events).unwrap_or_else(|| problem.diagnosis.clone()))
+    }
+
+    /// What keeps it from starting or ending, or did when it was deleted.
+    pub(crate) fn obstacle(&self, job: &JobObject, events: &[Arc<Event>], now: WallTime) -> Option<Diagnosis> {
+        let own = self.problem.as_ref().map(|problem| &problem.diagnosis).filter(|it| it.kind.is_obstacle());
+        let lingering = || self.lingering.as_ref()?.diagnosis(job, self.failure(events));
+        let setup = || {
+            let is_waiting = self.started.is_none() && !self.is_set_up;
+            is_waiting.then(|| Event::setup_failure(self, events, self.deleted.unwrap_or(now))).flatten()
+        };
+        own.cloned().or_else(lingering).or_else(setup)
+    }
+}

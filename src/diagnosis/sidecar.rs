@@ -1,0 +1,68 @@
+//! Which containers do the work, and which only keep a Pod running.
+
+use super::status::Status;
+use super::text;
+use crate::api::pod::ContainerStatus;
+use crate::model::{Diagnosis, FailureKind, JobObject};
+
+pub(crate) const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
+
+/// Words in the names of proxies and agents, between hyphens.
+const SIDECAR_WORDS: [&str; 15] = [
+    "agent",
+    "cloudsql",
+    "daprd",
+    "dataplane",
+    "envoy",
+    "filebeat",
+    "fluent",
+    "fluentbit",
+    "fluentd",
+    "otc",
+    "otel",
+    "pgbouncer",
+    "promtail",
+    "proxy",
+    "sidecar",
+];
+
+pub(crate) fn is_known_sidecar(name: &str) -> bool {
+    name.split('-').any(|word| SIDECAR_WORDS.contains(&word))
+}
+
+/// A container that runs on after a main container has finished.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Lingering {
+    container: Box<str>,
+    /// The unfinished containers that are main containers too, unless they were injected.
+    undecided: Vec<Box<str>>,
+}
+
+impl Lingering {
+    pub(super) fn of(status: &Status<'_>) -> Option<Self> {
+        let (pod, statuses) = (status.pod, &status.pod.status.container_statuses);
+        let annotated = pod.metadata.annotation(DEFAULT_CONTAINER);
+        let annotated = annotated.filter(|name| statuses.iter().any(|it| *it.name == **name));
+        let are_all_known = statuses.iter().all(|it| is_known_sidecar(&it.name));
+        let only = annotated.or(pod.spec.containers.first().map(|it| &*it.name).filter(|_| are_all_known));
+        let main = || statuses.iter().filter(|it| only.map_or(!is_known_sidecar(&it.name), |name| *it.name == *name));
+        let has_finished = |it: &ContainerStatus| {
+            let end = it.state.terminated.as_ref().filter(|end| !status.was_stopped(end));
+            end.is_some_and(|end| end.exit_code == 0 || &*pod.spec.restart_policy == "Never")
+        };
+        let other = statuses.iter().find(|it| it.state.running.is_some()).filter(|_| main().any(has_finished))?;
+        let undecided = main().filter(|it| !has_finished(it)).map(|it| it.name.clone()).collect();
+        Some(Self { container: other.name.clone(), undecided })
+    }
+
+    /// `failure` is that of the main container.
+    pub(super) fn diagnosis(&self, job: &JobObject, failure: Option<Diagnosis>) -> Option<Diagnosis> {
+        let progress = job.progress.as_deref()?;
+        let failure = failure.filter(|it| it.exit_code.is_some());
+        self.undecided.iter().all(|name| progress.lacks_container(name)).then(|| Diagnosis {
+            container: Some(self.container.clone()),
+            message: failure.map(|failure| text::head(&failure.to_string())),
+            ..FailureKind::Sidecar.into()
+        })
+    }
+}

@@ -1,0 +1,264 @@
+//! What went wrong first: in one Pod over time, and among several.
+
+use super::*;
+
+/// The Pod after each of its `versions`, as the cache follows it.
+fn followed(versions: &[Value]) -> Arc<Attempt> {
+    let follow = |earlier: Option<Attempt>, pod: &Value| {
+        Some(Attempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref()))
+    };
+    versions.iter().fold(None, follow).unwrap().into()
+}
+
+/// After the kubelet's final DELETE.
+fn removed(pod: Value, second: u32) -> Value {
+    let pod = with(pod, "metadata", "deletionTimestamp", json!(time(second)));
+    with(pod, "metadata", "deletionGracePeriodSeconds", json!(0))
+}
+
+fn restarted(phase: &str, state: Value, last: Value) -> Value {
+    let status = json!([{"name": "main", "restartCount": 2, "state": state, "lastState": last}]);
+    with(pod(phase, json!({})), "status", "containerStatuses", status)
+}
+
+fn indexed(index: u32, created: u32, pod: Value) -> Value {
+    let pod = with(pod, "metadata", "annotations", json!({COMPLETION_INDEX: index.to_string()}));
+    let pod = with(pod, "metadata", "name", json!(format!("p-{index}-{created}")));
+    with(
+        with(pod, "metadata", "uid", json!(format!("{index}-{created}"))),
+        "metadata",
+        "creationTimestamp",
+        json!(time(created)),
+    )
+}
+
+fn disrupted(pod: Value, reason: &str, message: &str) -> Value {
+    let condition = json!({"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message});
+    with(pod, "status", "conditions", json!([condition]))
+}
+
+fn cause(job: &JobObject, pods: &[Arc<Attempt>]) -> Diagnosis {
+    diagnose(job, pods, &[], at(50)).cause.unwrap()
+}
+
+fn each(pods: &[Value]) -> Vec<Arc<Attempt>> {
+    pods.iter().map(attempt).map(Arc::new).collect()
+}
+
+fn backoff() -> JobObject {
+    job(Some("BackoffLimitExceeded"))
+}
+
+#[test]
+fn the_final_delete_does_not_turn_a_stop_into_the_cause() {
+    let oom = || ended(137, "OOMKilled", 30);
+    let stopping = deleted(restarted("Running", running(), oom()));
+    // A container that handles SIGTERM may exit with any code.
+    for (code, phase) in [(143, "Failed"), (1, "Failed"), (0, "Succeeded")] {
+        let last = removed(restarted(phase, ended(code, "Error", 41), oom()), 55);
+        let cause = cause(&backoff(), &[followed(&[stopping.clone(), last])]);
+        assert_eq!(cause.to_string(), "Container main was OOM-killed, memory limit 24Mi (2 failed attempts)");
+    }
+    let only_last = removed(restarted("Failed", ended(137, "Error", 41), ended(3, "Error", 30)), 43);
+    assert_eq!(failed(&[only_last]), "Container main exited with code 3 (2 failed attempts)");
+}
+
+#[test]
+fn a_pod_that_had_ended_is_not_changed_by_its_deletion() {
+    let killed = pod("Failed", ended(137, "Error", 41));
+    let pods = [followed(&[killed.clone(), removed(killed, 41)])];
+    assert_eq!(cause(&backoff(), &pods).to_string(), "Container main exited with code 137");
+    assert!(attempt(&removed(pod("Succeeded", ended(0, "Completed", 41)), 41)).has_succeeded());
+}
+
+#[test]
+fn the_last_attempt_of_the_index_that_failed_first_counts() {
+    let exit = |index, created, code, second| indexed(index, created, pod("Failed", ended(code, "Error", second)));
+    let oom = indexed(1, 0, pod("Failed", ended(137, "OOMKilled", 3)));
+    let peers = [exit(0, 0, 1, 12), oom.clone(), exit(2, 0, 1, 12)];
+    assert_eq!(failed(&peers), "Container main was OOM-killed, memory limit 24Mi (index 1)");
+    let retried = [exit(0, 0, 1, 12), oom.clone(), exit(1, 13, 7, 40), exit(0, 22, 1, 30)];
+    assert_eq!(failed(&retried), "Container main exited with code 7 (index 1, 2 failed attempts)");
+    let stopped = [deleted(exit(0, 0, 137, 42)), exit(1, 0, 5, 41)];
+    assert_eq!(failed(&stopped), "Container main exited with code 5 (index 1)");
+    let by_hand = [deleted(exit(0, 0, 137, 42)), exit(1, 0, 1, 55)];
+    assert_eq!(failed(&by_hand), "The Pod was deleted before it finished (index 0)");
+}
+
+#[test]
+fn an_index_that_has_got_past_its_failure_is_not_the_cause() {
+    let first = || indexed(0, 0, pod("Failed", ended(137, "OOMKilled", 3)));
+    let second = || indexed(1, 0, pod("Failed", ended(5, "Error", 200)));
+    let retry = |phase, state| indexed(0, 13, pod(phase, state));
+    let right = "Container main exited with code 5 (index 1)";
+    assert_eq!(failed(&[first(), second(), retry("Succeeded", ended(0, "Completed", 20))]), right);
+    assert_eq!(failed(&[first(), second(), retry("Running", json!({"running": {"startedAt": time(14)}}))]), right);
+    let in_place = restarted("Running", json!({"running": {"startedAt": time(4)}}), ended(1, "Error", 3));
+    assert_eq!(failed(&[indexed(0, 0, in_place), second()]), right);
+
+    // The successful retry is not cached, or the Job names the Pod.
+    let (mut completed, mut policy) = (backoff(), job(Some("PodFailurePolicy")));
+    completed.progress.as_mut().unwrap().completed = "0,2-9".into();
+    policy.progress.as_mut().unwrap().condition.as_mut().unwrap().1 = "Container main for pod /p-1-0 failed".into();
+    for job in [completed, policy] {
+        assert_eq!(cause(&job, &each(&[first(), second()])).to_string(), right);
+    }
+}
+
+#[test]
+fn the_first_failure_is_remembered_among_many_deleted_pods() {
+    let mut former = FormerPods::default();
+    for index in 0..50 {
+        let end = if index == 7 { ended(5, "Error", 9) } else { ended(1, "Error", 20) };
+        former.remember(attempt(&deleted(indexed(index, 0, pod("Failed", end)))).into(), Vec::new);
+    }
+    let pods = former.with(Vec::new());
+    assert_eq!((pods.len(), cause(&backoff(), &pods).member.index), (8, Some(7)));
+}
+
+#[test]
+fn a_drained_pod_that_exits_with_0_is_evicted() {
+    let drained = |phase, state| disrupted(pod(phase, state), "EvictionByEvictionAPI", "drain");
+    let versions =
+        [deleted(drained("Running", running())), removed(drained("Succeeded", ended(0, "Completed", 40)), 42)];
+    for pods in [[followed(&versions)], [followed(&versions[1..])]] {
+        assert_eq!(cause(&backoff(), &pods).to_string(), "The Pod was evicted: drain");
+    }
+}
+
+#[test]
+fn a_success_keeps_its_oom_kill_or_disruption_as_a_setback() {
+    let (done, succeeded) = (|| pod("Succeeded", ended(0, "Completed", 9)), JobObject { progress: None, ..job(None) });
+    let cases = [
+        (
+            vec![disrupted(done(), "TerminationByKubelet", "The node was low on resource: memory")],
+            Some(FailureKind::Evicted),
+        ),
+        (vec![pod("Succeeded", ended(0, "OOMKilled", 9))], Some(FailureKind::OomKilled)),
+        (vec![pod("Failed", ended(137, "OOMKilled", 3)), done()], Some(FailureKind::OomKilled)),
+        (vec![pod("Failed", ended(1, "Error", 3)), done()], None),
+        (vec![disrupted(done(), "EvictionByEvictionAPI", "did not take place")], None),
+    ];
+    for (pods, kind) in cases {
+        let findings = diagnose(&succeeded, &each(&pods), &[], at(50));
+        assert_eq!((findings.cause, findings.setback.map(|it| it.kind)), (None, kind), "{pods:?}");
+    }
+}
+
+#[test]
+fn what_the_node_did_is_not_blamed_on_the_container() {
+    use Circumstance::{Disruption, PodMemoryLimit, StorageLimit};
+    use FailureKind::{Evicted, OomKilled, PodFailed};
+    let killed = || pod("Failed", ended(137, "Error", 5));
+    let evicted =
+        |message: &str| with(with(killed(), "status", "reason", json!("Evicted")), "status", "message", json!(message));
+    let shared = with(pod("Failed", ended(137, "OOMKilled", 5)), "spec", "containers", json!([{"name": "main"}]));
+    let shared = with(shared, "spec", "resources", json!({"limits": {"memory": "1Gi"}}));
+    assert_eq!(failed(std::slice::from_ref(&shared)), "Container main was OOM-killed, the Pod's memory limit 1Gi");
+    let cases = [
+        (pod("Failed", ended(255, "Unknown", 5)), PodFailed, None),
+        (pod("Failed", json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}})), PodFailed, None),
+        (
+            evicted("Pod ephemeral local storage usage exceeds the total limit of containers 1Mi. "),
+            Evicted,
+            Some(StorageLimit),
+        ),
+        (evicted("Container main exceeded its local ephemeral storage limit \"1Mi\". "), Evicted, Some(StorageLimit)),
+        (evicted("The node was low on resource: ephemeral-storage. "), Evicted, None),
+        (disrupted(killed(), "TerminationByKubelet", "imminent node shutdown"), PodFailed, Some(Disruption)),
+        (disrupted(killed(), "DeletionByPodGC", "node no longer exists"), PodFailed, Some(Disruption)),
+        (disrupted(killed(), "DeletionByDeviceTaintManager", "taint"), Evicted, None),
+        (shared, OomKilled, Some(PodMemoryLimit)),
+    ];
+    for (pod, kind, circumstance) in cases {
+        let cause = cause(&backoff(), &each(std::slice::from_ref(&pod)));
+        assert_eq!((cause.kind, cause.circumstance), (kind, circumstance), "{pod}");
+    }
+    let lost = restarted("Failed", ended(137, "ContainerStatusUnknown", 5), ended(137, "ContainerStatusUnknown", 5));
+    assert_eq!(attempt(&lost).failures, 2);
+    let innocent = restarted("Running", running(), ended(137, "RestartingAllContainers", 5));
+    assert_eq!((attempt(&innocent).failures, sentence(None, &[innocent], &[])), (0, String::new()));
+}
+
+#[test]
+fn a_probe_is_the_cause_only_if_it_can_have_stopped_the_container() {
+    let probed = |probe: &str, action: &str, code, second| {
+        let container = json!([{"name": "main", probe: {"failureThreshold": 5, action: {}}}]);
+        with(pod("Failed", ended(code, "Error", second)), "spec", "containers", container)
+    };
+    let text = |pod, message: &str, count| {
+        sentence(Some("BackoffLimitExceeded"), &[pod], &[event("pod", "Unhealthy", message, count)])
+    };
+    let (liveness, startup) = ("Liveness probe failed: refused", "Startup probe failed: refused");
+    let cases = [
+        (probed("livenessProbe", "httpGet", 137, 31), liveness, 1, "was stopped by its liveness probe: refused"),
+        (probed("livenessProbe", "exec", 137, 31), liveness, 5, "was stopped by its liveness probe"),
+        (probed("startupProbe", "httpGet", 2, 5), startup, 5, "was stopped by its startup probe: refused"),
+        (probed("startupProbe", "httpGet", 2, 5), startup, 4, "exited with code 2"),
+        (probed("livenessProbe", "httpGet", 137, 50), liveness, 5, "exited with code 137"),
+        (probed("livenessProbe", "httpGet", 137, 5), "Readiness probe failed: refused", 9, "exited with code 137"),
+    ];
+    for (pod, message, count, expected) in cases {
+        assert_eq!(text(pod, message, count), format!("Container main {expected}"));
+    }
+}
+
+#[test]
+fn a_warning_about_the_setup_passes() {
+    let creating = pod("Pending", waiting("ContainerCreating", ""));
+    let ready = json!([{"type": "PodReadyToStartContainers", "status": "True"}]);
+    let kind = |pod: &Value, event: Arc<Event>, second| {
+        diagnose(&job(None), &each(std::slice::from_ref(pod)), &[event], at(second)).cause.map(|it| it.kind)
+    };
+    let missing = || event("pod", "FailedMount", "secret \"tls\" not found", 1);
+    assert_eq!(kind(&creating, missing(), 20), Some(FailureKind::MissingSecret));
+    assert_eq!(kind(&creating, missing(), 40), None);
+    assert_eq!(kind(&with(creating.clone(), "status", "conditions", ready), missing(), 2), None);
+    for reason in ["NetworkNotReady", "FailedPrepareDynamicResources", "FailedCreatePodContainer"] {
+        let throttled = || event("pod", reason, "why", 25);
+        assert_eq!([300, 700].map(|second| kind(&creating, throttled(), second)), [Some(FailureKind::PodSetup), None]);
+    }
+    let hook = pod("Pending", waiting("PreCreateHookError", "no CPUs"));
+    assert_eq!(sentence(None, &[hook], &[]), "Container main cannot be created: no CPUs");
+}
+
+#[test]
+fn only_a_proxy_an_agent_or_an_injected_container_is_a_sidecar() {
+    let both = |finished: &str, code, other: &str| {
+        let statuses = json!([{"name": finished, "state": ended(code, "", 2)}, {"name": other, "state": running()}]);
+        let pod = with(pod("Running", json!({})), "status", "containerStatuses", statuses);
+        with(pod, "spec", "restartPolicy", json!("Never"))
+    };
+    let text = |pod: Value, template: &str| {
+        let mut job = job(None);
+        job.progress.as_mut().unwrap().containers = template.into();
+        diagnose(&job, &each(&[pod]), &[], at(50)).cause.map(|it| it.to_string()).unwrap_or_default()
+    };
+    let lingers = |name| format!("Container {name} keeps the Pod running after the main container has finished");
+    assert_eq!(text(both("prepare", 0, "work"), "prepare work"), "");
+    assert_eq!(text(both("istio-proxy", 0, "work"), "work"), "");
+    assert_eq!(text(both("work", 0, "shipper"), "work"), lingers("shipper"));
+    let annotated = with(both("work", 0, "shipper"), "metadata", "annotations", json!({DEFAULT_CONTAINER: "work"}));
+    assert_eq!(text(annotated, "shipper work"), lingers("shipper"));
+    let expected = lingers("linkerd-proxy") + ": Container work exited with code 1";
+    assert_eq!(text(both("work", 1, "linkerd-proxy"), "linkerd-proxy work"), expected);
+}
+
+#[test]
+fn the_pod_that_does_not_fit_speaks_for_its_gang() {
+    let unscheduled = |index, message: &str| {
+        let condition = json!([{"type": "PodScheduled", "status": "False", "message": message}]);
+        indexed(index, 0, with(pod("Pending", json!({})), "status", "conditions", condition))
+    };
+    let mut gang = [
+        unscheduled(0, "Pod n/p can possibly be assigned to node, once minAvailable is satisfied"),
+        unscheduled(1, "pod group is not ready, 3 Pending, 3 minAvailable"),
+        unscheduled(2, "1 Insufficient cpu."),
+    ];
+    for _ in 0..3 {
+        gang.rotate_left(1);
+        assert_eq!(sentence(None, &gang, &[]), "The Pod cannot be scheduled: 1 Insufficient cpu (index 2)");
+    }
+    let rejected = [event("job", "FailedCreate", "pods \"p\" is forbidden: exceeded quota", 1)];
+    assert_eq!(sentence(None, &gang[..2], &rejected), "The Pod cannot be created: exceeded quota");
+}

@@ -1,0 +1,114 @@
+//! What the receivers are told about causes that a single version of a Pod does not show.
+
+use super::*;
+use crate::controller::causes::{create_pod, set_pod};
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+fn ended(code: i32, reason: &str, time: &str) -> Value {
+    json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": today("08:00:03"), "finishedAt": today(time)}})
+}
+
+impl Scene {
+    /// The cause and the message of the last CloudEvent.
+    fn last_cause(&self) -> (Value, String) {
+        let mut data = self.bodies("cloudevents").pop().unwrap()["data"].take();
+        (data["cause"].take(), data["message"].as_str().unwrap_or_default().to_owned())
+    }
+
+    async fn newest_job(&self) -> Value {
+        self.world.list(self.api.jobs()).await.pop().unwrap()["metadata"].take()
+    }
+
+    async fn emit(&self, object: Value, kind: &str, reason: &str, message: &str) {
+        let event = json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": reason.to_lowercase()},
+            "involvedObject": object, "type": kind, "reason": reason, "message": message, "count": 5,
+            "firstTimestamp": today("08:00:01"), "lastTimestamp": self.world.clock.wall().format("%FT%TZ").to_string()});
+        self.world.request(Method::POST, "/api/v1/namespaces/default/events", &event).await.unwrap();
+    }
+
+    fn event_lists(&self) -> u64 {
+        self.world.sandbox.requests().of(Verb::List, "", "events")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_container_that_exits_when_its_pod_is_deleted_is_not_the_cause() {
+    for mode in MODES {
+        let scene = Scene::without_jobs(mode, APIS[0], APIS[0].cronjob("0 * * * *", "1h", json!({}))).await;
+        scene.until("08:00:05").await;
+        create_pod(&scene.world, APIS[0], "Running", ended(137, "OOMKilled", "08:00:04")).await;
+        let (world, pod) = (&scene.world, format!("{PODS}/p"));
+        world.request(Method::PATCH, &pod, &json!({"metadata": {"finalizers": ["test/keep"]}})).await.unwrap();
+        scene.until("08:00:10").await;
+        world.request(Method::DELETE, &pod, &json!({"gracePeriodSeconds": 300})).await.unwrap();
+        scene.until("08:00:12").await;
+        set_pod(world, "Failed", ended(143, "Error", "08:00:11")).await;
+        scene.until("08:00:30").await;
+        world.request(Method::DELETE, &pod, &json!({"gracePeriodSeconds": 0})).await.unwrap();
+        world.request(Method::PATCH, &pod, &json!({"metadata": {"finalizers": null}})).await.unwrap();
+        world.finish("default", scene.newest_job().await["name"].as_str().unwrap(), "Failed").await;
+        scene.expect("08:01:00", "Failing").await;
+        assert_eq!(scene.last_cause().0, "OOMKilled");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_after_an_oom_kill_is_a_success_that_says_so() {
+    for mode in MODES {
+        let scene = Scene::without_jobs(mode, APIS[0], APIS[0].cronjob("0 * * * *", "1h", json!({}))).await;
+        scene.until("08:00:05").await;
+        create_pod(&scene.world, APIS[0], "Succeeded", ended(0, "OOMKilled", "08:00:04")).await;
+        scene.world.finish("default", scene.newest_job().await["name"].as_str().unwrap(), "Complete").await;
+        scene.expect("08:01:00", "Healthy").await;
+        let run = scene.listed().await["lastRun"].take();
+        assert_eq!((&run["outcome"], &run["cause"], &run["reason"]), (&json!("Succeeded"), &Value::Null, &Value::Null));
+        assert!(run["message"].as_str().unwrap().contains("Container main was OOM-killed"), "{run}");
+        scene.expect_no_alarm();
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_events_of_a_pod_group_are_read_only_when_its_wait_becomes_a_failure() {
+    let cronjob = || APIS[1].cronjob("*/10 * * * *", "1h", json!({}));
+    let replacing = APIS[1].cronjob("*/10 * * * *", "1h", json!({"concurrencyPolicy": "Replace"}));
+    for (cronjob, fails) in [(annotated(cronjob(), "max-duration", "7m"), true), (replacing, true), (cronjob(), false)]
+    {
+        let scene = Scene::without_jobs(Mode::Adopted, APIS[1], cronjob).await;
+        scene.until("08:00:05").await;
+        scene.set_job_status(json!({"state": {"phase": "Pending"}})).await;
+        let job = scene.newest_job().await;
+        let name = format!("{}-{}", job["name"].as_str().unwrap(), job["uid"].as_str().unwrap());
+        let group = json!({"kind": "PodGroup", "namespace": "default", "name": name});
+        scene.emit(group, "Normal", "Unschedulable", "queue resource quota insufficient").await;
+        scene.until("08:06:00").await;
+        assert_eq!(scene.event_lists(), 0);
+        scene.until("08:10:30").await;
+        assert_eq!(scene.event_lists(), u64::from(fails));
+        if fails {
+            let (cause, message) = scene.last_cause();
+            assert_eq!(cause, "Unschedulable");
+            assert!(message.contains("not admitted to its queue: queue resource quota insufficient"), "{message}");
+        } else {
+            scene.expect("08:14:00", "Waiting").await;
+        }
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_volcano_job_that_waits_in_its_queue_after_a_rejection_is_no_longer_stuck() {
+    let scene = Scene::without_jobs(Mode::Adopted, APIS[1], APIS[1].cronjob("0 * * * *", "1h", json!({}))).await;
+    scene.until("08:00:05").await;
+    scene.set_job_status(json!({"state": {"phase": "Pending"}})).await;
+    scene.until("08:00:41").await;
+    let job = scene.newest_job().await;
+    let job = json!({"kind": "Job", "namespace": "default", "name": job["name"], "uid": job["uid"]});
+    scene.emit(job, "Warning", "PVCError", "Failed to create PVC, err: pvc data is not found, the job will be").await;
+    scene.expect("08:01:00", "Blocked").await;
+    assert_eq!(scene.last_cause().0, "MissingClaim");
+    scene.expect("08:05:00", "Healthy").await;
+    scene.end().await;
+}
