@@ -55,7 +55,9 @@ fn facts(evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<String> {
         let pod = &attempt.pod.name;
         facts.extend((attempt.stage == PodStage::Queued).then(|| format!("Pod {pod} is held by a scheduling gate")));
         facts.extend(attempt.started.map(|_| format!("Pod {pod} started")));
-        if let Some(cause) = attempt.failure(&events).filter(|_| !attempt.has_succeeded()) {
+        if attempt.kind() == Some(FailureKind::PodDeleted) {
+            facts.push(format!("Pod {pod} was deleted"));
+        } else if let Some(cause) = attempt.failure(&events).filter(|_| !attempt.has_succeeded()) {
             let times = if attempt.failures > 1 { format!(" {} times", attempt.failures) } else { String::new() };
             facts.push(format!("Pod {pod} failed{times}: {cause}"));
         }

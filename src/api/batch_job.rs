@@ -31,7 +31,12 @@ pub fn decode_batch_job(text: &str) -> Result<BatchJob, DecodeError> {
 /// Both [`decode_job_object`](super::decode_job_object) and [`decode_batch_job`], in one pass.
 pub(crate) fn decode_whole_job(text: &str) -> Result<(JobObject, BatchJob), DecodeError> {
     let job = decode::<WholeJob<'_>>(KIND, text)?;
-    Ok((job.summary(job.spec.as_ref().and_then(|spec| spec.template)), job.into_model()?))
+    let mut summary = job.summary(job.spec.as_ref().and_then(|spec| spec.template));
+    let job = job.into_model()?;
+    if let Some(progress) = &mut summary.progress {
+        progress.rules = job.spec.pod_failure_policy.as_deref().unwrap_or_default().into();
+    }
+    Ok((summary, job))
 }
 
 type WholeJob<'a> = WireJob<Spec<'a>, BatchStatus<'a>>;

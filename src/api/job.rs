@@ -8,6 +8,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::decode::{DecodeError, Time, decode, or_default};
+use super::job_policy::FailurePolicy;
 use super::meta::Meta;
 use super::time::parse_rfc3339;
 use super::wire::wire;
@@ -43,8 +44,9 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
 
 /// A part of a Job that has containers somewhere below it: its spec, a task, a template or a Pod's spec.
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct Part {
+    pod_failure_policy: Option<FailurePolicy>,
     tasks: Vec<Self>,
     template: Option<Box<Self>>,
     spec: Option<Box<Self>>,
@@ -67,7 +69,9 @@ impl Part {
 fn summary(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut end: End) -> JobObject {
     if let Some(progress) = end.progress.as_mut().filter(|it| it.state != JobState::NoPod) {
         let part: Option<Part> = templates.and_then(|part| serde_json::from_str(part.get()).ok());
-        progress.containers = part.unwrap_or_default().containers().join(" ").into();
+        let part = part.unwrap_or_default();
+        progress.containers = part.containers().join(" ").into();
+        progress.rules = part.pod_failure_policy.map(FailurePolicy::into_model).unwrap_or_default().into();
     }
     let scheduled = metadata.annotation(wire(flavor).scheduled_annotation);
     let job = Job {
@@ -223,6 +227,7 @@ impl End {
                 .unwrap_or_default()
                 .into(),
             containers: Box::default(),
+            rules: Box::default(),
         };
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
@@ -259,6 +264,7 @@ impl End {
             since: phase.and(state.last_transition_time).map(|t| t.0),
             completed: Box::default(),
             containers: Box::default(),
+            rules: Box::default(),
         };
         Self {
             progress: (finish != Some(Finish::Complete)).then(progress),

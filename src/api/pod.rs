@@ -78,6 +78,15 @@ pub(crate) struct Container {
     pub(crate) resources: Resources,
     pub(crate) liveness_probe: Option<Probe>,
     pub(crate) startup_probe: Option<Probe>,
+    #[serde(deserialize_with = "or_default")]
+    pub(crate) lifecycle: Lifecycle,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Lifecycle {
+    /// A hook has the handler of a probe.
+    pub(crate) post_start: Option<Probe>,
 }
 
 #[derive(Deserialize)]

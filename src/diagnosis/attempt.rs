@@ -43,6 +43,8 @@ pub(crate) struct Attempt {
     /// How often it has failed.
     pub(crate) failures: u32,
     pub(super) problem: Option<Box<Problem>>,
+    /// The first one. The kubelet clears the last state of a container that has succeeded.
+    setback: Option<Box<Diagnosis>>,
     pub(super) lingering: Option<Box<Lingering>>,
 }
 
@@ -50,9 +52,10 @@ pub(crate) struct Attempt {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Problem {
     pub(super) diagnosis: Diagnosis,
-    /// `None` for an obstacle, and for what a Pod has survived.
-    pub(super) failed_at: Option<WallTime>,
-    /// Those of the container that exited.
+    pub(super) at: WallTime,
+    /// False for an obstacle, and for what a Pod has survived.
+    pub(super) is_failure: bool,
+    /// What may have made the kubelet stop the container that exited.
     pub(super) probes: Vec<Probe>,
 }
 
@@ -81,7 +84,10 @@ impl Attempt {
         let owner = metadata.controller().or_else(|| metadata.owners().next());
         let (job, job_name) = owner.map(|it| (it.uid, it.name)).unwrap_or_default();
         let index = metadata.annotation(COMPLETION_INDEX).or(metadata.annotation(TASK_INDEX));
+        let problem = status.problem().map(Box::new);
+        let setback = problem.as_ref().map(|problem| &problem.diagnosis).filter(|it| it.is_setback());
         let attempt = Self {
+            setback: earlier.and_then(|earlier| earlier.setback.clone()).or_else(|| setback.cloned().map(Box::new)),
             pod: metadata.key(),
             uid,
             resource_version: metadata.resource_version(),
@@ -102,7 +108,7 @@ impl Attempt {
             running: status.running(),
             since: last_end.max(metadata.creation_time()),
             failures: status.failures(),
-            problem: status.problem().map(Box::new),
+            problem,
             lingering: Lingering::of(&status).map(Box::new),
         };
         match earlier {
@@ -148,7 +154,7 @@ impl Attempt {
     }
 
     pub(super) fn failed_at(&self) -> Option<WallTime> {
-        self.problem.as_ref()?.failed_at
+        self.problem.as_ref().filter(|problem| problem.is_failure).map(|problem| problem.at)
     }
 
     /// Whether nothing was wrong with it when it was deleted.
@@ -178,7 +184,12 @@ impl Attempt {
     /// Why it has failed or was deleted, or what it has survived.
     pub(crate) fn failure(&self, events: &[Arc<Event>]) -> Option<Diagnosis> {
         let problem = self.problem.as_deref().filter(|problem| !problem.diagnosis.kind.is_obstacle())?;
-        Some(Probe::kill(&self.uid, problem, events).unwrap_or_else(|| problem.diagnosis.clone()))
+        let own = || Some(problem.diagnosis.clone()).filter(|it| problem.is_failure || it.is_setback());
+        Probe::kill(&self.uid, problem, events).or_else(own)
+    }
+
+    pub(super) fn setback(&self, events: &[Arc<Event>]) -> Option<Diagnosis> {
+        self.setback.as_deref().cloned().or_else(|| self.failure(events).filter(Diagnosis::is_setback))
     }
 
     /// What keeps it from starting or ending, or did when it was deleted.

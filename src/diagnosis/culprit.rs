@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use super::Attempt;
 use super::status::SKEW;
-use crate::model::{FailureKind, JobProgress, WallTime};
+use crate::model::{FailureKind, JobProgress, PodFailureAction, PodFailureRule, WallTime};
 
 /// A retry that has run this long is past the failure before it.
 const RECOVERED_AFTER: TimeDelta = TimeDelta::minutes(1);
@@ -38,6 +38,7 @@ pub(super) fn find<'a>(progress: &JobProgress, pods: &'a [Arc<Attempt>]) -> Opti
         let retry = if pod.is_only_deleted() { &newest } else { &working }.get(&pod.member);
         retry.is_some_and(|retry| retry.replaces(pod))
             || !pod.is_only_deleted() && has_worked(pod, end)
+            || is_ignored(progress, pod)
             || pod.member.index.is_some_and(&completed)
     };
     let (first, _) = failed().min_by_key(|(pod, at)| {
@@ -46,9 +47,24 @@ pub(super) fn find<'a>(progress: &JobProgress, pods: &'a [Arc<Attempt>]) -> Opti
         let at = if is_deletion { at.checked_add_signed(SKEW).unwrap_or(*at) } else { *at };
         (has_recovered, has_recovered && is_deletion, at, is_deletion, pod.kind() != Some(FailureKind::OomKilled))
     })?;
-    let retries = failed().filter(|(pod, _)| pod.replaces(first) && !pod.is_only_deleted());
+    let retries =
+        failed().filter(|(pod, _)| pod.replaces(first) && !pod.is_only_deleted() && !is_ignored(progress, pod));
     let pod = retries.max_by_key(|(_, at)| *at).map_or(first, |(pod, _)| pod);
     Some(Culprit { pod, has_recovered: has_recovered(first) })
+}
+
+/// Whether the Job's `podFailurePolicy` ignores the exit code or the disruption that `pod` failed with.
+fn is_ignored(progress: &JobProgress, pod: &Attempt) -> bool {
+    let Some(cause) = pod.problem.as_ref().map(|problem| &problem.diagnosis) else { return false };
+    let matches = |rule: &&PodFailureRule| match &rule.on_exit_codes {
+        Some(codes) => {
+            cause.container.as_ref().zip(cause.exit_code).is_some_and(|(name, code)| codes.matches(name, code))
+        }
+        None => {
+            cause.is_disruption() && rule.on_pod_conditions.iter().any(|it| &*it.condition_type == "DisruptionTarget")
+        }
+    };
+    progress.rules.iter().find(matches).is_some_and(|rule| rule.action == PodFailureAction::Ignore)
 }
 
 /// Whether `pod` has succeeded, or had long been running without a failure by `end`.

@@ -13,6 +13,8 @@ impl FormerPods {
     /// `current` are the Pods of the Job that still exist.
     pub(crate) fn remember(&mut self, pod: Arc<Attempt>, current: impl FnOnce() -> Vec<Arc<Attempt>>) {
         match self.0.iter_mut().find(|known| known.uid == pod.uid) {
+            // Its later versions are decoded without the earlier ones.
+            Some(known) if known.has_succeeded() => {}
             Some(known) => *known = pod,
             None => {
                 self.0.reserve_exact(1);
@@ -26,7 +28,7 @@ impl FormerPods {
 
     /// The first Pod has the start time. After it come the first failure, what is known of its retries, and other failures.
     fn least_needed(&self, current: &[Arc<Attempt>]) -> usize {
-        let has_failed = |pod: &Attempt| pod.is_troubled() && !pod.is_only_deleted();
+        let has_failed = |pod: &Attempt| pod.is_troubled() && !pod.is_only_deleted() && !pod.has_succeeded();
         let failed = || self.0.iter().chain(current).filter(|pod| has_failed(pod) && pod.failed_at().is_some());
         let first = failed().min_by_key(|pod| pod.failed_at());
         let need = |pod: &Arc<Attempt>| {

@@ -29,7 +29,7 @@ pub(crate) struct Findings {
     pub(crate) held_since: Option<WallTime>,
     /// When that obstacle ends although no object changes.
     pub(crate) expiry: Option<WallTime>,
-    /// An OOM kill or a disruption. Even a Job that succeeds after one may have left work undone.
+    /// An OOM kill, a disruption or a probe. Even a Job that succeeds after one may have left work undone.
     pub(crate) setback: Option<Diagnosis>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
@@ -38,7 +38,7 @@ pub(crate) struct Findings {
 /// `pods` are those of `job`, oldest first, and may include deleted ones. `events` are newest first.
 pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Event>], now: WallTime) -> Findings {
     let found = job.progress.as_deref().and_then(|progress| Case { job, progress, pods, events, now }.cause());
-    let setback = pods.iter().rev().find_map(|pod| Some(about(pod, pod.failure(&[]).filter(Diagnosis::is_setback)?)));
+    let setback = pods.iter().rev().find_map(|pod| Some(about(pod, pod.setback(events)?)));
     Findings {
         setback: setback.and_then(|it| it.cause),
         started: pods.iter().filter_map(|pod| pod.started).min(),
@@ -84,8 +84,12 @@ impl Case<'_> {
             }
             // Suspending a Job deletes its Pods.
             (JobState::Held, Some(_)) => return None,
-            _ if self.job.deleting => return self.obstacle(|pod| pod.stage < PodStage::Succeeded).or(own),
-            _ => return self.obstacle(|_| false).or(failure),
+            _ if self.job.deleting => return self.obstacle(was_stopped).or(own),
+            _ => {
+                // A gang that lacks a failed Pod waits because of that failure.
+                let is_effect = |it: &Findings| own.is_some() && it.cause.as_ref().is_some_and(waits_for_gang);
+                return self.obstacle(|_| false).filter(|it| !is_effect(it)).or(failure);
+            }
         };
         let cause = found.cause.map(|cause| Diagnosis { job_reason: Some(reason.into()), ..cause });
         Some(Findings { cause, held_since: None, ..found })
@@ -111,7 +115,6 @@ impl Case<'_> {
             |pod: &&Arc<Attempt>| if pod.is_deleting() { counts(pod) } else { pod.stage < PodStage::Succeeded };
         let current = || self.pods.iter().filter(is_current);
         let obstacles = current().filter_map(|pod| Some((pod, pod.obstacle(self.job, self.events, self.now)?)));
-        let waits_for_gang = |cause: &Diagnosis| cause.circumstance == Some(Circumstance::Gang);
         let of_pod = obstacles.min_by_key(|(_, cause)| (waits_for_gang(cause), cause.kind.usually_heals()));
         let lacks_pods = of_pod.as_ref().map_or(current().next().is_none(), |(_, cause)| waits_for_gang(cause));
         let of_job = lacks_pods.then(|| self.creation(of_pod.is_some())).flatten();
@@ -137,6 +140,10 @@ impl Case<'_> {
             (rejections().map(|it| it.first).min(), rejections().filter_map(|it| expiry(it)).max());
         Some(Findings { held_since, expiry, ..of_job(cause) })
     }
+}
+
+fn waits_for_gang(cause: &Diagnosis) -> bool {
+    cause.circumstance == Some(Circumstance::Gang)
 }
 
 fn own_reason(message: &str) -> Findings {

@@ -89,8 +89,8 @@ impl<'a> Status<'a> {
     pub(super) fn problem(&self) -> Option<Problem> {
         let was_cut_short = || self.deleted.is_some() && (self.running().is_some() || self.disruption().is_some());
         if self.stage() == PodStage::Succeeded && !was_cut_short() {
-            let survived = self.disruption().or_else(|| self.any_oom_kill());
-            return survived.map(|it| Problem { failed_at: None, ..it });
+            let survived = self.disruption().or_else(|| self.any_oom_kill()).or_else(|| self.probed_exit());
+            return survived.map(|it| Problem { is_failure: false, ..it });
         }
         self.disruption()
             .or_else(|| self.statuses().find_map(|it| self.waiting(it)))
@@ -144,9 +144,8 @@ impl<'a> Status<'a> {
     }
 
     fn problem_at(&self, at: Option<WallTime>, diagnosis: Diagnosis) -> Problem {
-        let at = || at.filter(|at| at.timestamp() > 0).or(self.last_end().max(self.pod.metadata.creation_time()));
-        let failed_at = (!diagnosis.kind.is_obstacle()).then(|| at().unwrap_or_default());
-        Problem { diagnosis, failed_at, probes: Vec::new() }
+        let at = at.filter(|at| at.timestamp() > 0).or(self.last_end().max(self.pod.metadata.creation_time()));
+        Problem { at: at.unwrap_or_default(), is_failure: !diagnosis.kind.is_obstacle(), diagnosis, probes: Vec::new() }
     }
 
     /// What stopped the whole Pod. The exit codes of its containers are only the effect.
@@ -215,15 +214,16 @@ impl<'a> Status<'a> {
                 text::missing_object(&waiting.message)
                     .unwrap_or(Diagnosis { message, ..FailureKind::ContainerConfig.into() })
             }
-            "RunContainerError" | "PreStartHookError" | "PostStartHookError" => {
-                Diagnosis { message, ..FailureKind::StartError.into() }
+            "RunContainerError" | "PreStartHookError" => Diagnosis { message, ..FailureKind::StartError.into() },
+            "PostStartHookError" => {
+                Diagnosis { message, circumstance: Some(Circumstance::PostStartHook), ..FailureKind::StartError.into() }
             }
             _ => return None,
         };
         Some(self.problem_at(None, Diagnosis { container: Some(status.name.clone()), ..diagnosis }))
     }
 
-    /// The container that failed first, since the others may have failed because of it. An OOM kill is never an effect.
+    /// The container that failed first, since the others may have failed because of it. An OOM kill wins a near tie.
     fn termination<'b>(&self, statuses: impl Iterator<Item = &'b ContainerStatus>) -> Option<Problem> {
         let ends = statuses.filter_map(|status| {
             let now = status.state.terminated.as_ref().filter(|end| !self.was_stopped(end));
@@ -231,7 +231,10 @@ impl<'a> Status<'a> {
             let mut ends = now.into_iter().chain(&status.last_state.terminated).filter(|_| !has_succeeded);
             Some((status, ends.find(|end| self.is_failure(end))?))
         });
-        let rank = |end: &Detail| (&*end.reason != OOM_KILLED, &*end.reason == NOT_FOUND, end.finished_at);
+        let rank = |end: &Detail| {
+            let lead = if &*end.reason == OOM_KILLED { SKEW } else { TimeDelta::zero() };
+            (&*end.reason == NOT_FOUND, end.finished_at.and_then(|at| at.checked_sub_signed(lead)))
+        };
         let (status, end) = ends.min_by_key(|(_, end)| rank(end))?;
         Some(self.exit(status, end))
     }
@@ -242,6 +245,13 @@ impl<'a> Status<'a> {
             let mut ends = status.state.terminated.iter().chain(&status.last_state.terminated);
             Some(self.exit(status, ends.find(|end| &*end.reason == OOM_KILLED)?))
         })
+    }
+
+    /// A container may exit with 0 when the kubelet stops it.
+    fn probed_exit(&self) -> Option<Problem> {
+        let probed =
+            self.workers().filter(|it| self.container(&it.name).is_some_and(|it| !Probe::all(self.pod, it).is_empty()));
+        probed.filter_map(|status| Some(self.exit(status, status.state.terminated.as_ref()?))).next()
     }
 
     fn exit(&self, status: &ContainerStatus, end: &Detail) -> Problem {

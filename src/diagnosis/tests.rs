@@ -35,6 +35,7 @@ fn job(reason: Option<&str>) -> JobObject {
         failed_pods: 0,
         completed: "".into(),
         containers: "".into(),
+        rules: [].into(),
         condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),
     };
     let progress = Some(Box::new(progress));

@@ -42,6 +42,12 @@ impl Active<'_> {
         self.pods.into_iter().flatten()
     }
 
+    fn waits_after_failure(&self) -> bool {
+        self.run.cause.as_ref().is_some_and(|cause| cause.kind != FailureKind::PodDeleted)
+            && self.pods.is_some()
+            && self.pods().all(|pod| pod.stage != PodStage::Started || pod.is_deleting())
+    }
+
     fn lacks_pod(&self) -> bool {
         let progress = self.job.and_then(|job| job.progress.as_deref());
         progress.is_some_and(|it| it.state == JobState::NoPod && it.failed_pods == 0) && self.pods().next().is_none()
@@ -81,6 +87,8 @@ impl Facts<'_> {
                 let since = active.held_since.unwrap_or(run.created()).max(run.created() + usual * 2);
                 since + if cause.kind.usually_heals() { STARTUP } else { PERSON_NEEDED_AFTER }
             }
+            // As when a user resumes an aborted Job.
+            None if stored.is_some_and(|it| it.cause.is_some()) && active.waits_after_failure() => self.now,
             None if active.lacks_pod() => run.created() + STARTUP,
             None if active.pods.is_none() => stored.filter(|it| is_unready || it.cause.is_some()).map(|_| self.now)?,
             None => {
@@ -106,7 +114,8 @@ impl Facts<'_> {
     }
 
     fn run_limit(&self, active: &Active<'_>, usual: Option<TimeDelta>) -> Option<(WallTime, Option<String>)> {
-        let (policy, job) = (self.cronjob.policy(), active.job.filter(|job| job.state() != Some(JobState::Held))?);
+        let (policy, job) =
+            (self.cronjob.policy(), active.job.filter(|job| job.is_queued() || job.state() != Some(JobState::Held))?);
         if let Some(limit) = policy.max_duration {
             // Our controller deletes the Job instead, unless a user created it.
             let end = active.run.created().checked_add_signed(if self.is_ours { limit + GRACE } else { limit })?;
@@ -115,7 +124,7 @@ impl Facts<'_> {
                 Some(format!("The run exceeds max-duration ({})", text::duration(limit.num_seconds()))),
             ));
         }
-        let usual = usual.filter(|_| policy.succeed_within.is_none())?;
+        let usual = usual.filter(|_| policy.succeed_within.is_none() && !job.is_queued())?;
         let end =
             job.start_time.unwrap_or(active.run.created()).checked_add_signed(HUNG_AFTER.max(usual * HUNG_FACTOR))?;
         let why = || format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()));

@@ -1,9 +1,7 @@
 //! `podFailurePolicy`: what a failed Pod's exit codes and conditions mean. The first rule that matches decides; without one the
 //! failure counts.
 
-use crate::model::{
-    BatchJob, ExitCodeOperator, ExitCodes, Pod, PodCondition, PodConditionPattern, PodFailureAction, PodFailureRule,
-};
+use crate::model::{BatchJob, ExitCodes, Pod, PodCondition, PodConditionPattern, PodFailureAction, PodFailureRule};
 
 /// What the policy says about a failed Pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,17 +42,10 @@ fn what_matches(rule: &PodFailureRule, pod: &Pod) -> Option<String> {
 }
 
 fn exit_code(codes: &ExitCodes, pod: &Pod) -> Option<String> {
-    let statuses = pod.containers.iter().chain(&pod.init_containers);
-    let mut named = statuses.filter(|status| codes.container.as_ref().is_none_or(|name| *name == status.name));
-    named.find_map(|status| {
+    pod.containers.iter().chain(&pod.init_containers).find_map(|status| {
         let code = status.terminated?.exit_code;
-        let listed = codes.values.contains(&code);
-        let fits = match codes.operator {
-            ExitCodeOperator::In => listed,
-            ExitCodeOperator::NotIn => !listed,
-            ExitCodeOperator::Unknown => false,
-        };
-        (code != 0 && fits)
+        codes
+            .matches(&status.name, code)
             .then(|| format!("Container {} for pod {} failed with exit code {code}", status.name, pod.key))
     })
 }
@@ -67,7 +58,7 @@ fn fits(pattern: &PodConditionPattern, found: &PodCondition) -> bool {
 mod tests {
     use super::*;
     use crate::jobs::fixtures::{job, pod};
-    use crate::model::{ConditionStatus, ContainerStatus, PodCondition, Termination};
+    use crate::model::{ConditionStatus, ContainerStatus, ExitCodeOperator, PodCondition, Termination};
     use ConditionStatus::{False, True, Unknown};
     use PodFailureAction::{Count, FailIndex, FailJob, Ignore};
 

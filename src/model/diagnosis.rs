@@ -51,6 +51,8 @@ named! {
         UnboundClaim "UnboundClaim",
         /// Unschedulable only because of other Pods of its gang.
         Gang "Gang",
+        /// Not started because its postStart hook failed.
+        PostStartHook "PostStartHook",
         /// The Job waits in a Volcano queue.
         NotAdmitted "NotAdmitted",
     }
@@ -167,10 +169,17 @@ impl Diagnosis {
         self.job_reason.as_deref() == Some(Self::ABORTED)
     }
 
+    /// Whether the Pod has the condition `DisruptionTarget`.
+    pub(crate) fn is_disruption(&self) -> bool {
+        let is_usual = matches!(self.kind, FailureKind::Evicted | FailureKind::Preempted);
+        self.circumstance.map_or(is_usual, |it| it == Circumstance::Disruption)
+    }
+
     /// Whether it is worth a mention even if the Job succeeds.
     pub(crate) fn is_setback(&self) -> bool {
-        use FailureKind::{Evicted, OomKilled, Preempted};
-        matches!(self.kind, OomKilled | Evicted | Preempted) || self.circumstance == Some(Circumstance::Disruption)
+        matches!(self.kind, FailureKind::OomKilled | FailureKind::Evicted | FailureKind::ProbeFailed)
+            || self.is_disruption()
+            || self.circumstance == Some(Circumstance::PostStartHook)
     }
 
     /// Whether the Job only waits for its turn, which may take any time.
@@ -193,6 +202,9 @@ impl Diagnosis {
                 format!("{container} was OOM-killed{}", with(limit, &self.memory_limit).unwrap_or_default())
             }
             FailureKind::ProbeFailed => format!("{container} was stopped by its{object} probe"),
+            FailureKind::StartError if self.circumstance == Some(Circumstance::PostStartHook) => {
+                format!("{container} was stopped because its postStart hook failed")
+            }
             FailureKind::StartError => format!("{container} could not be started"),
             FailureKind::Evicted => "The Pod was evicted".into(),
             FailureKind::Preempted => "The Pod was preempted".into(),

@@ -67,3 +67,14 @@ pub struct SuccessRule {
     /// `succeededCount`.
     pub succeeded_count: Option<i32>,
 }
+
+impl ExitCodes {
+    pub(crate) fn matches(&self, container: &str, code: i32) -> bool {
+        let fits = match self.operator {
+            ExitCodeOperator::In => self.values.contains(&code),
+            ExitCodeOperator::NotIn => !self.values.contains(&code),
+            ExitCodeOperator::Unknown => false,
+        };
+        code != 0 && fits && self.container.as_deref().is_none_or(|name| name == container)
+    }
+}

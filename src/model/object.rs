@@ -55,6 +55,8 @@ pub(crate) struct JobProgress {
     pub(crate) completed: Box<str>,
     /// The containers of its templates, separated by spaces, once it has Pods.
     pub(crate) containers: Box<str>,
+    /// Its `podFailurePolicy`, likewise.
+    pub(crate) rules: Box<[super::PodFailureRule]>,
 }
 
 impl JobProgress {

@@ -87,7 +87,9 @@ impl Analysis<'_> {
     fn for_aborted_job(&self, run: &Run) -> Option<Advice> {
         let job = self.subject.job(run.job.as_deref()?).filter(|job| job.state() == Some(JobState::Aborted))?;
         let (name, namespace) = (&job.key.name, &job.key.namespace);
-        let text = format!("Continue it with `vcctl job resume -N {name} -n {namespace}`, or delete it");
+        let text = format!(
+            "Delete its failed Pods and continue it with `vcctl job resume -N {name} -n {namespace}`, or delete it"
+        );
         Some(suggest_kubectl(text, self.kubectl("delete job", name)))
     }
 
@@ -161,7 +163,7 @@ impl Analysis<'_> {
                 controller,
                 say(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
             ],
-            None if run.cause.as_ref().is_some_and(|cause| cause.kind.prevents_start()) => Vec::new(),
+            None if run.cause.is_some() => Vec::new(),
             None if run.outcome == Outcome::Unknown && Some(run.scheduled_time) <= self.history().trimmed_through => {
                 vec![say(format!(
                     "Search the controller's log for {job}. A cloudevents receiver can keep every outcome."
@@ -220,8 +222,8 @@ impl Analysis<'_> {
         let has_no_logs =
             run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError);
         Some(match (run.outcome, job) {
-            // More time does not help a Job that has not started.
-            (Outcome::TimedOut | Outcome::Replaced, _) if has_no_logs => return None,
+            // More time does not help a Job that fails or cannot start.
+            (Outcome::TimedOut | Outcome::Replaced, _) if run.cause.is_some() => return None,
             (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
             (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
             (Outcome::Failed | Outcome::Running, Some(job))

@@ -62,7 +62,13 @@ pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option
 pub(super) fn identity(cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> (Option<Arc<str>>, WallTime) {
     match (job.request.as_deref(), scheduled_time(cronjob, job)) {
         (_, Some(at)) => (None, at),
-        (Some((id, at)), None) => (Some(id.clone()), *at),
+        (Some((id, at)), None) => {
+            // The time of a manual run is the creation of its Job, unless an earlier release has stored the annotated one.
+            let is_manual = RunId::Manual(id.clone()).names(cronjob).iter().any(|name| **name == *job.key.name);
+            let is_stored =
+                cronjob.history.get().finished().any(|run| run.at == *at && run.request.as_ref() == Some(id));
+            (Some(id.clone()), job.creation_time.filter(|_| is_manual && !is_stored).unwrap_or(*at))
+        }
         (None, None) => (Some(MANUAL.into()), job.creation_time.unwrap_or(now)),
     }
 }
@@ -114,11 +120,16 @@ fn despite(setback: &Diagnosis) -> String {
 /// The controller saw Pods that may be gone by now. Only a Pod has the termination message, unless that is stored.
 fn best_cause(stored: Option<&Diagnosis>, live: Option<Diagnosis>) -> Option<Diagnosis> {
     let Some(stored) = stored.filter(|it| it.is_specific()) else { return live };
-    let is_same = |live: &Diagnosis| {
-        (live.kind, &live.member, live.exit_code) == (stored.kind, &stored.member, stored.exit_code)
-            && live.attempts >= stored.attempts
-    };
-    live.filter(|live| live.is_specific() && is_same(live)).or_else(|| Some(stored.clone()))
+    Some(match live.filter(|live| live.is_specific() && live.kind == stored.kind) {
+        // A full history keeps only the kind.
+        Some(live) if *stored == stored.kind.into() => live,
+        Some(live) if (&live.member, live.exit_code) == (&stored.member, stored.exit_code) => Diagnosis {
+            message: stored.message.clone().or(live.message),
+            termination_message: stored.termination_message.clone().or(live.termination_message),
+            ..stored.clone()
+        },
+        _ => stored.clone(),
+    })
 }
 
 fn stuck_cause(history: &History, job: &str) -> Option<Diagnosis> {

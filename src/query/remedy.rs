@@ -3,13 +3,14 @@
 use crate::model::{Circumstance, Diagnosis, FailureKind, Flavor};
 
 pub(super) fn of(cause: &Diagnosis, flavor: Flavor) -> Option<String> {
-    use Circumstance::{Disruption, Gang, NotAdmitted, PodMemoryLimit, StorageLimit, UnboundClaim};
+    use Circumstance::{Disruption, Gang, NotAdmitted, PodMemoryLimit, PostStartHook, StorageLimit, UnboundClaim};
     use FailureKind::*;
     let for_api = |kubernetes, volcano| if flavor == Flavor::Volcano { volcano } else { kubernetes };
     let object = cause.object.as_deref();
     let text = match (cause.kind, cause.circumstance) {
         (OomKilled, Some(PodMemoryLimit)) => "Raise the Pod's memory limit, or make its containers use less.",
         (OomKilled, _) => "Raise the container's memory limit, or make it use less.",
+        (StartError, Some(PostStartHook)) => "Correct or remove the container's postStart hook.",
         (StartError, _) => "Check that the container's command exists in its image and is executable.",
         (ProbeFailed, _) => {
             let probe = object.unwrap_or("liveness");

@@ -64,6 +64,11 @@ impl Actor {
 impl CronJobs {
     async fn context(&self, cronjob: &CronJobObject, edit: Option<Arc<Edit>>, cache_is_current: bool) -> Context {
         let Shared { options, permissions, settings, .. } = &*self.shared;
+        if settings.flavor == Flavor::Volcano {
+            let now = self.shared.clock.wall();
+            let first_due = || self.timetable(&cronjob.key, edit.as_deref(), now)?.first_due();
+            Box::pin(self.shared.read_admissions(cronjob, || first_due().is_some_and(|at| at <= now), now)).await;
+        }
         let beside_built_in = self.shared.beside_built_in();
         let is_own_namespace = options.own_namespace.as_ref() == Some(&cronjob.key.namespace);
         let creates = options.scope != CronJobScope::None;
@@ -247,10 +252,6 @@ impl Reconciler for CronJobs {
             drop(Turn::begin(&self.shared, &cronjob));
             let next = self.timetable(key, edit.as_deref(), step.now).and_then(|timetable| timetable.next_due());
             return Next::failed(Retry::Backoff, next.and_then(|next| next.checked_add_signed(WAKE_DELAY)));
-        }
-        if shared.settings.flavor == Flavor::Volcano {
-            let first_due = || self.timetable(key, edit.as_deref(), step.now)?.first_due();
-            Box::pin(shared.read_admissions(&cronjob, || first_due().is_some_and(|at| at <= step.now), step.now)).await;
         }
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =

@@ -19,13 +19,18 @@ impl Shared {
     /// it blocks or that replaces it.
     pub(super) async fn read_admissions(&self, cronjob: &CronJobObject, is_due: impl Fn() -> bool, now: WallTime) {
         let expired = cronjob.policy().max_duration.and_then(|limit| now.checked_sub_signed(limit));
-        let is_needed = |job: &JobObject| {
+        let is_unread = |job: &JobObject| {
             job.is_queued()
                 && self.pods.admission_read_at(&job.uid).is_none_or(|at| (now - at).abs() >= READ_AGAIN_AFTER)
-                && (job.creation_time <= expired || cronjob.spec.policy != Policy::Allow && is_due())
         };
+        let has_failed =
+            |job: &JobObject| job.creation_time <= expired || cronjob.spec.policy != Policy::Allow && is_due();
         let mut jobs = self.jobs.store.children(&cronjob.uid);
-        jobs.retain(|job| self.pods.has_events() && is_needed(job));
+        jobs.retain(|job| is_unread(job) && has_failed(job));
+        // Another controller replaces a Job without notice. Its events outlast it.
+        let deleted = self.jobs.deleted_of(&cronjob.uid).into_iter().map(|(job, _)| job);
+        jobs.extend(deleted.filter(|job| job.is_queued() && self.pods.admission_read_at(&job.uid).is_none()));
+        jobs.retain(|_| self.pods.may_list_events());
         let reads = jobs.iter().take(MOST_JOBS).map(|job| async {
             let events = tokio::time::timeout(PATIENCE, self.calls.list_pod_group_events(job)).await;
             let events = events.ok().and_then(Result::ok).unwrap_or_default();

@@ -53,9 +53,8 @@ impl Pods {
         self.current.cache.expected_until(FIRST_LISTS).or(self.events.expected_until(FIRST_LISTS)).is_some()
     }
 
-    /// Whether events may be listed.
-    pub(super) fn has_events(&self) -> bool {
-        self.events.has_synced()
+    pub(super) fn may_list_events(&self) -> bool {
+        self.events.has_synced() || self.events.expected_until(FIRST_LISTS).is_some()
     }
 
     /// What is known about `jobs` and about their `cronjob`.

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::shared::Shared;
 use crate::api::history_size;
-use crate::model::{Diagnosis, FailureKind, FinishedRun, History, Job, JobResult, Route, WallTime, seconds_between};
+use crate::model::{
+    Diagnosis, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Route, WallTime, seconds_between,
+};
 use crate::plan::{Calendar, CronJobObject, PREFIX};
 use crate::query::{AsOf, Controller, CronJobRecord, Evidence, Subject, Watch};
 use crate::reconcile::{Review, Witness};
@@ -37,7 +39,10 @@ impl Shared {
 
 impl Witness for Shared {
     fn complete(&self, run: FinishedRun, job: &Job) -> FinishedRun {
-        let known = self.jobs.find(job);
+        // The last state of a deleted Job need not show its deletion.
+        let is_deleted = !matches!(run.result, JobResult::Succeeded | JobResult::Failed);
+        let deleted = |it: &JobObject| JobObject { job: Job { deleting: true, ..Job::clone(it) }.into(), ..it.clone() };
+        let known = self.jobs.find(job).map(|job| if is_deleted { Arc::new(deleted(&job)) } else { job });
         let findings = known.map(|job| self.pods.evidence(None, [&*job]).findings(&job, self.clock.wall()));
         let findings = findings.unwrap_or_default();
         let cause = match run.result {

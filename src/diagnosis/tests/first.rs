@@ -262,3 +262,49 @@ fn the_pod_that_does_not_fit_speaks_for_its_gang() {
     let rejected = [event("job", "FailedCreate", "pods \"p\" is forbidden: exceeded quota", 1)];
     assert_eq!(sentence(None, &gang[..2], &rejected), "The Pod cannot be created: exceeded quota");
 }
+
+#[test]
+fn a_failure_that_the_job_ignores_is_not_the_cause() {
+    let rule = json!({"action": "Ignore", "onExitCodes": {"operator": "In", "values": [75]}});
+    let disruption = json!({"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]});
+    let text = json!({"metadata": {"uid": "job"}, "spec": {"podFailurePolicy": {"rules": [rule, disruption]}, "selector": {}, "template": {}},
+        "status": {"conditions": [{"type": "Failed", "status": "True"}]}})
+    .to_string();
+    let exit = |code, second| pod("Failed", ended(code, "Error", second));
+    let drained = disrupted(exit(143, 4), "EvictionByEvictionAPI", "");
+    let pods = each(&[indexed(0, 0, exit(75, 2)), indexed(1, 0, exit(2, 20)), indexed(2, 0, drained)]);
+    let summary = crate::api::decode_job_object(crate::model::Flavor::Kubernetes, &text).unwrap();
+    for job in [summary, crate::api::decode_whole_job(&text).unwrap().0] {
+        assert_eq!(cause(&job, &pods).to_string(), "Container main exited with code 2 (index 1)");
+    }
+}
+
+#[test]
+fn a_success_keeps_a_setback_that_its_last_status_lacks() {
+    let setback = |pod, events: &[Arc<Event>]| {
+        diagnose(&JobObject { progress: None, ..job(None) }, &[pod], events, at(50)).setback.map(|it| it.kind)
+    };
+    let done = pod("Succeeded", ended(0, "Completed", 9));
+    let mut former = FormerPods::default();
+    former.remember(followed(&[restarted("Running", running(), ended(137, "OOMKilled", 3)), done.clone()]), Vec::new);
+    former.remember(followed(std::slice::from_ref(&done)), Vec::new);
+    assert_eq!(setback(former.with(Vec::new()).remove(0), &[]), Some(FailureKind::OomKilled));
+
+    let probed =
+        || followed(&[with(done.clone(), "spec", "containers", json!([{"name": "main", "livenessProbe": {}}]))]);
+    let failures = |count| [event("pod", "Unhealthy", "Liveness probe failed: refused", count)];
+    assert_eq!([2, 3].map(|count| setback(probed(), &failures(count))), [None, Some(FailureKind::ProbeFailed)]);
+    assert_eq!(probed().failure(&[]), None);
+}
+
+#[test]
+fn a_failed_hook_and_an_earlier_exit_come_before_what_follows() {
+    let container = json!([{"name": "main", "lifecycle": {"postStart": {"exec": {}}}}]);
+    let hooked = with(pod("Failed", ended(1, "Error", 3)), "spec", "containers", container);
+    let text = sentence(Some("Failed"), &[hooked], &[event("pod", "FailedPostStartHook", "PostStartHook failed", 1)]);
+    assert_eq!(text, "Container main was stopped because its postStart hook failed");
+    for (second, kind) in [(5, FailureKind::OomKilled), (25, FailureKind::Exit)] {
+        let both = json!([{"name": "a", "state": ended(3, "Error", 3)}, {"name": "b", "state": ended(137, "OOMKilled", second)}]);
+        assert_eq!(attempt(&with(pod("Failed", json!({})), "status", "containerStatuses", both)).kind(), Some(kind));
+    }
+}

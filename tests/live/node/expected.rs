@@ -59,17 +59,16 @@ pub(crate) fn run(node: &Node, file: &str, modes: &[Mode], meanwhile: impl FnOnc
 /// The failures among `cronjobs` keep their causes in `explain` and `list` without Pods and events.
 pub(crate) fn assert_stored(node: &Node, cronjobs: &[Value]) {
     let failing = Vec::from_iter(cronjobs.iter().filter(|it| expected(it, "health") == "Failing"));
-    let is_recorded = |cronjob: &&Value| {
-        let live = node.get(&format!(
-            "cronjob.{}/{}",
-            string(&cronjob["apiVersion"]).split_once('/').unwrap().0,
-            name(cronjob)
-        ));
-        live["metadata"]["annotations"]["cronjob-controller.dev/history"]
-            .as_str()
-            .is_some_and(|it| it.contains("lastFailure"))
-    };
-    node.wait_until("the histories", || failing.iter().all(is_recorded));
+    for cronjob in &failing {
+        let object = format!("cronjob.{}/{}", string(&cronjob["apiVersion"]).split_once('/').unwrap().0, name(cronjob));
+        node.wait_for_ok(&format!("the history of {object}"), || {
+            let history = node.get(&object)["metadata"]["annotations"]["cronjob-controller.dev/history"].take();
+            let history: Value = serde_json::from_str(history.as_str().unwrap_or("{}")).unwrap();
+            let cause =
+                history["lastFailure"]["cause"].as_u64().map(|index| &history["causes"][index as usize]["kind"]);
+            if cause.is_some_and(|kind| kind == expected(cronjob, "cause")) { Ok(()) } else { Err(history) }
+        });
+    }
     node.kubectl(&["delete", "pods,events", "--all", "--timeout=3m"]);
     for cronjob in failing {
         check(node, cronjob, false).unwrap_or_else(|explanation| panic!("{explanation:#}"));

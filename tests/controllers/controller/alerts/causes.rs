@@ -1,7 +1,11 @@
 //! What the receivers are told about causes that a single version of a Pod does not show.
 
+use std::time::Duration;
+
+use cronjob_controller::sandbox::faults::Action;
+
 use super::*;
-use crate::controller::causes::{create_pod, set_pod};
+use crate::controller::causes::{create_pod, no_image, set_pod};
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
@@ -25,6 +29,23 @@ impl Scene {
             "involvedObject": object, "type": kind, "reason": reason, "message": message, "count": 5,
             "firstTimestamp": today("08:00:01"), "lastTimestamp": self.world.clock.wall().format("%FT%TZ").to_string()});
         self.world.request(Method::POST, "/api/v1/namespaces/default/events", &event).await.unwrap();
+    }
+
+    /// The Volcano Job of 08:00 is not admitted.
+    async fn queued(mode: Mode, cronjob: Value) -> Self {
+        // Unlike Volcano, its stand-in would enforce max-duration.
+        let replaces = cronjob["spec"]["concurrencyPolicy"] == "Replace";
+        let mut scene = Self::idle(mode, APIS[1], cronjob).await;
+        let built_in = (mode == Mode::Observed).then(|| scene.world.start_built_in());
+        scene.restart(config(&TYPES)).await;
+        scene.until("08:00:05").await;
+        built_in.filter(|_| !replaces).inspect(|it| it.cancel());
+        scene.set_job_status(json!({"state": {"phase": "Pending"}})).await;
+        let job = scene.newest_job().await;
+        let name = format!("{}-{}", job["name"].as_str().unwrap(), job["uid"].as_str().unwrap());
+        let group = json!({"kind": "PodGroup", "namespace": "default", "name": name});
+        scene.emit(group, "Normal", "Unschedulable", "queue resource quota insufficient").await;
+        scene
     }
 
     fn event_lists(&self) -> u64 {
@@ -76,13 +97,7 @@ async fn the_events_of_a_pod_group_are_read_only_when_its_wait_becomes_a_failure
     let replacing = APIS[1].cronjob("*/10 * * * *", "1h", json!({"concurrencyPolicy": "Replace"}));
     for (cronjob, fails) in [(annotated(cronjob(), "max-duration", "7m"), true), (replacing, true), (cronjob(), false)]
     {
-        let scene = Scene::without_jobs(Mode::Adopted, APIS[1], cronjob).await;
-        scene.until("08:00:05").await;
-        scene.set_job_status(json!({"state": {"phase": "Pending"}})).await;
-        let job = scene.newest_job().await;
-        let name = format!("{}-{}", job["name"].as_str().unwrap(), job["uid"].as_str().unwrap());
-        let group = json!({"kind": "PodGroup", "namespace": "default", "name": name});
-        scene.emit(group, "Normal", "Unschedulable", "queue resource quota insufficient").await;
+        let scene = Scene::queued(Mode::Adopted, cronjob).await;
         scene.until("08:06:00").await;
         assert_eq!(scene.event_lists(), 0);
         scene.until("08:10:30").await;
@@ -111,4 +126,67 @@ async fn a_volcano_job_that_waits_in_its_queue_after_a_rejection_is_no_longer_st
     assert_eq!(scene.last_cause().0, "MissingClaim");
     scene.expect("08:05:00", "Healthy").await;
     scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queued_job_has_its_cause_when_it_is_observed_and_after_a_restart() {
+    let cronjob = |spec| APIS[1].cronjob("*/10 * * * *", "1h", spec);
+    let scene = Scene::queued(Mode::Observed, annotated(cronjob(json!({})), "max-duration", "7m")).await;
+    scene.expect("08:08:00", "Blocked").await;
+    assert_eq!(scene.last_cause().0, "Unschedulable");
+    scene.end().await;
+    for mode in MODES {
+        let mut scene = Scene::queued(mode, cronjob(json!({"concurrencyPolicy": "Replace"}))).await;
+        scene.until("08:09:00").await;
+        scene.restart(config(&TYPES)).await;
+        scene.until("08:10:40").await;
+        assert_eq!(scene.last_cause().0, "Unschedulable");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replaced_job_keeps_its_obstacle_although_its_pod_is_deleted_first() {
+    let cronjob = APIS[1].cronjob("*/10 * * * *", "1h", json!({"concurrencyPolicy": "Replace"}));
+    let scene = Scene::without_jobs(Mode::Observed, APIS[1], cronjob).await;
+    scene.until("08:00:05").await;
+    create_pod(&scene.world, APIS[1], "Pending", no_image()).await;
+    scene.until("08:09:58").await;
+    scene.world.request(Method::DELETE, &format!("{PODS}/p"), &json!({"gracePeriodSeconds": 0})).await.unwrap();
+    scene.until("08:10:40").await;
+    let history = APIS[1].history(&scene.world);
+    let cause = history["runs"][0]["cause"].as_u64().map(|index| &history["causes"][index as usize]["kind"]);
+    assert_eq!(cause, Some(&json!("ImagePull")), "{history}");
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resumed_job_stays_stuck_until_a_pod_runs() {
+    let scene = Scene::without_jobs(Mode::Adopted, APIS[1], APIS[1].cronjob("0 * * * *", "1h", json!({}))).await;
+    scene.until("08:00:05").await;
+    create_pod(&scene.world, APIS[1], "Failed", ended(4, "Error", "08:00:04")).await;
+    for (phase, time) in [("Aborted", "08:01:00"), ("Restarting", "08:02:00"), ("Pending", "08:03:00")] {
+        scene.set_job_status(json!({"state": {"phase": phase}})).await;
+        scene.expect(time, "Blocked").await;
+    }
+    assert_eq!(scene.chat(), ["is stuck"]);
+    scene.world.request(Method::DELETE, &format!("{PODS}/p"), &json!({"gracePeriodSeconds": 0})).await.unwrap();
+    create_pod(&scene.world, APIS[1], "Running", json!({"running": {"startedAt": today("08:03:00")}})).await;
+    scene.set_job_status(json!({"state": {"phase": "Running"}})).await;
+    scene.expect("08:04:00", "Healthy").await;
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_manual_run_has_one_time_although_its_job_is_created_in_the_next_minute() {
+    for api in APIS {
+        let scene = Scene::new(Mode::Adopted, api, failing(api, "0 3 * * *")).await;
+        scene.until("08:00:59").await;
+        let slow = Fault::new(Action::Delay(Duration::from_secs(2))).on(Verb::Create).resource(api.group, "jobs");
+        scene.world.sandbox.faults().install(slow);
+        api.annotate(&scene.world, json!({"cronjob-controller.dev/run.one": "now"})).await;
+        scene.expect("08:02:00", "Failing").await;
+        assert_eq!(scene.events(), ["08:01 failed"]);
+        scene.end().await;
+    }
 }
