@@ -48,7 +48,7 @@ pub(crate) struct Extras {
 
 impl Extras {
     pub(crate) fn of(args: &Args) -> Self {
-        let realistic_template = args.scenario == Scenario::Pods;
+        let realistic_template = matches!(args.scenario, Scenario::Pods | Scenario::Sustained);
         Self { realistic_template, marked: args.marked, jitter_s: args.jitter, run_history: args.run_history }
     }
 }

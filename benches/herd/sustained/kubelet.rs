@@ -1,4 +1,5 @@
-//! A fake kubelet: a Pod is ready at once and succeeds after 15 s. One that is deleted meanwhile fails and is removed.
+//! A fake kubelet that writes a Pod's status as kubelet 1.34 does: when it accepts the Pod, when the container runs, when
+//! that has ended after 15 s, and when the sandbox is gone. A Pod that is deleted meanwhile fails and is removed.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -16,6 +17,8 @@ use super::super::counts::Counts;
 use super::super::world::JSON;
 
 const RUNTIME: Duration = Duration::from_secs(15);
+const STARTUP: Duration = Duration::from_secs(2);
+const TEARDOWN: Duration = Duration::from_millis(1500);
 const IN_FLIGHT: usize = 64;
 const STRATEGIC: &str = "application/strategic-merge-patch+json";
 
@@ -37,14 +40,31 @@ impl Kubelet {
 
     /// Runs the Pod at `path` to its end.
     pub(super) async fn run(&self, path: &str, deleted: CancellationToken) -> anyhow::Result<()> {
-        let clock = Clock::system();
-        let started = rfc3339(clock.wall(), 0);
-        self.report(path, "Running", &started, json!({"running": {"startedAt": started}})).await?;
+        let now = || rfc3339(Clock::system().wall(), 0);
+        let condition = |kind: &str, holds: bool| json!({"type": kind, "status": if holds { "True" } else { "False" }, "lastTransitionTime": now()});
+        let (sandbox, ready) = (|holds| condition("PodReadyToStartContainers", holds), ["Ready", "ContainersReady"]);
+        let ready = |holds| ready.map(|kind| condition(kind, holds));
+        let creating = json!({"waiting": {"reason": "ContainerCreating"}});
+        let accepted = [sandbox(false), condition("Initialized", true), condition("PodScheduled", true)];
+        let status = json!({"startTime": now(), "hostIP": "10.0.0.1", "hostIPs": [{"ip": "10.0.0.1"}],
+            "conditions": ([&accepted[..], &ready(false)].concat()), "containerStatuses": [container(&creating)]});
+        self.report(path, status).await?;
+
+        tokio::time::sleep(STARTUP).await;
+        let started = now();
+        let status = json!({"phase": "Running", "podIP": "10.1.0.2", "podIPs": [{"ip": "10.1.0.2"}],
+            "conditions": ([&[sandbox(true)][..], &ready(true)].concat()),
+            "containerStatuses": [container(&json!({"running": {"startedAt": started}}))]});
+        self.report(path, status).await?;
+
         let killed = deleted.run_until_cancelled(tokio::time::sleep(RUNTIME)).await.is_none();
         let (phase, code, reason) = if killed { ("Failed", 143, "Error") } else { ("Succeeded", 0, "Completed") };
         let end =
-            json!({"exitCode": code, "reason": reason, "startedAt": started, "finishedAt": rfc3339(clock.wall(), 0)});
-        self.report(path, phase, &started, json!({"terminated": end})).await
+            json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": started, "finishedAt": now()}});
+        self.report(path, json!({"conditions": ready(false), "containerStatuses": [container(&end)]})).await?;
+
+        tokio::time::sleep(TEARDOWN).await;
+        self.report(path, json!({"phase": phase, "conditions": [sandbox(false)]})).await
     }
 
     /// Confirms a graceful deletion. The API server waits for this only if the Pod was bound and had not ended.
@@ -52,14 +72,8 @@ impl Kubelet {
         self.send(Method::DELETE, "pods", path, JSON, json!({"gracePeriodSeconds": 0})).await
     }
 
-    async fn report(&self, path: &str, phase: &str, started: &str, state: Value) -> anyhow::Result<()> {
-        let ready = phase == "Running";
-        let status = json!({"status": {
-            "phase": phase, "startTime": started,
-            "conditions": [{"type": "Ready", "status": if ready { "True" } else { "False" }}],
-            "containerStatuses": [{"name": "work", "image": "work", "imageID": "", "ready": ready, "restartCount": 0, "state": state}],
-        }});
-        self.send(Method::PATCH, "pods/status", &format!("{path}/status"), STRATEGIC, status).await
+    async fn report(&self, path: &str, status: Value) -> anyhow::Result<()> {
+        self.send(Method::PATCH, "pods/status", &format!("{path}/status"), STRATEGIC, json!({"status": status})).await
     }
 
     async fn send(&self, verb: Method, resource: &str, path: &str, content: &str, body: Value) -> anyhow::Result<()> {
@@ -76,4 +90,15 @@ impl Kubelet {
         anyhow::ensure!(is_expected, "{verb} {path}: {code}: {}", String::from_utf8_lossy(&answer));
         Ok(())
     }
+}
+
+fn container(state: &Value) -> Value {
+    let (is_running, id) = (state["running"].is_object(), "0123456789abcdef".repeat(4));
+    let resources = json!({"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"memory": "256Mi"}});
+    json!({
+        "name": "work", "state": state, "ready": is_running, "started": is_running, "restartCount": 0,
+        "image": "registry.example/team/nightly-report:1.4.2", "imageID": format!("sha256:{id}"),
+        "containerID": format!("containerd://{id}"), "allocatedResources": resources["requests"], "resources": resources,
+        "volumeMounts": [{"name": "config", "mountPath": "/etc/report"}, {"name": "tmp", "mountPath": "/tmp"}],
+    })
 }
