@@ -2,8 +2,6 @@
 
 use std::collections::HashSet;
 
-use tokio::time::Instant;
-
 use super::target::{POLL, Target};
 use crate::model::{Diagnosis, FailureKind, JobObject, JobState, WallTime};
 use crate::query::follow::is_transient;
@@ -18,14 +16,13 @@ const SLOW: u64 = 5;
 /// Returns the last cause, since a Job that fails under `OnFailure` or by its deadline deletes its Pods.
 pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&str)) -> Option<Diagnosis> {
     let (cronjob, mut reported, mut version) = (target.cronjob(), HashSet::new(), None);
-    let (mut cause, started) = (None, Instant::now());
+    let (mut cause, mut now) = (None, target.as_of.now);
     report(&format!("Job {name} was created; waiting for its Pod to start"));
     for poll in 0_u64.. {
         match JobObject::read(target.client, &cronjob, name).await {
             Ok(Some(job)) => {
                 let is_changed = version.replace(job.resource_version.clone()).as_ref() != Some(&job.resource_version);
                 if is_changed || poll < FAST_POLLS || poll.is_multiple_of(SLOW) {
-                    let now = target.as_of.now + started.elapsed();
                     let evidence = Evidence::read_job(target.client, &cronjob, &job, now).await;
                     let found = evidence.findings(&job, now).cause;
                     cause = found.filter(|it| it.is_specific() && it.kind != FailureKind::PodDeleted).or(cause);
@@ -45,6 +42,7 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
             Ok(None) | Err(_) => break,
         }
         tokio::time::sleep(POLL).await;
+        now += POLL;
     }
     cause
 }

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use chrono::TimeDelta;
 use futures::future::BoxFuture;
 use http::Method;
 use kube::Client;
@@ -25,14 +26,15 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{too_late, too_late_for_leader};
-use super::lanes::{Lanes, Slot, Urgency, Verdict};
+use super::lanes::{Lane, Lanes, Slot, Urgency, Verdict};
 use super::limit::{Concurrency, Limit};
 use super::metrics::{LaneMetrics, RequestMetrics};
 use super::validity::Validity;
 use super::window::{Permit, Window, WriteKind};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
-use crate::model::ApiFailure;
+use crate::latest::Latest;
+use crate::model::{ApiFailure, WallTime};
 
 /// Wait before the first repetition when the server names none; it doubles from one to the next.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
@@ -86,6 +88,8 @@ pub struct ApiClient {
 }
 
 struct Inner {
+    /// When a request last waited for [`LONGEST_WAIT`].
+    starved_at: Latest<Option<Instant>>,
     client: Client,
     clock: Clock,
     window: Arc<Window>,
@@ -114,7 +118,19 @@ impl ApiClient {
         let lanes = Lanes::new(Limit::new(options.concurrency), metrics.lanes.clone());
         let rate = options.rate.map(|rate| Turnstile::new(&clock, rate));
         let window = Window::new(clock.clone(), metrics.lanes.clone());
-        Self { inner: Arc::new(Inner { client, clock, window, lanes, rate, metrics, options, gate }) }
+        Self {
+            inner: Arc::new(Inner {
+                starved_at: Latest::new(None),
+                client,
+                clock,
+                window,
+                lanes,
+                rate,
+                metrics,
+                options,
+                gate,
+            }),
+        }
     }
 
     /// Sends `request` when its turn has come, and returns the body of the answer.
@@ -155,6 +171,10 @@ pub struct Turn<'a> {
     kind: Option<WriteKind>,
     slot: Admitted,
 }
+
+/// How long a status write or a deletion gives way to creates. Most bursts are over by then.
+const LONGEST_WAIT: Duration = Duration::from_secs(120);
+const OVERLOADED_FOR: Duration = Duration::from_secs(600);
 
 /// What one attempt holds while it is in flight.
 type Admitted = (Slot, Option<Box<Permit>>);
@@ -201,11 +221,33 @@ impl Inner {
             Some(kind) => Some(Box::new(Box::pin(self.window.enter(kind, urgency)).await)),
             None => None,
         };
-        let slot = self.lanes.enter(urgency).await;
+        let slot = match urgency.lane {
+            Lane::Status | Lane::Delete => Box::pin(self.enter_in_time(urgency)).await,
+            _ => self.lanes.enter(urgency).await,
+        };
         match &self.rate {
             Some(rate) => (Box::pin(rate.pass(urgency, slot)).await, permit),
             None => (slot, permit),
         }
+    }
+
+    /// Under lasting overload, creates would keep every run from ending and every old object from being deleted. So once a
+    /// status write or a deletion has waited too long, they all go first for a while, in their own order.
+    async fn enter_in_time(&self, urgency: &Urgency) -> Slot {
+        let is_overloaded = |at: &Option<Instant>| at.is_some_and(|at| self.clock.mono() < at + OVERLOADED_FOR);
+        if !is_overloaded(&self.starved_at.get()) {
+            tokio::select! {
+                biased;
+                slot = self.lanes.enter(urgency) => return slot,
+                _ = self.starved_at.wait_for(is_overloaded) => {}
+                () = sleep(LONGEST_WAIT) => self.starved_at.set(Some(self.clock.mono())),
+            }
+        }
+        let due = urgency
+            .due
+            .filter(|due| *due == WallTime::UNIX_EPOCH)
+            .unwrap_or(WallTime::UNIX_EPOCH + TimeDelta::seconds(1));
+        self.lanes.enter(&Urgency { lane: Lane::Create, due: Some(due), ..urgency.clone() }).await
     }
 
     /// Sends once; gives the slot back with what the answer says about the server's load.

@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - A uid never stands in both lists, and once it stands in one that is its verdict (rule `first-verdict-holds`).
-//! - A uid leaves the lists only when its Pod is known to have no finalizer, in the write that counts it.
+//! - A uid leaves the lists only in the write that counts it: when its Pod is known to have no finalizer, or the Job finishes.
 //! - What one step counts is bounded by [`MAX_UNCOUNTED`], so that the status stays small and the Job gives way to others.
 
 use std::collections::BTreeMap;

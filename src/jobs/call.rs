@@ -153,7 +153,7 @@ impl StepError {
 
 /// Whether what a patch or a deletion meant is gone, says the server. Another object may have its name by now: then a patch that carries
 /// the uid is refused as if it were to change that.
-pub(super) fn target_is_gone(failure: &ApiFailure) -> bool {
+pub(crate) fn target_is_gone(failure: &ApiFailure) -> bool {
     let would_change_uid = failure.code == 422 && failure.message.contains("metadata.uid: Invalid value");
     failure.is_not_found() || failure.is_other_uid() || would_change_uid
 }

@@ -35,12 +35,14 @@ mod watch;
 
 pub use accounting::MAX_UNCOUNTED;
 pub(crate) use accounting::with_ready_pods;
+pub(crate) use call::target_is_gone;
 pub use call::{Action, Answer, Call, CreationReason, Next, Outcome, PodList, PodPatch, StepError, Tally};
 pub use index_set::IndexSet;
 pub use manage::MAX_PODS_PER_STEP;
 pub use mandate::Mandate;
 pub use memory::{BELIEVED_FOR, Memory, PodCache};
 pub use new_pod::{IndexAdditions, PodAdditions};
+pub(crate) use orphans::kept_finalizer;
 pub use orphans::{Orphan, free, is_gone, orphan, sweep_result};
 pub use per_index::IndexFailures;
 pub use rules::Rule;

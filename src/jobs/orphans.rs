@@ -4,7 +4,7 @@ use super::call::{Answer, Call, PodPatch, StepError, target_is_gone};
 use super::mandate::Mandate;
 use super::names::{API_VERSION, KIND};
 use super::watch::JobCache;
-use crate::model::{ApiFailure, ObjectKey, Pod, Uid};
+use crate::model::{ApiFailure, EventContent, EventType, ObjectKey, Pod, TRACKING_FINALIZER, Uid};
 
 /// Whether a Pod lost its Job, so that the finalizer must go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,20 @@ pub fn is_gone(uid: &Uid, answer: Answer) -> Result<bool, StepError> {
 pub fn free(pod: &Pod) -> Call {
     let patch = PodPatch::Untrack { uid: pod.uid.clone(), version: Some(pod.resource_version.clone()) };
     Call::PatchPod { key: pod.key.clone(), patch }
+}
+
+/// The Warning for the Job of a Pod whose finalizer could not be removed (rule `finalizer-rejection-warns`).
+pub(crate) fn kept_finalizer(pod: &Pod, failure: &ApiFailure) -> Option<EventContent> {
+    failure.is_rejection().then(|| EventContent {
+        event_type: EventType::Warning,
+        reason: "FailedRemoveFinalizer",
+        message: format!(
+            "Cannot remove the finalizer {TRACKING_FINALIZER} from Pod {}: {}",
+            pod.key.name,
+            failure.brief()
+        ),
+        due_minutes: None,
+    })
 }
 
 /// What the answers to [`free`] come to: any failure but a missing Pod means that all is tried again, by what the cache shows then (rule

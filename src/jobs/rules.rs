@@ -3,8 +3,8 @@
 //! `tests/controllers/job_controller`.
 //!
 //! [`Rule`] is public and exhaustive, so some rules have no variant: `status-fits-server` ([`super::fallback`]),
-//! `unsupported-field-warns`, `success-before-deadline`, `leftover-pods-deleted`, `ready-when-sent` and
-//! `finalizer-rejection-warns`.
+//! `unsupported-field-warns`, `success-before-deadline`, `leftover-pods-deleted`, `ready-when-sent`,
+//! `finalizer-rejection-warns`, `finished-in-one-write`, `ending-pod-awaited` and `managed-fields-reset`.
 
 use crate::model::named_rules;
 

@@ -6,7 +6,7 @@
 //!   memory as it comes. A step may be dropped anywhere, also within a batch; the next one finds its way.
 //! - All that a step decides, it decides on one copy of the Job and one view of its Pods. Expectations are looked at before the Pods.
 //! - A finalizer goes only after the write that recorded its Pod succeeded, but for surplus Pods and those that a success stops, which are
-//!   not counted.
+//!   not counted. The Pods that end a Job keep theirs until [`super::orphan`] finds them.
 
 mod claiming;
 mod counting;

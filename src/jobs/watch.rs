@@ -8,7 +8,11 @@ use super::classify::is_finished;
 use super::mandate::Mandate;
 use super::names::{API_VERSION, KIND};
 use super::step::BATCH_PERIOD;
-use crate::model::{BatchJob, LabelSelector, Labels, ObjectKey, Pod, Uid};
+use crate::model::{BatchJob, ContainerStatus, LabelSelector, Labels, ObjectKey, Pod, Uid};
+
+/// The kubelet sets the phase of a Pod a second or two after its containers have ended. A status in between would only lower
+/// `ready` (rule `ending-pod-awaited`).
+const TEARDOWN: Duration = Duration::from_secs(4);
 
 /// The cache of Jobs, as reactions and the handler of orphans read it.
 pub trait JobCache {
@@ -135,7 +139,12 @@ pub fn on_pod_deleted(pod: &Pod, jobs: &dyn JobCache) -> Reaction {
 /// creation was lost, is counted by nobody (rule `late-pod-freed`).
 fn on_pod_of_job(pod: &Pod, jobs: &dyn JobCache) -> Option<Operation> {
     let job = owner(pod, jobs)?;
-    if job.finished() { orphan(pod) } else { Some(after_a_while(&job.key)) }
+    if job.finished() {
+        return orphan(pod);
+    }
+    let has_succeeded = |it: &ContainerStatus| it.terminated.is_some_and(|end| end.exit_code == 0);
+    let is_ending = !is_finished(pod) && !pod.containers.is_empty() && pod.containers.iter().all(has_succeeded);
+    Some(Operation::SyncAfter(job.key.clone(), if is_ending { TEARDOWN } else { BATCH_PERIOD }))
 }
 
 /// A Pod is gone or being deleted: its Job counts it, or nobody does.

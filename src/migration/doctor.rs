@@ -78,6 +78,8 @@ pub(crate) async fn check_installation(
     check_chains(scope, &cronjobs, report);
     check_adopted(client, installation, &cronjobs, report).await;
     check_rejections(client, scope, installation, &cronjobs, &jobs, report).await;
+    let grace = installation.clock.wall() - FINALIZER_GRACE;
+    report_held_pods(client, scope, jobs.iter().filter(|job| job.ended < Some(grace)), installation, report).await;
     if leader.is_ok_and(|leader| !leader.is_elected()) {
         report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
     } else {
@@ -169,7 +171,9 @@ pub(crate) async fn check_uninstall(
             report.error(format!("{entry} gives its Jobs to {manager}; remove spec.jobTemplate.spec.managedBy"));
         }
     }
-    report_dependent_jobs(client, &scope.jobs(client, report).await?, manager, report).await;
+    let jobs = scope.jobs(client, report).await?;
+    report_dependent_jobs(client, &jobs, manager, report).await;
+    report_held_pods(client, scope, jobs.iter(), installation, report).await;
     Ok(())
 }
 
@@ -207,6 +211,20 @@ fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Report)
         if let Some(policies) = entry.policy_keys().filter(|_| !may_be_ours) {
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
+    }
+}
+
+async fn report_held_pods(
+    client: &Client,
+    scope: &Scope,
+    jobs: impl Iterator<Item = &JobEntry>,
+    installation: &Installation,
+    report: &dyn Report,
+) {
+    let finished = jobs.filter(|it| it.job.finish.is_some() && it.is_managed_by(&installation.job_controller));
+    for pod in scope.held_pods(client, finished, report).await {
+        let release = client.invocation.own(&format!("release --all -n {}", pod.namespace()));
+        report.error(format!("{pod}; see the Job's events. If the controller is down, `{release}` removes it"));
     }
 }
 

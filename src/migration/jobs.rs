@@ -77,11 +77,13 @@ impl JobEntry {
         Ok(())
     }
 
+    pub(super) fn is_managed_by(&self, job_controller: &str) -> bool {
+        self.managed_by.as_deref() == Some(job_controller)
+    }
+
     /// Whether only the Job controller of this name can finish the Job.
     pub(super) fn depends_on(&self, job_controller: &str) -> bool {
-        self.managed_by.as_deref() == Some(job_controller)
-            && self.job.finish.is_none()
-            && (!self.job.deleting || self.awaits_pods)
+        self.is_managed_by(job_controller) && self.job.finish.is_none() && (!self.job.deleting || self.awaits_pods)
     }
 }
 

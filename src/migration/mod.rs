@@ -9,6 +9,7 @@ mod creators;
 mod difference;
 mod doctor;
 mod hand_back;
+mod held_pods;
 mod installation;
 mod jobs;
 mod owners;

@@ -81,13 +81,17 @@ pub(crate) async fn release(
     }
     if matches!(unfinished, UnfinishedJobs::HandBack) {
         // Those Jobs are handed back or reported already.
-        jobs.retain(|owner, _| !selected.contains(owner));
+        for (_, own) in jobs.iter_mut().filter(|(owner, _)| selected.contains(owner)) {
+            own.retain(|entry| entry.job.finish.is_some());
+        }
     }
-    this.await_jobs(
-        jobs.values().flatten().filter(|job| job.depends_on(&installation.job_controller)).collect(),
-        deadline,
-    )
-    .await
+    let ours = || jobs.values().flatten().filter(|job| job.is_managed_by(&installation.job_controller));
+    let mut unfinished = Vec::from_iter(ours().filter(|job| job.depends_on(&installation.job_controller)));
+    this.await_jobs(&mut unfinished, deadline).await?;
+    let unfinished = BTreeSet::from_iter(unfinished.iter().map(|entry| &entry.job.uid));
+    let held = scope.held_pods(client, ours().filter(|entry| !unfinished.contains(&entry.job.uid)), report).await;
+    stream::iter(&held).for_each_concurrent(CONCURRENCY, |pod| pod.free(client, report)).await;
+    Ok(())
 }
 
 pub(super) struct Release<'a> {
@@ -229,12 +233,12 @@ impl Release<'_> {
         Ok(())
     }
 
-    /// `spec.managedBy` is immutable, so these Jobs stay with the installation.
-    async fn await_jobs(&self, mut jobs: Vec<&JobEntry>, deadline: Option<Instant>) -> anyhow::Result<()> {
+    /// `spec.managedBy` is immutable, so these Jobs stay with the installation. Those that end leave `jobs`.
+    async fn await_jobs(&self, jobs: &mut Vec<&JobEntry>, deadline: Option<Instant>) -> anyhow::Result<()> {
         let manager = &self.installation.job_controller;
         if let Some(deadline) = deadline.filter(|_| !jobs.is_empty()) {
             self.report.info(format!("waiting for unfinished Jobs of {manager}: {}", jobs.len()));
-            if let Ok(result) = tokio::time::timeout_at(deadline, self.poll(&mut jobs)).await {
+            if let Ok(result) = tokio::time::timeout_at(deadline, self.poll(jobs)).await {
                 return result;
             }
         }

@@ -317,7 +317,14 @@ impl<'a> Reconcile<'a> {
             Some(Task::DeleteOld(_)) => (self.pending_run(), self.first_due().and_then(|due| soon.max(Some(due)))),
             _ => (self.pending_run(), None),
         };
-        Priority { run, give_up_at }
+        let is_last_deletion = || !matches!(self.todo.front(), Some(Task::DeleteOld(_)));
+        let relieves_built_in = self.beside_built_in
+            && match self.awaiting {
+                Some(Task::WriteStatus(_)) => true,
+                Some(Task::DeleteOld(_)) => is_last_deletion(),
+                _ => false,
+            };
+        Priority { run, give_up_at, relieves_built_in }
     }
 
     pub(crate) fn finish(&mut self) -> Report {

@@ -40,9 +40,14 @@ impl Calls {
 
     /// `lane` is that of a request that no run waits for.
     fn queued(&self, resource: fn(Flavor) -> Resource, lane: Lane, priority: &Priority) -> Objects<'_> {
-        let lane = if priority.run.is_some() { Lane::Create } else { lane };
+        let (lane, due) = match priority.run {
+            Some(run) => (Lane::Create, Some(run)),
+            // With a time, it goes before the statuses of Jobs, which would give the built-in controller more to do.
+            None if priority.relieves_built_in => (Lane::Status, Some(WallTime::UNIX_EPOCH)),
+            None => (lane, None),
+        };
         let patience = priority.give_up_at.map(|at| self.clock.until(at).max(SHORTEST_WAIT));
-        self.api.objects(resource(self.flavor), lane).due(priority.run).giving_up_after(patience)
+        self.api.objects(resource(self.flavor), lane).due(due).giving_up_after(patience)
     }
 
     pub(in crate::controllers) async fn perform(&self, priority: &Priority, request: &Request) -> Response {
@@ -87,7 +92,11 @@ impl Calls {
 
     /// Makes the garbage collector delete the Pods of a Job that a finalizer keeps.
     pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
-        let jobs = self.queued(Resource::Jobs, Lane::Delete, &Priority { run: job.scheduled_time, give_up_at: None });
+        let jobs = self.queued(
+            Resource::Jobs,
+            Lane::Delete,
+            &Priority { run: job.scheduled_time, give_up_at: None, relieves_built_in: false },
+        );
         match jobs.delete(&job.key, || delete_body(job.uid.as_str(), Some("Foreground"))).await {
             Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
             _ => Ok(()),

@@ -26,17 +26,13 @@ impl Calls {
 
     /// Pods wait for what a reconcile reads, so reads have the lane of creates.
     pub(super) async fn perform(&self, call: &Call) -> Answer {
-        let pod =
-            |received: Result<Received, _>| Answer::Pod(received.and_then(|it| it.decode(decode_pod)).map(Arc::new));
         match call {
             Call::GetJob { key } => Answer::Job(self.read(Lane::Create, key).await),
             Call::ListPods { namespace, selector } => Answer::Pods(self.list_pods(namespace, selector).await),
             Call::CreatePod { job, additions } => {
                 pod(self.pods(Lane::Create).create(&job.key.namespace, || new_pod(job, additions)).await)
             }
-            Call::PatchPod { key, patch } => {
-                pod(self.pods(Lane::Status).patch(key, Patch::Strategic, || pod_patch(patch)).await)
-            }
+            Call::PatchPod { key, patch } => self.patch_pod(key, || pod_patch(patch)).await,
             Call::DeletePod { key, uid } => Answer::Deleted(
                 self.pods(Lane::Delete).delete(key, || delete_body(uid.as_str(), Some("Background"))).await,
             ),
@@ -45,6 +41,10 @@ impl Calls {
                 Answer::Job(written.and_then(|it| it.decode(decode_batch_job)).map(Arc::new))
             }
         }
+    }
+
+    pub(super) async fn patch_pod(&self, key: &ObjectKey, body: impl FnOnce() -> Vec<u8>) -> Answer {
+        pod(self.pods(Lane::Status).patch(key, Patch::Strategic, body).await)
     }
 
     /// Writes the `status` that a Job has when the request can be sent.
@@ -76,6 +76,10 @@ impl Calls {
             _ => Ok(()),
         }
     }
+}
+
+fn pod(received: Result<Received, ApiFailure>) -> Answer {
+    Answer::Pod(received.and_then(|it| it.decode(decode_pod)).map(Arc::new))
 }
 
 fn new_pod(job: &BatchJob, additions: &PodAdditions) -> Result<Vec<u8>, ApiFailure> {

@@ -13,7 +13,9 @@ use super::shared::Shared;
 use crate::cluster::Lane;
 use crate::controllers::term::Renewable;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::jobs::{self, Answer, MAX_PODS_PER_STEP, StepError, free, is_gone, orphan, sweep_result};
+use crate::jobs::{
+    self, Answer, MAX_PODS_PER_STEP, StepError, free, is_gone, kept_finalizer, orphan, sweep_result, target_is_gone,
+};
 use crate::lru::Lru;
 use crate::model::{LabelSelector, ObjectKey, Pod, Uid, WallTime};
 
@@ -94,7 +96,7 @@ impl Orphans {
     /// Takes the finalizer off those of the Pods that lost their Job.
     async fn free_all(&self, pods: &[Arc<Pod>]) -> Result<(), StepError> {
         let mut asked = BTreeMap::new();
-        let mut calls = Vec::new();
+        let mut lost_pods = Vec::new();
         for pod in pods {
             let lost = match orphan(&self.shared.mandate, pod, &self.shared.jobs) {
                 jobs::Orphan::No => false,
@@ -114,12 +116,17 @@ impl Orphans {
                 },
             };
             if lost {
-                calls.push(free(pod));
+                lost_pods.push(pod);
             }
         }
         let mut result = Ok(());
-        for portion in calls.chunks(MAX_PODS_PER_STEP) {
-            let answers = join_all(portion.iter().map(|call| self.shared.calls.perform(call))).await;
+        for portion in lost_pods.chunks(MAX_PODS_PER_STEP) {
+            let answers = join_all(portion.iter().map(async |pod| self.shared.perform(&free(pod)).await)).await;
+            let warning = portion.iter().zip(&answers).find_map(|(pod, answer)| match answer {
+                Answer::Pod(Err(failure)) if !target_is_gone(failure) => Some((pod, kept_finalizer(pod, failure)?)),
+                _ => None,
+            });
+            warning.into_iter().for_each(|(pod, event)| self.shared.reporter.report_to_owner(pod, event));
             result = result.and(sweep_result(answers));
         }
         result
@@ -157,6 +164,8 @@ impl Reconciler for Orphans {
     fn new_state(&self, _suspect: &Suspect) {}
 
     async fn step(&self, suspect: &Suspect, _state: &mut (), _mail: (), context: &StepContext) -> Next {
+        // Its requests queue behind every create. If it kept its worker, it would fall behind the Jobs that finish.
+        context.give_way();
         if let Suspect::Leftovers { job, uid, version } = suspect
             && self.delete_leftovers(job, uid, version).await
         {

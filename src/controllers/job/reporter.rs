@@ -6,7 +6,7 @@ use crate::controllers::Deps;
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::jobs::names::{API_VERSION, KIND};
 use crate::jobs::{Outcome, Reaction, Tally, Tracking};
-use crate::model::{BatchJob, EventContent, EventType, ObjectKey, PodFailureAction, Uid};
+use crate::model::{BatchJob, EventContent, EventType, ObjectKey, Pod, PodFailureAction, Uid};
 use crate::telemetry::JobMetrics;
 
 /// `source.component` of the peer's events.
@@ -30,6 +30,18 @@ impl Reporter {
     pub(super) fn report_events(&self, job: &BatchJob, events: Vec<EventContent>) {
         for event in events {
             self.recorder.record(&job.key, job.uid.clone(), job.resource_version.clone(), event);
+        }
+    }
+
+    /// Emits `event` on the Job of `pod`, which may be gone.
+    pub(super) fn report_to_owner(&self, pod: &Pod, event: EventContent) {
+        if let Some(job) = &pod.controller {
+            self.recorder.record(
+                &ObjectKey::new(pod.key.namespace.clone(), &*job.name),
+                job.uid.clone(),
+                "".into(),
+                event,
+            );
         }
     }
 

@@ -7,9 +7,10 @@ use super::super::call::{Answer, StepError};
 use super::super::index_set::IndexSet;
 use super::super::manage::MAX_PODS_PER_STEP;
 use super::super::names::reason;
+use super::super::orphans::kept_finalizer;
 use super::super::verdict::Verdict;
 use super::{Stage, Step, Task, job_of, patched_of};
-use crate::model::{ApiFailure, BatchJob, EventType, Pod, TRACKING_FINALIZER};
+use crate::model::{ApiFailure, BatchJob, BatchJobStatus, EventType, Pod};
 
 impl Step<'_> {
     /// A write of its own where Pods are deleted for the verdict: else their end could pass for a failure of the Job, and for another
@@ -36,7 +37,21 @@ impl Step<'_> {
         settle(status, &self.tracked);
         self.recorded = record(&self.base, &self.pods, &self.tracked, &self.census, self.verdict.as_ref(), status);
         self.announce_verdict();
+        if self.ends_at_once() {
+            (self.tracked, self.recorded.untrack) = Default::default();
+            return Vec::new();
+        }
         if self.job.status == self.base.status { Vec::new() } else { vec![Task::Record] }
+    }
+
+    /// Rule `finished-in-one-write`. A finished Job counts nothing again, so its last Pods need not wait in the uncounted
+    /// lists. The sweep of the finished Job removes their finalizers.
+    fn ends_at_once(&self) -> bool {
+        let counted = BatchJobStatus { uncounted: None, ..self.job.status.clone() };
+        self.verdict.is_some()
+            && !self.recorded.capped
+            && self.census.active.is_empty()
+            && may_finish(&self.job, &counted)
     }
 
     pub(super) fn on_recorded(&mut self, answer: Answer) {
@@ -70,16 +85,8 @@ impl Step<'_> {
         }
     }
 
-    /// Rule `finalizer-rejection-warns`.
     pub(super) fn report_kept_finalizer(&mut self, pod: &Pod, failure: &ApiFailure) {
-        if failure.is_rejection() {
-            let message = format!(
-                "Cannot remove the finalizer {TRACKING_FINALIZER} from Pod {}: {}",
-                pod.key.name,
-                failure.brief()
-            );
-            self.emit(EventType::Warning, "FailedRemoveFinalizer", message);
-        }
+        self.outcome.events.extend(kept_finalizer(pod, failure));
     }
 
     /// Second write: what was recorded is counted, and the Job ends if nothing is left to count.

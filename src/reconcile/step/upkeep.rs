@@ -101,7 +101,11 @@ impl Reconcile<'_> {
     pub(super) fn on_old_deleted(&mut self, job: &Job, response: Response) {
         // The step may fail before it notes the end, and the Job be gone whatever the answer was.
         self.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
-        let Err(failure) = self.on_deleted(job, response) else { return };
+        // Rule `no-empty-status`: after the head start, nothing else changes the status in this reconcile.
+        let is_unchanged = self.beside_built_in && !self.changed && !self.is_active(&job.uid);
+        let result = self.on_deleted(job, response);
+        self.changed &= !is_unchanged;
+        let Err(failure) = result else { return };
         self.portion.on_failure();
         if failure.is_retriable() {
             self.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));

@@ -1,6 +1,6 @@
 //! Steps cut at every request: the process dies before or after a request reaches the server, or a step is dropped there, or goes on though
 //! the answer was lost; and the next process begins with views of Job and Pods that are as old as may be. The server asserts that
-//! no uid is counted twice or without its finalizer gone, and takes only statuses that the real one would take. In the end the Job has ended,
+//! no uid is counted twice, or with its finalizer unless that finishes the Job, and takes only statuses that the real one would take. In the end the Job has ended,
 //! every Pod that ended is counted, and no finalizer is left.
 
 use std::collections::BTreeMap;
@@ -68,6 +68,7 @@ fn scenarios() -> Vec<Scenario> {
         },
         Scenario { name: "indexed", job: indexed(2, 4), ..plain.clone() },
         Scenario { name: "per index", job: by_index, fails: |number| number == 1, ..plain.clone() },
+        Scenario { name: "one Pod", job: job(1, Some(1)), fails: |number| number == 0, ..plain.clone() },
         plain,
     ]
 }
@@ -109,7 +110,7 @@ fn heal(world: &mut World, scenario: &Scenario, told: &str) {
     let status = &world.server.job.status;
     assert!(scenario.ends.iter().any(|end| status.is_true(end)), "{told}: {status:#?}\n{:#?}", world.calls);
     assert!(status.uncounted.as_ref().unwrap().is_empty(), "{told}");
-    for pod in world.server.pods.values().filter(|pod| !pod.tracked && pod.phase == PodPhase::Failed) {
+    for pod in world.server.pods.values().filter(|pod| pod.phase == PodPhase::Failed) {
         let settled = world.server.counted.contains(&pod.uid) || world.server.surplus.contains(&pod.uid);
         assert!(settled, "{told}: {} ended and nobody counted it", pod.uid);
     }
@@ -130,7 +131,7 @@ impl cronjob_controller::jobs::JobCache for Jobs {
 }
 
 /// What the handler of orphans frees once the Job has ended.
-fn sweep(world: &mut World) -> usize {
+fn sweep(world: &mut World) {
     let jobs = Jobs(world.server.job.clone());
     let mandate = Mandate::all(MANAGED_BY_US);
     let lost: Vec<Uid> = world
@@ -144,7 +145,6 @@ fn sweep(world: &mut World) -> usize {
         world.server.touch(uid, |pod| pod.tracked = false);
     }
     assert!(world.server.pods.values().all(|pod| !pod.tracked), "a finalizer is left");
-    lost.len()
 }
 
 /// How old the views of a process are that begins.
@@ -198,18 +198,23 @@ fn play(scenario: &Scenario, cut: Option<Cut>) -> usize {
         }
     }
     heal(&mut world, scenario, &told);
-    let swept = sweep(&mut world);
+    let is_counted = |uid: &Uid| world.server.counted.contains(uid);
+    let swept_uncounted = world.server.pods.values().filter(|pod| pod.tracked && !is_counted(&pod.uid)).count();
+    sweep(&mut world);
     // Whoever takes over, or gets no answer, asks what there is. A dropped step notes nothing; outside of tests its memory goes as well.
     let sure = cut.is_none_or(|cut| !matches!(cut.fate, Fate::DropBefore | Fate::DropAfter));
     assert!(!sure || world.server.surplus.is_empty() || world.server.job.indexed(), "{told}: {:?}", world.calls);
-    assert!(cut.is_some() || swept == 0 && world.server.surplus.is_empty() || world.server.job.indexed(), "{told}");
+    assert!(
+        cut.is_some() || swept_uncounted == 0 && world.server.surplus.is_empty() || world.server.job.indexed(),
+        "{told}"
+    );
     world.calls.len()
 }
 
 #[test]
 fn without_a_cut_every_pod_is_counted_and_freed() {
     for scenario in scenarios() {
-        assert!(play(&scenario, None) > 8, "{}", scenario.name);
+        assert!(play(&scenario, None) > 5, "{}", scenario.name);
     }
 }
 

@@ -209,16 +209,33 @@ impl Server {
         let old = self.job.status.uncounted.as_ref().unwrap_or(&none);
         let new = status.uncounted.as_ref().unwrap_or(&none);
         let lists = [(&old.succeeded, &new.succeeded), (&old.failed, &new.failed)];
-        let left = lists.map(|(old, new)| old.iter().filter(|uid| !new.contains(uid)).cloned().collect::<Vec<_>>());
+        let mut left = lists.map(|(old, new)| old.iter().filter(|uid| !new.contains(uid)).cloned().collect::<Vec<_>>());
         for uid in lists.iter().flat_map(|(_, new)| new.iter()) {
             assert!(!self.counted.contains(uid), "{uid} is recorded again after it was counted");
+        }
+        // The write that finishes the Job counts every Pod that still has its finalizer.
+        let finishes = status.is_true("Complete") || status.is_true("Failed");
+        let is_last = |pod: &&Arc<Pod>| {
+            finishes && pod.tracked && !old.succeeded.contains(&pod.uid) && !old.failed.contains(&pod.uid)
+        };
+        let mut room = [status.succeeded - self.job.status.succeeded, status.failed - self.job.status.failed];
+        (0..2).for_each(|list| room[list] -= i32::try_from(left[list].len()).unwrap());
+        for pod in self.pods.values().filter(is_last) {
+            let list = usize::from(pod.phase != PodPhase::Succeeded);
+            if room[list] > 0 && matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed) {
+                room[list] -= 1;
+                left[list].push(pod.uid.clone());
+            }
         }
         let raised = [status.succeeded - self.job.status.succeeded, status.failed - self.job.status.failed];
         let plain = status.completed_indexes.is_empty() && self.job.status.completed_indexes.is_empty();
         assert!(!plain || usize::try_from(raised[0]) == Ok(left[0].len()), "successes and uids differ");
         assert_eq!(usize::try_from(raised[1]), Ok(left[1].len()), "failures and uids differ");
         for uid in left.iter().flatten() {
-            assert!(self.pods.get(uid).is_none_or(|pod| !pod.tracked), "{uid} is counted with its finalizer");
+            assert!(
+                finishes || self.pods.get(uid).is_none_or(|pod| !pod.tracked),
+                "{uid} is counted with its finalizer"
+            );
             assert!(self.counted.insert(uid.clone()), "{uid} is counted twice");
         }
     }

@@ -152,7 +152,7 @@ fn u7_one_step_takes_five_hundred_and_does_not_end_the_job() {
     assert_eq!(run.conditions(), ["SuccessCriteriaMet=True"]);
     world.sync();
     let run = world.step();
-    assert_eq!((run.number("untrack"), run.last().succeeded), (1, 501));
+    assert_eq!((run.number("untrack"), run.last().succeeded), (0, 501));
     assert_eq!(run.conditions(), ["SuccessCriteriaMet=True", "Complete=True"]);
 
     let left: Vec<String> = (0..499).map(|at| format!("f{at:03}")).collect();
@@ -281,7 +281,7 @@ fn many_indexes_are_written_portion_by_portion_and_untracked_so() {
         world.sync();
         world.step().number("untrack")
     });
-    assert_eq!((portions, world.server.job.finished()), ([500, 100], true));
+    assert_eq!((portions, world.server.job.finished()), ([500, 0], true));
 }
 
 #[test]
@@ -306,10 +306,10 @@ fn a_verdict_is_written_before_the_pod_goes_that_it_rests_on_also_while_a_deleti
 }
 
 #[test]
-fn a_plain_success_takes_two_writes_and_ends_in_one_step() {
+fn a_plain_success_takes_one_write() {
     let run = World::new(started(job(1, Some(1))), vec![succeeded("a")]).step();
-    assert_eq!(trace(&run), [(vec!["a"], vec![], 0, 0), (vec![], vec![], 1, 0)]);
-    assert!(run.writes[0].is_true("SuccessCriteriaMet") && !run.writes[0].is_true("Complete"));
+    assert_eq!(trace(&run), [(vec![], vec![], 1, 0)]);
+    assert!(run.writes[0].is_true("SuccessCriteriaMet"));
     assert_eq!((run.last().completion_time, run.last().is_true("Complete")), (Some(at(0)), true));
     assert_eq!(run.reasons(), ["Completed"]);
     assert_eq!(run.outcome.tally.finished, Some((true, "CompletionsReached".into())));

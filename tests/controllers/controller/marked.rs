@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cronjob_controller::controllers::CronJobScope;
+use cronjob_controller::sandbox::call::Verb;
 use serde_json::{Value, json};
 
 use crate::controller::apis::{APIS, today};
@@ -87,5 +88,18 @@ async fn a_run_that_another_controller_starts_is_reported() {
     world.create(&json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec})).await;
     world.pass(Duration::from_secs(5)).await;
     assert_eq!(world.times_said("c", "StartedByAnotherController"), 1);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_empty_status() {
+    let cronjob = APIS[0].cronjob("* * * * *", "5s", json!({"successfulJobsHistoryLimit": 1}));
+    let mut world = world_with(cronjob, "true", Some(0)).await;
+    world.start();
+    world.pass_until(&today("08:01:30")).await;
+    world.sandbox.requests().reset();
+    world.pass_until(&today("08:04:30")).await;
+    let requests = [(Verb::Delete, "jobs"), (Verb::Patch, "cronjobs")];
+    assert_eq!(requests.map(|(verb, plural)| world.sandbox.requests().of(verb, "batch", plural)), [3, 6]);
     world.end().await;
 }

@@ -2,6 +2,7 @@
 
 mod burst;
 mod core;
+mod cost;
 mod indexed;
 mod lifecycle;
 mod nodes;

@@ -41,16 +41,24 @@ impl Oracle {
             [beyond(&new_lists.succeeded, &old_lists.succeeded), beyond(&new_lists.failed, &old_lists.failed)];
         let held =
             |uid: &&&String| self.scene.pods.get(**uid).is_some_and(|life| life.gone.is_none() && life.pod.tracked);
-        if let Some(uid) = settled.iter().flatten().find(held) {
+        let finishes = old.end().is_none() && new.end().is_some();
+        if let Some(uid) = settled.iter().flatten().find(held).filter(|_| !finishes) {
             wrongs.push((1, format!("Pod {uid} is settled while it has its finalizer")));
         }
         let [succeeded, failed] = settled.map(|uids| uids.len());
-        if new.failed != old.failed + failed {
-            wrongs.push((1, format!("failed went from {} to {} with {failed} Pods", old.failed, new.failed)));
-        }
-        if !now.is_indexed() && new.succeeded != old.succeeded + succeeded {
-            wrongs
-                .push((1, format!("succeeded went from {} to {} with {succeeded} Pods", old.succeeded, new.succeeded)));
+        let counters = [
+            (Phase::Failed, old.failed, new.failed, failed),
+            (Phase::Succeeded, old.succeeded, new.succeeded, succeeded),
+        ];
+        for (list, from, to, settled) in counters {
+            let (surely, possibly) = if finishes { self.count_last_pods(at, now, list) } else { (0, 0) };
+            let is_by_index = list == Phase::Succeeded && now.is_indexed();
+            if !is_by_index && !(from + settled + surely..=from + settled + possibly).contains(&to) {
+                let what = format!(
+                    "{list:?} went from {from} to {to} with {settled} Pods and {surely} to {possibly} last ones"
+                );
+                wrongs.push((1, what));
+            }
         }
         if now.is_indexed() {
             wrongs.extend(self.wrong_indexes(at, before, now).map(|what| (3, what)));
@@ -59,6 +67,29 @@ impl Oracle {
         for (invariant, what) in wrongs {
             self.blame(invariant, at, &key, what);
         }
+    }
+
+    /// The write that finishes a Job counts the Pods that have ended and still have their finalizer. Returns how many of
+    /// them everybody knows of, and how many there are.
+    fn count_last_pods(&mut self, at: Ms, job: &Job, list: Phase) -> (usize, usize) {
+        let kept = &self.scene.jobs[&job.uid];
+        let is_last = |life: &Life| {
+            let is_ignored = list == Phase::Failed && job.action(&life.pod) == "Ignore";
+            life.counted.is_none() && life.pod.tracked && life.pod.phase == list && !is_ignored
+        };
+        let last = kept.pods.iter().filter(|uid| is_last(&self.scene.pods[*uid])).cloned().collect::<Vec<_>>();
+        let is_owed = |life: &Life| {
+            let counts = !job.is_indexed() || job.has_index(life.pod.index);
+            counts
+                && life.pod.job() == Some(&job.uid)
+                && life.pod.label.as_ref() == Some(&job.uid)
+                && self.scene.is_known(life, at)
+        };
+        let surely = last.iter().filter(|uid| is_owed(&self.scene.pods[*uid])).count();
+        for uid in &last {
+            self.scene.pods.get_mut(uid).unwrap().counted = Some(list);
+        }
+        (surely, last.len())
     }
 
     /// Why the Pod of this uid must not have come into a list of its Job.

@@ -120,9 +120,7 @@ async fn finalizer_rejection_warns(plane: &ControlPlane) {
     start_run(plane, "frozen", &adopted(task("run")), "frozen").await;
     plane.ctl(&format!("annotate -n frozen pods --all --overwrite {OUTCOME}=complete"));
     assert_has(&plane.await_warning("frozen", "Job", "FailedRemoveFinalizer").await, "Pods are frozen");
-    assert_has(&plane.cron(0, "explain task -n frozen"), "Pods are frozen");
-    assert_has(
-        &plane.command(1, "doctor -n frozen"),
-        "is unfinished and has no active Pod: Cannot remove the finalizer",
-    );
+    assert_has(&plane.command(1, "doctor --before-uninstall -n frozen"), "of the finished job.batch frozen/task-");
+    assert_has(&plane.command(0, "release task -n frozen"), "finalizer removed");
+    assert_eq!(plane.items("pods -n frozen")[0]["metadata"]["finalizers"], Value::Null);
 }
