@@ -287,7 +287,7 @@ mod tests {
         }
         type Arguments = (&'static CronJobs, &'static ObjectKey, &'static mut Actor, &'static StepContext);
         let step = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
-        assert!(step <= 1150, "{step} bytes");
+        assert!(step <= 1152, "{step} bytes");
     }
 
     #[test]

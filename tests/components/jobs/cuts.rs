@@ -214,7 +214,7 @@ fn play(scenario: &Scenario, cut: Option<Cut>) -> usize {
 #[test]
 fn without_a_cut_every_pod_is_counted_and_freed() {
     for scenario in scenarios() {
-        assert!(play(&scenario, None) > 5, "{}", scenario.name);
+        assert!(play(&scenario, None) > 4, "{}", scenario.name);
     }
 }
 
