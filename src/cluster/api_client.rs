@@ -11,17 +11,16 @@
 //! - A call may be dropped at any time: its slot comes back. What was sent before may still be applied.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use chrono::TimeDelta;
 use futures::future::BoxFuture;
 use http::Method;
 use kube::Client;
 use tokio::sync::Mutex;
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
@@ -33,8 +32,7 @@ use super::validity::Validity;
 use super::window::{Permit, Window, WriteKind};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
-use crate::latest::Latest;
-use crate::model::{ApiFailure, WallTime};
+use crate::model::ApiFailure;
 
 /// Wait before the first repetition when the server names none; it doubles from one to the next.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
@@ -88,8 +86,7 @@ pub struct ApiClient {
 }
 
 struct Inner {
-    /// When a request last waited for [`LONGEST_WAIT`].
-    starved_at: Latest<Option<Instant>>,
+    overloaded_until: std::sync::Mutex<Option<Instant>>,
     client: Client,
     clock: Clock,
     window: Arc<Window>,
@@ -120,7 +117,7 @@ impl ApiClient {
         let window = Window::new(clock.clone(), metrics.lanes.clone());
         Self {
             inner: Arc::new(Inner {
-                starved_at: Latest::new(None),
+                overloaded_until: None.into(),
                 client,
                 clock,
                 window,
@@ -150,6 +147,12 @@ impl ApiClient {
         self.turn_for(urgency, is_write, None).await
     }
 
+    /// Whether requests are waiting, and a status write or a deletion has recently waited too long.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        let until = *self.inner.overloaded_until();
+        until > Some(self.inner.clock.mono()) && self.inner.lanes.has_waiting_before(Lane::Event)
+    }
+
     /// Like [`Self::turn`]. A write with a `kind` passes admission webhooks, and first waits for the write window.
     pub(crate) async fn turn_for<'a>(
         &'a self,
@@ -172,8 +175,8 @@ pub struct Turn<'a> {
     slot: Admitted,
 }
 
-/// How long a status write or a deletion gives way to creates. Most bursts are over by then.
-const LONGEST_WAIT: Duration = Duration::from_secs(120);
+/// A longer wait of a status write or a deletion counts as overload. Most bursts are over by then.
+const LONGEST_WAIT: Duration = Duration::from_secs(30);
 const OVERLOADED_FOR: Duration = Duration::from_secs(600);
 
 /// What one attempt holds while it is in flight.
@@ -231,23 +234,28 @@ impl Inner {
         }
     }
 
-    /// Under lasting overload, creates would keep every run from ending and every old object from being deleted. So once a
-    /// status write or a deletion has waited too long, they all go first for a while, in their own order.
+    /// Waits for a slot, and notes when that takes so long that the API server cannot be keeping up.
     async fn enter_in_time(&self, urgency: &Urgency) -> Slot {
-        let is_overloaded = |at: &Option<Instant>| at.is_some_and(|at| self.clock.mono() < at + OVERLOADED_FOR);
-        if !is_overloaded(&self.starved_at.get()) {
-            tokio::select! {
-                biased;
-                slot = self.lanes.enter(urgency) => return slot,
-                _ = self.starved_at.wait_for(is_overloaded) => {}
-                () = sleep(LONGEST_WAIT) => self.starved_at.set(Some(self.clock.mono())),
+        let mut slot = pin!(self.lanes.enter(urgency));
+        loop {
+            match timeout(LONGEST_WAIT, &mut slot).await {
+                Ok(slot) => return slot,
+                Err(_elapsed) => self.on_starved(),
             }
         }
-        let due = urgency
-            .due
-            .filter(|due| *due == WallTime::UNIX_EPOCH)
-            .unwrap_or(WallTime::UNIX_EPOCH + TimeDelta::seconds(1));
-        self.lanes.enter(&Urgency { lane: Lane::Create, due: Some(due), ..urgency.clone() }).await
+    }
+
+    fn on_starved(&self) {
+        let now = self.clock.mono();
+        if self.overloaded_until().replace(now + OVERLOADED_FOR).is_none_or(|until| until <= now) {
+            tracing::warn!(
+                "the API server does not keep up: new runs wait for the requests of those that have started"
+            );
+        }
+    }
+
+    fn overloaded_until(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
+        self.overloaded_until.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends once; gives the slot back with what the answer says about the server's load.

@@ -141,6 +141,10 @@ impl Lanes {
         }
     }
 
+    pub(super) fn has_waiting_before(&self, lane: Lane) -> bool {
+        self.lock().line.first_key_value().is_some_and(|(first, _)| first.0 < lane)
+    }
+
     fn queue<'a>(&'a self, urgency: &'a Urgency, granted: oneshot::Sender<Slot>) -> Place<'a> {
         let mut state = self.lock();
         state.arrivals += 1;

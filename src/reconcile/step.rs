@@ -86,6 +86,8 @@ pub(crate) struct Reconcile<'a> {
     witness: Option<Arc<dyn Witness>>,
     /// See [`Witness::awaits_pods`]. Outcomes are recorded in the meantime, but not announced.
     pub(crate) awaits_pods: bool,
+    /// The requests of runs that have started are behind, so a scheduled run would add to a backlog.
+    pub(crate) is_overloaded: bool,
     /// `None` until the reconcile has come that far, and if the caches turned out to be stale.
     assessment: Option<Box<Assessment>>,
     /// When to reconcile again for work that has to wait.
@@ -169,6 +171,7 @@ impl<'a> Reconcile<'a> {
             beside_built_in,
             adopts_none,
             observes,
+            is_overloaded: false,
             awaits_pods: witness.as_ref().is_some_and(|witness| witness.awaits_pods(&base)),
             witness,
             assessment: None,

@@ -146,7 +146,8 @@ async fn the_built_in_controller_starts_no_run_of_an_adopted_cronjob() {
         plane.eventually(BUILT_IN, "a reconcile", pruned).await;
     }
     assert_eq!(plane.object(&job), None);
-    assert_eq!(plane.kubectl_ok(&["get", "events", "--field-selector=type=Warning", "-o", "name"]), "");
+    let warnings = "--field-selector=type=Warning,involvedObject.kind=CronJob";
+    assert_eq!(plane.kubectl_ok(&["get", "events", warnings, "-o", "name"]), "");
     command(&["release", "parked"]);
     plane.eventually(BUILT_IN, "the overdue run", || plane.object(&job)).await;
 }

@@ -101,6 +101,7 @@ impl CronJobs {
     async fn drive(&self, reconcile: &mut Reconcile<'_>, reported: &mut Reported, step: &StepContext) {
         let shared = &*self.shared;
         let mut started = reconcile.started();
+        reconcile.is_overloaded = shared.calls.is_overloaded();
         reconcile.set_time(shared.clock.wall());
         let mut next = reconcile.advance(None);
         loop {

@@ -50,6 +50,10 @@ impl Calls {
         self.api.objects(resource(self.flavor), lane).due(due).giving_up_after(patience)
     }
 
+    pub(super) fn is_overloaded(&self) -> bool {
+        self.api.is_overloaded()
+    }
+
     pub(in crate::controllers) async fn perform(&self, priority: &Priority, request: &Request) -> Response {
         use Resource::{CronJobs, Jobs};
         match request {

@@ -1,10 +1,15 @@
 //! Whether the pending scheduled run starts now: the scheduling policy, the deadline and the concurrency policy.
 
+use chrono::TimeDelta;
+
 use super::{PATIENCE, Reconcile, Task};
 use crate::model::{Cause, EventType, ObjectReference, Policy, Reason, WallTime, job_name};
-use crate::plan::{Agenda, Budget, MissedRuns, RunId};
+use crate::plan::{Agenda, Budget, MissedRuns, RunId, stable_hash};
 use crate::reconcile::ledger::Observation;
 use crate::schedule::{Missed, MissedKind};
+
+/// A deferred run is tried again after one to two times this.
+const RETRY_MS: u32 = 3000;
 
 impl Reconcile<'_> {
     pub(super) fn on_due(&mut self, agenda: &Agenda, due: Missed) {
@@ -51,6 +56,12 @@ impl Reconcile<'_> {
         let can_wait = |until: &WallTime| agenda.deadline_of(at).is_none_or(|expiry| expiry > *until + PATIENCE);
         if let Some(until) = self.job_status_stale_until().filter(|until| replaces && can_wait(until)) {
             self.revisit(Some(until));
+            return None;
+        }
+        // Rule `overload-defers`. A create that waited in the client instead would hold up the status and the cleanup.
+        if self.is_overloaded {
+            let spread_ms = stable_hash([self.base.uid.as_str()]) % RETRY_MS;
+            self.revisit(Some(self.now + TimeDelta::milliseconds((RETRY_MS + spread_ms).into())));
             return None;
         }
         let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest);

@@ -20,6 +20,7 @@ mod marked;
 mod missed;
 mod notifications;
 mod observed;
+mod overload;
 mod policies;
 mod policy_oracle;
 mod policy_state;

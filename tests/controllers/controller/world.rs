@@ -80,6 +80,7 @@ pub(crate) struct World {
     /// For controllers that are started from now on.
     pub(crate) options: Options,
     pub(crate) run_options: RunOptions,
+    pub(crate) client_options: ApiClientOptions,
     /// Whether access reviews deny the optional permissions.
     pub(crate) denies_reviews: bool,
     /// Whether a webhook gives the Jobs that they create other names.
@@ -208,6 +209,7 @@ impl World {
             clock,
             options,
             run_options: RunOptions::default(),
+            client_options: ApiClientOptions::default(),
             denies_reviews: false,
             renames_jobs: false,
             ear: Ear::default(),
@@ -276,7 +278,7 @@ impl World {
                 leases: client,
                 host: "sandbox".into(),
             },
-            client_options: ApiClientOptions::default(),
+            client_options: self.client_options.clone(),
             clock: self.clock.clone(),
             seed: 11,
             registry: registry.clone(),
