@@ -176,7 +176,7 @@ pub struct Turn<'a> {
 }
 
 /// A longer wait of a status write or a deletion counts as overload. Most bursts are over by then.
-const LONGEST_WAIT: Duration = Duration::from_secs(30);
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const OVERLOADED_FOR: Duration = Duration::from_secs(600);
 
 /// What one attempt holds while it is in flight.
