@@ -24,6 +24,7 @@ pub mod harness;
 mod health;
 pub mod jobs;
 pub mod latest;
+mod links;
 mod lint;
 mod lru;
 mod manifest;

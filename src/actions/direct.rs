@@ -58,6 +58,7 @@ fn body(target: &Target<'_>, name: &str, requested: &Requested) -> anyhow::Resul
         request: Some(target.request_id().into()),
         exposes_time: true,
         env: requested.env.clone(),
+        keeps_output: cronjob.policy().keeps_output,
         ..NewJob::plain(cronjob.cronjob.clone(), at, target.subject.zone(target.as_of).offset_s(at))
     };
     let mut body: Value = serde_json::from_slice(&new_job_body(cronjob.flavor, &job, None))?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use super::environment::with_environment;
+use super::containers::{with_environment, with_output_policy};
 use super::history::encode_history;
 use super::pool::labels_with_pool;
 use super::time::rfc3339;
@@ -47,6 +47,8 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
     let spec = defaulted.as_deref().or(spec);
     let exposed = spec.filter(|_| exposes_time).and_then(|spec| with_environment(spec, &rfc3339(at, offset_s), env));
     let spec = exposed.as_deref().or(spec);
+    let keeping = spec.filter(|_| job.keeps_output).and_then(with_output_policy);
+    let spec = keeping.as_deref().or(spec);
     let managed = managed_by.and_then(|name| with_manager(spec?, name));
     let labels = job.pool.as_ref().and_then(|pool| labels_with_pool(template, pool));
     let body = JobBody {

@@ -60,8 +60,7 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
     if adoption == Adoption::Marked || annotated.is_some() {
         cronjob.spec.starting_deadline_s = annotated;
     }
-    let job_spec = cronjob.spec.template.spec_json.as_deref().and_then(|json| serde_json::from_str(json).ok());
-    let job_spec: JobSpec = job_spec.unwrap_or_default();
+    let job_spec = JobSpec::of(&cronjob.spec.template);
     let value = |key| metadata.label(key).filter(|value| !value.is_empty());
     Ok(CronJobObject {
         adoption,
@@ -79,6 +78,18 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
         observed: metadata.label(OBSERVED_LABEL).and_then(|value| value.parse().ok()),
         cronjob: Arc::new(cronjob),
     })
+}
+
+/// As much of the name of a `job` of `template` as the names of all its Pods keep. Volcano keeps all of it.
+pub(crate) fn pod_prefix<'a>(template: &JobTemplate, job: &'a str) -> &'a str {
+    const LONGEST_GENERATE_NAME: usize = 58;
+    let spec = JobSpec::of(template);
+    let kept = match spec.pod_suffix_len() {
+        _ if spec.tasks.is_some() => job.len(),
+        0 => LONGEST_GENERATE_NAME,
+        index => LONGEST_GENERATE_NAME - index - "-".len(),
+    };
+    job.get(..kept).unwrap_or(job)
 }
 
 /// Whether the Jobs get Kueue's queue label. A Job without labels takes those of its Pod template.
@@ -107,6 +118,10 @@ struct JobTask {
 }
 
 impl JobSpec {
+    fn of(template: &JobTemplate) -> Self {
+        template.spec_json.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
+    }
+
     /// The length of what admission appends to the Job's name and then limits to a DNS label: the last index of an Indexed
     /// Job, or the name and position of a Volcano task.
     fn pod_suffix_len(&self) -> usize {
@@ -274,6 +289,17 @@ mod tests {
         assert_eq!(cronjob.spec.template.spec_json.as_deref(), Some(r#"{"new":{ "field" : 1e2}}"#));
         assert_eq!(cronjob.status.active[0].uid.as_str(), "j");
         assert_eq!(cronjob.status.last_schedule_time.unwrap().to_rfc3339(), "2024-03-01T09:00:00+00:00");
+    }
+
+    #[test]
+    fn the_prefix_of_pods_leaves_room_for_the_index_and_the_random_suffix() {
+        let name = "x".repeat(61);
+        let kept = |spec: &str, name| {
+            pod_prefix(&JobTemplate { spec_json: Some(spec.into()), ..JobTemplate::default() }, name).len()
+        };
+        let specs = ["{}", r#"{"completionMode":"Indexed","completions":11}"#, r#"{"tasks":[{"name":"a"}]}"#];
+        assert_eq!(specs.map(|spec| kept(spec, &name)), [58, 54, 61]);
+        assert_eq!(specs.map(|spec| kept(spec, "a-1")), [3; 3]);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::days::WireDays;
 use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
 use super::incident::{WireAnnouncement, WireCondition, WireDelivery};
@@ -83,6 +84,8 @@ struct Record<'a> {
     unsent: Vec<WireAnnouncement<'a>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     deliveries: Vec<Option<WireDelivery>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    days: Option<WireDays>,
     /// Entries refer to them by index, since failures tend to repeat.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     causes: Vec<WireDiagnosis>,
@@ -247,6 +250,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         alarm: incident.problem.as_ref().and_then(|it| WireAnnouncement::alarm(it, history.consecutive_failures)),
         deliveries: history.unsent.iter().filter(|_| has_deliveries).map(WireDelivery::of).collect(),
         unsent: history.unsent.iter().map(WireAnnouncement::of).collect(),
+        days: WireDays::of(&history.days),
         causes: causes.0.iter().map(|cause| WireDiagnosis::of(cause)).collect(),
         runs: history.runs.iter().map(|record| Entry::of(record, &causes)).collect(),
     };
@@ -266,6 +270,7 @@ impl Record<'_> {
         let mut deliveries = self.deliveries.into_iter();
         Some(History {
             runs,
+            days: self.days.map(WireDays::into_model).unwrap_or_default(),
             observed: self.observed.map(|time| time.0),
             wrong_zone: self.wrong_zone,
             suspension: self
@@ -392,128 +397,4 @@ impl Entry<'_> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Users have records like this stored. Add to it, but never change it.
-    const VERSION_1: &str = concat!(
-        r#"{"v":1,"uid":"u","next":"2026-03-01T15:00:00Z","#,
-        r#""cutoff":{"at":"2026-03-01T09:10:11Z","pending":"2026-03-01T09:00:00Z","schedule":7},"#,
-        r#""blocked":{"at":"2026-03-01T11:00:00Z","reason":"Forbid","job":"c-1"},"failures":2,"#,
-        r#""lastFailure":{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
-        r#""lastMiss":{"at":"2026-03-01T07:00:00Z","result":"skipped","reason":"CreateFailed"},"#,
-        r#""trimmed":"2026-03-01T07:00:00Z","closed":"2026-03-01T06:00:00Z","paused":"2026-03-01T09:00:03Z","#,
-        r#""resume":5,"ping":6,"marked":true,"createError":{"at":"2026-03-01T07:00:00Z","message":"quota"},"#,
-        r#""requests":[{"id":"r","hash":3,"backfill":true,"through":"2026-03-01T09:00:00Z","done":false,"#,
-        r#""active":["2026-03-01T09:00:00Z"]}],"#,
-        r#""runs":[{"at":"2026-03-01T08:00:00Z","request":"r","result":"unknown"},"#,
-        r#"{"at":"2026-03-01T09:00:00Z","result":"failed","delay":1,"duration":2},"#,
-        r#"{"at":"2026-03-01T11:00:00Z","to":"2026-03-01T13:00:00Z","count":3,"atLeast":true,"#,
-        r#""result":"skipped","reason":"Forbid","job":"c-1"}]}"#,
-    );
-
-    #[test]
-    fn version_1_is_read_and_written_without_loss() {
-        let StoredHistory::Valid(history) = decode_history(VERSION_1, &"u".into()) else { panic!("not valid") };
-        assert_eq!(encode_history(&history, &"u".into()), VERSION_1);
-    }
-
-    #[test]
-    fn an_outage_is_one_more_field_of_a_skip() {
-        let text = concat!(
-            r#"{"v":1,"uid":"u","runs":[{"at":"2026-03-01T11:00:00Z","result":"skipped","reason":"Superseded","#,
-            r#""noLeaderSince":"2026-03-01T10:30:07Z"}]}"#,
-        );
-        assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
-    }
-
-    const WITH_FINDINGS: &str = concat!(
-        r#"{"v":1,"uid":"u","failures":2,"observed":"2026-03-01T07:00:00Z","#,
-        r#""stuck":{"at":"2026-03-01T10:00:00Z","job":"c-2","cause":1},"alarm":["stuck","2026-03-01T10:00:00Z",2],"#,
-        r#""unsent":[["failed","2026-03-01T09:00:00Z",2,"r"]],"#,
-        r#""causes":[{"kind":"OOMKilled","jobReason":"BackoffLimitExceeded","container":"main","exitCode":137,"#,
-        r#""memoryLimit":"24Mi","attempts":1,"terminationMessage":"bye"},{"kind":"ImagePull","object":"a:1","message":"no"}],"#,
-        r#""runs":[{"at":"2026-03-01T08:00:00Z","result":"failed","start":2,"cause":0},"#,
-        r#"{"at":"2026-03-01T09:00:00Z","result":"failed","cause":0}]}"#,
-    );
-
-    #[test]
-    fn causes_and_notifications_are_read_and_written_without_loss() {
-        assert_eq!(encode_history(decode_history(WITH_FINDINGS, &"u".into()).get(), &"u".into()), WITH_FINDINGS);
-    }
-
-    #[test]
-    fn an_incident_is_read_and_written_without_loss_beside_the_fields_of_release_0_3() {
-        let text = concat!(
-            r#"{"v":1,"uid":"u","wrongZone":7,"suspended":"2026-03-01T06:00:00Z","resumed":"2026-03-01T07:00:00Z","#,
-            r#""problem":{"health":"Failing","since":"2026-03-01T08:00:09Z","at":"2026-03-01T09:00:00Z","request":"r","#,
-            r#""kinds":["failed","stuck"],"needs":3,"notified":["team"],"notifiedAt":"2026-03-01T09:00:09Z","news":true},"#,
-            r#""behind":{"health":"Behind","since":"2026-03-01T08:30:00Z","ended":"2026-03-01T08:40:00Z","#,
-            r#""at":"2026-03-01T08:00:00Z","kinds":["behind"]},"alarm":["failed","2026-03-01T09:00:00Z",0,"r"],"#,
-            r#""unsent":[["missed","2026-03-01T08:00:00Z",0],["failed","2026-03-01T09:00:00Z",0,"r"]],"#,
-            r#""deliveries":[[3600],[9,["team"]]],"runs":[]}"#,
-        );
-        assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
-    }
-
-    #[test]
-    fn different_long_causes_and_a_full_outbox_fit_into_two_kibibytes() {
-        let uid = "8f0c6d5e-52ad-4b0c-9a77-0d3d5e000001".into();
-        let mut history = decode_history(WITH_FINDINGS, &"u".into()).get().clone();
-        let first = history.finished().next().unwrap().clone();
-        for index in 2..30 {
-            let text = || Some(format!("{index}{}", "x".repeat(198)).into());
-            let cause =
-                Diagnosis { message: text(), termination_message: text(), ..(*first.cause.clone().unwrap()).clone() };
-            let at = first.at + chrono::TimeDelta::hours(index);
-            let run = FinishedRun {
-                at,
-                cause: Some(cause.into()),
-                delay_s: Some(1),
-                duration_s: Some(9999),
-                ..first.clone()
-            };
-            history.add_finished(run.clone());
-            history.unsent.extend(crate::model::Announcement::of(&RunRecord::Finished(run), 1, at));
-        }
-        let newest = history.last_failure.clone();
-        history.trim(History::KEPT);
-        history.fit(|it| history_size(it, &uid));
-        assert!(history_size(&history, &uid) <= 2048, "{}", encode_history(&history, &uid));
-        assert_eq!((history.finished().next_back(), history.unsent.len()), (newest.as_ref(), 10));
-        assert!(history.finished().all(|run| run.cause.is_some()));
-    }
-
-    #[test]
-    fn a_skip_for_a_pool_or_an_upstream_has_a_reason_that_older_releases_know() {
-        let text = concat!(
-            r#"{"v":1,"uid":"u","queued":"2026-03-01T14:00:07Z","lastSuccess":"2026-03-01T01:00:00Z","runs":["#,
-            r#"{"at":"2026-03-01T11:00:00Z","result":"skipped","reason":"Superseded","job":"b-1","waited":"Pool"},"#,
-            r#"{"at":"2026-03-01T12:00:00Z","result":"skipped","reason":"Superseded","waited":"Dependency","after":"a"},"#,
-            r#"{"at":"2026-03-01T13:00:00Z","result":"skipped","reason":"Excluded","waited":"UpstreamSkipped","after":"a"}]}"#,
-        );
-        let history = decode_history(text, &"u".into());
-        let reasons: Vec<_> = history.get().skipped().map(|runs| runs.cause.reason).collect();
-        assert_eq!(reasons, [Reason::Pool, Reason::Dependency, Reason::UpstreamSkipped]);
-        assert_eq!(encode_history(history.get(), &"u".into()), text);
-    }
-
-    #[test]
-    fn the_last_miss_outlasts_its_entry() {
-        let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
-        let missed = history.skipped().next().unwrap().clone();
-        history.add_skipped(SkippedRuns::one(history.next.unwrap(), Reason::Paused.into()), None);
-        history.trim(0);
-        assert_eq!(history.last_miss.as_deref(), Some(&missed));
-    }
-
-    #[test]
-    fn copied_newer_and_corrupt_records_are_told_apart() {
-        let decode = |text: &str| decode_history(text, &"other".into());
-        assert_eq!(decode(VERSION_1), StoredHistory::Copied);
-        assert_eq!(decode(r#"{"v":2,"uid":"other","runs":"anything"}"#), StoredHistory::Newer);
-        for text in ["", "null", "{}", r#"{"v":1,"uid":"other","runs":[{"result":"failed"}]}"#] {
-            assert!(matches!(decode(text), StoredHistory::Corrupt(_)), "{text}");
-        }
-    }
-}
+mod tests;

@@ -45,7 +45,8 @@ pub(super) struct WriteArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct LeaseArg {
-    /// The controller's Lease, which shows an outage. Default: any Lease of the controller that you can read.
+    /// The controller's Lease, which shows an outage. Default: any Lease of the controller that you can read. Links come
+    /// from the ConfigMap of the same name, by default cronjob-controller-system/cronjob-controller.
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub(super) lease: Option<ObjectKey>,
 }

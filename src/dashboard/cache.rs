@@ -11,15 +11,18 @@ use crate::client::{Leader, encoded, find_leader};
 use crate::cluster::Cached;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
-use crate::query::{AsOf, CronJobRecord, Subject};
+use crate::query::{AsOf, CronJobRecord, Links, Subject, read_links};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
+const LINKS_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Cache {
     partitions: Vec<Partition>,
     /// `None` while no Lease can be read.
     leader: Mutex<Option<Leader>>,
+    /// The templates, or why they cannot be used.
+    links: Mutex<Result<Links, String>>,
 }
 
 /// The objects of one API, in one namespace or in all.
@@ -62,7 +65,7 @@ impl Cache {
                 });
             }
         }
-        Self { partitions, leader: Mutex::default() }
+        Self { partitions, leader: Mutex::default(), links: Mutex::new(Ok(Links::default())) }
     }
 
     /// Keeps checking that the API server responds. On a dropped network, a watch looks open for much longer.
@@ -89,6 +92,19 @@ impl Cache {
             *self.leader() = leader.ok();
             tokio::time::sleep(LEASE_INTERVAL).await;
         }
+    }
+
+    /// Polls, so that `get` on the one ConfigMap is enough.
+    pub(super) async fn follow_links(&self, options: &Options) {
+        loop {
+            let links = read_links(&options.client, options.lease.as_ref()).await;
+            *self.links() = links.map_err(|error| format!("{error:#}"));
+            tokio::time::sleep(LINKS_INTERVAL).await;
+        }
+    }
+
+    pub(super) fn links(&self) -> MutexGuard<'_, Result<Links, String>> {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn leader(&self) -> MutexGuard<'_, Option<Leader>> {

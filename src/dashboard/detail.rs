@@ -7,6 +7,7 @@ use http::StatusCode;
 
 use super::app::App;
 use super::coordination::{Coordination, snapshot};
+use super::days::DayChart;
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::job::JobPanel;
@@ -33,6 +34,7 @@ struct Detail<'a> {
     has_token: bool,
     figures: [Figure; 4],
     coordination: Coordination,
+    days: Option<DayChart>,
     durations: Durations<'a>,
     job: Option<JobPanel<'a>>,
     /// Whether the run had a Job that no longer exists.
@@ -74,18 +76,27 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice
         // The advice is about another run of the same time.
         (explanation.run, explanation.advice) = (Some(run.clone()), Vec::new());
     }
-    let run = explanation.run.as_ref();
+    if std::mem::take(&mut explanation.is_about_last_problem) {
+        explanation.run = explanation.last_problem.take();
+    }
+    match &*app.cache.links() {
+        Ok(links) => explanation.links = subject.links(links, explanation.run.as_ref(), as_of.now),
+        Err(error) => explanation.notes.push(error.clone()),
+    }
+    let (run, past) = (explanation.run.as_ref(), explanation.cron_job.last_30_days.as_ref());
     let job = run.and_then(|run| subject.job(run.job.as_ref().or(run.blocked_by.as_ref())?));
     let read = job.map(|job| app.evidence.of_job(&app.options, &subject, job));
     let job_facts = OptionFuture::from(read.as_ref().map(|read| read.latest())).await.flatten();
     let series = series(&subject, &runs);
+    let figures = figures(&runs, &series, past);
     let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
     let page = Detail {
         frame,
         path: cronjob_path(group, &explanation.cron_job),
         invocation,
         has_token,
-        figures: figures(&series),
+        figures,
+        days: past.and_then(|past| DayChart::new(past, None)),
         coordination: Coordination::new(&subject, &snapshot, as_of),
         durations: Durations::new(&series),
         job: job.zip(job_facts.as_deref()).map(|(job, facts)| JobPanel::new(job, facts, as_of.now)),
@@ -130,6 +141,11 @@ impl Detail<'_> {
     fn is_shown(&self, run: &Run) -> bool {
         let shown = self.explanation.run.as_ref();
         shown.is_some_and(|it| it.job == run.job && (run.scheduled_time..=run.last_time()).contains(&it.scheduled_time))
+    }
+
+    /// The output of `run`, unless one of its attempts shows the same.
+    fn own_output<'r>(&self, run: &'r Run) -> Option<&'r str> {
+        run.output().filter(|output| !self.has_token || self.job.as_ref().is_none_or(|job| !job.shows(output)))
     }
 
     fn shows_blocker(&self) -> bool {

@@ -47,8 +47,13 @@ impl<'a> JobPanel<'a> {
         }
     }
 
-    pub(super) fn newest_events(&self) -> &[Arc<Event>] {
-        &self.events[..self.events.len().min(MOST_EVENTS)]
+    /// The newest Warnings, or the newest other events.
+    pub(super) fn newest_events(&self, are_warnings: bool) -> Vec<&Event> {
+        self.events.iter().map(|event| &**event).filter(|it| it.is_warning == are_warnings).take(MOST_EVENTS).collect()
+    }
+
+    pub(super) fn shows(&self, output: &str) -> bool {
+        self.attempts.iter().filter_map(|it| self.cause(it)?.termination_message).any(|own| *own == *output)
     }
 
     pub(super) fn cause(&self, attempt: &Attempt) -> Option<Diagnosis> {

@@ -4,6 +4,7 @@ mod app;
 mod cache;
 mod chart;
 mod coordination;
+mod days;
 mod detail;
 mod evidence;
 mod feed;
@@ -94,8 +95,10 @@ impl Dashboard {
         let tasks = Tasks::new(stop);
         let app = Arc::new(App::start(self.options, self.token, &self.flavors, &tasks));
         tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
-        tasks
-            .spawn(async move { futures::join!(app.cache.probe(&app.options), app.cache.follow_leader(&app.options)) });
+        tasks.spawn(async move {
+            let App { cache, options, .. } = &*app;
+            futures::join!(cache.probe(options), cache.follow_leader(options), cache.follow_links(options))
+        });
         tasks.wait().await;
     }
 }

@@ -11,12 +11,13 @@ use http::StatusCode;
 use super::app::App;
 use super::chart::{Chart, MINUTES};
 use super::coordination::snapshot;
+use super::days::DayChart;
 use super::filter::{Column, Filter, HealthFilter, Sort};
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
-use crate::query::{AsOf, Evidence, Subject, Summary, starts_per_minute};
+use crate::query::{AsOf, Evidence, PastDays, Subject, Summary, starts_per_minute};
 use crate::schedule::Zone;
 
 const PAGE_SIZE: usize = 50;
@@ -36,6 +37,7 @@ struct Overview<'a> {
     zones: BTreeSet<&'static str>,
     counts: Vec<Count>,
     chart: Chart,
+    days: Option<DayChart>,
     matches: usize,
     rows: Vec<(&'a Row, Strip)>,
 }
@@ -109,12 +111,19 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
             .collect(),
         counts,
         chart,
+        days: days(&rows, as_of.now),
         matches: rows.len(),
         rows: rows.iter().skip(filter.page * PAGE_SIZE).take(PAGE_SIZE).map(|row| (*row, strip(row))).collect(),
         frame,
         filter,
     };
     respond(StatusCode::OK, &page)
+}
+
+fn days(rows: &[&Row], now: WallTime) -> Option<DayChart> {
+    let counted = Vec::from_iter(rows.iter().filter_map(|row| row.summary.last_30_days.as_ref()));
+    let note = || format!("{} of {} CronJobs have a run history", grouped(counted.len()), grouped(rows.len()));
+    DayChart::new(&PastDays::sum(&counted, now), (counted.len() < rows.len()).then(note))
 }
 
 fn starts_in(subject: &Subject, minute: WallTime, as_of: AsOf) -> bool {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::html::Times;
-use crate::query::{Outcome, Run, Subject, text};
+use crate::query::{Outcome, PastDays, Results, Run, Subject, text};
 
 const STRIP_RUNS: usize = 12;
 const CHARTED_RUNS: usize = 60;
@@ -49,19 +49,23 @@ pub(super) struct Figure {
     pub(super) detail: String,
 }
 
-pub(super) fn figures(series: &[&Run]) -> [Figure; 4] {
+/// `runs` are those of the table, so each count includes what that shows.
+pub(super) fn figures(runs: &[Run], series: &[&Run], past: Option<&PastDays>) -> [Figure; 4] {
     let count = |is_counted: fn(Outcome) -> bool| -> u64 {
-        series.iter().filter(|run| is_counted(run.outcome)).map(|run| u64::from(run.count)).sum()
+        runs.iter().filter(|run| is_counted(run.outcome)).map(|run| u64::from(run.count)).sum()
     };
     let (succeeded, unknown) = (count(|it| it == Outcome::Succeeded), count(|it| it == Outcome::Unknown));
-    let finished = succeeded + count(Outcome::is_failure);
+    let listed = Results { succeeded, failed: count(Outcome::is_failure), ..Results::default() };
     let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
     let successes = series.iter().filter(|run| run.outcome == Outcome::Succeeded);
     [
         Figure {
             label: "Success rate",
-            value: (100 * succeeded).checked_div(finished).map(|percent| format!("{percent}%")),
-            detail: format!("{succeeded} of {finished} finished{unknown}"),
+            value: past.map_or(listed, |past| past.total).percent(),
+            detail: match past {
+                Some(PastDays { total, .. }) => format!("{} of {} in 30 days", total.succeeded, total.runs()),
+                None => format!("{succeeded} of {} finished{unknown}", listed.runs()),
+            },
         },
         median("Median duration", successes.filter_map(|run| run.duration_seconds)),
         median("Median startup", series.iter().filter_map(|run| run.start_seconds)),

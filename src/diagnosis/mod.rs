@@ -105,7 +105,11 @@ impl Case<'_> {
     /// The deadline, and a container that it stopped.
     fn overrun(&self) -> Findings {
         let running = self.pods.iter().rev().find_map(|pod| Some((pod, pod.running.clone()?.0)));
-        let stopped = |(pod, name)| about(pod, Diagnosis { container: Some(name), ..FailureKind::Deadline.into() });
+        let stopped = |(pod, name): (&Arc<Attempt>, _)| {
+            let stop = pod.problem.as_ref().filter(|_| pod.is_only_deleted());
+            let termination_message = stop.and_then(|it| it.diagnosis.termination_message.clone());
+            about(pod, Diagnosis { container: Some(name), termination_message, ..FailureKind::Deadline.into() })
+        };
         running.map_or_else(|| of_job(FailureKind::Deadline.into()), stopped)
     }
 

@@ -93,11 +93,22 @@ impl<'a> Status<'a> {
             return survived.map(|it| Problem { is_failure: false, ..it });
         }
         self.disruption()
+            .map(|it| self.with_last_output(it))
             .or_else(|| self.statuses().find_map(|it| self.waiting(it)))
             .or_else(|| self.termination(self.workers()))
             .or_else(|| self.scheduling())
             .or_else(|| self.failing_sidecar())
-            .or_else(|| self.deleted.map(|at| self.problem_at(Some(at), FailureKind::PodDeleted.into())))
+            .or_else(|| {
+                Some(self.with_last_output(self.problem_at(Some(self.deleted?), FailureKind::PodDeleted.into())))
+            })
+    }
+
+    /// Adds what a container had written when the whole Pod was stopped. With other reasons, the message is the kubelet's.
+    fn with_last_output(&self, mut problem: Problem) -> Problem {
+        let ends = self.workers().filter_map(|it| it.state.terminated.as_ref());
+        let mut stopped = ends.filter(|end| matches!(&*end.reason, "Error" | OOM_KILLED));
+        problem.diagnosis.termination_message = stopped.find_map(|end| text::output(&end.message));
+        problem
     }
 
     /// Whether the deletion of the Pod brought a container to this, its current state.
@@ -255,25 +266,27 @@ impl<'a> Status<'a> {
     }
 
     fn exit(&self, status: &ContainerStatus, end: &Detail) -> Problem {
-        let message = (!end.message.trim().is_empty()).then(|| text::tail(&end.message));
         let (name, container) = (&status.name, self.container(&status.name));
         let exited = |kind: FailureKind| Diagnosis { exit_code: Some(end.exit_code), ..kind.into() };
         let diagnosis = match (&*end.reason, end.exit_code) {
-            ("StartError" | "ContainerCannotRun", _) => Diagnosis { message, ..exited(FailureKind::StartError) },
+            ("StartError" | "ContainerCannotRun", _) => {
+                let message = (!end.message.trim().is_empty()).then(|| text::tail(&end.message));
+                Diagnosis { message, ..exited(FailureKind::StartError) }
+            }
             (OOM_KILLED, _) => {
                 let (own, shared) =
                     (container.and_then(|it| memory_limit(&it.resources)), memory_limit(&self.pod.spec.resources));
                 Diagnosis {
                     circumstance: (own.is_none() && shared.is_some()).then_some(Circumstance::PodMemoryLimit),
                     memory_limit: own.or(shared),
-                    termination_message: message,
+                    termination_message: text::output(&end.message),
                     ..exited(FailureKind::OomKilled)
                 }
             }
             ("Unknown", 255) | (NOT_FOUND, _) => {
                 with_message(FailureKind::PodFailed, &format!("the node lost container {name}, as after a reboot"))
             }
-            _ => Diagnosis { termination_message: message, ..exited(FailureKind::Exit) },
+            _ => Diagnosis { termination_message: text::output(&end.message), ..exited(FailureKind::Exit) },
         };
         let probed = container.filter(|_| diagnosis.kind == FailureKind::Exit);
         Problem {

@@ -138,10 +138,16 @@ fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() 
 #[test]
 fn a_termination_message_stays_out_of_the_sentence_and_a_start_error_keeps_its_end() {
     let mut state = ended(1, "Error", 5);
-    state["terminated"]["message"] = format!("{}\nFATAL: password\u{1b} é\n", "é".repeat(300)).into();
+    state["terminated"]["message"] = format!(
+        "{}\n  at main\r\n10%\r100%\nbinary \0\u{7}\u{fffd}\u{1b}]0;open\n\u{1b}[31mFATAL\u{1b}[0m: password é\n\n",
+        "é".repeat(600)
+    )
+    .into();
     let cause = attempt(&pod("Failed", state.clone())).failure(&[]).unwrap();
     assert_eq!(cause.to_string(), "Container main exited with code 1");
-    assert!(cause.termination_message.is_some_and(|it| it.len() <= 200 && it.ends_with(" FATAL: password é")));
+    let (output, end) =
+        (cause.termination_message.unwrap(), "éé\n  at main\n10%\n100%\nbinary \u{fffd}\nFATAL: password é");
+    assert!(output.starts_with("...é") && output.ends_with(end) && output.len() <= 1024, "{output}");
     state["terminated"]["reason"] = "StartError".into();
     state["terminated"]["message"] =
         format!("{}stat /app/run.sh: no such file", "failed to create task: ".repeat(20)).into();

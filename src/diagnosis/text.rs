@@ -1,6 +1,6 @@
 //! Messages of the kubelet, the schedulers and containers: what they mean, and a part that can be stored.
 
-use crate::model::{Circumstance, Diagnosis, FailureKind, shortened};
+use crate::model::{Circumstance, Diagnosis, FailureKind, OutputLimits, last_lines, shortened};
 
 const LONGEST_BYTES: usize = 200;
 
@@ -14,7 +14,7 @@ pub(super) fn head(text: &str) -> Box<str> {
     shortened(one_line(text).trim_end_matches('.').to_owned(), LONGEST_BYTES).into()
 }
 
-/// For chains of wrapped errors and for logs, which end with the point.
+/// For chains of wrapped errors, which end with the point.
 pub(super) fn tail(text: &str) -> Box<str> {
     let line = one_line(text);
     if line.len() <= LONGEST_BYTES {
@@ -22,6 +22,15 @@ pub(super) fn tail(text: &str) -> Box<str> {
     }
     let rest = (line.len() - LONGEST_BYTES + 3..).find_map(|start| line.get(start..)).unwrap_or_default();
     format!("...{}", rest.split_once(' ').filter(|(cut, _)| cut.len() < 40).map_or(rest, |(_, words)| words)).into()
+}
+
+/// The last lines of a termination message, without escape sequences and control characters. A sequence that does not
+/// end takes only the rest of its line with it.
+pub(super) fn output(text: &str) -> Option<Box<str>> {
+    let plain =
+        |line| anstream::adapter::strip_str(line).to_string().replace(|c: char| c.is_control() && c != '\t', "");
+    let lines = text.lines().flat_map(|line| line.split('\r')).map(|line| plain(line).trim_end().to_owned());
+    last_lines(Vec::from_iter(lines).join("\n").trim_matches('\n'), OutputLimits::WHOLE_BYTES)
 }
 
 /// Kubernetes reports a missing object only as the text of its `NotFound` error. Volcano has its own words for a claim.

@@ -127,6 +127,11 @@ impl Run {
         self.cause.as_ref().filter(|cause| cause.is_specific()).map(|cause| cause.kind.as_str())
     }
 
+    /// The termination message of its failure. It may hold secrets.
+    pub(crate) fn output(&self) -> Option<&str> {
+        self.cause.as_ref()?.termination_message.as_deref()
+    }
+
     /// The cause, or else the reason, in one word.
     pub(crate) fn label(&self) -> Option<&str> {
         self.cause_kind().or(self.reason.as_deref())

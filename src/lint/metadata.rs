@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::finding::{Check, IGNORE_ANNOTATION, annotation_field};
+use super::pod::containers;
 use super::structure::pod_templates;
 use super::{Finding, Rule, Severity};
+use crate::api::OUTPUT_POLICY;
 use crate::manifest::has_placeholder;
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL};
 use crate::plan::{CronJobObject, PREFIX, Problem, ProblemKind, is_policy_key};
@@ -102,6 +104,22 @@ pub(super) fn check_adoption(check: &mut Check<'_>, cronjob: &CronJobObject) {
             let message = "the built-in controller starts no run with a deadline of 0, and the CronJob is not adopted";
             let fix = format!("raise or remove the deadline, or add the label {MANAGED_LABEL}: \"true\"");
             check.report(Rule::HalfAdopted, deadline, message, fix);
+        }
+    }
+}
+
+/// Only the Jobs that this controller creates get the policy from the annotation.
+pub(super) fn check_output(check: &mut Check<'_>, flavor: Flavor, cronjob: &CronJobObject) {
+    if !cronjob.policy().keeps_output || cronjob.adoption == Adoption::Marked {
+        return;
+    }
+    let (field, value) = OUTPUT_POLICY;
+    for template in pod_templates(check, flavor) {
+        for container in containers(check, &format!("{template}.spec")) {
+            if check.text(&format!("{container}.{field}")) != Some(value) {
+                let message = "keep-output gets no log of this container while another controller creates the Jobs";
+                check.report(Rule::OutputNotKept, &container, message, format!("add `{field}: {value}` to it"));
+            }
         }
     }
 }

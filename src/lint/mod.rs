@@ -162,6 +162,7 @@ fn check_cronjob<'a>(
     pod::check_mounts(check, flavor, patches);
     let cronjob = check_present_fields(check, flavor, false, options)?;
     metadata::check_adoption(check, &cronjob);
+    metadata::check_output(check, flavor, &cronjob);
     runs::check_time_limit(check, flavor, &cronjob);
     let calendar = calendars.resolve(check, &cronjob);
     let plan = Plan::of(cronjob.into(), calendar, options.zone, options.now);

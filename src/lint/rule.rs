@@ -7,7 +7,7 @@ use crate::plan::Mistake;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
-    /// Something could not be checked.
+    /// Something could not be checked, or depends on the cluster.
     Note,
     /// The CronJob probably does not do what its author expects.
     Warning,
@@ -93,6 +93,7 @@ rules! {
     MisplacedMetadata "misplaced-metadata" Warning "an annotation or label is in the wrong place",
     UnknownId "unknown-rule" Warning "lint-ignore has an unknown id",
     NoCronJobs "no-cronjobs" Warning "no CronJob was checked",
+    OutputNotKept "output-not-kept" Note "with keep-output, a CronJob that is only observed needs a field in its containers",
     NotChecked "not-checked" Note "a template, a placeholder or a calendar could not be checked",
 }
 

@@ -5,7 +5,8 @@ mod findings;
 use std::sync::Arc;
 
 use super::{
-    Announcement, Cause, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkippedRuns, Suspension, WallTime,
+    Announcement, Cause, Days, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkippedRuns, Suspension,
+    WallTime,
 };
 
 /// What the history annotation of a CronJob holds.
@@ -75,6 +76,8 @@ pub(crate) struct History {
     pub(crate) runs: Vec<RunRecord>,
     /// The latest scheduled time among the entries that were dropped from `runs`.
     pub(crate) trimmed_through: Option<WallTime>,
+    /// The outcomes that were dropped from `runs`. Until then an entry can still be corrected, or merged with a copy.
+    pub(crate) days: Days,
     pub(crate) last_failure: Option<FinishedRun>,
     /// The newest dropped entry of skips that no policy asked for.
     pub(crate) last_miss: Option<Box<SkippedRuns>>,
@@ -118,6 +121,7 @@ impl History {
         static EMPTY: History = History {
             runs: Vec::new(),
             trimmed_through: None,
+            days: Days::NONE,
             last_failure: None,
             last_miss: None,
             consecutive_failures: 0,
@@ -250,6 +254,7 @@ impl History {
         let succeeded = self.succeeded_through();
         for record in self.runs.drain(..self.runs.len().saturating_sub(kept)) {
             self.trimmed_through = self.trimmed_through.max(record.last());
+            self.days.count(&record);
             if let RunRecord::Skipped(runs) = record
                 && !runs.cause.reason.is_deliberate()
             {
@@ -299,6 +304,9 @@ impl History {
     /// False if the outcome of `run` may have been added and trimmed already.
     fn awaits(&self, run: &FinishedRun) -> bool {
         let Some(id) = &run.request else { return Some(run.at) > self.trimmed_through };
+        if run.job.is_some() {
+            return self.cannot_have_dropped(run);
+        }
         self.progress(id).is_none_or(|progress| progress.through < Some(run.at) || progress.active.contains(&run.at))
     }
 }

@@ -9,6 +9,7 @@
 mod adoption;
 mod batch_job;
 mod cronjob;
+mod days;
 mod diagnosis;
 mod event;
 mod failure;
@@ -21,6 +22,7 @@ mod key;
 mod labels;
 mod notification;
 mod object;
+mod output;
 mod pod;
 mod rules;
 mod run;
@@ -31,6 +33,7 @@ pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,
 };
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
+pub(crate) use days::{Counts, Day, Days};
 pub(crate) use diagnosis::{Circumstance, Diagnosis, FailureKind, Member};
 pub(crate) use event::Event;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
@@ -43,13 +46,14 @@ pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailur
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use notification::{
-    AlertLabels, Announcement, Kinds, Notification, NotificationKind, Recipient, Route, Subscription,
+    AlertLabels, Announcement, JobSpan, Kinds, Notification, NotificationKind, Recipient, Route, Subscription,
 };
 pub(crate) use object::{
     CronJobGauges, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,
     METRICS_LABEL, NewJob, OBSERVED_LABEL, POOL_LABEL, PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS,
     RUN_FINALIZER,
 };
+pub(crate) use output::{OutputLimits, last_lines};
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,
     PodCondition, PodPhase, TRACKING_FINALIZER, Termination,

@@ -136,6 +136,16 @@ impl Announcement {
     }
 }
 
+/// What a log store needs to find the logs of a Job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct JobSpan {
+    pub(crate) name: Arc<str>,
+    /// How much of `name` the names of its Pods start with.
+    pub(crate) pod_prefix_len: usize,
+    pub(crate) created: WallTime,
+    pub(crate) ended: Option<WallTime>,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notification {
     /// The same each time that it is sent, by any replica.
@@ -156,7 +166,7 @@ pub(crate) struct Notification {
     pub(crate) time: WallTime,
     /// The id of a manual run or a backfill.
     pub(crate) request: Option<Arc<str>>,
-    pub(crate) job: Option<Arc<str>>,
+    pub(crate) job: Option<JobSpan>,
     /// As in `kubectl cron history`: `Failed`, `TimedOut`, `Skipped`, `Running` and so on.
     pub(crate) outcome: String,
     /// One word, such as `OOMKilled` or `Forbid`.

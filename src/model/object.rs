@@ -167,6 +167,8 @@ pub(crate) struct NewJob {
     /// Whether its containers get the scheduled time and `env`.
     pub(crate) exposes_time: bool,
     pub(crate) env: Environment,
+    /// Whether a container that fails leaves the end of its log in its Pod's status.
+    pub(crate) keeps_output: bool,
     /// The value of its [`POOL_LABEL`].
     pub(crate) pool: Option<Arc<str>>,
 }
@@ -185,6 +187,7 @@ impl NewJob {
             request: None,
             exposes_time: false,
             env: Environment::new(),
+            keeps_output: false,
             pool: None,
         }
     }

@@ -176,7 +176,11 @@ pub(super) fn alerts(updates: &[Update], now: WallTime, audience: Audience) -> R
             annotations["cause"] = cause.as_str().into();
         }
         let ends = update.ended.map_or(after(now, LIFETIME), |ended| ended.min(now));
-        alert(labels, annotations, update.alert.since.min(now).min(ends), ends, audience)
+        let links = audience.links(notification);
+        links.iter().for_each(|link| annotations[link.name.replace('-', "_") + "_url"] = link.url.as_str().into());
+        let mut alert = alert(labels, annotations, update.alert.since.min(now).min(ends), ends, audience);
+        links.first().inspect(|link| alert["generatorURL"] = link.url.as_str().into());
+        alert
     };
     request(updates.iter().map(alert).collect(), audience)
 }

@@ -18,6 +18,7 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "time": timestamp(notification.time),
     });
     let labels: BTreeMap<_, _> = notification.labels.iter().map(|(name, value)| (name, value)).collect();
+    let links: BTreeMap<_, _> = audience.links(notification).into_iter().map(|link| (link.name, link.url)).collect();
     let data = json!({
         "kind": notification.kind.as_str(),
         "apiVersion": api_version,
@@ -26,7 +27,7 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "uid": notification.uid.as_str(),
         "scheduledTime": timestamp(notification.scheduled_time),
         "request": notification.request,
-        "job": notification.job,
+        "job": notification.job.as_ref().map(|job| &job.name),
         "outcome": notification.outcome,
         "cause": notification.cause,
         "message": text::message(notification),
@@ -36,6 +37,7 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "failuresInARow": notification.failures_in_a_row,
         "command": notification.command,
         "labels": (!labels.is_empty()).then_some(labels),
+        "links": (!links.is_empty()).then_some(links),
     });
     request(event, data, audience)
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Directory;
 use super::alertmanager::IDENTITY;
 use super::files::{self, FileError, Files};
+use crate::links::{LinkConfig, LinkProblem, Links};
 
 const MOST_LABELS: usize = 10;
 
@@ -29,6 +30,9 @@ pub struct NotificationConfig {
     /// Labels for alerts and CloudEvents, each with the key of the CronJob's label that has its value. At most ten.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
+    /// Links from a run to a log store or a runbook. At most five.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<LinkConfig>,
 }
 
 /// One destination of notifications.
@@ -130,6 +134,8 @@ pub enum ConfigProblem {
     ReservedLabel,
     #[error("{0:?} is not the key of a Kubernetes label, such as example.com/team")]
     InvalidLabelKey(String),
+    #[error(transparent)]
+    Link(LinkProblem),
 }
 
 impl ReceiverConfig {
@@ -200,6 +206,8 @@ impl NotificationConfig {
         for (name, key) in &self.labels {
             errors.extend(label_problem(name, key).map(|problem| error(&format!("labels.{name}"), problem)));
         }
+        let (_, of_links) = Links::new(&self.links, self.cluster_name.as_deref());
+        errors.extend(of_links.into_iter().map(|(field, problem)| error(&field, ConfigProblem::Link(problem))));
         for (section, files) in self.sections() {
             let misplaced = files.fields().filter(|(_, path)| !files::is_path(path));
             errors.extend(misplaced.map(|(field, _)| error(&format!("{section}.{field}"), ConfigProblem::NotAPath)));

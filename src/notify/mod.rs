@@ -29,3 +29,5 @@ pub(crate) use directory::Directory;
 pub use files::FileError;
 pub use notifier::Notifier;
 pub use transport::{DeliveryError, HEARTBEAT, Request, Response, Transport};
+
+pub use crate::links::{LinkConfig, LinkProblem};

@@ -18,6 +18,7 @@ use super::{Alert, DeliveryError, Directory, NotificationConfig, ReceiverType, R
 use super::{alertmanager, cloudevents, healthchecks, slack};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
+use crate::links::Links;
 use crate::model::{Flavor, Notification, ObjectKey, Route, Subscription, WallTime};
 use crate::telemetry::Registry;
 
@@ -39,6 +40,7 @@ pub(super) struct Shared {
     pub(super) seed: u64,
     pub(super) metrics: Metrics,
     pub(super) heartbeat: Notify,
+    links: Links,
     transport: Arc<dyn Transport>,
     workers: Vec<Worker>,
     state: Mutex<State>,
@@ -55,7 +57,8 @@ impl Shared {
     }
 
     pub(super) fn audience(&self, index: usize) -> Audience<'_> {
-        Audience { receiver: &self.config.receivers[index], cluster: self.config.cluster_name.as_deref() }
+        let (receiver, cluster) = (&self.config.receivers[index], self.config.cluster_name.as_deref());
+        Audience { receiver, cluster, links: &self.links, now: self.clock.wall() }
     }
 
     pub(super) async fn send(&self, request: Request) -> Result<Response, DeliveryError> {
@@ -82,8 +85,9 @@ impl Notifier {
         });
         let (outboxes, workers) = receivers.unzip();
         let state = Mutex::new(State::new(outboxes, clock.clone()));
-        let heartbeat = Notify::new();
-        let shared = Shared { config: config.clone(), clock, seed, metrics, heartbeat, transport, workers, state };
+        let (heartbeat, (links, _)) = (Notify::new(), Links::new(&config.links, config.cluster_name.as_deref()));
+        let shared =
+            Shared { config: config.clone(), clock, seed, metrics, heartbeat, links, transport, workers, state };
         Self { directory: Arc::new(config.directory()), shared: Some(Arc::new(shared)) }
     }
 

@@ -11,7 +11,7 @@ use super::Request;
 use super::text::{self, Audience};
 use crate::escape;
 use crate::lru::Lru;
-use crate::model::{Notification, NotificationKind, Uid, WallTime};
+use crate::model::{Notification, NotificationKind, Uid, WallTime, last_lines};
 
 const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
 /// With the cluster's name and the heading, a message stays within the 2,000 characters that Discord accepts.
@@ -82,10 +82,18 @@ fn entry(notification: &Notification, audience: Audience) -> String {
     ];
     lines.extend(message.as_ref().map(|message| code(message, 450)));
     if let Some(log) = audience.termination_message(notification) {
-        lines.push(format!("```\n{}\n```", text::end(&literal(&escape::lines(log.trim_end())), 300)));
+        let log = last_lines(&literal(&escape::lines(log.trim_end())), 300);
+        lines.extend(log.map(|log| format!("```\n{log}\n```")));
     }
     lines.push(format!("Next: {}", code(&notification.command, 200)));
-    lines.join("\n")
+    let (mut text, mut separator) = (lines.join("\n"), "\n");
+    for link in audience.links(notification).iter().filter(|_| kind.is_problem()) {
+        let link = format!("{separator}<{}|{}>", literal(&link.url), link.name);
+        if text.len() + link.len() <= MAX_DETAIL_BYTES {
+            (text, separator) = (text + &link, " · ");
+        }
+    }
+    text
 }
 
 /// The largest groups by namespace, kind and cause.

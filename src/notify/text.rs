@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use chrono::SecondsFormat;
 
 use super::ReceiverConfig;
+use crate::links::{Link, Links};
 use crate::model::{Flavor, Notification, NotificationKind, WallTime};
 
 pub(super) const TEST_MESSAGE: &str = "This is a test message from cronjob-controller.";
@@ -18,9 +19,15 @@ const MAX_TEXT_BYTES: usize = 2048;
 pub(super) struct Audience<'a> {
     pub(super) receiver: &'a ReceiverConfig,
     pub(super) cluster: Option<&'a str>,
+    pub(super) links: &'a Links,
+    pub(super) now: WallTime,
 }
 
 impl Audience<'_> {
+    pub(super) fn links(&self, notification: &Notification) -> Vec<Link> {
+        self.links.of(&notification.cronjob, notification.job.as_ref(), self.now)
+    }
+
     /// Keeps the end, where a log has the error.
     pub(super) fn termination_message<'n>(&self, notification: &'n Notification) -> Option<Cow<'n, str>> {
         let message = notification.termination_message.as_deref().filter(|_| self.receiver.termination_messages);
@@ -81,7 +88,7 @@ pub(super) fn description(notification: &Notification, audience: Audience) -> St
         ("Scheduled time", Some(timestamp(notification.scheduled_time).into())),
         ("Outcome", Some(notification.outcome.as_str().into())),
         ("Cause", message(notification).or(notification.cause.as_deref().map(Cow::from))),
-        ("Job", notification.job.as_deref().map(Cow::from)),
+        ("Job", notification.job.as_ref().map(|job| Cow::from(&*job.name))),
         ("Failures in a row", failures(notification).map(Cow::from)),
         ("Next", Some(notification.command.as_str().into())),
         ("Termination message", audience.termination_message(notification)),

@@ -17,7 +17,7 @@ use crate::schedule::Zone;
 
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
 /// The annotations that users write, without [`PREFIX`]. The first [`POLICIES`] are policies.
-const ANNOTATIONS: [&str; 24] = [
+const ANNOTATIONS: [&str; 25] = [
     "jitter",
     "missed-runs",
     "missed-runs-limit",
@@ -42,6 +42,7 @@ const ANNOTATIONS: [&str; 24] = [
     "notify",
     "notify-on",
     "succeed-within",
+    "keep-output",
 ];
 const POLICIES: usize = 15;
 /// Our annotations that users do not write.
@@ -118,7 +119,13 @@ impl RunPolicy {
         let (word, mut doubts) = (unquoted(value), Vec::new());
         match key {
             "ping" => self.ping = Some(stable_hash([value])),
-            // It decides no run, so a mistake holds none.
+            // These decide no run, so a mistake holds none.
+            "keep-output" => match word.to_ascii_lowercase().parse() {
+                Ok(is_on) => self.keeps_output = is_on,
+                Err(_) => self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || {
+                    Mistake::expected(value, "true or false")
+                }),
+            },
             "succeed-within" => match length(value, "a duration such as 30m or 2h", |it| it.num_seconds() > 0) {
                 Ok(within) => self.succeed_within = Some(within),
                 Err(mistake) => self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || mistake),

@@ -34,6 +34,7 @@ pub(crate) struct RunPolicy {
     pub(crate) requests: Vec<RunRequest>,
     pub(crate) subscription: Subscription,
     pub(crate) succeed_within: Option<TimeDelta>,
+    pub(crate) keeps_output: bool,
     /// Whether there is any policy besides the starting deadline, the Job controller and requests.
     pub(crate) is_set: bool,
     /// Invalid values. They hold all runs.

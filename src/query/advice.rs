@@ -4,7 +4,7 @@ use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
 use super::{Advice, Controller, Explanation, Health, Outcome, Run, remedy, text};
-use crate::api::wire;
+use crate::api::{OUTPUT_POLICY, has_output_policy, wire};
 use crate::client::Invocation;
 use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, JobState, POOL_LABEL, Reason, job_name};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
@@ -23,6 +23,10 @@ fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
 
 fn remedy(cause: &Diagnosis, flavor: Flavor) -> Option<Advice> {
     remedy::of(cause, flavor).map(say)
+}
+
+fn has_no_logs(run: &Run) -> bool {
+    run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError)
 }
 
 impl Explanation {
@@ -49,14 +53,11 @@ impl Analysis<'_> {
             return advice;
         }
         let mut advice = Vec::from_iter(self.for_state(health));
-        // A run that has only just begun says less than the failure before it.
-        let is_plain = run.is_some_and(|run| run.outcome == Outcome::Running && run.cause.is_none());
-        let failure =
-            self.recorded.iter().find(|run| is_plain && health == Health::Failing && run.outcome.is_failure());
-        if let Some(run) = failure.or(run).filter(|_| health != Health::Invalid) {
+        if let Some(run) = run.filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
             advice.extend(run.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor)));
             advice.extend(self.for_job(run));
+            advice.extend(self.for_lost_output(run));
             advice.extend(self.for_aborted_job(run));
             advice.extend(run.is_problem().then(|| self.repeat(run)));
         }
@@ -219,8 +220,6 @@ impl Analysis<'_> {
 
     fn for_job(&self, run: &Run) -> Option<Advice> {
         let job = run.job.as_deref().and_then(|name| self.subject.job(name));
-        let has_no_logs =
-            run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError);
         Some(match (run.outcome, job) {
             // More time does not help a Job that fails or cannot start.
             (Outcome::TimedOut | Outcome::Replaced, _) if run.cause.is_some() => return None,
@@ -231,20 +230,55 @@ impl Analysis<'_> {
             {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
-            (Outcome::Failed, _) if has_no_logs => return None,
+            (Outcome::Failed, _) if has_no_logs(run) => return None,
             (Outcome::Failed, Some(job))
                 if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() =>
             {
-                say("Its Pods are deleted, and their logs with them.")
+                run.output().is_none().then(|| say("Its Pods are deleted, and their logs with them."))?
             }
             (Outcome::Failed | Outcome::Running, Some(job)) => {
                 suggest_kubectl("Inspect the Job", self.kubectl("describe job", &job.key.name))
             }
-            (Outcome::Failed, None) if self.subject.jobs.is_some() => {
+            (Outcome::Failed, None) if self.subject.jobs.is_some() && run.output().is_none() => {
                 say("The Job is deleted. A higher failedJobsHistoryLimit and a longer TTL keep failed Jobs.")
             }
             _ => return None,
         })
+    }
+
+    /// What is missing for the next failure to keep the end of its log.
+    fn for_lost_output(&self, run: &Run) -> Vec<Advice> {
+        let (subject, cronjob) = (self.subject, &self.subject.cronjob);
+        let is_gone = match run.job.as_deref().and_then(|name| subject.job(name)) {
+            Some(job) => self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty(),
+            None => subject.jobs.is_some(),
+        };
+        let has_failed = run.outcome == Outcome::Failed || run.cause.as_ref().is_some_and(|it| it.exit_code.is_some());
+        if !is_gone || !has_failed || has_no_logs(run) || run.output().is_some() {
+            return Vec::new();
+        }
+        let (is_ours, (field, value)) = (cronjob.controller == Controller::Ours, OUTPUT_POLICY);
+        let annotate =
+            format!("{} {PREFIX}keep-output=true --overwrite", self.kubectl("annotate cronjob", &cronjob.key.name));
+        let annotate = match is_ours || subject.is_observed() {
+            true => suggest_kubectl("To keep the end of the log next time, for all who may read the CronJob", annotate),
+            false => suggest_kubectl(
+                "To keep the end of the log next time, let cronjob-controller observe it, and",
+                annotate,
+            ),
+        };
+        let policy = say(format!("To keep the end of the log, each container needs the line `{field}: {value}`."));
+        let missing = [!cronjob.policy().keeps_output, !is_ours && !has_output_policy(&cronjob.spec.template)];
+        if missing == [false; 2] {
+            return vec![say(
+                "No output is kept. Only the last failure has any, and only if its container wrote some and failed.",
+            )];
+        }
+        [annotate, policy]
+            .into_iter()
+            .zip(missing)
+            .filter_map(|(advice, is_missing)| is_missing.then_some(advice))
+            .collect()
     }
 
     fn repeat(&self, run: &Run) -> Advice {

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, Evidence, Explanation, Outcome, Run, Source, Subject, text};
+use super::{AsOf, Controller, Evidence, Explanation, Health, Outcome, Run, Source, Subject, text};
 use crate::health::GRACE;
 use crate::model::{Adoption, Reason, StoredHistory, WallTime};
 
@@ -35,7 +35,15 @@ impl Subject {
         let cron_job = analysis.summary(self.starts(as_of).next());
         notes.extend(analysis.has_other_times().then(|| analysis.zone_warning() + "."));
         notes.extend(self.notes(as_of, evidence));
-        Explanation { advice: analysis.advice(cron_job.health, run.as_ref()), cron_job, run, last_problem, notes }
+        let has_failed = |run: &Option<Run>| run.as_ref().is_some_and(|run| run.outcome.is_failure());
+        let is_about_last_problem = has_failed(&last_problem)
+            && run.as_ref().is_some_and(|run| match run.outcome {
+                Outcome::Running => run.cause.is_none() && cron_job.health == Health::Failing,
+                _ => run.is_deliberate() && has_failed(&cron_job.last_run),
+            });
+        let (advice, links) = Default::default();
+        let it = Explanation { cron_job, run, last_problem, is_about_last_problem, advice, links, notes };
+        Explanation { advice: analysis.advice(it.cron_job.health, it.subject()), ..it }
     }
 
     /// What statements about this CronJob assume, and what could not be read.

@@ -49,6 +49,15 @@ pub(crate) enum ReadError {
     Failed(anyhow::Error),
 }
 
+/// Why a run has no logs any more.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Gone {
+    #[error("it has no Job {0}; logs are deleted with their Job")]
+    Job(Arc<str>),
+    #[error("{0} has no Pods left, and logs are deleted with their Pod")]
+    Pods(String),
+}
+
 /// The Pods of a Job at one time, oldest first.
 #[derive(Default)]
 pub(crate) struct Pods(pub(super) Vec<Pod>);
@@ -107,9 +116,7 @@ impl Pods {
         let why =
             self.findings(job).cause.filter(|it| it.is_specific()).map(|it| format!(". {it}")).unwrap_or_default();
         anyhow::Error::msg(match containers {
-            _ if self.0.is_empty() && job.finish.is_some() => {
-                format!("{name} has no Pods left, and logs are deleted with their Pod")
-            }
+            _ if self.0.is_empty() && job.is_over() => return Gone::Pods(name).into(),
             Containers::Named(container) if !self.logs(&Containers::All).is_empty() => {
                 format!("container {container} of {name} has not started{why}")
             }

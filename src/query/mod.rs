@@ -1,6 +1,6 @@
 //! What happened to a CronJob's runs, why, and what comes next. The commands, the dashboard and the controller use it.
 //!
-//! Only `read`, `evidence` and `logs` send requests. The rest is a function of a [`Subject`] and a time, and uses the
+//! Only `read`, `evidence`, `links` and `logs` send requests. The rest is a function of a [`Subject`] and a time, and uses the
 //! controller's own `Plan`. Every [`Run`] names its [`Source`], because most of this also works without a run history.
 
 mod advice;
@@ -10,9 +10,11 @@ mod explain;
 pub(crate) mod follow;
 mod forecast;
 mod inferred;
+mod links;
 pub(crate) mod logs;
 mod neighbours;
 mod notification;
+mod past;
 mod pods;
 mod read;
 mod record;
@@ -27,7 +29,9 @@ mod zone;
 pub(crate) use analysis::{AsOf, Subject};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
+pub(crate) use links::read_links;
 pub(crate) use neighbours::{Holder, Neighbours, PoolState, Snapshot};
+pub(crate) use past::{DayResults, PastDays, Results};
 pub(crate) use read::{add_leader, read_subjects};
 pub(crate) use review::Watch;
 pub(crate) use view::{Advice, Explanation, Summary};
@@ -35,6 +39,7 @@ pub(crate) use view::{Advice, Explanation, Summary};
 pub(crate) use crate::client::{Controller, CronJobRecord};
 pub(crate) use crate::diagnosis::{Attempt, Event, PodStage};
 pub(crate) use crate::health::{Outcome, Run, Source, text};
+pub(crate) use crate::links::{Link, Links};
 pub(crate) use crate::model::Health;
 
 #[cfg(test)]

@@ -45,6 +45,7 @@ impl Analysis<'_> {
             last_successful_time: cronjob.status.last_successful_time,
             next_run,
             open_requests: cronjob.open_requests().map(|request| request.id.clone()).collect(),
+            last_30_days: self.past_days(),
         }
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::{Link, PastDays};
 use crate::client::Controller;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
@@ -37,6 +38,8 @@ pub(crate) struct Summary {
     pub(crate) next_run: Option<WallTime>,
     /// The ids of manual runs and backfills that have runs left to start.
     pub(crate) open_requests: Vec<Arc<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) last_30_days: Option<PastDays>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -48,6 +51,11 @@ pub(crate) struct Explanation {
     pub(crate) last_problem: Option<Run>,
     /// What to do.
     pub(crate) advice: Vec<Advice>,
+    /// Whether the advice and the links belong to `last_problem`, because `run` has only just begun or was not wanted.
+    #[serde(skip)]
+    pub(crate) is_about_last_problem: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) links: Vec<Link>,
     /// What is assumed or unknown.
     pub(crate) notes: Vec<String>,
 }
@@ -60,6 +68,13 @@ pub(crate) struct Advice {
     /// Whether `command` is one of this program, or else of kubectl. [`Explanation::with_invocation`] adds the program.
     #[serde(skip)]
     pub(super) is_own: bool,
+}
+
+impl Explanation {
+    /// The run that the advice is about.
+    pub(crate) fn subject(&self) -> Option<&Run> {
+        if self.is_about_last_problem { self.last_problem.as_ref() } else { self.run.as_ref() }
+    }
 }
 
 fn serialize_health<S: serde::Serializer>(health: &Health, serializer: S) -> Result<S::Ok, S::Error> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::{SubsecRound, TimeDelta};
 
 use crate::model::{
-    Blocked, CreateError, Cutoff, FinishedRun, History, Reason, RunRecord, StoredHistory, WallTime, shortened,
+    Blocked, CreateError, Cutoff, Day, FinishedRun, History, Reason, RunRecord, StoredHistory, WallTime, shortened,
 };
 
 /// While status writes fail, more entries are kept, so that Jobs that stay in `status.active` are reported only once.
@@ -173,6 +173,9 @@ impl Journal {
         }
         if self.history().closed_through.is_some_and(is_ahead) {
             self.change().closed_through = None;
+        }
+        if let Some(days) = self.history().days.until(Day::of(now + TimeDelta::days(1))) {
+            self.edit().days = days;
         }
         if self.failed_at.is_some_and(|at| (now - at).abs() >= self.retry_delay()) {
             (self.failed_at, self.rejected) = (None, false);

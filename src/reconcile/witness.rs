@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::health::Assessment;
-use crate::model::{Blocked, CreateError, FinishedRun, History, Job, Route, SkippedRuns, WallTime};
+use crate::model::{Blocked, CreateError, FinishedRun, History, Job, OutputLimits, Route, SkippedRuns, WallTime};
 use crate::plan::{Calendar, CronJobObject};
 
 /// Answers from caches, without I/O. Nothing that it says decides whether a run starts.
@@ -18,6 +18,8 @@ pub(crate) trait Witness: fmt::Debug + Send + Sync {
     /// `cronjob` has the status and the history that this reconcile is about to write. `None` while its Jobs are
     /// unknown.
     fn review(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>, now: WallTime) -> Option<Review>;
+
+    fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits;
 
     fn route(&self, cronjob: &CronJobObject) -> Route;
 

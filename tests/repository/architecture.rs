@@ -31,13 +31,14 @@ const ROOMS: &[Room] = &[
     Room { name: "file", may_use: &[], never: &RUNTIMES },
     Room { name: "escape", may_use: &[], never: &RUNTIMES },
     Room { name: "schema", may_use: &[], never: &RUNTIMES },
+    Room { name: "links", may_use: &["model", "schema::names"], never: &RUNTIMES },
     Room { name: "schedule", may_use: &["model::WallTime"], never: &RUNTIMES },
     Room { name: "plan", may_use: &["model", "schedule"], never: &RUNTIMES },
     Room { name: "workqueue", may_use: &["clock"], never: &KUBERNETES },
     Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file", "escape"], never: &KUBERNETES },
     Room {
         name: "notify",
-        may_use: &["model", "lru", "clock", "bucket", "file", "escape", "schema::names", "telemetry"],
+        may_use: &["model", "lru", "clock", "bucket", "file", "escape", "schema::names", "links", "telemetry"],
         never: &KUBERNETES,
     },
     Room { name: "api", may_use: &["model", "plan"], never: &["tokio", "dashmap"] },
@@ -79,7 +80,7 @@ const ROOMS: &[Room] = &[
     Room { name: "client", may_use: &["model", "plan", "api", "cluster"], never: &["axum", "clap"] },
     Room {
         name: "query",
-        may_use: &["model", "schedule", "plan", "api", "health", "reconcile", "diagnosis", "client"],
+        may_use: &["model", "links", "schedule", "plan", "api", "health", "reconcile", "diagnosis", "client"],
         never: &["axum", "clap"],
     },
     Room {

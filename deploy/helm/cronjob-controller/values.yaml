@@ -61,6 +61,9 @@ notifications:
   # Up to ten labels for alerts, each with the label of the CronJob that holds its value, such as {team: example.com/team}.
   # See docs/notifications.md#routing.
   labels: {}
+  # Up to five links from a run to a log store or a runbook. See docs/diagnosis.md#links.
+  # - {name: runbook, url: "https://wiki.example.com/cron/${namespace}/${cronJob}"}
+  links: []
   # - name: team
   #   type: slack          # slack, alertmanager, healthchecks or cloudevents
   #   secretName: team-slack

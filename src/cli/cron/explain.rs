@@ -36,12 +36,13 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let (evidence, zone, now) =
         (Evidence::read(&session.client, &subject).await, session.zone(&subject), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
-    let explanation =
+    let mut explanation =
         subject.explain_within(session.as_of, period, &evidence).with_invocation(&session.client.invocation);
+    explanation.links = session.links(&args.lease, &subject, explanation.subject()).await;
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }
-    let Explanation { cron_job: summary, run, last_problem, advice, notes } = explanation;
+    let Explanation { cron_job: summary, run, last_problem, is_about_last_problem, advice, links, notes } = explanation;
     let time = |at| format!("{} ({})", text::time(at, zone), text::relative(at, now));
     let times = |run: &Run| match run.through {
         Some(last) => {
@@ -62,9 +63,14 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     run.iter().for_each(|run| fields.add_run(run));
     let line =
         |Advice { text, command, .. }| command.into_iter().fold(text, |text, command| format!("{text}: {command}"));
+    let add_problem = |fields: &mut Fields, run: &Run| {
+        fields.add("Last problem", [format!("{}: {}", run.outcome, times(run))].into_iter().chain(run.message.clone()));
+        fields.add_output(run);
+    };
+    last_problem.iter().filter(|_| is_about_last_problem).for_each(|run| add_problem(&mut fields, run));
+    fields.add("Links", links.iter().map(|link| format!("{}: {}", link.name, link.url)));
     fields.add("What to do", advice.into_iter().map(line));
-    let problem = |run: Run| [Some(format!("{}: {}", run.outcome, times(&run))), run.message];
-    fields.add("Last problem", last_problem.into_iter().flat_map(problem).flatten());
+    last_problem.iter().filter(|_| !is_about_last_problem).for_each(|run| add_problem(&mut fields, run));
     fields.add("Notes", notes);
     Ok(terminal::table(fields.0)?)
 }
@@ -82,6 +88,10 @@ impl Fields {
         lines.into_iter().for_each(|line| self.add_cell(std::mem::take(&mut label), plain(line)));
     }
 
+    fn add_output(&mut self, run: &Run) {
+        self.add("Last output", run.output().into_iter().flat_map(str::lines).map(|line| line.replace('\t', "    ")));
+    }
+
     fn add_run(&mut self, run: &Run) {
         let (outcome, color) = output::outcome(run);
         let detail = match (run.outcome, run.duration_seconds.map(|seconds| text::duration(seconds.into()))) {
@@ -93,7 +103,7 @@ impl Fields {
         };
         self.add_cell("Outcome", (outcome + &detail, color));
         self.add("Cause", &run.message);
-        self.add("Last output", run.cause.as_ref().and_then(|cause| cause.termination_message.as_ref()));
+        self.add_output(run);
         self.add("Job", &run.job);
         self.add("Request", &run.request);
         let source = match run.source {

@@ -7,7 +7,7 @@ use super::output::{self, Column, Format, optional, plain};
 use super::session::CommonArgs;
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
-use crate::query::{Evidence, Run, text};
+use crate::query::{DayResults, Evidence, PastDays, Results, Run, text};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cronjob-controller history backup -n shop -o wide")]
@@ -29,6 +29,8 @@ pub(in crate::cli) struct HistoryArgs {
 #[derive(Serialize)]
 struct History<'a> {
     items: &'a [Run],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    days: Option<&'a [DayResults]>,
     notes: &'a [String],
 }
 
@@ -38,7 +40,9 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     session.check_leader(&args.lease, std::slice::from_mut(&mut subject)).await?;
     let evidence = Evidence::read(&session.client, &subject).await;
     let (runs, notes) = (subject.runs(session.as_of, &evidence), subject.notes(session.as_of, &evidence));
-    if output::print_data(args.output, &History { items: &runs, notes: &notes })? {
+    let past = subject.summary(session.as_of, &evidence).last_30_days;
+    let days = past.as_ref().map(|past| &past.days[..]);
+    if output::print_data(args.output, &History { items: &runs, days, notes: &notes })? {
         return Ok(());
     }
     let (wide, zone) = (args.output == Some(Format::Wide), session.zone(&subject));
@@ -64,8 +68,25 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         output::print_table(&columns, &runs, !args.no_headers)?;
         output::print_legend(runs.iter());
     }
+    past.iter().for_each(print_days);
     notes.iter().for_each(terminal::note);
     Ok(())
+}
+
+/// On standard error, like the legend, so that only the table is piped.
+fn print_days(PastDays { total, days }: &PastDays) {
+    let Some(percent) = total.percent() else { return };
+    let mark = |day: &DayResults| match day.results {
+        Results { failed: 1.., .. } => 'X',
+        Results { missed: 1.., .. } => 'm',
+        Results { succeeded: 1.., .. } => '+',
+        _ => '.',
+    };
+    terminal::note(format!("Past 30 days: {percent} ({})", total.text()));
+    terminal::note(format!(
+        "{} today (UTC); X a failure, m a miss, + only successes",
+        String::from_iter(days.iter().map(mark))
+    ));
 }
 
 /// As in `clean > ... > extract (OOMKilled)`.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use clap::Args;
+use clap::{Args, ValueEnum};
 use serde::Serialize;
 
 use super::output::{self, Column, Format, optional, plain};
@@ -14,7 +14,7 @@ use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
-use crate::query::{Controller, CronJobRecord, Evidence, Run, Subject, Summary, text};
+use crate::query::{Controller, CronJobRecord, Evidence, Results, Run, Subject, Summary, text};
 use crate::schedule::Zone;
 
 /// Where the count of `--within` stops: more than a day has minutes.
@@ -35,6 +35,9 @@ pub(in crate::cli) struct ListArgs {
     /// Only CronJobs that are Invalid, Behind, Overdue, Blocked, Failing or Missed, in this order.
     #[arg(long)]
     unhealthy: bool,
+    /// Sort the CronJobs.
+    #[arg(long, value_name = "ORDER")]
+    sort_by: Option<Order>,
     /// Output format.
     #[arg(short, long, value_name = "FORMAT", value_parser = Format::or_name())]
     output: Option<Format>,
@@ -45,6 +48,12 @@ pub(in crate::cli) struct ListArgs {
     lease: LeaseArg,
     #[command(flatten)]
     common: CommonArgs,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Order {
+    /// That of the past 30 days, lowest first.
+    SuccessRate,
 }
 
 #[derive(Serialize)]
@@ -66,6 +75,11 @@ struct Row {
 }
 
 impl Row {
+    /// Those of the past 30 days, if any run counts.
+    fn results(&self) -> Option<Results> {
+        self.summary.last_30_days.as_ref().map(|past| past.total).filter(|it| it.runs() > 0)
+    }
+
     /// Whether only its message can say what it waits for.
     fn waits(&self) -> bool {
         self.summary.last_run.as_ref().is_some_and(Run::is_waiting_for_others)
@@ -94,6 +108,9 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         .filter(|row| row.runs_within != Some(0) && (!args.unhealthy || row.summary.health.is_unhealthy()))
         .collect();
     rows.sort_by_key(|Row { summary, .. }| (within.and(summary.next_run), args.unhealthy.then_some(summary.health)));
+    if let Some(Order::SuccessRate) = args.sort_by {
+        rows.sort_by_key(|row| row.results().and_then(|it| it.success_rate()).unwrap_or(u64::MAX));
+    }
     if !output::print_data(args.output, &List { items: &rows })? {
         match (subjects.len(), rows.len()) {
             (0, _) => terminal::note(format!("No CronJobs found in {}.", session.scope)),
@@ -137,6 +154,8 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         let failed = summary.last_run.as_ref().filter(|run| run.outcome.is_failure());
         summary.cause.clone().or_else(|| Some(failed?.cause_kind()?.to_owned()))
     };
+    let has_days = rows.iter().any(|row| row.results().is_some());
+    let rate = |it: Results| Some(format!("{} of {}", it.percent()?, it.runs()));
     let columns: [Column<'_, Row>; _] = [
         ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
         ("NAME", true, &|row| plain(&row.summary.name)),
@@ -156,6 +175,9 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("CONTROLLER", wide, &|row| {
             plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
         }),
+        ("30 DAYS", has_days, &|row| optional(row.results().and_then(rate))),
+        ("FAILED", has_days && wide, &|row| optional(row.results().map(|it| it.failed))),
+        ("MISSED", has_days && wide, &|row| optional(row.results().map(|it| it.missed))),
         ("CAUSE", rows.iter().any(|row| cause(row).is_some()), &|row| optional(cause(row))),
         ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
     ];

@@ -1,5 +1,6 @@
 //! `logs`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -8,19 +9,28 @@ use kube::core::subresource::LogParams;
 
 use super::session::{CommonArgs, Session};
 use super::when::{Direction, When};
+use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Report;
-use crate::model::{JobObject, Member};
+use crate::model::Member;
 use crate::query::follow::{Reader, Sink};
-use crate::query::logs::{Containers, Log, ReadError};
-use crate::query::{Evidence, Subject, text};
+use crate::query::logs::{Containers, Gone, Log, ReadError};
+use crate::query::{Evidence, Run, Subject, text};
 
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  cronjob-controller logs backup -f\n  cronjob-controller logs backup --at yesterday --tail 50"
 )]
 pub(in crate::cli) struct LogsArgs {
+    #[command(flatten)]
+    choice: Choice,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+#[derive(Debug, Args)]
+struct Choice {
     /// Name of the CronJob.
     name: String,
     /// The run nearest to this time, as for explain. Default: the newest Job.
@@ -57,14 +67,45 @@ pub(in crate::cli) struct LogsArgs {
     #[arg(long)]
     raw: bool,
     #[command(flatten)]
-    common: CommonArgs,
+    lease: LeaseArg,
 }
 
-pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
-    let session = &args.common.connect(None).await?;
-    let subject = session.subject(args.name).await?;
-    let job = select(session, &subject, args.job, args.at).with_context(|| subject.cronjob.to_string())?;
-    let containers = match args.container {
+pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyhow::Result<()> {
+    let session = &common.connect(None).await?;
+    let subject = session.subject(args.name.clone()).await?;
+    let runs = subject.runs(session.as_of, &Evidence::default());
+    let name = select(session, &subject, &runs, &args).with_context(|| subject.cronjob.to_string())?;
+    let Err(error) = print(session, &subject, &name, &args).await else { return session.report.finish() };
+    let Some(run) = runs.iter().find(|run| error.is::<Gone>() && run.job.as_ref() == Some(&name)) else {
+        return Err(error);
+    };
+    for link in session.links(&args.lease, &subject, Some(run)).await {
+        terminal::note(format!("{}: {}", link.name, link.url));
+    }
+    let container = run.cause.as_ref().and_then(|cause| cause.container.as_deref());
+    let is_wanted = args.container.as_deref().is_none_or(|wanted| Some(wanted) == container);
+    let Some(output) = run.output().filter(|_| is_wanted) else {
+        if run.outcome.is_failure() {
+            terminal::note("`explain` says how to keep the end of a failed run's log");
+        }
+        return Err(error);
+    };
+    let is_older = runs.iter().any(|other| other.job.is_some() && other.created() > run.created());
+    if is_older && args.job.is_none() && args.at.is_none() {
+        let time = text::time(run.scheduled_time, session.zone(&subject));
+        terminal::note(format!("The newest run has left no log. This is the failure of {time}."));
+    }
+    let lines = Vec::from_iter(output.lines());
+    terminal::note(format!("The Pods of Job {name} are deleted. The run history has kept this:"));
+    let shown = usize::try_from(args.tail).map_or(lines.len(), |tail| tail.min(lines.len()));
+    Ok(terminal::print(
+        String::from_iter(lines[lines.len() - shown..].iter().flat_map(|line| [line, "\n"])).as_bytes(),
+    )?)
+}
+
+async fn print(session: &Session, subject: &Subject, name: &Arc<str>, args: &Choice) -> anyhow::Result<()> {
+    let job = subject.job(name).ok_or_else(|| Gone::Job(name.clone())).with_context(|| subject.cronjob.to_string())?;
+    let containers = match args.container.clone() {
         Some(name) => Containers::Named(name),
         None if args.all_containers => Containers::All,
         None => Containers::Default,
@@ -77,16 +118,15 @@ pub(super) async fn execute(args: LogsArgs) -> anyhow::Result<()> {
         since_seconds: args.since.map(|since| since.as_secs().max(1).try_into().unwrap_or(i64::MAX)),
         ..LogParams::default()
     };
-    let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(&subject))));
+    let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(subject))));
     terminal::note(format!("Job {}{}", job.key.name, created.unwrap_or_default()));
     let sink = &Printer { is_raw: args.raw, on_error: &|text| session.report.error(text) };
     let is_following = options.follow;
     let reader = Reader { client: &session.client, cronjob: &subject.cronjob, containers, options, sink };
     match is_following {
-        true => reader.follow(job, args.pod_running_timeout).await?,
-        false => reader.read(job).await?,
+        true => reader.follow(job, args.pod_running_timeout).await,
+        false => reader.read(job).await,
     }
-    session.report.finish()
 }
 
 /// Writes logs to standard output.
@@ -116,17 +156,19 @@ impl Sink for Printer<'_> {
     }
 }
 
-fn select<'a>(
-    session: &Session,
-    subject: &'a Subject,
-    name: Option<String>,
-    at: Option<When>,
-) -> anyhow::Result<&'a JobObject> {
-    let mut jobs = subject.jobs.as_ref().context("its Jobs cannot be listed")?.iter().map(|job| &**job);
-    let zone = session.zone(subject);
-    let name = match (name, at.map(|at| at.period(session.as_of.now, zone, Direction::Past))) {
-        (Some(name), _) => name.into(),
-        (None, None) => return jobs.max_by_key(|job| job.creation_time).context("it has no Jobs; `explain` says why"),
+/// The name of the Job, which may be deleted.
+fn select(session: &Session, subject: &Subject, runs: &[Run], args: &Choice) -> anyhow::Result<Arc<str>> {
+    let (jobs, zone) = (subject.jobs.as_ref().context("its Jobs cannot be listed")?, session.zone(subject));
+    match (&args.job, args.at.as_ref().map(|at| at.period(session.as_of.now, zone, Direction::Past))) {
+        (Some(name), _) => Ok(name.as_str().into()),
+        (None, None) => {
+            let kept = runs.iter().filter(|run| run.output().is_some());
+            let kept = kept.filter_map(|run| Some((Some(run.created()), run.job.clone()?)));
+            let newest =
+                kept.chain(jobs.iter().map(|job| (job.creation_time, job.key.name.clone()))).max_by_key(|it| it.0);
+            let deleted = || runs.iter().find_map(|run| run.job.clone());
+            newest.map(|(_, name)| name).or_else(deleted).context("it has no Jobs; `explain` says why")
+        }
         (None, period) => {
             let run =
                 subject.explain_within(session.as_of, period, &Evidence::default()).run.context("it has no runs")?;
@@ -134,9 +176,7 @@ fn select<'a>(
                 let why = run.message.as_deref().unwrap_or("It is not due yet");
                 bail!("the run scheduled for {} has no Job. {why}", text::time(run.scheduled_time, zone));
             };
-            name
+            Ok(name)
         }
-    };
-    jobs.find(|job| job.key.name == name)
-        .with_context(|| format!("it has no Job {name}; logs are deleted with their Job"))
+    }
 }

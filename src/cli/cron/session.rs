@@ -8,7 +8,7 @@ use crate::cli::terminal::Terminal;
 use crate::cli::values::parse_zone;
 use crate::client::{Client, Report, Scope, Selection};
 use crate::clock::Clock;
-use crate::query::{self, AsOf, Subject, text};
+use crate::query::{self, AsOf, Link, Run, Subject, text};
 use crate::schedule::Zone;
 
 #[derive(Debug, Args)]
@@ -60,6 +60,13 @@ impl Session {
             self.report.warning(text::NO_LEASE.to_owned());
         }
         Ok(())
+    }
+
+    /// The links of `run`. Templates that cannot be used are only a warning.
+    pub(super) async fn links(&self, lease: &LeaseArg, subject: &Subject, run: Option<&Run>) -> Vec<Link> {
+        let links = query::read_links(&self.client, lease.lease.as_ref()).await;
+        let links = links.inspect_err(|error| self.report.warning(format!("{error:#}"))).unwrap_or_default();
+        subject.links(&links, run, self.as_of.now)
     }
 
     /// The zone of the times that the user types and reads.

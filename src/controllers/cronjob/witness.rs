@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::shared::Shared;
 use crate::api::history_size;
 use crate::model::{
-    Diagnosis, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Route, WallTime, seconds_between,
+    FailureKind, FinishedRun, History, Job, JobObject, JobResult, OutputLimits, Route, WallTime, seconds_between,
 };
 use crate::plan::{Calendar, CronJobObject, PREFIX};
 use crate::query::{AsOf, Controller, CronJobRecord, Evidence, Subject, Watch};
@@ -30,11 +30,6 @@ impl Shared {
     pub(super) fn as_of(&self, now: WallTime) -> AsOf {
         AsOf { now, local: self.settings.local_zone }
     }
-
-    fn storable(&self, cause: Diagnosis) -> Diagnosis {
-        let termination_message = cause.termination_message.clone().filter(|_| self.options.termination_messages);
-        Diagnosis { termination_message, ..cause }
-    }
 }
 
 impl Witness for Shared {
@@ -52,7 +47,7 @@ impl Witness for Shared {
             _ => findings.cause,
         };
         let start_s = seconds_between(job.creation_time, findings.started);
-        FinishedRun { cause: cause.map(|cause| self.storable(cause).into()), start_s, ..run }
+        FinishedRun { cause: cause.map(Arc::new), start_s, ..run }
     }
 
     fn awaits_pods(&self, cronjob: &CronJobObject) -> bool {
@@ -63,12 +58,17 @@ impl Witness for Shared {
         let mut unfinished = self.jobs.deleted_of(&cronjob.uid);
         unfinished.retain(|(job, _)| job.finish.is_none());
         let watch = Watch { since: self.jobs.watched_since(), unfinished };
+        let limits = self.output_limits(&cronjob);
         let (subject, evidence) = self.subject(cronjob, calendar);
         let mut review = subject.review(self.as_of(now), &evidence, &watch);
         if let Some(run) = review.assessment.stuck.as_mut().and_then(|stuck| stuck.job.as_mut()) {
-            run.cause = run.cause.take().map(|cause| self.storable(cause));
+            run.cause = run.cause.take().map(|cause| cause.with_output_within(limits.last));
         }
         self.jobs.store.has_synced().then_some(review)
+    }
+
+    fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {
+        OutputLimits::new(cronjob.policy().keeps_output, self.options.termination_messages)
     }
 
     fn route(&self, cronjob: &CronJobObject) -> Route {

@@ -26,7 +26,8 @@ function patchNode(node, wanted) {
   if (node instanceof Element && wanted instanceof Element) {
     if (node.hasAttribute("data-keep")) return;
     for (const name of node.getAttributeNames()) {
-      if (!wanted.hasAttribute(name)) node.removeAttribute(name);
+      // The user opens a `details` element.
+      if (!wanted.hasAttribute(name) && name !== "open") node.removeAttribute(name);
     }
     for (const { name, value } of wanted.attributes) {
       if (node.getAttribute(name) !== value) node.setAttribute(name, value);

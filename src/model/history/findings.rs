@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::History;
-use crate::model::{Announcement, Diagnosis, FinishedRun, Incident, JobResult, RunRecord, Stuck};
+use crate::model::{Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, OutputLimits, RunRecord, Stuck};
 
+/// Without the days and the output that `keep-output` adds.
 const LONGEST_BYTES: usize = 2048;
 /// The entries that remain even if the record is too long.
 const FEWEST_RUNS: usize = 5;
@@ -33,11 +34,39 @@ impl History {
 
     /// Gives the entry of `run` its cause.
     pub(crate) fn amend(&mut self, run: &FinishedRun) {
-        let entries =
-            self.runs.iter_mut().filter_map(|it| if let RunRecord::Finished(run) = it { Some(run) } else { None });
-        for old in entries.chain(&mut self.last_failure).filter(|old| old.is_same(run)) {
+        for old in self.finished_mut().filter(|old| old.is_same(run)) {
             (old.cause, old.start_s) = (run.cause.clone(), old.start_s.or(run.start_s));
         }
+    }
+
+    /// With the last failure.
+    fn finished_mut(&mut self) -> impl Iterator<Item = &mut FinishedRun> {
+        let entries =
+            self.runs.iter_mut().filter_map(|it| if let RunRecord::Finished(run) = it { Some(run) } else { None });
+        entries.chain(&mut self.last_failure)
+    }
+
+    /// The run that was the last to fail with a termination message.
+    fn last_output(&self) -> Option<&FinishedRun> {
+        let has_output = |run: &&FinishedRun| run.cause.as_ref().is_some_and(|cause| cause.output_bytes() > 0);
+        self.finished()
+            .rev()
+            .chain(&self.last_failure)
+            .filter(has_output)
+            .find(|run| run.result != JobResult::Succeeded)
+    }
+
+    /// A copy whose termination messages are within `limits`, unless they are already.
+    pub(crate) fn with_output_within(&self, limits: OutputLimits) -> Option<Self> {
+        let last = self.last_output();
+        let reduced = |run: &FinishedRun| {
+            let bytes = if last.is_some_and(|last| last.is_same(run)) { limits.last } else { limits.others };
+            run.cause.as_ref().filter(|it| it.output_bytes() > bytes).map(|it| Arc::new(it.with_output_within(bytes)))
+        };
+        self.finished().chain(&self.last_failure).find_map(reduced)?;
+        let mut copy = self.clone();
+        copy.finished_mut().for_each(|run| run.cause = reduced(run).or(run.cause.take()));
+        Some(copy)
     }
 
     pub(crate) fn incident(&self) -> &Incident {
@@ -78,6 +107,15 @@ impl History {
             || self.finished().chain(&self.last_failure).any(|run| run.cause.is_some())
     }
 
+    /// What [`LONGEST_BYTES`] applies to.
+    fn limited_part(&self) -> Self {
+        let mut part = self.with_output_within(OutputLimits::new(false, true)).unwrap_or_else(|| self.clone());
+        if let Some(stuck) = part.incident.as_mut().and_then(|incident| incident.stuck.as_mut()) {
+            stuck.cause = stuck.cause.take().map(|it| it.with_output_within(OutputLimits::SHORT_BYTES).into());
+        }
+        Self { days: Days::NONE, ..part }
+    }
+
     /// Drops detail until `size` is within the limit: the messages of older causes, then all but their kinds, then the
     /// oldest entries.
     pub(crate) fn fit(&mut self, size: impl Fn(&Self) -> usize) {
@@ -88,20 +126,21 @@ impl History {
             let weight = |it: &Announcement| (it.to.is_some(), it.kind.is_problem());
             self.unsent.remove((0..self.unsent.len()).min_by_key(|index| weight(&self.unsent[*index])).unwrap_or(0));
         }
-        let newest = self.last_failure.as_ref().and_then(|run| run.cause.clone());
+        let newest = [self.last_failure.as_ref(), self.last_output()].map(|run| run?.cause.clone());
+        let longest_bytes = LONGEST_BYTES + size(self).saturating_sub(size(&self.limited_part()));
         for reduce in reductions {
             for index in 0..self.runs.len() {
-                if size(self) <= LONGEST_BYTES {
+                if size(self) <= longest_bytes {
                     return;
                 }
                 if let RunRecord::Finished(run) = &mut self.runs[index]
-                    && run.cause != newest
+                    && !newest.contains(&run.cause)
                 {
                     run.cause = run.cause.as_deref().map(reduce).map(Arc::new);
                 }
             }
         }
-        while size(self) > LONGEST_BYTES && self.runs.len() > FEWEST_RUNS {
+        while size(self) > longest_bytes && self.runs.len() > FEWEST_RUNS {
             self.trim(self.runs.len() - 1);
         }
     }

@@ -173,3 +173,18 @@ async fn a_test_message_is_one_attempt_and_its_response_is_safe_to_print() {
     assert_eq!(rig.notifier.send_test("slack", start()).await, Err(DeliveryError::Timeout));
     assert_eq!(rig.notifier.send_test("x", start()).await, Err(DeliveryError::UnknownReceiver("x".into())));
 }
+
+#[tokio::test(start_paused = true)]
+async fn slack_drops_a_link_that_does_not_fit_and_keeps_the_others() {
+    let mut value = receivers(&["slack"]);
+    let link = |name: &str, length| json!({"name": name, "url": format!("https://h/{}?${{job}}", "x".repeat(length))});
+    value["links"] = json!([link("first", 1), link("long", 1500), link("last", 2)]);
+    let rig = Rig::new(value);
+    rig.send("shop/report", 3, Failed);
+    pass(1).await;
+    rig.send("shop/report", 4, Recovered);
+    pass(30).await;
+    let messages = messages(&rig);
+    assert!(messages[0].ends_with("`\n<https://h/x?report-3|first> · <https://h/xx?report-3|last>"), "{messages:?}");
+    assert!(!messages[1].contains("https://"), "{messages:?}");
+}

@@ -19,7 +19,7 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use super::*;
 use crate::clock::Clock;
 use crate::model::NotificationKind::{self, Behind, Failed, Missed, Recovered, Skipped, Stuck, Succeeded};
-use crate::model::{Flavor, Notification, ObjectKey, Route, Subscription, WallTime};
+use crate::model::{Flavor, JobSpan, Notification, ObjectKey, Route, Subscription, WallTime};
 use crate::telemetry::{Exposition, Registry};
 
 fn start() -> WallTime {
@@ -145,7 +145,12 @@ impl Rig {
             scheduled_time: start(),
             time: self.clock.wall(),
             request: None,
-            job: Some(format!("{name}-{run}").into()),
+            job: Some(JobSpan {
+                name: format!("{name}-{run}").into(),
+                pod_prefix_len: name.len(),
+                created: start(),
+                ended: None,
+            }),
             outcome: if problem { "Failed" } else { "Succeeded" }.to_owned(),
             cause: problem.then(|| "OOMKilled".to_owned()),
             message: problem.then(|| "container main ran out of memory".to_owned()),

@@ -67,6 +67,7 @@ impl Reconcile<'_> {
             job_controller: self.base.job_controller,
             signed: self.beside_built_in,
             exposes_time: self.base.policy().is_set,
+            keeps_output: self.base.policy().keeps_output,
             pool: self.base.policy().pool.as_ref().map(|pool| pool.name.clone()),
             ..NewJob::plain(self.base.cronjob.clone(), at, zone.map_or(0, |zone| zone.offset_s(at)))
         };

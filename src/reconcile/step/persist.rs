@@ -65,6 +65,7 @@ impl Reconcile<'_> {
 
     /// Writes what no status write has carried.
     pub(super) fn write_history(&mut self) -> Option<Request> {
+        self.limit_output();
         self.memory.runs.journal.trim(History::KEPT);
         if !self.memory.runs.journal.needs_write() {
             return None;
@@ -83,10 +84,22 @@ impl Reconcile<'_> {
         }
     }
 
+    /// Removes the text that must not be stored, or no longer.
+    fn limit_output(&mut self) {
+        let limits = self.witness.as_ref().map(|witness| witness.output_limits(&self.base));
+        if let Some(limited) = limits.and_then(|limits| self.history().with_output_within(limits)) {
+            *self.memory.runs.journal.edit() = limited;
+        }
+        if limits.and_then(|limits| self.base.history.get().with_output_within(limits)).is_some() {
+            self.memory.runs.journal.change();
+        }
+    }
+
     fn history_snapshot(&mut self) -> Option<Arc<History>> {
         if !self.writes_history || self.base.deleting || self.base.history == StoredHistory::Newer {
             return None;
         }
+        self.limit_output();
         let next = self
             .valid_timetable()
             .or_else(|| self.observed_timetable())

@@ -34,6 +34,7 @@ async fn the_pages_work_in_a_browser() {
     cluster.add_bulk().await;
     let failures = Cluster::start().await;
     failures.add_export().await;
+    failures.add_invoices().await;
     let restricted = Cluster::start().await;
     for fault in [
         Fault::refuse(403, None).namespace("ml"),

@@ -4,6 +4,7 @@ mod chromium;
 pub(crate) mod cluster;
 mod command;
 mod coordination;
+mod history;
 mod pages;
 pub(crate) mod pods;
 mod runs;

@@ -67,7 +67,7 @@ impl Cluster {
         let rows: String = (1..=1200).map(|row| format!("exported row {row}\n")).collect();
         self.sandbox.set_log("shop", "export-b", "work", &format!("{rows}\x1b[31mred\x1b[0m {MARKUP}\n"));
         self.sandbox.set_log("shop", "export-a", "work", "the first attempt\n");
-        let event = json!({
+        let mut event = json!({
             "apiVersion": "v1",
             "kind": "Event",
             "metadata": {"name": "export-b.1"},
@@ -78,6 +78,9 @@ impl Cluster {
             "firstTimestamp": self.due,
             "lastTimestamp": self.due,
         });
+        self.send(Method::POST, "/api/v1/namespaces/shop/events", event.clone()).await;
+        let pulled = json!({"metadata": {"name": "export-b.2"}, "type": "Normal", "reason": "Pulled", "message": "The image is present"});
+        json_patch::merge(&mut event, &pulled);
         self.send(Method::POST, "/api/v1/namespaces/shop/events", event).await;
         job["metadata"]["name"].as_str().unwrap().to_owned()
     }

@@ -69,3 +69,15 @@ fn the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications()
     assert_eq!(egress(&objects)["ports"][1]["port"], 9093);
     assert_eq!(egress(&charted(test, "cronjob-controller", &NOTIFYING[2..]).unwrap()), Value::Null);
 }
+
+#[test]
+fn the_commands_get_the_links_without_the_receivers() {
+    let links = json!([{"name": "logs", "url": "https://logs.example/?c=${cluster}"}]);
+    let value = format!("notifications.links={links}");
+    let values = [NOTIFYING[0], NOTIFYING[2], &value];
+    let test = "the_commands_get_the_links_without_the_receivers";
+    let Some(objects) = charted(test, "cronjob-controller", &values) else { return };
+    assert_eq!(parse(&configuration(&objects))[0]["notifications"]["links"], links);
+    let shared = parse(text(&object(&objects, "ConfigMap/cronjob-controller")["data"]["config.yaml"]));
+    assert_eq!(shared[0]["notifications"], json!({"clusterName": "prod", "links": links}));
+}

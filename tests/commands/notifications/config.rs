@@ -69,3 +69,18 @@ fn a_missing_file_does_not_stop_the_controller() {
     running.logged("caches have synced; starting workers", |_| true);
     assert!(running.seen.iter().any(|line| line["level"] == "WARN" && line["error"].to_string().contains("team.url")));
 }
+
+#[test]
+fn a_bad_link_is_reported_with_its_field() {
+    let section = "  links:
+    - {name: logs, url: 'https://logs.example/?pod=${pod}'}
+    - {name: wiki, url: 'https://user:secret@wiki.example/'}
+";
+    let expected = [
+        ":5: notifications.links[0].url: has the unknown variable \"pod\"",
+        ":6: notifications.links[1].url: must not",
+    ];
+    for line in ["config validate config.yaml", "run --config config.yaml"] {
+        assert!(!Directory::new(section).check(line, 2, &expected).contains("secret"));
+    }
+}

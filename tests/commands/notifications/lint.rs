@@ -42,3 +42,20 @@ fn succeed_within_must_be_a_duration_and_longer_than_the_jitter() {
         directory.check("lint task.json", finding.is_some().into(), finding.as_slice());
     }
 }
+
+#[test]
+fn keep_output_needs_a_line_unless_the_cronjob_is_adopted() {
+    let (directory, mut task) = (Directory::new(""), cronjob(None, "team"));
+    task["metadata"]["annotations"]["cronjob-controller.dev/keep-output"] = "true".into();
+    directory.write("task.json", &task);
+    directory.check("lint task.json", 0, &["output-not-kept", "add `terminationMessagePolicy: FallbackToLogsOnError`"]);
+    let mut adopted = task.clone();
+    adopted["metadata"]["labels"]["cronjob-controller.dev/managed"] = "true".into();
+    adopted["spec"]["startingDeadlineSeconds"] = 0.into();
+    let container = &mut task["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0];
+    container["terminationMessagePolicy"] = "FallbackToLogsOnError".into();
+    for cronjob in [adopted, task] {
+        directory.write("task.json", cronjob);
+        assert!(!directory.check("lint task.json", 0, &[]).contains("output-not-kept"));
+    }
+}

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 
 use crate::support::installed::pod_template;
-use crate::support::process::{KillOnDrop, binary, run, text};
+use crate::support::process::{KillOnDrop, Running, binary, run, text};
 
 #[test]
 fn the_logs_of_a_run_are_found_by_the_name_of_its_cronjob() {
@@ -37,4 +37,24 @@ fn the_logs_of_a_run_are_found_by_the_name_of_its_cronjob() {
     let history: Value = serde_json::from_slice(&command("history c -o json").stdout).unwrap();
     let runs: u64 = history["items"].as_array().unwrap().iter().filter_map(|run| run["count"].as_u64()).sum();
     assert!(runs > 10, "ten minutes have passed on the server: {history:#}");
+}
+
+#[test]
+fn the_log_lines_of_outcomes_keep_their_fields() {
+    let folder = tempfile::tempdir().unwrap();
+    let manifest = folder.path().join("c.json").display().to_string();
+    let metadata = json!({"annotations": {"sandbox.cronjob-controller.dev/duration": "150s"}});
+    let template = json!({"metadata": metadata, "spec": {"template": pod_template("complete")}});
+    let spec = json!({"schedule": "* * * * *", "concurrencyPolicy": "Forbid", "jobTemplate": template});
+    let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "c"}, "spec": spec});
+    std::fs::write(&manifest, cronjob.to_string()).unwrap();
+    let flags = ["sandbox", "--speed=600", "--seed=1", "--logging-format=json", "--log-level=info", "-f", &manifest];
+    let mut sandbox = Running::start(binary().args(flags).stdout(Stdio::null()));
+    let lines =
+        [("run finished", ["job", "delay_s", "duration_s"]), ("run skipped", ["count", "reason", "blocking_job"])];
+    for (message, own) in lines {
+        let line = sandbox.logged(message, |line| line["reason"].is_null() || line["reason"] == "Forbid");
+        let fields = ["controller", "cronjob", "scheduled_time", "outcome"].into_iter().chain(own);
+        fields.for_each(|field| assert!(!line[field].is_null(), "no {field} in {line}"));
+    }
 }

@@ -12,7 +12,8 @@ fn cases() -> [(Value, &'static str, &'static str); 3] {
     pod_spec(&mut oom)["containers"][0]["resources"] = json!({"limits": {"memory": "24Mi"}});
     pod_spec(&mut oom)["initContainers"] = json!([{"name": "proxy", "image": "localhost/busybox:1",
         "restartPolicy": "Always", "command": ["sh", "-c", "trap 'exit 143' TERM; sleep 999 & wait"]}]);
-    let mut retried = cronjob("retried", "exit 3");
+    let mut retried = cronjob("retried", r"printf '\033[31mno\377\033[0m\nconnection\n'; exit 3");
+    retried["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = json!(0);
     pod_spec(&mut retried)["restartPolicy"] = json!("OnFailure");
     retried["spec"]["jobTemplate"]["spec"]["backoffLimit"] = json!(1);
     let mut secret = cronjob("secret", "true");
@@ -34,8 +35,11 @@ pub(crate) fn a_cause_outlasts_its_pod_job_and_events(node: &Node) {
             cronjob["metadata"] = json!({"name": name, "labels": {"cronjob-controller.dev/observed": "true"}});
             cronjob["spec"]["concurrencyPolicy"] = json!("Forbid");
             pod_spec(&mut cronjob)["terminationGracePeriodSeconds"] = json!(2);
+            cronjob["metadata"]["annotations"]["cronjob-controller.dev/keep-output"] = json!("true");
             if mode == "adopted" {
                 mark_adopted(&mut cronjob, 300);
+            } else {
+                pod_spec(&mut cronjob)["containers"][0]["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
             }
             node.create(&cronjob);
             expected.push((name, kind, message));
@@ -53,6 +57,9 @@ pub(crate) fn a_cause_outlasts_its_pod_job_and_events(node: &Node) {
         let run = &serde_json::from_str::<Value>(&output).unwrap()["run"];
         assert_eq!((&run["cause"]["kind"], &run["source"]), (&json!(kind), &json!("history")), "{name}: {run}");
         assert!(run["message"].as_str().unwrap().contains(message), "{name}: {run}");
+        if *kind == "Error" {
+            assert_eq!(node.cron(&["logs", name]).0, "no\u{fffd}\nconnection\n", "{name}");
+        }
     }
     node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
 }

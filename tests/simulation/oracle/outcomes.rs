@@ -1,8 +1,8 @@
 //! Invariant 14: the stored run history agrees with what happened.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, NaiveDate, Utc};
 use serde::Deserialize;
 
 use super::Oracle;
@@ -17,6 +17,8 @@ pub(super) struct Fates {
     scheduled: BTreeMap<i64, BTreeMap<String, Fate>>,
     /// By their uid.
     manual: BTreeMap<String, Fate>,
+    /// The entries that any version of the history has had: the result, the time and whether it was requested.
+    recorded: BTreeSet<(String, DateTime<Utc>, bool)>,
 }
 
 struct Fate {
@@ -31,9 +33,23 @@ struct Fate {
 struct Record {
     trimmed: Option<DateTime<Utc>>,
     runs: Vec<Entry>,
+    days: Option<Days>,
+}
+
+#[derive(Deserialize)]
+struct Days {
+    from: NaiveDate,
+    counts: Vec<Vec<usize>>,
 }
 
 impl Record {
+    /// The entries with one of `results` on `day`, and the dropped ones in this `column` of the daily counts.
+    fn count(&self, day: NaiveDate, results: &[&str], column: usize) -> usize {
+        let dropped = self.days.iter().flat_map(|days| days.from.iter_days().zip(&days.counts));
+        let dropped = dropped.filter(|(date, _)| *date == day).filter_map(|(_, row)| row.get(column)).sum::<usize>();
+        dropped + self.runs.iter().filter(|it| it.at.date_naive() == day && results.contains(&&*it.result)).count()
+    }
+
     fn scheduled(&self) -> impl Iterator<Item = &Entry> {
         self.runs.iter().filter(|entry| entry.request.is_none())
     }
@@ -79,13 +95,15 @@ impl Oracle {
 
     /// Checks the record of one CronJob. Called after each write of it and at the end.
     pub(super) fn judge_history(&mut self, at: Ms, uid: &str) {
-        let (cron, times) = (&self.scene.crons[uid], &self.scene.times);
+        let (cron, times) = (self.scene.crons.get_mut(uid).unwrap(), &self.scene.times);
         if cron.gone.is_some() || cron.version().deleting || self.scene.closed.contains(&cron.key.1) {
             return;
         }
         let record = cron.version().history.as_ref().map(|text| serde_json::from_str(text).unwrap());
-        let record = record.unwrap_or_default();
-        let mut wrong = false_entry(cron, &record, times.is_calm(at));
+        let record: Record = record.unwrap_or_default();
+        cron.fates.recorded.extend(record.runs.iter().map(|it| (it.result.clone(), it.at, it.request.is_some())));
+        let cron = &self.scene.crons[uid];
+        let mut wrong = false_entry(cron, &record, times.is_calm(at)).or_else(|| false_count(&cron.fates, &record));
         if let Some(leader) = times.leader().filter(|_| times.is_calm(at)) {
             let from = times.steady_from();
             wrong = wrong
@@ -113,6 +131,27 @@ fn false_entry(cron: &Cron, record: &Record, is_calm: bool) -> Option<String> {
         same.count() > 1 || !fates.any(|fate| entry.describes(fate))
     };
     record.runs.iter().find(is_false).map(|entry| format!("wrongly has {entry:?}"))
+}
+
+/// A day counts every run that was ever recorded for it, and no more runs than it had Jobs.
+fn false_count(fates: &Fates, record: &Record) -> Option<String> {
+    let days = record.days.iter().flat_map(|days| days.from.iter_days().take(days.counts.len()));
+    let days = BTreeSet::from_iter(days.chain(fates.recorded.iter().map(|(_, at, _)| at.date_naive())));
+    type Kind = (&'static [&'static str], usize, fn(&Fate) -> bool);
+    let kinds: [Kind; 2] = [
+        (&["succeeded"], 0, |fate| fate.job.end == Some(End::Succeeded)),
+        (&["failed", "replaced"], 2, |fate| fate.job.end == Some(End::Failed) || fate.deleted.is_some()),
+    ];
+    days.iter().flat_map(|day| kinds.map(|kind| (*day, kind))).find_map(|(day, (results, column, fits))| {
+        let is_its_day = |fate: &&Fate| {
+            fate.job.run.or(fate.job.created).and_then(DateTime::from_timestamp_millis).unwrap().date_naive() == day
+        };
+        let jobs = fates.scheduled.values().flat_map(BTreeMap::values).chain(fates.manual.values());
+        let most = jobs.filter(is_its_day).filter(|fate| fits(fate)).count();
+        let least = fates.recorded.iter().filter(|it| it.1.date_naive() == day && results.contains(&&*it.0)).count();
+        let count = record.count(day, results, column);
+        (count < least || count > most).then(|| format!("counts {count} {results:?} on {day}, not {least} to {most}"))
+    })
 }
 
 /// Every run that ended in the fault-free `period` has its result, and every run passed over since `since` is listed.

@@ -20,6 +20,7 @@
 {{- with $receivers -}}{{- $_ := set $config "receivers" . -}}{{- end -}}
 {{- with $values.clusterName -}}{{- $_ := set $config "clusterName" . -}}{{- end -}}
 {{- with $values.labels -}}{{- $_ := set $config "labels" . -}}{{- end -}}
+{{- with $values.links -}}{{- $_ := set $config "links" . -}}{{- end -}}
 {{- with $values.heartbeat -}}
 {{- $_ := required "notifications.heartbeat.secretName is required" .secretName -}}
 {{- $_ := set $config "heartbeat" dict -}}

@@ -42,3 +42,25 @@ test("the keyboard chooses a log, and updates keep it", async (t) => {
   await page.keyboard.press("Tab");
   assert.equal(await page.locator(":focus").innerText(), "the first attempt\n");
 });
+
+test("events are below the runs, and Normal ones stay unfolded through updates", async (t) => {
+  const { url } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, url + EXPORT);
+  await page.locator("#runs ~ #events").getByText("Probe failed").waitFor();
+  const normal = page.getByText("The image is present");
+  assert.equal(await normal.isVisible(), false);
+  await page.getByText("1 Normal event").click();
+  const clock = await page.locator("#clock").innerText();
+  await page.locator("#clock", { hasNotText: clock }).waitFor();
+  assert.equal(await normal.isVisible(), true);
+});
+
+test("a deleted Job leaves its output as text, its links and its days", async (t) => {
+  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, urlWithToken.replace(url, `${url}cronjobs/batch/shop/invoices`));
+  await page.getByText("password authentication failed").waitFor();
+  assert.equal(await page.locator("#output *").count(), 0);
+  assert.equal(await page.getByRole("link", { name: "runbook" }).getAttribute("href"), "https://wiki.example/invoices");
+  await page.getByRole("img", { name: "0 succeeded, 0 failed, 3 missed" }).waitFor();
+  await inspect(page, "kept");
+});

@@ -2,6 +2,7 @@
 
 mod behind;
 mod causes;
+mod evidence;
 mod false_green;
 mod false_red;
 mod floods;

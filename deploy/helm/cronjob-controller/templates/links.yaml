@@ -1,0 +1,13 @@
+{{- $section := (include "cc.config" . | fromYaml).notifications | default dict }}
+{{- if $section.links }}
+{{- /* For the commands. It leaves out the receivers, which tenants need not know. */}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "cc.leaseName" . | quote }}
+  namespace: {{ include "cc.leaseNamespace" . | quote }}
+  labels:
+    {{- include "cc.labels" . | nindent 4 }}
+data:
+  config.yaml: {{ toYaml (dict "apiVersion" "cronjob-controller.config/v1alpha1" "kind" "ControllerConfiguration" "notifications" (pick $section "clusterName" "links")) | quote }}
+{{- end }}

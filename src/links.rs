@@ -1,0 +1,172 @@
+//! Links from a run to a log store or a runbook. Only the administrator's templates decide where they lead, and
+//! nothing requests them.
+
+use chrono::{SecondsFormat, TimeDelta};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::model::{JobSpan, ObjectKey, WallTime};
+use crate::schema::names;
+
+const MOST_LINKS: usize = 5;
+const LONGEST_TEMPLATE_BYTES: usize = 2000;
+const VARIABLES: [&str; 9] = ["cluster", "namespace", "cronJob", "job", "podPrefix", "from", "fromMs", "to", "toMs"];
+/// For the clock of the node, and for the grace period of a Pod.
+const MARGINS: [TimeDelta; 2] = [TimeDelta::minutes(1), TimeDelta::minutes(5)];
+const IN_VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+/// What would end a URL in a message, a page or a terminal. So a query can be written as the log store shows it.
+const IN_TEMPLATE: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'<')
+    .add(b'>')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}')
+    .add(b'[')
+    .add(b']');
+
+/// A link that is shown with each run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LinkConfig {
+    /// What the link is called, such as `logs` or `runbook`.
+    pub name: String,
+    /// An http or https URL, with variables such as `${namespace}` after its host.
+    pub url: String,
+}
+
+/// What is wrong with a link.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum LinkProblem {
+    #[error("must have at most {MOST_LINKS} entries")]
+    TooMany,
+    #[error("must be at most 63 lower-case letters, digits or '-', start with a letter and not end with '-'")]
+    InvalidName,
+    #[error("another link has the same name")]
+    DuplicateName,
+    #[error("must be one line of at most {LONGEST_TEMPLATE_BYTES} bytes")]
+    TooLong,
+    #[error("must start with http:// or https:// and a valid host")]
+    InvalidOrigin,
+    #[error("must not contain a user name or a password")]
+    UserInformation,
+    #[error("must not have a variable before its path")]
+    VariableInHost,
+    #[error("has a ${{ without a }}")]
+    UnclosedVariable,
+    #[error("has the unknown variable {0:?}; expected one of {all}", all = VARIABLES.join(", "))]
+    UnknownVariable(String),
+    #[error("uses ${{cluster}}, which needs notifications.clusterName")]
+    NoClusterName,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Link {
+    pub(crate) name: String,
+    /// Printable ASCII without quotes, angle brackets or `|`.
+    pub(crate) url: String,
+}
+
+/// The valid templates.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Links {
+    cluster: Option<String>,
+    templates: Vec<(String, Vec<Part>)>,
+}
+
+#[derive(Clone, Debug)]
+enum Part {
+    Text(String),
+    Variable(&'static str),
+}
+
+impl Links {
+    /// Also returns the mistakes, each with its field within `notifications`.
+    pub(crate) fn new(links: &[LinkConfig], cluster: Option<&str>) -> (Self, Vec<(String, LinkProblem)>) {
+        let mut this = Self { cluster: cluster.map(str::to_owned), templates: Vec::new() };
+        let mut mistakes =
+            Vec::from_iter((links.len() > MOST_LINKS).then(|| ("links".to_owned(), LinkProblem::TooMany)));
+        for (index, LinkConfig { name, url }) in links.iter().enumerate().take(MOST_LINKS) {
+            let is_name = names::dns_label(name).is_empty() && name.starts_with(|c: char| c.is_ascii_lowercase());
+            let is_taken = links[..index].iter().any(|other| other.name == *name);
+            let of_name =
+                (!is_name).then_some(LinkProblem::InvalidName).or(is_taken.then_some(LinkProblem::DuplicateName));
+            match (of_name, parse(url.trim(), cluster.is_some())) {
+                (None, Ok(parts)) => this.templates.push((name.clone(), parts)),
+                (of_name, parts) => {
+                    let problems = [("name", of_name), ("url", parts.err())].into_iter();
+                    mistakes.extend(problems.filter_map(|(field, it)| Some((format!("links[{index}].{field}"), it?))));
+                }
+            }
+        }
+        (this, mistakes)
+    }
+
+    /// The links whose variables all have a value. A run history can be forged, so only a valid name is one.
+    pub(crate) fn of(&self, cronjob: &ObjectKey, job: Option<&JobSpan>, now: WallTime) -> Vec<Link> {
+        let name = |name: &str| names::dns_subdomain(name).is_empty().then(|| name.to_owned());
+        let job = job.filter(|job| name(&job.name).is_some());
+        let from = job.and_then(|job| job.created.checked_sub_signed(MARGINS[0]));
+        let to = job.and_then(|job| job.ended.unwrap_or(now).checked_add_signed(MARGINS[1]));
+        let value = |variable| match variable {
+            "cluster" => self.cluster.clone(),
+            "namespace" => name(&cronjob.namespace),
+            "cronJob" => name(&cronjob.name),
+            "job" => Some(job?.name.to_string()),
+            "podPrefix" => Some(job?.name.get(..job?.pod_prefix_len)?.to_owned()),
+            "from" => Some(from?.to_rfc3339_opts(SecondsFormat::Secs, true)),
+            "to" => Some(to?.to_rfc3339_opts(SecondsFormat::Secs, true)),
+            "fromMs" => Some((from?.timestamp() * 1000).to_string()),
+            "toMs" => Some((to?.timestamp() * 1000).to_string()),
+            _ => None,
+        };
+        let fill = |part: &Part| match part {
+            Part::Text(text) => Some(text.clone()),
+            Part::Variable(name) => Some(utf8_percent_encode(&value(*name)?, IN_VALUE).to_string()),
+        };
+        let link = |(name, parts): &(String, Vec<Part>)| {
+            Some(Link { name: name.clone(), url: parts.iter().map(fill).collect::<Option<_>>()? })
+        };
+        self.templates.iter().filter_map(link).collect()
+    }
+}
+
+fn parse(template: &str, has_cluster: bool) -> Result<Vec<Part>, LinkProblem> {
+    if template.len() > LONGEST_TEMPLATE_BYTES || template.contains(char::is_control) {
+        return Err(LinkProblem::TooLong);
+    }
+    let after_scheme = ["https://", "http://"].into_iter().find_map(|scheme| template.strip_prefix(scheme));
+    let after_scheme = after_scheme.ok_or(LinkProblem::InvalidOrigin)?;
+    let (host, path) = after_scheme.split_at(after_scheme.find(['/', '?', '#']).unwrap_or(after_scheme.len()));
+    if host.contains("${") {
+        return Err(LinkProblem::VariableInHost);
+    } else if host.contains('@') {
+        return Err(LinkProblem::UserInformation);
+    } else if !host.parse::<http::uri::Authority>().is_ok_and(|it| !it.host().is_empty()) {
+        return Err(LinkProblem::InvalidOrigin);
+    }
+    let text = |text: &str| Part::Text(utf8_percent_encode(text, IN_TEMPLATE).to_string());
+    let mut pieces = path.split("${");
+    let origin = Part::Text(template[..template.len() - path.len()].to_owned());
+    let mut parts = vec![origin, text(pieces.next().unwrap_or_default())];
+    for piece in pieces {
+        let (name, rest) = piece.split_once('}').ok_or(LinkProblem::UnclosedVariable)?;
+        let variable = VARIABLES.into_iter().find(|known| *known == name);
+        match variable.ok_or_else(|| LinkProblem::UnknownVariable(name.chars().take(40).collect()))? {
+            "cluster" if !has_cluster => return Err(LinkProblem::NoClusterName),
+            variable => parts.extend([Part::Variable(variable), text(rest)]),
+        }
+    }
+    Ok(parts)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,70 @@
+use super::*;
+
+fn link(name: &str, url: &str) -> LinkConfig {
+    LinkConfig { name: name.to_owned(), url: url.to_owned() }
+}
+
+fn urls(templates: &[&str], job: Option<(&str, Option<&str>)>) -> Vec<String> {
+    let links = Vec::from_iter(templates.iter().enumerate().map(|(index, url)| link(&format!("l{index}"), url)));
+    let (links, mistakes) = Links::new(&links, Some("eu/1 &"));
+    assert_eq!(mistakes, []);
+    let time = |time: &str| format!("2026-03-01T{time}Z").parse().unwrap();
+    let job = job.map(|(name, ended)| JobSpan {
+        name: name.into(),
+        pod_prefix_len: 4,
+        created: time("02:00:00"),
+        ended: ended.map(time),
+    });
+    let links = links.of(&ObjectKey::new("shop", "a.b"), job.as_ref(), time("03:00:00"));
+    links.into_iter().map(|link| link.url).collect()
+}
+
+#[test]
+fn every_variable_is_filled_and_encoded() {
+    let templates = [
+        "https://h/${cluster}/${namespace}/${cronJob}?j=${job}&p=${podPrefix}",
+        "http://[::1]:9428?t=${from},${to}#${fromMs}-${toMs}\n",
+        r#"https://h/?q={pod="é$"} |> <a>%20"#,
+    ];
+    let expected = [
+        "https://h/eu%2F1%20%26/shop/a.b?j=a.b-12&p=a.b-",
+        "http://[::1]:9428?t=2026-03-01T01%3A59%3A00Z,2026-03-01T02%3A15%3A00Z#1772330340000-1772331300000",
+        "https://h/?q=%7Bpod=%22%C3%A9$%22%7D%20%7C%3E%20%3Ca%3E%20",
+    ];
+    assert_eq!(urls(&templates, Some(("a.b-12", Some("02:10:00")))), expected);
+    assert_eq!(urls(&["https://h/${to}"], Some(("a.b-12", None))), ["https://h/2026-03-01T03%3A05%3A00Z"]);
+}
+
+#[test]
+fn a_run_without_a_valid_job_has_only_the_links_that_need_none() {
+    for job in [None, Some(("..", None)), Some(("x\" OR *", None)), Some(("", None))] {
+        let templates = ["https://h/${job}", "https://h/${fromMs}", "https://h/${cronJob}"];
+        assert_eq!(urls(&templates, job), ["https://h/a.b"], "{job:?}");
+    }
+}
+
+#[test]
+fn a_mistake_names_its_field_and_costs_only_its_link() {
+    use LinkProblem::*;
+    let long = format!("https://h/{}", "x".repeat(2000));
+    for (url, problem) in [
+        ("javascript:alert(1)", InvalidOrigin),
+        ("//h/", InvalidOrigin),
+        ("https:///x", InvalidOrigin),
+        ("https://h\\other/", InvalidOrigin),
+        ("https://h|x/", InvalidOrigin),
+        ("https://user:secret@h/", UserInformation),
+        ("https://${namespace}.h/", VariableInHost),
+        ("https://h${namespace}", VariableInHost),
+        ("https://h/${job", UnclosedVariable),
+        ("https://h/${pod}", UnknownVariable("pod".to_owned())),
+        ("https://h/${cluster}", NoClusterName),
+        ("https://h/a\nb", TooLong),
+        (&long, TooLong),
+    ] {
+        let (links, mistakes) = Links::new(&[link("a", "https://h"), link("b", url)], None);
+        assert_eq!((links.templates.len(), mistakes), (1, vec![("links[1].url".to_owned(), problem)]), "{url}");
+    }
+    let mistakes = Links::new(&["a", "a", "1a", "<a>", "b", "c"].map(|name| link(name, "https://h")), None).1;
+    assert_eq!(Vec::from_iter(mistakes.into_iter().map(|it| it.1)), [TooMany, DuplicateName, InvalidName, InvalidName]);
+}
