@@ -258,7 +258,8 @@ fn what_the_pod_mounts_is_there() {
 
 #[test]
 fn no_template_leaves_a_trace_of_itself() {
-    let Some(text) = charted_text("no_template_leaves_a_trace_of_itself", "cronjob-controller", &ALL) else { return };
+    let all = [&ALL[..], &[r#"notifications.links=[{"name":"runbook","url":"https://wiki.example/"}]"#]].concat();
+    let Some(text) = charted_text("no_template_leaves_a_trace_of_itself", "cronjob-controller", &all) else { return };
     for trace in ["<no value>", "%!", "null\n"] {
         assert!(!text.contains(trace), "{trace:?} in {text}");
     }

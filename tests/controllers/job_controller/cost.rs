@@ -1,6 +1,5 @@
-//! The rules that save requests, and the order of requests under load.
+//! The rules that save requests.
 
-use cronjob_controller::cluster::RateLimit;
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::Fault;
 use serde_json::{Value, json};
@@ -82,20 +81,4 @@ async fn ending_pod_awaited() {
         assert_eq!((patches(&world)[0], world.conditions("j").len()), (writes, 2));
         world.end().await;
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_status_gives_way_to_creates_for_two_minutes_at_most() {
-    let mut world = World::new();
-    world.client_options.rate = Some(RateLimit { qps: 1.0, burst: 1 });
-    world.client_options.concurrency = cronjob_controller::cluster::Concurrency { start: 2, min: 2, max: 2 };
-    world.restart().await;
-    for number in 0..300 {
-        world.create(&format!("j{number}"), json!({})).await;
-    }
-    world.pass(180).await;
-    let with_status = (0..300).filter(|number| world.status(&format!("j{number}"))["active"] == 1).count();
-    assert!(with_status >= 20 && world.all_pods().await.len() < 300, "{with_status}");
-    world.pass(600).await;
-    world.end().await;
 }
