@@ -111,7 +111,7 @@ impl Days {
 
     /// Drops what was counted under a clock that was ahead, since it would keep the present out of the window.
     pub(crate) fn until(&self, last: Day) -> Option<Self> {
-        let is_ahead = self.first.0 + self.counts.len() as i64 > last.0 + 1;
+        let is_ahead = self.iter().last().is_some_and(|(day, _)| day > last);
         is_ahead.then(|| self.iter().filter(|(day, _)| *day <= last).collect())
     }
 }

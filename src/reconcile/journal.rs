@@ -174,7 +174,7 @@ impl Journal {
         if self.history().closed_through.is_some_and(is_ahead) {
             self.change().closed_through = None;
         }
-        if let Some(days) = self.history().days.until(Day::of(now + TimeDelta::days(1))) {
+        if let Some(days) = self.history().days.until(Day(Day::of(now).0 + 1)) {
             self.edit().days = days;
         }
         if self.failed_at.is_some_and(|at| (now - at).abs() >= self.retry_delay()) {
