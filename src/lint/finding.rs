@@ -46,11 +46,13 @@ impl Finding {
             ProblemKind::Ignored | ProblemKind::Ineffective => Rule::IgnoredAnnotation,
             ProblemKind::Doubtful => Rule::AmbiguousAnnotation,
             ProblemKind::InvalidCalendar(_) => Rule::InvalidCalendar,
-            ProblemKind::IncompleteCalendar(_) => Rule::IncompleteCalendar,
+            ProblemKind::IncompleteCalendar(_) | ProblemKind::WorkingDay(_) => Rule::IncompleteCalendar,
             ProblemKind::EndingCalendar(_) => Rule::CalendarEnds,
         };
         let effect = if problem.kind == ProblemKind::Invalid { "; this holds all runs" } else { "" };
-        Self::new(rule, problem.mistake.message.clone() + effect, &*problem.mistake.fix)
+        let severity =
+            if matches!(problem.kind, ProblemKind::WorkingDay(_)) { Severity::Note } else { rule.severity() };
+        Self { severity, ..Self::new(rule, problem.mistake.message.clone() + effect, &*problem.mistake.fix) }
     }
 
     pub(super) fn at(self, source: Option<&Source>) -> Self {

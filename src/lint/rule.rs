@@ -7,7 +7,7 @@ use crate::plan::Mistake;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
-    /// Something could not be checked, or depends on the cluster.
+    /// Something could not be checked, depends on the cluster, or needs no correction.
     Note,
     /// The CronJob probably does not do what its author expects.
     Warning,

@@ -1,16 +1,20 @@
 //! A calendar: a ConfigMap whose values are lists of exclusions or iCalendar files.
 
 mod event;
+mod extent;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzz;
 mod icalendar;
 mod omission;
+mod property;
 mod recurrence;
+mod series;
 mod stamp;
+mod working_day;
 
 use std::sync::Arc;
 
-use self::omission::Omissions;
+use self::omission::{Omission, Omissions};
 use super::exclusions::{ListReader, MOST_WARNINGS};
 use super::problem::CalendarField;
 use super::{Exclusions, Mistake, PREFIX, Problem, ProblemKind, offset};
@@ -62,12 +66,12 @@ impl Calendar {
     /// `fields` has the path and the text of each value.
     pub(crate) fn parse_fields<'a>(key: ObjectKey, fields: impl Iterator<Item = (String, &'a str)>) -> Self {
         let (mut lists, mut files, mut warnings) = (ListReader::default(), Vec::new(), Vec::new());
-        let mut warn = |path: &str, mistake| {
+        let mut warn = |path: &str, kind: fn(CalendarField) -> ProblemKind, mistake| {
             if warnings.len() < 2 * MOST_WARNINGS {
-                warnings.push(problem(&key, Some(path.to_owned()), ProblemKind::IncompleteCalendar, mistake));
+                warnings.push(problem(&key, Some(path.to_owned()), kind, mistake));
             }
         };
-        let mut paths = Vec::new();
+        let (incomplete, mut paths) = (ProblemKind::IncompleteCalendar, Vec::new());
         for (path, text) in fields {
             let result = if icalendar::is_icalendar(text) {
                 paths.push(path.clone());
@@ -76,10 +80,12 @@ impl Calendar {
             } else if text.trim_start_matches('\u{feff}').trim_start().starts_with('<') {
                 Err(Mistake::new("it is a web page, not a calendar", "download the .ics file itself, after signing in"))
             } else if path.ends_with(".ics") && text.trim().is_empty() {
-                warn(&path, Mistake::new("the file is empty", "export or download it again"));
+                warn(&path, incomplete, Mistake::new("the file is empty", "export or download it again"));
                 Ok(())
             } else {
-                lists.read(text).map(|mistakes| mistakes.into_iter().for_each(|mistake| warn(&path, mistake)))
+                lists
+                    .read(text)
+                    .map(|mistakes| mistakes.into_iter().for_each(|mistake| warn(&path, incomplete, mistake)))
             };
             if let Err(mistake) = result {
                 return Self::unusable(key, Some(path), mistake);
@@ -88,7 +94,10 @@ impl Calendar {
         let mut rules = lists.rules;
         recurrence::expand(&mut files, &mut rules);
         for (path, (_, omissions)) in paths.iter().zip(&files) {
-            omissions.mistakes().for_each(|mistake| warn(path, mistake));
+            for (omission, mistake) in omissions.mistakes() {
+                let is_working_day = omission == Omission::WorkingDay;
+                warn(path, if is_working_day { ProblemKind::WorkingDay } else { incomplete }, mistake);
+            }
         }
         let exclusions = Ok(Arc::new(Exclusions::merge(rules)));
         Self { warnings, has_icalendar: !files.is_empty(), ..Self::new(key, exclusions) }

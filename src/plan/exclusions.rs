@@ -135,15 +135,16 @@ impl Merged {
     fn end_in_zone(&self, at: WallTime, zone: Zone, steps: &mut usize) -> Option<i64> {
         let (at_s, offset_s) = (at.timestamp(), i64::from(zone.offset_s(at)));
         let mut end = self.local_end(at_s + offset_s, steps)?;
+        let change = zone.next_change(at).map_or(FOREVER, |change| change.timestamp());
+        // An offset is less than a day, so no clock change that is two days from both ends leads out of the stretch.
+        let is_far = change - at_s > 2 * DAY_S;
         while *steps > 0
+            && (is_far || end - offset_s < change)
             && let Some(later) = self.local_end(end, steps)
         {
             (end, *steps) = (later, steps.saturating_sub(1));
         }
-        let change = zone.next_change(at).map_or(FOREVER, |change| change.timestamp());
-        // An offset is less than a day, so no clock change that is two days from both ends leads out of the stretch.
-        let inside = if change - at_s > 2 * DAY_S { end - DAY_S } else { at_s };
-        Some((end - offset_s).min(change).max(inside))
+        Some((end - offset_s).min(change).max(if is_far { end - DAY_S } else { at_s }))
     }
 
     fn local_end(&self, local: i64, steps: &mut usize) -> Option<i64> {

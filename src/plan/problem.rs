@@ -33,6 +33,8 @@ pub(crate) enum ProblemKind {
     InvalidCalendar(CalendarField),
     /// A part of the calendar is left out, or may not mean what its author meant.
     IncompleteCalendar(CalendarField),
+    /// An event is left out because it marks a working day, which needs no correction.
+    WorkingDay(CalendarField),
     /// The calendar has few or no days left.
     EndingCalendar(CalendarField),
 }
@@ -72,6 +74,7 @@ impl Problem {
     pub(crate) fn calendar_path(&self) -> Option<&str> {
         let (ProblemKind::InvalidCalendar(field)
         | ProblemKind::IncompleteCalendar(field)
+        | ProblemKind::WorkingDay(field)
         | ProblemKind::EndingCalendar(field)) = &self.kind
         else {
             return None;
@@ -96,6 +99,7 @@ impl fmt::Display for Problem {
             ProblemKind::Ignored | ProblemKind::Ineffective => write!(f, "{key} is ignored: {mistake}"),
             ProblemKind::InvalidCalendar(field)
             | ProblemKind::IncompleteCalendar(field)
+            | ProblemKind::WorkingDay(field)
             | ProblemKind::EndingCalendar(field) => {
                 write!(f, "{key}: ConfigMap {}", field.config_map)?;
                 match (&field.path, self.holds_runs()) {

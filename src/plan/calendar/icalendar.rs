@@ -2,50 +2,13 @@
 //! A line that cannot be read affects only its own event. Components that are not closed are an error.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
 use super::event::Event;
 use super::omission::{Omission, Omissions};
+use super::property::{Component, Property};
+use super::series;
+use super::stamp::zone_named;
 use crate::plan::{Mistake, list, quoted};
-use crate::schedule::Zone;
-
-/// A content line: `NAME;PARAMETERS:VALUE`.
-#[derive(Clone, Copy)]
-pub(super) struct Property<'a> {
-    name: &'a str,
-    parameters: &'a str,
-    pub(super) value: &'a str,
-}
-
-impl<'a> Property<'a> {
-    fn parse(line: &'a str) -> Option<Self> {
-        let line = line.trim_start_matches('\u{feff}').trim();
-        let (name, rest) = line.split_at(line.bytes().position(|c| !c.is_ascii_alphanumeric() && c != b'-')?);
-        let rest = Some(rest.trim_start()).filter(|rest| rest.starts_with([':', ';']))?;
-        // Outlook's zone names contain a colon, as in `(UTC+01:00) Berlin`, and not always in quotes.
-        let mut closing = None;
-        let colon = rest.bytes().position(|c| {
-            closing = match (closing, c) {
-                (None, b'"') => Some(b'"'),
-                (None, b'(') => Some(b')'),
-                _ => closing.filter(|closing| *closing != c),
-            };
-            c == b':' && closing.is_none()
-        });
-        let (parameters, value) = rest.split_at(colon.or_else(|| rest.rfind(':'))?);
-        Some(Self { name, parameters, value: value[1..].trim_start() })
-    }
-
-    pub(super) fn is(&self, name: &str) -> bool {
-        self.name.eq_ignore_ascii_case(name)
-    }
-
-    pub(super) fn parameter(&self, name: &str) -> Option<&'a str> {
-        let mut pairs = self.parameters.split(';').filter_map(|pair| pair.split_once('='));
-        pairs.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_matches('"'))
-    }
-}
 
 pub(super) fn is_icalendar(text: &str) -> bool {
     let first = list::lines(text).find(|line| !line.starts_with('#')).and_then(Property::parse);
@@ -58,10 +21,8 @@ pub(super) fn is_icalendar(text: &str) -> bool {
 pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, Mistake> {
     let broken = |what: String| Mistake::new(format!("the iCalendar file {what}"), "export or download it again");
     let lines = unfold(text);
-    let (mut open, mut properties, mut events) = (Vec::<&str>::new(), Vec::new(), Vec::new());
-    let (mut first, mut zone, mut is_usable) = (0, None, None);
-    let mut replaced = BTreeMap::<&str, Rc<BTreeSet<_>>>::new();
-    let mut uids = Vec::new();
+    let (mut open, mut component, mut components) = (Vec::<&str>::new(), Component::default(), Vec::new());
+    let (mut zone, mut events) = (None, Vec::new());
     // `cat` joins the last line of one file and the first of the next if no line break ends the former.
     let joined = lines.iter().flat_map(|line| match line.strip_prefix("END:VCALENDAR") {
         Some(rest) => ["END:VCALENDAR", rest],
@@ -84,35 +45,29 @@ pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, 
                 return Err(broken(format!("is malformed: {} ends in the wrong place", quoted(line.value))));
             }
             if is_in_event {
-                let entry = Event::read(&properties, zone, omissions);
-                is_usable = is_usable.max(Some(entry.event.is_ok()));
-                if let Some(day) = entry.replaces.filter(|_| !entry.uid.is_empty()) {
-                    Rc::make_mut(replaced.entry(entry.uid).or_default()).insert(day);
-                }
-                if let Ok(Some(event)) = entry.event {
-                    events.push(event);
-                    uids.push(entry.replaces.is_none().then_some(entry.uid));
-                }
-                properties.clear();
+                components.push(std::mem::take(&mut component));
             } else if open.is_empty() {
                 // A UID is unique only within its calendar.
-                for (event, uid) in events[first..].iter_mut().zip(uids.drain(..)) {
-                    event.replaced = uid.and_then(|uid| replaced.get(uid)).cloned();
-                }
-                (first, zone, replaced) = (events.len(), None, BTreeMap::new());
+                events.extend(series::read(&std::mem::take(&mut components), zone.take(), omissions));
             }
         } else if is_in_event {
-            properties.extend(Some(line).filter(|line| !line.value.is_empty()));
+            component.0.extend(Some(line).filter(|line| !line.value.is_empty()));
         } else if line.is("X-WR-TIMEZONE") {
-            zone = Zone::load(line.value, Zone::UTC).ok();
+            zone = zone_named(line.value);
+        } else if line.is("X-CALENDAR-TYPE") && line.value.eq_ignore_ascii_case("DEFAULT_CLOSED") {
+            return Err(Mistake::new(
+                "the calendar is closed by default (X-CALENDAR-TYPE), so its events are the times at which runs may start",
+                "use a calendar that is open by default, or list the closed times, as in Sat,Sun; 18:00..08:00",
+            ));
         }
     }
     if let Some(name) = open.last() {
         return Err(broken(format!("is incomplete: it ends inside {}", quoted(name))));
     }
-    match omissions.mistakes().next().filter(|_| is_usable == Some(false)) {
-        Some(Mistake { message, fix }) => Err(Mistake::new(format!("no event can be used: {message}"), fix)),
-        None => Ok(events),
+    let is_unusable = !events.is_empty() && events.iter().all(Result::is_err);
+    match omissions.mistakes().next().filter(|_| is_unusable) {
+        Some((_, Mistake { message, fix })) => Err(Mistake::new(format!("no event can be used: {message}"), fix)),
+        None => Ok(events.into_iter().flatten().flatten().collect()),
     }
 }
 

@@ -8,10 +8,14 @@ use crate::plan::Mistake;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Omission {
     NoStart,
+    NoEnd,
     PartOfDay,
     Nested,
+    Revised,
     End,
+    Zone,
     Rule,
+    Ambiguous,
     Budget,
     Exception,
     Title,
@@ -26,11 +30,11 @@ impl Omissions {
         self.0.entry(omission).or_insert_with(|| (0, example())).0 += 1;
     }
 
-    pub(super) fn mistakes(&self) -> impl Iterator<Item = Mistake> {
+    pub(super) fn mistakes(&self) -> impl Iterator<Item = (Omission, Mistake)> {
         self.0.iter().map(|(omission, (count, example))| {
             let (problem, fix) = omission.words();
             let others = if *count > 1 { format!(" (and {} more like it)", count - 1) } else { String::new() };
-            Mistake::new(format!("the event {example} {problem}{others}"), fix)
+            (*omission, Mistake::new(format!("the event {example} {problem}{others}"), fix))
         })
     }
 }
@@ -39,11 +43,25 @@ impl Omission {
     fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::NoStart => ("is left out because it has no valid DTSTART", "write a date as in DTSTART:20261225"),
+            Self::NoEnd => ("is left out because it has no valid DTEND or DURATION", "let it end after its start"),
             Self::PartOfDay => (
-                "is left out because it does not last whole days",
+                "is left out because it lasts less than a day",
                 "make it an all-day event, or remove it and list a period such as 2026-12-24T18:00..2026-12-25T06:00",
             ),
             Self::Nested => ("is left out because it is part of another component", "move it out of that component"),
+            Self::Revised => (
+                "is left out because an event with another title has its UID and a higher SEQUENCE",
+                "remove it, or give it a UID of its own if it is another event",
+            ),
+            Self::Zone => (
+                "has an unknown TZID, so it is read in X-WR-TIMEZONE or else in the time zone of the CronJob",
+                "write an IANA name, as in TZID=Europe/Berlin",
+            ),
+            Self::Ambiguous => (
+                "has an RRULE that calendar programs read differently",
+                "check its days with `next`; name the month and the weekday, start on a day that the rule matches, and \
+                 do not combine COUNT with UNTIL",
+            ),
             Self::End => (
                 "counts for one day because its DTEND or DURATION is not valid",
                 "set DTEND to the day after its last day",

@@ -1,11 +1,13 @@
 //! `RRULE`s. Those that repeat each week or on one date of the year stay endless. The `rrule` crate expands the others
 //! up to a fixed horizon, since parsing has no clock, and all rules of a calendar share one budget.
 
-use chrono::{Datelike, NaiveDate, NaiveTime, TimeDelta, Weekday};
+use chrono::{Datelike, NaiveDate, NaiveTime, TimeDelta, Timelike, Weekday};
 use rrule::{Frequency, NWeekday, RRule, RRuleSet, Tz, Unvalidated};
 
-use super::event::{Event, Extent, name};
+use super::event::Event;
+use super::extent::Extent;
 use super::omission::{Omission, Omissions};
+use super::property::name;
 use super::stamp::Stamp;
 use crate::plan::exclusions::{Days, Rule};
 use crate::plan::list;
@@ -27,6 +29,16 @@ pub(super) struct Recurrence {
     rule: RRule<Unvalidated>,
     count: Option<usize>,
     until: Option<NaiveDate>,
+    ambiguity: Ambiguity,
+}
+
+/// When calendar programs disagree about the occurrences of a rule.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ambiguity {
+    Never,
+    /// If the rule does not match `DTSTART`.
+    UnlessStartMatches,
+    Always,
 }
 
 enum Stop {
@@ -38,15 +50,23 @@ enum Stop {
 
 impl Recurrence {
     /// `last_day` reads `UNTIL`.
-    pub(super) fn parse(text: &str, first: NaiveDate, last_day: impl Fn(Stamp) -> NaiveDate) -> Option<Self> {
+    pub(super) fn parse(
+        text: &str,
+        first: NaiveDate,
+        extent: Extent,
+        last_day: impl Fn(Stamp) -> NaiveDate,
+    ) -> Option<Self> {
         let text =
             Some(text).filter(|text| text.len() <= LONGEST_RULE_BYTES)?.to_ascii_uppercase().replace([' ', '\\'], "");
         let (mut kept, mut count, mut until) = (Vec::new(), None, None);
+        let start = if let Extent::Period { start, .. } = extent { Some(start) } else { None };
         for part in list::split(&text, ';') {
             match part.split_once('=')? {
+                ("BYHOUR", hour) if start.is_some_and(|start| hour.parse() != Ok(start.hour())) => return None,
+                ("BYMINUTE", minute) if start.is_some_and(|start| minute.parse() != Ok(start.minute())) => return None,
                 (_, "") | ("BYHOUR" | "BYMINUTE" | "BYSECOND", _) | ("RSCALE", "GREGORIAN") | ("SKIP", "OMIT") => {}
                 ("COUNT", value) => count = Some(value.parse().ok().filter(|count| *count > 0)?),
-                ("UNTIL", value) => until = Some(last_day(Stamp::parse(value)?)),
+                ("UNTIL", value) => until = Some(last_day(Stamp::parse(value, None)?)),
                 ("FREQ", "YEARLY" | "MONTHLY" | "WEEKLY" | "DAILY") | ("INTERVAL" | "WKST" | "BYSETPOS", _) => {
                     kept.push(part)
                 }
@@ -59,6 +79,11 @@ impl Recurrence {
         // Without a month, a yearly day of the month is in the month of DTSTART. `rrule` would take every month.
         let lacks_month = has("FREQ=YEARLY") && has("BYMONTHDAY=") && !has("BYMONTH=") && !has("BYDAY=");
         let month = lacks_month.then(|| format!("BYMONTH={}", first.month()));
+        let is_ambiguous = lacks_month
+            || (has("BYWEEKNO=") && !has("BYDAY="))
+            || (has("FREQ=WEEKLY") && has("BYSETPOS="))
+            || (count.is_some() && until.is_some());
+        let is_within_year = has("FREQ=YEARLY") && !has("BYMONTH=");
         let is_bare_date = !has("FREQ=") && has("BYMONTH=") && !has("BYDAY=");
         kept.extend(month.as_deref().into_iter().chain(is_bare_date.then_some("FREQ=YEARLY")));
         kept.sort_unstable();
@@ -71,7 +96,15 @@ impl Recurrence {
         let is_valid = rule.get_interval() > 0
             && (plain == 0 || plain == weekdays.len())
             && !(has_positions && rule.get_freq() == Frequency::Daily);
-        is_valid.then_some(Self { rule, count, until })
+        // Some count DTSTART as an occurrence, and some take the fourth Thursday of a year for that of its month.
+        let ambiguity = if is_ambiguous {
+            Ambiguity::Always
+        } else if count.is_some() || (is_within_year && plain < weekdays.len()) {
+            Ambiguity::UnlessStartMatches
+        } else {
+            Ambiguity::Never
+        };
+        is_valid.then_some(Self { rule, count, until, ambiguity })
     }
 
     /// The days that the rule excludes for ever, if [`Days`] can express them.
@@ -89,12 +122,16 @@ impl Recurrence {
                 if months.iter().all(|month| u32::from(*month) == first.month())
                     && days.iter().all(|day| u32::try_from(*day) == Ok(first.day())) =>
             {
-                let all_year = Days::Yearly(HORIZON.with_ordinal(1)?, HORIZON);
-                vec![if length.num_days() > 365 {
-                    all_year
-                } else {
-                    Days::Yearly(first, first + length - TimeDelta::days(1))
-                }]
+                // Such days have other dates in a leap year.
+                let is_end_of_february = |day: NaiveDate| day.month() == 2 && day.day() >= 28;
+                if first
+                    .iter_days()
+                    .take_while(|day| *day - first < length - TimeDelta::days(1))
+                    .any(is_end_of_february)
+                {
+                    return None;
+                }
+                vec![Days::Yearly(first, first + length - TimeDelta::days(1))]
             }
             (Frequency::Daily, [], [], []) => vec![Days::Weekly(Weekday::Mon, Weekday::Sun)],
             (Frequency::Weekly, [], [], []) => vec![weekly(first.weekday())],
@@ -143,7 +180,8 @@ impl Recurrence {
     }
 
     /// Adds the occurrences after the first, and takes their cost from `share`. One search may overdraw it.
-    fn expand(&self, event: &Event, share: &mut i64, rules: &mut Vec<Rule>) -> Result<(), Stop> {
+    /// Returns whether programs disagree about them.
+    fn expand(&self, event: &Event, share: &mut i64, rules: &mut Vec<Rule>) -> Result<bool, Stop> {
         let (first, mut last) = (event.first, self.until.map_or(HORIZON, |until| until.min(HORIZON)));
         if let Some((days, length)) = self.endless(event) {
             // Up to the last exception, the occurrences are listed.
@@ -152,27 +190,29 @@ impl Recurrence {
             rules.extend(days.into_iter().map(|days| Rule::whole(days, since)));
             last = last.min(since - TimeDelta::days(1));
         }
+        let mut is_ambiguous = self.ambiguity == Ambiguity::Always;
         if last <= first || self.count == Some(1) {
-            return Ok(());
+            return Ok(is_ambiguous);
         } else if *share <= 0 {
             return Err(Stop::After(first));
         }
         *share -= self.fixed_cost();
         let (set, mut reached) = (self.build(first).ok_or(Stop::Invalid)?, first);
-        let days = set.into_iter().filter_map(|at| at.date_naive().with_year(at.year() - SHIFT_YEARS));
+        let mut days = set.into_iter().filter_map(|at| at.date_naive().with_year(at.year() - SHIFT_YEARS)).peekable();
+        is_ambiguous |= self.ambiguity == Ambiguity::UnlessStartMatches && days.peek() != Some(&first);
         // DTSTART is the first occurrence, whether the rule matches it or not.
         for (count, day) in (2..).zip(days.filter(|day| *day > first)) {
             *share -= OCCURRENCE_COST + self.cost((day - reached).num_days());
             reached = day;
             rules.extend(event.on(day, event.extent).filter(|_| day <= last));
             if day >= last || self.count == Some(count) {
-                return Ok(());
+                return Ok(is_ambiguous);
             } else if *share <= 0 {
                 return Err(Stop::After(day));
             }
         }
         *share -= self.cost((LAST_SEARCHED - reached).num_days());
-        if reached == first { Err(Stop::Invalid) } else { Ok(()) }
+        if reached == first { Err(Stop::Invalid) } else { Ok(is_ambiguous) }
     }
 }
 
@@ -197,11 +237,12 @@ pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule
     for (left, (_, file, index, number)) in (1..=pending.len() as i64).rev().zip(pending) {
         let (events, omissions) = &mut files[file];
         let event = &events[index];
-        let named = || name(&event.title, Some(Stamp::Date(event.first)));
+        let named = || name(&event.title, Some(event.first));
         let share = (budget / left).max(budget.min(25 * RULE_COST));
         let mut unspent = share;
         match event.rules[number].expand(event, &mut unspent, rules) {
-            Ok(()) => {}
+            Ok(false) => {}
+            Ok(true) => omissions.add(Omission::Ambiguous, named),
             Err(Stop::Invalid) => omissions.add(Omission::Rule, named),
             Err(Stop::After(day)) => {
                 omissions.add(Omission::Budget, || format!("{} lacks occurrences after {day}", named()))

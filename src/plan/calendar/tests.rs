@@ -1,3 +1,6 @@
+mod against_rrule;
+mod periods;
+
 use chrono::{NaiveDate, TimeDelta};
 
 use crate::model::{ObjectKey, WallTime};
@@ -66,10 +69,9 @@ fn recurrence_is_expanded() {
         ("DTSTART:19700101|RRULE:FREQ=YEARLY;BYMONTH=11;BYDAY=4TH", "271125 281123 291122"),
         ("DTSTART:20260525|RRULE:FREQ=YEARLY;BYMONTH=5;BYDAY=MO;BYSETPOS=-1;BYHOUR=1,2", "270531 280529 290528"),
         ("DTSTART:20261103|RRULE:FREQ=YEARLY;INTERVAL=2;BYMONTH=11;BYDAY=TU;BYMONTHDAY=2,3,4,5,6,7,8", "281107"),
-        ("DTSTART:20281225|RRULE:FREQ=YEARLY;BYMONTHDAY=25;COUNT=2;", "281225 291225"),
+        ("DTSTART:20281225|RRULE:FREQ=YEARLY;BYMONTH=12;BYMONTHDAY=25;COUNT=2;", "281225 291225"),
         ("DTSTART:20270131|RRULE:FREQ=MONTHLY;BYMONTHDAY=-1;COUNT=3", "270131 270228 270331"),
         ("DTSTART:20291031|RRULE:FREQ=MONTHLY;BYMONTHDAY=-1", "291031 291130 291231"),
-        ("DTSTART:20291231|RRULE:FREQ=YEARLY;BYMONTHDAY=-1", "291231"),
         ("DTSTART:20270104|RRULE:FREQ=WEEKLY;INTERVAL=2;UNTIL=20270117T230000Z", "270104 270118"),
         ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270106T045959Z", "270104 270105"),
         ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270105T235959Z", "270104 270105"),
@@ -87,6 +89,85 @@ fn recurrence_is_expanded() {
 }
 
 #[test]
+fn a_midnight_in_utc_is_read_in_the_zone_that_wrote_it() {
+    let flagged = |start, end| format!("DTSTART:{start}Z|DTEND:{end}Z|X-MICROSOFT-CDO-ALLDAYEVENT:TRUE");
+    assert_days(&[
+        (&flagged("20270606T120000", "20270607T120000"), "270607"),
+        (&flagged("20270205T110000", "20270206T110000"), "270206"),
+        (&flagged("20270205T101500", "20270206T101500"), "270206"),
+        (&flagged("20270206T100000", "20270207T100000"), "270206"),
+        ("DTSTART:20270206|RRULE:FREQ=YEARLY;UNTIL=20280205T110000Z", "270206 280206"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270105T105959Z", "270104 270105"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270105T182959Z", "270104 270105"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;UNTIL=20270105T153412Z", "270104 270105"),
+        ("DTSTART:20270104T000000Z|RRULE:FREQ=DAILY;UNTIL=20270105T170000Z", "270104 270105"),
+        ("DTSTART;TZID=America/New_York:20270104T000000|RRULE:FREQ=DAILY;UNTIL=20270105T170000Z", "270104 270105"),
+    ]);
+    let samoa = file(&[&flagged("20270206T110000", "20270207T110000")]);
+    assert_eq!(days(&calendar(&samoa.replacen('\n', "\nX-WR-TIMEZONE:Pacific/Pago_Pago\n", 1))), "270206");
+}
+
+#[test]
+fn a_yearly_event_keeps_its_length_across_the_end_of_february() {
+    assert_days(&[
+        ("DTSTART:20240228|DTEND:20240301|RRULE:FREQ=YEARLY", "270228 270301 280228 280229 290228 290301"),
+        ("DTSTART:20250228|DTEND:20250302|RRULE:FREQ=YEARLY", "270228 270301 280228 280229 290228 290301"),
+        ("DTSTART:20240229|DTEND:20240302|RRULE:FREQ=YEARLY", "280229 280301"),
+    ]);
+}
+
+#[test]
+fn only_the_last_revision_of_an_event_counts() {
+    assert_days(&[
+        ("UID:a|DTSTART:20270308 + UID:a|SEQUENCE:1|DTSTART:20270309", "270309"),
+        ("UID:a|SEQUENCE:10|DTSTART:20270308 + UID:a|SEQUENCE:9|DTSTART:20270309T100000|DURATION:PT1H", "270308"),
+        ("UID:a|DTSTART:20270308|RRULE:FREQ=YEARLY + UID:a|SEQUENCE:1|STATUS:CANCELLED", ""),
+        (
+            "UID:a|DTSTART:20280610|RRULE:FREQ=YEARLY + UID:a|SEQUENCE:1|RECURRENCE-ID:20280610|DTSTART:20280611 \
+             + UID:a|SEQUENCE:2|RECURRENCE-ID:20280610|DTSTART:20280612",
+            "280612 290610",
+        ),
+        // Some feeds give all events one UID, or none.
+        ("UID:a|DTSTART:20270308 + UID:a|DTSTART:20270309", "270308 270309"),
+        ("SEQUENCE:1|DTSTART:20270308 + SEQUENCE:2|DTSTART:20270309", "270308 270309"),
+    ]);
+    let renamed = calendar(&file(&["UID:a|SUMMARY:A|DTSTART:20270308", "UID:a|SEQUENCE:1|SUMMARY:B|DTSTART:20270309"]));
+    assert_eq!(days(&renamed), "270309");
+    assert!(renamed.warnings[0].to_string().contains("\"A\" of 2027-03-08 is left out"), "{:?}", renamed.warnings);
+}
+
+#[test]
+fn a_rule_that_programs_read_differently_gets_a_warning() {
+    for (event, expected) in [
+        ("DTSTART:20281225|RRULE:FREQ=YEARLY;BYMONTHDAY=25", "281225 291225"),
+        ("DTSTART:20291231|RRULE:FREQ=YEARLY;BYMONTHDAY=-1", "291231"),
+        ("DTSTART:20281123|RRULE:FREQ=YEARLY;BYDAY=4TH", "281123 290125"),
+        ("DTSTART:20291228|RRULE:FREQ=YEARLY;BYWEEKNO=52", "291228 291229 291230"),
+        ("DTSTART:20270104|RRULE:FREQ=DAILY;COUNT=2;UNTIL=20270110", "270104 270105"),
+        ("DTSTART:20270104|RRULE:FREQ=WEEKLY;BYDAY=FR;COUNT=2", "270104 270108"),
+    ] {
+        let calendar = calendar(&file(&[event]));
+        assert_eq!(days(&calendar), expected, "{event}");
+        let [warning] = &calendar.warnings[..] else { panic!("{event}: {:?}", calendar.warnings) };
+        assert!(warning.to_string().contains("read differently"), "{warning}");
+    }
+}
+
+#[test]
+fn titles_tell_working_days_from_days_off() {
+    let working = "上班;補上班;春节补班;【班】国庆节;班;元旦 班;调休工作日;Рабочий день;РАБОЧАЯ СУББОТА;Working Day;\
+                   Spring Festival (working day);Make up workday;Working Saturday;Áthelyezett munkanap";
+    let off = "不上班;停止上班上課;非工作日;国庆放假，8日上班;補假;值班表;Нерабочий день;Не рабочий день;Non-working day;\
+               Non working day;Last working day;Working day 1 close;Workday upgrade;Munkaszüneti nap";
+    for (titles, expected) in [(working, ""), (off, "270302")] {
+        for title in titles.split(';') {
+            let calendar = calendar(&file(&[&format!("SUMMARY:{title}|DTSTART:20270302")]));
+            assert_eq!((&*days(&calendar), calendar.warnings.len()), (expected, expected.is_empty().into()), "{title}");
+        }
+    }
+}
+
+#[test]
 fn weekly_and_same_date_rules_outlast_the_horizon() {
     for (rule, last, beyond, is_endless) in [
         ("FREQ=YEARLY|EXDATE:20280104", "2099-01-04", "2500-01-04", true),
@@ -101,7 +182,7 @@ fn weekly_and_same_date_rules_outlast_the_horizon() {
 #[test]
 fn what_is_left_out_gets_one_warning_with_a_count() {
     for (event, expected, words) in [
-        ("DTSTART:20270302T100000Z|DTEND:20270302T110000Z", "", "of 2027-03-02 is left out because it does not last"),
+        ("DTSTART:20270302T100000Z|DTEND:20270302T110000Z", "", "of 2027-03-02 is left out because it lasts less"),
         ("SUMMARY:Audit|DTSTART:soon", "", "\"Audit\" is left out because it has no valid DTSTART"),
         ("DTSTART:20270302|X-APPLE-SPECIAL-DAY:ALTERNATE-WORKDAY", "", "working day"),
         ("DTSTART:20270302|SUMMARY:Special Working Day", "", "working day"),
@@ -171,6 +252,7 @@ fn a_file_of_which_nothing_can_be_trusted_is_an_error() {
         (&whole.replace("END:VEVENT", ""), "malformed"),
         (&file(&[&"BEGIN:X|".repeat(50_000)]), "malformed"),
         (&file(&["DTSTART:20261225T100000Z", "DTSTART:x"]), "no event can be used"),
+        (&whole.replacen('\n', "\nX-CALENDAR-TYPE:DEFAULT_CLOSED\n", 1), "closed by default"),
     ] {
         let error = calendar(text).exclusions.unwrap_err().to_string();
         assert!(error.contains("ns/holidays has an error in data.a.ics") && error.contains(words), "{error}");

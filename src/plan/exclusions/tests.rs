@@ -115,6 +115,12 @@ fn one_look_up_reaches_the_end_of_the_stretch() {
 }
 
 #[test]
+fn a_look_up_that_starts_just_before_a_clock_change_passes_it() {
+    let (exclusions, start) = (parsed("10-28..10-27; 02-28..02-26 00:00..00:30"), at("2027-03-28T00:00"));
+    assert!(exclusions.excluded_until(start, zone("Europe/Berlin")).unwrap() > start + TimeDelta::days(7));
+}
+
+#[test]
 fn lists_have_limits() {
     assert_eq!(size_of::<Exclusions>(), size_of::<usize>());
     for (entry, most) in [("2027-01-04;", 10_000), ("10:00..11:00;", 2000)] {

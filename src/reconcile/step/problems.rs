@@ -92,7 +92,7 @@ impl Reconcile<'_> {
 fn warning(problem: &Problem) -> (&'static str, String) {
     let reason = match problem.kind {
         ProblemKind::Doubtful => "AmbiguousAnnotation",
-        ProblemKind::IncompleteCalendar(_) => "IncompleteCalendar",
+        ProblemKind::IncompleteCalendar(_) | ProblemKind::WorkingDay(_) => "IncompleteCalendar",
         ProblemKind::EndingCalendar(_) => "CalendarEnds",
         _ => "IgnoredAnnotation",
     };

@@ -116,6 +116,15 @@ fn annotations_and_labels_must_be_valid_and_on_the_cronjob() {
 }
 
 #[test]
+fn a_make_up_working_day_is_only_a_note() {
+    let event = |title, date| format!("BEGIN:VEVENT\\nSUMMARY:{title}\\nDTSTART:{date}\\nEND:VEVENT\\n");
+    let file =
+        format!("\"BEGIN:VCALENDAR\\n{}{}END:VCALENDAR\"", event("补班", 20_260_214), event("国庆节", 20_261_001));
+    let input = format!("{}---\n{}", annotated(CRONJOB, "@/calendar: holidays"), CALENDAR.replace("12-25", &file));
+    check("lint a --from 2026-01-01", &[("a", &input)], 0, &["note: ", "marks a working day", "incomplete-calendar"]);
+}
+
+#[test]
 fn calendars_are_checked_and_applied() {
     let beside = |calendar: &str| format!("{}---\n{calendar}", annotated(CRONJOB, "@/calendar: holidays"));
     expect(&[

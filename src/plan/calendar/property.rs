@@ -1,0 +1,93 @@
+//! The content lines of an iCalendar file, and the components that they make up.
+
+use chrono::NaiveDate;
+
+use super::stamp::{Stamp, zone_named};
+use crate::plan::quoted;
+use crate::schedule::Zone;
+
+/// A content line: `NAME;PARAMETERS:VALUE`.
+#[derive(Clone, Copy)]
+pub(super) struct Property<'a> {
+    name: &'a str,
+    parameters: &'a str,
+    pub(super) value: &'a str,
+}
+
+impl<'a> Property<'a> {
+    pub(super) fn parse(line: &'a str) -> Option<Self> {
+        let line = line.trim_start_matches('\u{feff}').trim();
+        let (name, rest) = line.split_at(line.bytes().position(|c| !c.is_ascii_alphanumeric() && c != b'-')?);
+        let rest = Some(rest.trim_start()).filter(|rest| rest.starts_with([':', ';']))?;
+        // Outlook's zone names contain a colon, as in `(UTC+01:00) Berlin`, and not always in quotes.
+        let mut closing = None;
+        let colon = rest.bytes().position(|c| {
+            closing = match (closing, c) {
+                (None, b'"') => Some(b'"'),
+                (None, b'(') => Some(b')'),
+                _ => closing.filter(|closing| *closing != c),
+            };
+            c == b':' && closing.is_none()
+        });
+        let (parameters, value) = rest.split_at(colon.or_else(|| rest.rfind(':'))?);
+        Some(Self { name, parameters, value: value[1..].trim_start() })
+    }
+
+    pub(super) fn is(&self, name: &str) -> bool {
+        self.name.eq_ignore_ascii_case(name)
+    }
+
+    pub(super) fn parameter(&self, name: &str) -> Option<&'a str> {
+        let mut pairs = self.parameters.split(';').filter_map(|pair| pair.split_once('='));
+        pairs.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_matches('"'))
+    }
+
+    pub(super) fn zone(&self) -> Option<Zone> {
+        zone_named(self.parameter("TZID")?)
+    }
+
+    pub(super) fn stamp(&self) -> Option<Stamp> {
+        Stamp::parse(self.value, self.zone())
+    }
+}
+
+/// The properties of one `VEVENT`.
+#[derive(Default)]
+pub(super) struct Component<'a>(pub(super) Vec<Property<'a>>);
+
+impl<'a> Component<'a> {
+    pub(super) fn all(&self, name: &'static str) -> impl Iterator<Item = &Property<'a>> {
+        self.0.iter().filter(move |property| property.is(name))
+    }
+
+    pub(super) fn first(&self, name: &'static str) -> Option<&Property<'a>> {
+        self.all(name).next()
+    }
+
+    /// Empty if the property is absent.
+    pub(super) fn value(&self, name: &'static str) -> &'a str {
+        self.first(name).map_or("", |property| property.value)
+    }
+
+    pub(super) fn has(&self, name: &'static str, value: &str) -> bool {
+        self.value(name).eq_ignore_ascii_case(value)
+    }
+
+    pub(super) fn title(&self) -> &'a str {
+        self.value("SUMMARY")
+    }
+
+    pub(super) fn name(&self) -> String {
+        name(self.title(), self.first("DTSTART").and_then(Property::stamp).map(|start| start.as_written().date()))
+    }
+}
+
+/// How a message names an event.
+pub(super) fn name(title: &str, start: Option<NaiveDate>) -> String {
+    match (title, start) {
+        ("", None) => "without a title".to_owned(),
+        ("", Some(date)) => format!("of {date}"),
+        (_, None) => quoted(title),
+        (_, Some(date)) => format!("{} of {date}", quoted(title)),
+    }
+}
