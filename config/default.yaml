@@ -79,7 +79,7 @@ metrics:
   # tlsCertFile:
   # PEM file with the private key for --tls-cert-file
   # tlsPrivateKeyFile:
-# Receivers and the heartbeat; see docs/notifications.md
+# Receivers and the heartbeat; see docs/guides/notifications.md
 # notifications:
 shadow:
   # Write nothing to the cluster, and report where the active controller behaves differently from this one

@@ -1,5 +1,5 @@
 //! The load benchmark: the release binary against a server in another process, watched from outside, beside the floor and the
-//! peer. `docs/performance.md` says what the numbers mean.
+//! peer. `docs/development/benchmarks.md` says what the numbers mean.
 //!
 //! One way through the files: [`args`] says what is wanted; a scenario ([`herd`], [`alone`], [`cold`], [`idle`], [`steady`], [`jobs`],
 //! [`pods`], [`sustained`]) starts a [`server`], fills it with a [`world`], starts a [`subject`] (us or the peer) or the [`floor`], and listens with an

@@ -1,4 +1,4 @@
-//! The JSON of the run history annotation. `docs/history.md` describes the format.
+//! The JSON of the run history annotation. `docs/reference/history.md` describes the format.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -40,9 +40,9 @@ Examples:
     cronjob-controller run --controllers volcano-cronjob --default-time-zone Asia/Shanghai
   With a configuration file (cronjob-controller config print-defaults writes one):
     cronjob-controller run --config config.yaml
-  Record the runs of the built-in controller, and start none (docs/observing.md):
+  Record the runs of the built-in controller, and start none (docs/start/install.md):
     cronjob-controller run --cronjob-controller=none --observe=all
-  Read-only, reporting differences from the active controller (docs/shadow.md):
+  Read-only, reporting differences from the active controller (docs/start/install.md):
     cronjob-controller run --shadow --shadow-report differences.jsonl
 
 Each flag can also be set by an environment variable, CRONJOB_CONTROLLER_ and the flag in capitals

@@ -1,4 +1,4 @@
-//! Finds mistakes in CronJobs (`docs/lint.md`).
+//! Finds mistakes in CronJobs (`docs/guides/lint.md`).
 //!
 //! Invariants
 //! - No I/O: the same input and options give the same findings in the same order.

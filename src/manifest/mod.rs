@@ -1,4 +1,4 @@
-//! Reads Kubernetes manifests as kubectl does, for every command that takes `-f` (`docs/lint.md`).
+//! Reads Kubernetes manifests as kubectl does, for every command that takes `-f` (`docs/guides/lint.md`).
 //!
 //! Invariants
 //! - A problem in one file or document never hides the objects of another.

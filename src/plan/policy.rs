@@ -1,4 +1,4 @@
-//! The policy annotations of one CronJob, parsed. `docs/policies.md` describes them.
+//! The policy annotations of one CronJob, parsed. `docs/guides/schedules.md` describes them.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! One field of a schedule: text to a set of values.
 //!
 //! A set is a `u64`: bit i says that value i is in it, bit 63 ([`STAR`]) that a piece of the field was a star without a step
-//! above one. The flag decides how the two day fields are joined (`docs/schedules.md`, "The day rule").
+//! above one. The flag decides how the two day fields are joined (`docs/guides/schedules.md`, "The day rule").
 
 use super::error::FieldError;
 

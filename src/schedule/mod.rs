@@ -3,7 +3,7 @@
 //! Invariants
 //! - [`Schedule`] and [`Zone`] are `Copy` and own no heap memory; [`Schedule::next`] allocates nothing.
 //! - [`Schedule::next`] is a *walk*, not "the least matching instant": its answer can depend on its start, and near odd offset
-//!   changes it can equal its start or lie before it (`docs/schedules.md`). Callers that loop use [`next_start`] or
+//!   changes it can equal its start or lie before it (`docs/guides/schedules.md`). Callers that loop use [`next_start`] or
 //!   [`missed::missed_since`], which always go forward.
 //! - No text and no instant makes anything here panic or run without end.
 

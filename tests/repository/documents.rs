@@ -38,7 +38,8 @@ fn the_samples_show_both_apis_every_policy_and_each_trap() {
 #[test]
 fn every_link_between_documents_leads_somewhere() {
     let mut broken = Vec::new();
-    for folder in [".", "docs", "docs/adr", "docs/development", "config", "deploy/helm/cronjob-controller"] {
+    let manual = ["start", "guides", "operate", "reference", "adr", "development"].map(|name| format!("docs/{name}"));
+    for folder in manual.iter().map(String::as_str).chain([".", "docs", "config", "deploy/helm/cronjob-controller"]) {
         for file in files(folder, "md") {
             let text = fs::read_to_string(root().join(&file)).unwrap();
             let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
@@ -56,6 +57,29 @@ fn every_link_between_documents_leads_somewhere() {
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// The notes and the metadata of the chart, help texts and printed configurations. `commands::deployment` checks the alerts.
+#[test]
+fn the_pages_that_releases_name_exist() {
+    for page in ["install", "notifications", "observing", "operations", "shadow"] {
+        assert!(root().join(format!("docs/{page}.md")).exists(), "{page}");
+    }
+}
+
+#[test]
+fn the_pages_that_the_source_and_the_manifests_name_exist() {
+    let files = ["src", "config", "deploy"].into_iter().flat_map(|folder| walkdir::WalkDir::new(root().join(folder)));
+    for file in files.map(Result::unwrap).filter(|file| file.file_type().is_file()) {
+        let text = fs::read_to_string(file.path()).unwrap_or_default();
+        for rest in text.split("docs/").skip(1) {
+            let target = rest.split(|c: char| !c.is_alphanumeric() && !"/-#.".contains(c)).next().unwrap();
+            let Some((page, anchor)) = target.trim_end_matches('.').split_once(".md") else { continue };
+            let page = fs::read_to_string(root().join(format!("docs/{page}.md")));
+            let is_there = page.is_ok_and(|page| anchor.is_empty() || anchors(&page).contains(&anchor[1..]));
+            assert!(is_there, "{}: docs/{target}", file.path().display());
+        }
+    }
 }
 
 /// The anchors of a document's headings, as GitHub makes them.

@@ -1,4 +1,4 @@
-# Preset for EKS, GKE, AKS and other clusters whose built-in controllers stay on. See docs/managed-clusters.md.
+# Preset for EKS, GKE, AKS and other clusters whose built-in controllers stay on. See docs/start/adopt.md.
 cronJobs: marked
 rbac:
   jobs: true

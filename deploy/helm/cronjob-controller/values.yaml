@@ -53,15 +53,15 @@ extraArgs: []
 # over it. It stands in an annotation of the pods, which restart when it changes. {} is no file.
 config: {}
 
-# Where CronJobs can send notifications. See docs/notifications.md. Each secretName is a Secret in the release's namespace,
+# Where CronJobs can send notifications. See docs/guides/notifications.md. Each secretName is a Secret in the release's namespace,
 # which may be created or changed later without a restart.
 notifications:
   # Names this cluster in messages.
   clusterName: ""
   # Up to ten labels for alerts, each with the label of the CronJob that holds its value, such as {team: example.com/team}.
-  # See docs/notifications.md#routing.
+  # See docs/guides/notifications.md#routing.
   labels: {}
-  # Up to five links from a run to a log store or a runbook. See docs/diagnosis.md#links.
+  # Up to five links from a run to a log store or a runbook. See docs/guides/failures.md#links.
   # - {name: runbook, url: "https://wiki.example.com/cron/${namespace}/${cronJob}"}
   links: []
   # - name: team
@@ -87,7 +87,7 @@ serviceAccount:
   annotations: {}
 
 rbac:
-  # Roles and bindings. Without them somebody else must grant what docs/reference.md lists.
+  # Roles and bindings. Without them somebody else must grant what docs/reference/names.md lists.
   create: true
   # Rights on CronJobs and Jobs of batch. false also switches kubernetes-cronjob off, unless the controllers are set in extraArgs, extraEnv
   # or config.
@@ -96,7 +96,7 @@ rbac:
   # set in extraArgs, extraEnv or config.
   volcano: true
   # Permissions on Pods and Job status. true also enables kubernetes-job and, with cronJobs: all, kubernetes-ttl-after-finished,
-  # unless extraArgs, extraEnv or config sets the controllers. See docs/jobs.md.
+  # unless extraArgs, extraEnv or config sets the controllers. See docs/operate/job-controller.md.
   jobs: false
   # Permission to list and watch ConfigMaps, which hold calendars.
   calendars: false

@@ -218,7 +218,7 @@ fn write_defaults(out: &mut String, run: &Command, depth: usize, place: &Place) 
             Place::Fixed(text) => writeln!(out, "{indent}{name}: {text}"),
             Place::Group(_) => writeln!(out, "{indent}{name}:"),
             Place::Notifications => {
-                writeln!(out, "# Receivers and the heartbeat; see docs/notifications.md\n# {name}:")
+                writeln!(out, "# Receivers and the heartbeat; see docs/guides/notifications.md\n# {name}:")
             }
             Place::Field(field) => {
                 let arg = find(run, &field.flag);

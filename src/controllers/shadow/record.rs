@@ -1,5 +1,5 @@
 //! What the shadow reports: one [`Record`] for each due instant, and a [`Summary`] at the end. The JSON form is an interface:
-//! `docs/shadow.md` explains each field.
+//! `docs/reference/shadow.md` explains each field.
 
 use std::collections::BTreeMap;
 use std::fmt;

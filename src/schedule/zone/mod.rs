@@ -47,7 +47,7 @@ impl Zone {
         Self(table)
     }
 
-    /// The zone of an exact IANA name; the empty name is UTC, `Local` is `local` (rules: `docs/schedules.md`, "Zones").
+    /// The zone of an exact IANA name; the empty name is UTC, `Local` is `local` (rules: `docs/guides/schedules.md`, "Zones").
     ///
     /// # Errors
     /// The peers' text for a name that isn't known or can't be one.

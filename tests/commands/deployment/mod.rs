@@ -1,5 +1,5 @@
 //! What is deployed: the manifests against themselves, against the chart, against the code and against a real API server; alerts,
-//! dashboard and the tables of docs/reference.md against what the binary says.
+//! dashboard and the tables of docs/reference/names.md against what the binary says.
 
 mod chart;
 mod container;

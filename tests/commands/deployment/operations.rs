@@ -1,4 +1,4 @@
-//! The tables of docs/reference.md are generated from the source, the binary and the manifests. To update them:
+//! The tables of docs/reference/names.md are generated from the source, the binary and the manifests. To update them:
 //! `UPDATE_DOCS=1 cargo test --test commands deployment::operations -- --test-threads=1`.
 
 mod names;
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::deployment::objects::{installed, parse, read, rights, root};
 use crate::deployment::scrape::families;
 
-const DOCUMENT: &str = "docs/reference.md";
+const DOCUMENT: &str = "docs/reference/names.md";
 
 /// Compares what stands between `<!-- NAME -->` and `<!-- /NAME -->` with `made`, or writes it.
 fn section_holds(name: &str, made: &str) {

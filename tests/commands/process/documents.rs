@@ -1,11 +1,11 @@
-//! `docs/configuration.md` names every flag and field as the schema does.
+//! `docs/reference/configuration.md` names every flag and field as the schema does.
 
 use std::fs;
 use std::path::Path;
 
 use crate::process::config::{Field, fields, must_hold};
 
-const PATH: &str = "docs/configuration.md";
+const PATH: &str = "docs/reference/configuration.md";
 const BEGIN: &str = "<!-- generated from the schema: begin -->\n";
 const END: &str = "<!-- generated from the schema: end -->\n";
 

@@ -1,4 +1,4 @@
-//! The differences between the sandbox and the real server that stay, each with its reason. `docs/sandbox.md` says the same
+//! The differences between the sandbox and the real server that stay, each with its reason. `docs/development/internals.md` says the same
 //! to users.
 
 use super::compare::Difference;

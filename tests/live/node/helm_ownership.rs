@@ -62,7 +62,7 @@ pub(crate) fn helm_owns_suspend_again_after_resume(node: &Node) {
     assert_eq!(spec(node, field), false);
 }
 
-/// The recipe of docs/managed-clusters.md: the chart carries the label, the annotation and the deadline of 0.
+/// The recipe of docs/guides/gitops.md: the chart carries the label, the annotation and the deadline of 0.
 pub(crate) fn a_chart_can_adopt_its_cronjob(node: &Node) {
     let unadopted = task_with("startingDeadlineSeconds", json!(300));
     let mut adopted = unadopted.clone();

@@ -60,7 +60,7 @@ pub(crate) fn leader(node: &Node) -> Value {
     })
 }
 
-/// Uninstalls the release. Only the namespace and the Lease may remain, as docs/install.md says.
+/// Uninstalls the release. Only the namespace and the Lease may remain, as docs/operate/upgrade.md says.
 pub(crate) fn uninstall(node: &Node) {
     let node = node.in_namespace(NAMESPACE);
     node.helm(&["uninstall", NAME]);

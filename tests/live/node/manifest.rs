@@ -1,4 +1,5 @@
-//! The Pod of deploy/install.yaml, as shipped and with the user that OpenShift would assign.
+//! The Pod of deploy/install.yaml, as shipped, with the receivers of the manual, and with the user that OpenShift would
+//! assign.
 
 use chrono::{DurationRound, FixedOffset, TimeDelta};
 use cronjob_controller::clock::Clock;
@@ -6,8 +7,10 @@ use serde_json::{Value, json};
 
 use crate::node::client::{Node, name, string};
 use crate::node::installation::{NAME, NAMESPACE};
+use crate::node::manual::{commands, run};
+use crate::node::receiver::Receiver;
 use crate::node::replica;
-use crate::node::workload::{cronjob, mark_adopted};
+use crate::node::workload::{LEAP_DAY, cronjob, mark_adopted};
 
 pub(crate) fn the_pod_of_install_yaml_runs(node: &Node) {
     let workloads = node.create_namespace("manifest");
@@ -16,6 +19,9 @@ pub(crate) fn the_pod_of_install_yaml_runs(node: &Node) {
     node.run("kubectl", &["apply", "--filename=deploy/install.yaml"]);
     node.kubectl(&["scale", "deployment", NAME, "--replicas=1"]);
     check_replica(&workloads, replica::IMAGE_USER);
+    let receiver = Receiver::start(&workloads);
+    let [recipe] = commands("docs/guides/notifications.md", "With plain manifests");
+    run(&node, &format!("WEBHOOK={}", receiver.url), &recipe);
 
     // OpenShift's admission adds these two fields, from the namespace's range.
     let user = 1_000_680_000;
@@ -24,6 +30,12 @@ pub(crate) fn the_pod_of_install_yaml_runs(node: &Node) {
         json!({"spec": {"template": {"spec": {"securityContext": {"fsGroup": user}, "containers": [container]}}}});
     node.kubectl(&["patch", "deployment", NAME, "--patch", &patch.to_string()]);
     let pod = check_replica(&workloads, user);
+    let mut failing = cronjob("failing", "exit 1");
+    mark_adopted(&mut failing, 3600);
+    failing["spec"]["schedule"] = json!(LEAP_DAY);
+    workloads.create(&failing);
+    workloads.cron(&["trigger", "failing"]);
+    workloads.wait_until("an alert", || receiver.messages().iter().any(|text| text.contains("manifest/failing")));
     assert_eq!(replica::signal(&node, &pod, "SIGTERM"), 0);
 
     containerd_rejects_a_group_without_a_user(&workloads);

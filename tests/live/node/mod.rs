@@ -5,12 +5,16 @@
 
 mod causes;
 pub(crate) mod client;
+mod defaults;
 pub(crate) mod expected;
 mod helm_ownership;
 mod installation;
 mod lifecycle;
 mod manifest;
+mod manual;
 mod max_duration;
+mod readme;
+mod receiver;
 mod recording;
 mod replica;
 pub(crate) mod workload;
@@ -22,14 +26,18 @@ use crate::node::client::Node;
 type Case = fn(&Node);
 
 /// Cases that run side by side, each in the namespace of its name. Each needs a leader and leaves nothing adopted.
-const CASES: [(&str, Case); 6] = [
+const CASES: [(&str, Case); 7] = [
     ("first-cause", causes::the_cause_is_the_first_thing_that_went_wrong),
     ("causes", causes::a_cause_outlasts_its_pod_job_and_events),
     ("max-duration", max_duration::forbid_waits_for_the_pod_of_a_timed_out_run),
     ("helm-adopt", helm_ownership::helm_owns_the_deadline_again_after_release),
     ("helm-pause", helm_ownership::helm_owns_suspend_again_after_resume),
     ("helm-recipe", helm_ownership::a_chart_can_adopt_its_cronjob),
+    ("defaults", defaults::a_namespace_gives_defaults_to_its_cronjobs),
 ];
+
+/// Runs first, with an installation of its own.
+const README: &str = "readme";
 
 /// Starts beside `CASES`, and disturbs the installation once they have ended.
 const LIFECYCLE: &str = "lifecycle";
@@ -38,7 +46,7 @@ const LIFECYCLE: &str = "lifecycle";
 const MANIFEST: &str = "manifest";
 
 fn selected_cases() -> Vec<String> {
-    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([LIFECYCLE, MANIFEST]).collect();
+    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([README, LIFECYCLE, MANIFEST]).collect();
     let selection = std::env::var("CRONJOB_NODE_CASES").unwrap_or_else(|_| known.join(","));
     let check = |name: &&str| assert!(known.contains(name), "CRONJOB_NODE_CASES: {name:?} is not one of {known:?}");
     selection.split(',').inspect(check).map(str::to_owned).collect()
@@ -49,6 +57,9 @@ fn the_managed_preset_runs_containers_on_a_real_node() {
     let Some(node) = Node::find("the_managed_preset_runs_containers_on_a_real_node") else { return };
     let selected = selected_cases();
     let is_selected = |name: &str| selected.iter().any(|it| it == name);
+    if is_selected(README) {
+        readme::the_readme_leads_to_an_alert_and_an_adoption(&node);
+    }
     installation::install(&node);
 
     let (failed, lifecycle) = thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! The table that the actors of both APIs share for `pool` and `after` (`docs/coordination.md`).
+//! The table that the actors of both APIs share for `pool` and `after` (`docs/guides/pools.md`).
 //!
 //! Invariants
 //! - The watches keep members, holders and links current on every replica. Only the leader has a queue.

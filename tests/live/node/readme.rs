@@ -1,0 +1,51 @@
+//! The README's own commands, from an empty cluster to an alert, an adoption and back.
+//!
+//! The node has no Docker and no registry, so the test imports the images under the names that the README uses. The
+//! binaries are those of this build; the `package` stage runs `cargo install`.
+
+use crate::node::client::{Node, has_condition};
+use crate::node::installation::{self, JOB_CONTROLLER, NAME, NAMESPACE};
+use crate::node::manual::{blocks, commands, run};
+use crate::node::receiver::Receiver;
+
+const PAGE: &str = "README.md";
+const FIRST_ALERT: &str = "Get the first alert";
+const REGISTRY: &str = "localhost/readme";
+
+pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
+    let receiver = Receiver::start(&node.create_namespace("readme"));
+    let setup =
+        format!("REGISTRY={REGISTRY} WEBHOOK={}; docker() {{ echo docker $*; }}; cargo() {{ :; }}", receiver.url);
+    let image = format!("{REGISTRY}/{NAME}:{}", env!("CARGO_PKG_VERSION"));
+    node.import_controller(&image);
+    node.run("ctr", &["images", "tag", "localhost/busybox:1", "docker.io/library/busybox:1.37"]);
+
+    let [install] = commands(PAGE, FIRST_ALERT);
+    let output = run(node, &setup, &install);
+    assert!(output.contains(&format!("-t {image} .\ndocker push {image}\n")), "{output}");
+    let alert = node.wait_for("the first alert", || receiver.messages().into_iter().next());
+    let [shown] = <[String; 1]>::try_from(blocks(PAGE, FIRST_ALERT, "text")).unwrap();
+    assert!(shown.lines().all(|line| alert.lines().any(|it| it == line)), "{alert}");
+
+    let [ask] = commands(PAGE, "Ask why");
+    let output = run(node, &setup, &ask);
+    assert!(output.contains("Failing") && output.contains("exited with code 3"), "{output}");
+
+    let [upgrade, adopt, release] = commands(PAGE, "Adopt what needs speed or policies");
+    run(node, &setup, &upgrade);
+    node.wait_for("a leader that runs CronJobs", || {
+        installation::lease_holder(node).filter(|holder| !holder.ends_with("_observer"))
+    });
+    run(node, &setup, &adopt);
+    node.wait_until("a failed run of the adopted canary", || {
+        let jobs = node.list(&["jobs"]);
+        jobs.iter().any(|job| job["spec"]["managedBy"] == JOB_CONTROLLER && has_condition(job, "Failed"))
+    });
+    run(node, &setup, &release);
+    // The incident has lasted through the upgrade, the adoption and the release.
+    assert_eq!(receiver.messages(), [alert]);
+
+    node.in_namespace(NAMESPACE).kubectl(&["delete", "secret", "team"]);
+    installation::uninstall(node);
+    node.kubectl(&["delete", "namespace", "readme", "--wait=false"]);
+}
