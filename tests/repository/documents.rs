@@ -59,7 +59,7 @@ fn every_link_between_documents_leads_somewhere() {
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
-/// The notes and the metadata of the chart, help texts and printed configurations. `commands::deployment` checks the alerts.
+/// Released charts, help texts and printed configurations name them. `commands::deployment` checks the alerts.
 #[test]
 fn the_pages_that_releases_name_exist() {
     for page in ["install", "notifications", "observing", "operations", "shadow"] {

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::api::wire;
 use crate::escape;
-use crate::lint::{Finding, Report, Severity};
+use crate::lint::{Finding, Report, Rule, Severity};
 use crate::model::Flavor;
 
 /// A repository may have hundreds of templates.
@@ -93,10 +93,12 @@ impl Outcome<'_> {
         let (summary, source) = (&self.report.summary, &self.source);
         let mut checked = vec![count(summary.cronjobs, "CronJob", "s")];
         checked.extend(nonzero([(summary.patches, "Kustomize patch", "es"), (summary.calendars, "calendar", "s")]));
+        let unchecked = self.report.findings.iter().filter(|finding| finding.id == Rule::NotChecked).count();
         let mut found = nonzero([
             (summary.errors, "error", "s"),
             (summary.warnings, "warning", "s"),
-            (summary.notes, "not checked", ""),
+            (summary.notes - unchecked, "note", "s"),
+            (unchecked, "not checked", ""),
         ]);
         if found.is_empty() {
             found.push("no findings".to_owned());

@@ -56,7 +56,7 @@ pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, 
             zone = zone_named(line.value);
         } else if line.is("X-CALENDAR-TYPE") && line.value.eq_ignore_ascii_case("DEFAULT_CLOSED") {
             return Err(Mistake::new(
-                "the calendar is closed by default (X-CALENDAR-TYPE), so its events are the times at which runs may start",
+                "the calendar is closed by default (X-CALENDAR-TYPE), so its events are the open times",
                 "use a calendar that is open by default, or list the closed times, as in Sat,Sun; 18:00..08:00",
             ));
         }

@@ -58,7 +58,8 @@ fn a_recurring_period_keeps_its_local_times() {
         (";COUNT=3|EXDATE;TZID=America/New_York:20270312T200000", vec![first, third]),
         (";COUNT=2|END:VEVENT|BEGIN:VEVENT|UID:a|RECURRENCE-ID:20270313T010000Z|STATUS:CANCELLED", vec![first]),
         (
-            ";COUNT=2|END:VEVENT|BEGIN:VEVENT|UID:a|RECURRENCE-ID:20270313T010000Z|DTSTART:20270320T000000Z|DURATION:PT61H",
+            ";COUNT=2|END:VEVENT|BEGIN:VEVENT|UID:a|RECURRENCE-ID:20270313T010000Z\
+             |DTSTART:20270320T000000Z|DURATION:PT61H",
             vec![first, third],
         ),
         (";COUNT=1|RDATE:20270320T000000Z", vec![first, third]),

@@ -121,7 +121,12 @@ fn a_make_up_working_day_is_only_a_note() {
     let file =
         format!("\"BEGIN:VCALENDAR\\n{}{}END:VCALENDAR\"", event("补班", 20_260_214), event("国庆节", 20_261_001));
     let input = format!("{}---\n{}", annotated(CRONJOB, "@/calendar: holidays"), CALENDAR.replace("12-25", &file));
-    check("lint a --from 2026-01-01", &[("a", &input)], 0, &["note: ", "marks a working day", "incomplete-calendar"]);
+    check(
+        "lint a --from 2026-01-01",
+        &[("a", &input)],
+        0,
+        &["marks a working day", "incomplete-calendar", ": 1 note."],
+    );
 }
 
 #[test]
