@@ -14,6 +14,7 @@ mod working_day;
 
 use std::sync::Arc;
 
+use self::extent::Extent;
 use self::omission::{Omission, Omissions};
 use super::exclusions::{ListReader, MOST_WARNINGS};
 use super::problem::CalendarField;
@@ -24,7 +25,7 @@ use crate::schedule::Zone;
 /// Only ConfigMaps with this label set to `true` are watched.
 pub(crate) const CALENDAR_LABEL: &str = "cronjob-controller.dev/calendar";
 const NOTICE_DAYS: i64 = 30;
-/// Lists whose dates lie closer together are taken to be one-off freezes, which nobody needs to extend.
+/// Other calendars than feeds whose dates lie closer together are taken to be one-off freezes, which need no extension.
 const SHORTEST_SERIES_DAYS: i64 = 180;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,13 +35,14 @@ pub(crate) struct Calendar {
     pub(crate) resource_version: Box<str>,
     pub(crate) exclusions: Result<Arc<Exclusions>, Problem>,
     pub(crate) warnings: Vec<Problem>,
-    pub(crate) has_icalendar: bool,
+    /// Whether it has all-day events, as a holiday feed does.
+    pub(crate) is_feed: bool,
 }
 
 impl Calendar {
     fn new(key: ObjectKey, exclusions: Result<Arc<Exclusions>, Problem>) -> Self {
         let (uid, resource_version) = Default::default();
-        Self { key, uid, resource_version, exclusions, warnings: Vec::new(), has_icalendar: false }
+        Self { key, uid, resource_version, exclusions, warnings: Vec::new(), is_feed: false }
     }
 
     /// A calendar that cannot be used; see [`CalendarField::path`].
@@ -100,7 +102,8 @@ impl Calendar {
             }
         }
         let exclusions = Ok(Arc::new(Exclusions::merge(rules)));
-        Self { warnings, has_icalendar: !files.is_empty(), ..Self::new(key, exclusions) }
+        let is_feed = files.iter().flat_map(|(events, _)| events).any(|event| matches!(event.extent, Extent::Days(_)));
+        Self { warnings, is_feed, ..Self::new(key, exclusions) }
     }
 
     /// A warning if no excluded day is left, or if the last one is near and the calendar looks as if more should follow.
@@ -108,7 +111,7 @@ impl Calendar {
     pub(crate) fn ending(&self, now: WallTime, zone: Zone) -> Option<Problem> {
         let exclusions = self.exclusions.as_ref().ok().filter(|exclusions| !exclusions.is_endless())?;
         let today = now.checked_add_signed(offset(zone, now))?.date_naive();
-        let add = if self.has_icalendar { "load a newer iCalendar file" } else { "add the coming dates" };
+        let add = if self.is_feed { "load a newer iCalendar file" } else { "add the coming dates" };
         let add_or_remove = format!("{add}, or remove the annotation if no more runs need to be skipped");
         let mistake = match exclusions.dates(zone).map(|dates| dates.into_inner()) {
             None => Mistake::new("excludes no day", add_or_remove),
@@ -116,7 +119,7 @@ impl Calendar {
                 Mistake::new(format!("has no day left: the last one that it excluded was {last}"), add_or_remove)
             }
             Some((first, last)) => {
-                let is_series = self.has_icalendar || (last - first).num_days() >= SHORTEST_SERIES_DAYS;
+                let is_series = self.is_feed || (last - first).num_days() >= SHORTEST_SERIES_DAYS;
                 let is_near = is_series && (last - today).num_days() <= NOTICE_DAYS;
                 is_near.then(|| Mistake::new(format!("excludes no day after {last}"), add))?
             }

@@ -61,9 +61,11 @@ impl Subject {
             history.map(|it| format!("{it}. Runs are inferred from the current spec, the status, Jobs and events.")),
         );
         if policy.is_set && cronjob.controller != Controller::Ours {
-            let assumed =
-                if cronjob.controller == Controller::Other { "change no run" } else { "are assumed to apply" };
-            notes.push(format!("Its policy annotations need cronjob-controller, and {assumed} here."));
+            let note = match cronjob.controller {
+                Controller::Other => "Its scheduling policies change no run until it is adopted.",
+                _ => "Its scheduling policies need cronjob-controller, and are assumed to apply here.",
+            };
+            notes.push(note.to_owned());
         }
         if self.lacks_installation() {
             notes.push(format!("{}.", text::NO_LEASE));

@@ -261,13 +261,15 @@ fn a_file_of_which_nothing_can_be_trusted_is_an_error() {
 
 #[test]
 fn a_calendar_warns_before_and_after_its_last_day() {
-    let feed = file(&["DTSTART:20271225"]);
+    let (feed, freeze) = (file(&["DTSTART:20271225"]), file(&["DTSTART:20271217T170000|DTEND:20271220T090000"]));
     for (text, today, expected) in [
         (&*feed, "2027-11-24", None),
         (&feed, "2027-11-25", Some("excludes no day after 2027-12-25")),
         (&feed, "2027-12-25", Some("excludes no day after 2027-12-25")),
         (&feed, "2027-12-26", Some("has no day left: the last one that it excluded was 2027-12-25")),
         ("2027-01-01; 2027-12-20..2027-12-24 22:00..06:00", "2027-12-20", Some("excludes no day after 2027-12-25")),
+        (&freeze, "2027-12-18", None),
+        (&freeze, "2027-12-21", Some("has no day left: the last one that it excluded was 2027-12-20")),
         ("2027-12-20..2027-12-25", "2027-12-20", None),
         ("2027-12-20..2027-12-25", "2028-01-01", Some("has no day left: the last one that it excluded was 2027-12-25")),
         ("2020-01-01; 12-25", "2027-12-26", None),
