@@ -84,7 +84,8 @@ impl Attempt {
         let owner = metadata.controller().or_else(|| metadata.owners().next());
         let (job, job_name) = owner.map(|it| (it.uid, it.name)).unwrap_or_default();
         let index = metadata.annotation(COMPLETION_INDEX).or(metadata.annotation(TASK_INDEX));
-        let problem = status.problem().map(Box::new);
+        let forgotten = || earlier?.problem.clone().filter(|problem| status.has_forgotten(problem));
+        let problem = status.problem().map(Box::new).or_else(forgotten);
         let setback = problem.as_ref().map(|problem| &problem.diagnosis).filter(|it| it.is_setback());
         let attempt = Self {
             setback: earlier.and_then(|earlier| earlier.setback.clone()).or_else(|| setback.cloned().map(Box::new)),

@@ -103,6 +103,16 @@ impl<'a> Status<'a> {
             })
     }
 
+    /// Whether the container of `failure` has been restarted and has not ended since, but shows no last end. The kubelet
+    /// takes that from the dead container, which may have been removed.
+    pub(super) fn has_forgotten(&self, failure: &Problem) -> bool {
+        let status = self.workers().find(|it| Some(&it.name) == failure.diagnosis.container.as_ref());
+        failure.is_failure
+            && status.is_some_and(|it| {
+                it.restart_count > 0 && it.state.terminated.is_none() && it.last_state.terminated.is_none()
+            })
+    }
+
     /// Adds what a container had written when the whole Pod was stopped. With other reasons, the message is the kubelet's.
     fn with_last_output(&self, mut problem: Problem) -> Problem {
         let ends = self.workers().filter_map(|it| it.state.terminated.as_ref());

@@ -64,6 +64,16 @@ fn the_final_delete_does_not_turn_a_stop_into_the_cause() {
 }
 
 #[test]
+fn a_failure_outlasts_the_last_state_of_its_container() {
+    let crashed = restarted("Running", waiting("CrashLoopBackOff", ""), ended(137, "OOMKilled", 30));
+    let without_last_state = restarted("Running", running(), json!({}));
+    let versions = [crashed, without_last_state.clone(), deleted(without_last_state)];
+    let said = |versions: &[Value]| cause(&backoff(), &[followed(versions)]).to_string();
+    assert_eq!(said(&versions), "Container main was OOM-killed, memory limit 24Mi (2 failed attempts)");
+    assert_eq!(said(&versions[1..]), "The Pod was deleted before it finished (2 failed attempts)");
+}
+
+#[test]
 fn a_pod_that_had_ended_is_not_changed_by_its_deletion() {
     let killed = pod("Failed", ended(137, "Error", 41));
     let pods = [followed(&[killed.clone(), removed(killed, 41)])];
