@@ -30,6 +30,7 @@ mod lru;
 mod manifest;
 mod migration;
 pub mod model;
+mod monitor;
 pub mod notify;
 mod plan;
 mod query;

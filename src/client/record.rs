@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use super::{FIELD_MANAGER, Marks};
 use crate::api::{DecodeError, decode_cronjob_object, wire};
 use crate::cluster::{Cached, cached_without_owner, identity_from_fields};
-use crate::model::{Adoption, Flavor, ObjectKey, StoredHistory, Uid, WallTime};
+use crate::model::{Adoption, CronJobSelector, Flavor, ObjectKey, Role, StoredHistory, Uid, WallTime};
 use crate::plan::CronJobObject;
 
 /// How long a leader may write after the last renewal that its Lease shows, as during a graceful shutdown.
@@ -40,6 +40,15 @@ pub(crate) enum Controller {
     Ours,
     Other,
     Unknown,
+}
+
+impl From<Role> for Controller {
+    fn from(role: Role) -> Self {
+        match role {
+            Role::Runs => Self::Ours,
+            Role::Observes | Role::Ignores => Self::Other,
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -112,9 +121,11 @@ impl CronJobRecord {
 fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> Controller {
     let wrote_since =
         |other: &Manager<'_>| managers.iter().any(|it| it.manager == FIELD_MANAGER && it.time >= other.time);
+    // A command does not know the controller's flags. These two show that it runs beside the built-in one.
+    if cronjob.adoption == Adoption::Marked || cronjob.history.get().marked {
+        return cronjob.role(CronJobSelector::MANAGED).into();
+    }
     match managers.iter().find(|it| it.fields_v1.get().contains("\"f:lastScheduleTime\"")) {
-        _ if cronjob.adoption == Adoption::Marked => Controller::Ours,
-        _ if cronjob.history.get().marked => Controller::Other,
         Some(scheduler) if wrote_since(scheduler) => Controller::Ours,
         Some(_) => Controller::Other,
         None if matches!(cronjob.history, StoredHistory::Valid(_) | StoredHistory::Newer) => Controller::Ours,

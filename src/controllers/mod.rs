@@ -31,7 +31,8 @@ use std::time::Duration;
 
 pub use self::manager::{Manager, Setup};
 pub use self::registry::{Gate, REGISTRY, Registration, Serves};
-pub use self::run_options::{CronJobScope, MetricsSelection, Observe, RunOptions};
+pub use self::run_options::{MetricsSelection, RunOptions};
+pub use crate::model::role::{CronJobScope, Observe};
 
 use crate::cache::Caches;
 use crate::clock::Clock;

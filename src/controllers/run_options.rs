@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::model::role::{CronJobScope, CronJobSelector, Observe};
 use crate::notify::Notifier;
 
 /// How runs are recorded and reported.
@@ -53,30 +54,6 @@ impl Default for RunOptions {
     }
 }
 
-/// Which CronJobs the controller runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum CronJobScope {
-    /// All of them. The built-in controller must be off.
-    All,
-    /// Those with the label `cronjob-controller.dev/managed=true` and `startingDeadlineSeconds: 0`.
-    Marked,
-    /// None: it only observes.
-    None,
-}
-
-/// Selects the CronJobs to observe by the label `cronjob-controller.dev/observed`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Observe {
-    /// All, except where the label is `false`.
-    All,
-    /// Only where the label is `true`.
-    Labelled,
-    /// No CronJob.
-    None,
-}
-
 /// Selects CronJobs by the label `cronjob-controller.dev/metrics`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -89,9 +66,9 @@ pub enum MetricsSelection {
     None,
 }
 
-impl Observe {
-    pub(super) fn selects(self, label: Option<bool>) -> bool {
-        self != Self::None && label.unwrap_or(self == Self::All)
+impl RunOptions {
+    pub(super) fn selector(&self) -> CronJobSelector {
+        CronJobSelector { scope: self.scope, observe: self.observe }
     }
 }
 

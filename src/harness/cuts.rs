@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::server::{Cache, Server};
 use super::{failed, failure};
-use crate::model::{Adoption, Flavor, MANAGED_LABEL, Policy, WallTime};
+use crate::model::{Adoption, CronJobSelector, Flavor, MANAGED_LABEL, Policy, WallTime};
 use crate::plan::{MissedRuns, PREFIX};
 use crate::reconcile::{Context, Failover, Memory, Protection, Reconcile, Settings};
 use crate::schedule::Zone;
@@ -98,7 +98,7 @@ impl World {
         let is_protected = Protection::is_needed(&cronjob, Duration::from_secs(3600), beside_built_in);
         let context = Context {
             failover: self.failover,
-            beside_built_in,
+            selector: if beside_built_in { CronJobSelector::MANAGED } else { CronJobSelector::default() },
             reads_history: true,
             writes_history: true,
             protection: if is_protected { Protection::Finalizer } else { Protection::None },
@@ -108,7 +108,7 @@ impl World {
         let settings = Settings { flavor: self.server.flavor, local_zone: Zone::UTC };
         let mut reconcile = Reconcile::begin(settings, context, cronjob, &self.cache, &mut self.memory, now);
         let (mut response, mut requests) = (None, 0);
-        while let Some(request) = reconcile.advance(response.take()) {
+        while let Some(request) = reconcile.next_request(response.take()) {
             requests += 1;
             let fate = self.fates.next().unwrap_or(Fate::Answered);
             let arrives = matches!(fate, Fate::Answered | Fate::CrashAfter | Fate::LostAfter);

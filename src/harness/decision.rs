@@ -10,7 +10,9 @@ use serde_json::Value;
 
 use super::{failed, failure, patch};
 use crate::api::{DecodeError, decode_calendar, decode_cronjob_object, decode_job, new_job_body, wire};
-use crate::model::{Adoption, ApiFailure, CronJob, Flavor, Job, NewJob, ObjectKey, Policy, StoredHistory, Uid};
+use crate::model::{
+    Adoption, ApiFailure, CronJob, CronJobSelector, Flavor, Job, NewJob, ObjectKey, Policy, StoredHistory, Uid,
+};
 use crate::plan::{CronJobObject, Plan, RunId};
 use crate::reconcile::{
     Context, Edit, JobCache, Memory, Reconcile, Request, Response, Settings, on_cronjob_added, on_cronjob_updated,
@@ -38,7 +40,7 @@ pub fn run(input: &[u8]) {
     let context = || Context {
         edit: edit.clone(),
         calendar: calendars.iter().find_map(|line| sound(decode_calendar(line))).map(Arc::new),
-        beside_built_in,
+        selector: if beside_built_in { CronJobSelector::MANAGED } else { CronJobSelector::default() },
         reads_history: true,
         writes_history: true,
         ..Context::default()
@@ -108,7 +110,7 @@ impl Scene {
         let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
         let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
         let mut reconcile = Reconcile::begin(settings, context, live.clone(), &*self, memory, now);
-        while let Some(request) = reconcile.advance(response.take()) {
+        while let Some(request) = reconcile.next_request(response.take()) {
             requests += 1;
             assert!(requests <= self.most_requests(), "{requests} requests");
             if let Request::CreateJob(job) = &request {

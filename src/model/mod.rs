@@ -24,6 +24,7 @@ mod notification;
 mod object;
 mod output;
 mod pod;
+pub(crate) mod role;
 mod rules;
 mod run;
 mod run_result;
@@ -58,6 +59,7 @@ pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,
     PodCondition, PodPhase, TRACKING_FINALIZER, Termination,
 };
+pub(crate) use role::{CronJobSelector, Role};
 pub(crate) use rules::named_rules;
 pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunRecord, SkippedRuns, seconds_between};
 pub use run_result::RunResult;

@@ -5,7 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use super::{RunPolicy, RunRequest};
 use crate::model::{
-    Adoption, AlertLabels, CronJob, CronJobStatus, JobController, ObjectKey, StoredHistory, Subscription,
+    Adoption, AlertLabels, CronJob, CronJobSelector, CronJobStatus, JobController, ObjectKey, Role, StoredHistory,
+    Subscription,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +51,10 @@ impl CronJobObject {
 
     pub(crate) fn with_status(&self, status: CronJobStatus) -> Self {
         Self { cronjob: Arc::new(CronJob { status, ..CronJob::clone(self) }), ..self.clone() }
+    }
+
+    pub(crate) fn role(&self, selector: CronJobSelector) -> Role {
+        selector.role(self.adoption, self.observed)
     }
 
     pub(crate) fn policy(&self) -> &RunPolicy {

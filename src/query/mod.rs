@@ -33,7 +33,7 @@ pub(crate) use links::read_links;
 pub(crate) use neighbours::{Holder, Neighbours, PoolState, Snapshot};
 pub(crate) use past::{DayResults, PastDays, Results};
 pub(crate) use read::{add_leader, read_subjects};
-pub(crate) use review::Watch;
+pub(crate) use review::{Observed, Review, Watch};
 pub(crate) use view::{Advice, Explanation, Summary};
 
 pub(crate) use crate::client::{Controller, CronJobRecord};

@@ -7,12 +7,12 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use super::inferred::LONGEST_GAP;
 use super::{AsOf, Controller, Evidence, Outcome, Source, Subject, recorded};
-use crate::health::GRACE;
+use crate::health::{Assessment, GRACE};
 use crate::model::{
-    Blocked, Cause, CreateError, FinishedRun, JobObject, JobResult, Policy, Reason, SkippedRuns, WallTime, unix_minutes,
+    Blocked, Cause, CreateError, FinishedRun, Job, JobObject, JobResult, Policy, Reason, SkippedRuns, WallTime,
+    unix_minutes,
 };
 use crate::plan::Agenda;
-use crate::reconcile::{Observed, Review};
 
 /// How long the other controller and our caches get before a run counts as skipped.
 const SETTLED_AFTER: TimeDelta = TimeDelta::seconds(10);
@@ -25,6 +25,42 @@ pub(crate) struct Watch {
     pub(crate) since: WallTime,
     /// Recently deleted Jobs that had not finished, and when they went. Finished ones are in the [`Subject`].
     pub(crate) unfinished: Vec<(Arc<JobObject>, WallTime)>,
+}
+
+/// An outcome of a run that a user or another controller was in charge of.
+#[derive(Clone, Debug)]
+pub(crate) enum Observed {
+    Finished(FinishedRun, Arc<Job>),
+    /// With the scheduled time before them.
+    Skipped(SkippedRuns, Option<WallTime>),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Review {
+    /// It does not reflect the skips among `outcomes`, nor the runs whose Jobs were deleted unfinished.
+    pub(crate) assessment: Assessment,
+    /// What the history lacks.
+    pub(crate) outcomes: Vec<Observed>,
+    /// Only of an observed CronJob, like `create_error` and `wrong_zone`.
+    pub(crate) blocked: Option<Blocked>,
+    pub(crate) create_error: Option<CreateError>,
+    /// A new value of [`History::wrong_zone`](crate::model::History::wrong_zone), and the Warning about it.
+    pub(crate) wrong_zone: Option<(u32, String)>,
+    /// The assessment reflects an outcome that is about to be recorded. The incident waits for its event.
+    pub(crate) is_ahead: bool,
+    /// When there may be more outcomes without a watch event.
+    pub(crate) revisit_at: Option<WallTime>,
+}
+
+impl Review {
+    fn of(assessment: Assessment) -> Self {
+        let (outcomes, blocked, create_error, wrong_zone, is_ahead, revisit_at) = Default::default();
+        Self { assessment, outcomes, blocked, create_error, wrong_zone, is_ahead, revisit_at }
+    }
+
+    fn revisit(&mut self, at: WallTime) {
+        self.revisit_at = self.revisit_at.into_iter().chain([at]).min();
+    }
 }
 
 impl Subject {

@@ -31,7 +31,7 @@ impl<'a> Step<'a> {
     /// The next request, or the outcome. `answer` is the response to the previous request, and `None` only the first
     /// time. A response of the wrong type counts as a failed request.
     pub fn advance(&mut self, answer: Option<Answer>) -> Next {
-        match self.0.advance(answer.map(Into::into)).and_then(Request::into_call) {
+        match self.0.next_request(answer.map(Into::into)).and_then(Request::into_call) {
             Some(call) => Next::Call(call),
             None => Next::Done(Box::new(self.0.finish().outcome)),
         }

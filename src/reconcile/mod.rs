@@ -17,7 +17,6 @@ mod edits;
 pub(crate) mod finalizer;
 #[cfg(test)]
 mod fixtures;
-mod gauges;
 #[cfg(test)]
 mod guard_tests;
 mod journal;
@@ -33,7 +32,6 @@ mod rules;
 mod step;
 pub(crate) mod triggers;
 mod watch;
-mod witness;
 mod writes;
 
 pub use adapter::Step;
@@ -43,15 +41,16 @@ pub(crate) use coordinator::{Coordinator, Creation, Full};
 pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
 pub use memory::Memory;
-pub(crate) use request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
+pub(crate) use request::{
+    Context, Failover, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
+};
 pub use rules::Rule;
-pub(crate) use step::Reconcile;
+pub(crate) use step::{HistoryHandle, Reconcile};
 pub use step::{PORTION, Settings};
 pub use watch::{
     Operation, Owners, Reaction, on_cronjob_added, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated,
     on_name_freed,
 };
-pub(crate) use witness::{Observed, Review, Witness};
 pub use writes::BELIEVED_FOR;
 
 pub use crate::plan::{can_run, effective_schedule};

@@ -8,14 +8,16 @@ use chrono::{SubsecRound, TimeDelta};
 use super::call::{Answer, Call, Outcome};
 use super::coordinator::Coordinator;
 use super::edits::Edit;
-use super::witness::Witness;
 use crate::model::{
-    ApiFailure, CronJob, CronJobGauges, CronJobStatus, EventContent, History, InvalidReason, Job, NewJob, ObjectKey,
-    RunRecord, Uid, WallTime,
+    ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, History, InvalidReason, Job,
+    NewJob, ObjectKey, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 
 const LONGEST_JOB_STATUS_WAIT: TimeDelta = TimeDelta::seconds(10);
+
+/// The length of the annotation, for the CronJob with this uid.
+pub(crate) type HistorySize = fn(&History, &Uid) -> usize;
 
 /// What a reconcile needs to know about the process that runs it.
 #[derive(Debug, Default)]
@@ -26,13 +28,11 @@ pub(crate) struct Context {
     /// Without it, `pool` and `after` hold no run.
     pub(crate) coordinator: Option<Box<dyn Coordinator>>,
     pub(crate) failover: Option<Failover>,
-    /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
-    pub(crate) beside_built_in: bool,
-    /// It runs no CronJob, not even a marked one.
-    pub(crate) adopts_none: bool,
-    /// If another controller runs this CronJob, its runs are recorded.
-    pub(crate) observes: bool,
-    pub(crate) witness: Option<Arc<dyn Witness>>,
+    pub(crate) selector: CronJobSelector,
+    /// What is wrong with the receivers that the CronJob names.
+    pub(crate) unknown_receivers: Box<[String]>,
+    /// Without it, the history has no size limit.
+    pub(crate) history_size: Option<HistorySize>,
     pub(crate) reads_history: bool,
     pub(crate) writes_history: bool,
     pub(crate) protection: Protection,
@@ -89,6 +89,15 @@ impl Protection {
         let ttl_s = if is_held || beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
         ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
     }
+}
+
+/// Why [`Reconcile::advance`](super::Reconcile::advance) has returned.
+#[derive(Debug)]
+pub(crate) enum Progress {
+    Request(Request),
+    /// The decision is made. What is added to the history now goes out with the writes that follow.
+    Decided,
+    Done,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -165,10 +174,21 @@ impl From<Answer> for Response {
 /// Something to report that the upstream controllers do not report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Notice {
+    /// The history has a new entry for `run`, without a cause.
+    Recorded {
+        run: FinishedRun,
+        job: Arc<Job>,
+    },
+    /// The entry of `run` is a failure that has no specific cause yet.
+    LacksCause {
+        run: FinishedRun,
+        job: Arc<Job>,
+    },
     /// A final outcome. `counted_before`: the previous leader has counted it in its metrics.
     Final {
         record: RunRecord,
         counted_before: bool,
+        failures_in_a_row: u32,
     },
     Event(EventContent),
 }
@@ -190,10 +210,4 @@ pub(crate) struct Report {
     pub(crate) validity: Validity,
     /// When to reconcile for another reason than the next scheduled time.
     pub(crate) requeue_at: Option<WallTime>,
-    /// When the health may change. Unlike `requeue_at`, it also applies after an error.
-    pub(crate) assess_at: Option<WallTime>,
-    /// `None` if they are unknown or do not apply; see `is_followed`.
-    pub(crate) gauges: Option<CronJobGauges>,
-    /// This controller runs or observes the CronJob.
-    pub(crate) is_followed: bool,
 }

@@ -8,13 +8,13 @@
 
 mod active;
 mod admission;
-mod assess;
 mod coordination;
 mod create;
 mod entries;
-mod findings;
 mod gates;
+mod history_handle;
 mod limits;
+mod observed;
 mod outcomes;
 mod persist;
 mod portion;
@@ -31,6 +31,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use self::active::ActiveList;
+pub(crate) use self::history_handle::HistoryHandle;
 pub use self::portion::PORTION;
 use self::portion::Portion;
 use self::tasks::Task;
@@ -39,16 +40,15 @@ use super::call::{Outcome, StepError};
 use super::coordinator::Coordinator;
 use super::due::WAKE_DELAY;
 use super::edits::Edit;
-use super::gauges::gauges;
 use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
-use super::request::{Context, Failover, Notice, Priority, Protection, Report, Request, Response, Validity};
-use super::witness::Witness;
-use crate::health::Assessment;
+use super::request::{
+    Context, Failover, HistorySize, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
+};
 use crate::model::{
-    ApiFailure, CronJob, CronJobGauges, CronJobStatus, EventContent, EventType, Flavor, Job, ObjectReference, Reason,
-    RunResult, Uid, WallTime, unix_minutes,
+    ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job,
+    ObjectReference, Reason, Role, RunResult, Uid, WallTime, unix_minutes,
 };
 use crate::plan::{Agenda, Budget, Calendar, CronJobObject, Mistake, Plan, RunId};
 use crate::schedule::Zone;
@@ -80,16 +80,11 @@ pub(crate) struct Reconcile<'a> {
     requested: Box<[RunId]>,
     failover: Option<Failover>,
     ended_jobs: Box<[Uid]>,
-    beside_built_in: bool,
-    adopts_none: bool,
-    observes: bool,
-    witness: Option<Arc<dyn Witness>>,
-    /// See [`Witness::awaits_pods`]. Outcomes are recorded in the meantime, but not announced.
-    pub(crate) awaits_pods: bool,
+    selector: CronJobSelector,
+    unknown_receivers: Box<[String]>,
+    history_size: Option<HistorySize>,
     /// The requests of runs that have started are behind, so a scheduled run would add to a backlog.
     pub(crate) is_overloaded: bool,
-    /// `None` until the reconcile has come that far, and if the caches turned out to be stale.
-    assessment: Option<Box<Assessment>>,
     /// When to reconcile again for work that has to wait.
     revisit_at: Option<WallTime>,
     reads_history: bool,
@@ -141,10 +136,9 @@ impl<'a> Reconcile<'a> {
             calendar,
             coordinator,
             failover,
-            beside_built_in,
-            adopts_none,
-            observes,
-            witness,
+            selector,
+            unknown_receivers,
+            history_size,
             reads_history,
             writes_history,
             protection,
@@ -168,13 +162,10 @@ impl<'a> Reconcile<'a> {
             requested: Box::default(),
             failover,
             ended_jobs,
-            beside_built_in,
-            adopts_none,
-            observes,
+            selector,
+            unknown_receivers,
+            history_size,
             is_overloaded: false,
-            awaits_pods: witness.as_ref().is_some_and(|witness| witness.awaits_pods(&base)),
-            witness,
-            assessment: None,
             revisit_at: None,
             reads_history,
             writes_history,
@@ -205,11 +196,10 @@ impl<'a> Reconcile<'a> {
     }
 
     fn prepare(&mut self) {
-        if self.is_observed() {
-            return self.observe_only();
-        }
-        if !self.is_ours() {
-            return self.let_go();
+        match self.role() {
+            Role::Runs => {}
+            Role::Observes => return self.observe_only(),
+            Role::Ignores => return self.let_go(),
         }
         self.memory.accept_reset(self.base.status.last_schedule_time, self.now);
         if self.base.deleting && !self.profile.upkeep_while_deleting {
@@ -237,27 +227,47 @@ impl<'a> Reconcile<'a> {
         }
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
         self.todo.extend(self.memory.runs.lookups().map(RunId::Scheduled).map(Task::Lookup));
-        self.todo.extend([
-            Task::FindOverdue,
-            Task::Requests,
-            Task::Gates,
-            Task::Assess { is_confirmed: false },
-            Task::Write,
-        ]);
+        self.todo.extend([Task::FindOverdue, Task::Requests, Task::Gates, Task::Assess, Task::Write]);
     }
 
-    /// Takes the response to the previous request and returns the next request. After `None`, call [`Self::finish`].
-    pub(crate) fn advance(&mut self, response: Option<Response>) -> Option<Request> {
+    /// Takes the response to the previous request, if there was one. After [`Progress::Done`], call [`Self::finish`].
+    pub(crate) fn advance(&mut self, response: Option<Response>) -> Progress {
         if let Some(task) = self.awaiting.take() {
             self.on_response(task, response.unwrap_or_else(|| Response::Deleted(Err(ApiFailure::no_answer()))));
         }
         while let Some(task) = self.todo.pop_front() {
             if let Some(request) = self.start(&task) {
                 self.awaiting = Some(task);
-                return Some(request);
+                return Progress::Request(request);
+            }
+            if matches!(task, Task::Assess) {
+                return Progress::Decided;
             }
         }
-        None
+        Progress::Done
+    }
+
+    /// [`Self::advance`] for callers without a monitor. `None` means done.
+    pub(crate) fn next_request(&mut self, mut response: Option<Response>) -> Option<Request> {
+        loop {
+            match self.advance(response.take()) {
+                Progress::Request(request) => return Some(request),
+                Progress::Decided => {}
+                Progress::Done => return None,
+            }
+        }
+    }
+
+    fn role(&self) -> Role {
+        self.base.role(self.selector)
+    }
+
+    fn is_beside_built_in(&self) -> bool {
+        self.selector.is_beside_built_in()
+    }
+
+    fn history(&self) -> &History {
+        self.memory.runs.journal.history()
     }
 
     pub(crate) fn set_time(&mut self, time: WallTime) {
@@ -282,10 +292,6 @@ impl<'a> Reconcile<'a> {
 
     pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
         std::mem::take(&mut self.outcome.events)
-    }
-
-    pub(crate) fn take_notices(&mut self) -> Vec<Notice> {
-        std::mem::take(&mut self.notices)
     }
 
     pub(crate) fn started(&self) -> Option<WallTime> {
@@ -321,7 +327,7 @@ impl<'a> Reconcile<'a> {
             _ => (self.pending_run(), None),
         };
         let is_last_deletion = || !matches!(self.todo.front(), Some(Task::DeleteOld(_)));
-        let relieves_built_in = self.beside_built_in
+        let relieves_built_in = self.is_beside_built_in()
             && match self.awaiting {
                 Some(Task::WriteStatus(_)) => true,
                 Some(Task::DeleteOld(_)) => is_last_deletion(),
@@ -343,32 +349,21 @@ impl<'a> Reconcile<'a> {
             timetable.deadline_of(timetable.candidate(&mut self.budget)?)?.checked_add_signed(WAKE_DELAY)
         });
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
-        let (timetable, is_ours) = (self.observed_timetable().or(timetable), self.is_ours());
-        let (is_followed, journal) = (self.is_followed(), &self.memory.runs.journal);
-        let assess_at = self.assessment.as_ref().and_then(|it| it.look_again_at);
-        let assess_at = assess_at.into_iter().chain(self.unstored_until()).min();
-        Report {
-            outcome,
-            validity: self.validity,
-            requeue_at: [self.revisit_at, expiry, cleanup, journal.retry_at(), assess_at].into_iter().flatten().min(),
-            assess_at,
-            gauges: self.assessment.as_ref().map(|assessment| CronJobGauges {
-                invalid_annotations: is_ours && self.plan.errors().next().is_some(),
-                has_policy: is_ours && self.base.policy().is_set,
-                ..gauges(&self.base, journal.history(), assessment, timetable.as_ref(), &mut self.budget)
-            }),
-            is_followed,
-        }
+        let retry = self.memory.runs.journal.retry_at();
+        let requeue_at = [self.revisit_at, expiry, cleanup, retry].into_iter().flatten().min();
+        Report { outcome, validity: self.validity, requeue_at }
     }
 
     fn valid_timetable(&self) -> Option<Agenda> {
-        self.timetable().filter(|_| self.is_ours() && !self.base.deleting)
+        self.timetable().filter(|_| self.role() == Role::Runs && !self.base.deleting)
     }
 
-    /// The agenda of the controller that runs an observed CronJob.
-    fn observed_timetable(&self) -> Option<Agenda> {
-        let cronjob = self.is_observed().then(|| Arc::new(self.base.without_policy()))?;
-        Plan::of(cronjob, None, self.local, self.now).agenda().ok().filter(|_| !self.base.deleting)
+    /// The agenda of the controller that runs the CronJob, whichever that is.
+    fn effective_timetable(&self) -> Option<Agenda> {
+        if self.role() != Role::Observes || self.base.deleting {
+            return self.valid_timetable();
+        }
+        Plan::of(Arc::new(self.base.without_policy()), None, self.local, self.now).agenda().ok()
     }
 
     fn timetable(&self) -> Option<Agenda> {
@@ -405,7 +400,7 @@ impl<'a> Reconcile<'a> {
     /// Ends the step but for the status, where the peers set no timer.
     fn stop(&mut self) {
         self.todo.clear();
-        self.todo.extend([Task::Assess { is_confirmed: false }, Task::Write]);
+        self.todo.extend([Task::Assess, Task::Write]);
     }
 
     /// The same where the peers set a timer for the next due instant; ours is armed in any case.
@@ -420,7 +415,7 @@ impl<'a> Reconcile<'a> {
 
     /// Emits an event that the built-in controller also emits if it is running.
     fn emit_upkeep(&mut self, event_type: EventType, reason: &'static str, message: String) {
-        if !self.beside_built_in {
+        if !self.is_beside_built_in() {
             self.emit(event_type, reason, message);
         }
     }

@@ -53,7 +53,7 @@ const ROOMS: &[Room] = &[
         may_use: &["model", "schedule", "plan", "diagnosis", "api::WireDiagnosis"],
         never: &RUNTIMES,
     },
-    Room { name: "reconcile", may_use: &["model", "schedule", "plan", "health"], never: &RUNTIMES },
+    Room { name: "reconcile", may_use: &["model", "schedule", "plan"], never: &RUNTIMES },
     Room {
         name: "lint",
         may_use: &[
@@ -84,6 +84,11 @@ const ROOMS: &[Room] = &[
         never: &["axum", "clap"],
     },
     Room {
+        name: "monitor",
+        may_use: &["model", "plan", "diagnosis", "health", "reconcile", "query"],
+        never: &RUNTIMES,
+    },
+    Room {
         name: "cache",
         may_use: &["model", "latest", "clock", "plan", "api", "diagnosis", "jobs", "cluster"],
         never: &["axum", "clap"],
@@ -107,6 +112,7 @@ const ROOMS: &[Room] = &[
             "diagnosis",
             "health",
             "query",
+            "monitor",
             "notify",
         ],
         never: &["axum", "clap"],

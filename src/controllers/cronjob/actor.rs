@@ -9,17 +9,19 @@ use chrono::TimeDelta;
 use super::checks::breach_of;
 use super::coordination::Turn;
 use super::failover::FailoverState;
+use super::monitoring::Reported;
 use super::permissions::Patch;
-use super::reporter::Unexplained;
 use super::shared::Shared;
+use crate::api::history_size;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::Renewable;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
-use crate::model::{Flavor, InvalidReason, Job, ObjectKey, WallTime};
+use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, WallTime};
+use crate::monitor::{Effect, Monitor, Summary};
 use crate::plan::{Agenda, CronJobObject, Plan};
 use crate::reconcile::{
-    self, Context, Edit, JobCache, Memory, Outcome, Protection, Reconcile, Report, Request, Response, Validity,
-    WAKE_DELAY,
+    self, Context, Edit, JobCache, Memory, Outcome, Progress, Protection, Reconcile, Report, Request, Response,
+    Validity, WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
 
@@ -47,13 +49,6 @@ pub(super) struct Actor {
     reported: Reported,
 }
 
-#[derive(Default)]
-struct Reported {
-    /// Identifies what the notifier was last told.
-    notified: Option<NonZeroU32>,
-    unexplained: Unexplained,
-}
-
 impl Actor {
     fn recount(&mut self, metrics: &CronMetrics, invalid: Option<InvalidReason>, crowded: bool) {
         metrics.validity_changed(std::mem::replace(&mut self.invalid, invalid), invalid);
@@ -69,10 +64,12 @@ impl CronJobs {
             let first_due = || self.timetable(&cronjob.key, edit.as_deref(), now)?.first_due();
             Box::pin(self.shared.read_admissions(cronjob, || first_due().is_some_and(|at| at <= now), now)).await;
         }
-        let beside_built_in = self.shared.beside_built_in();
+        let selector = options.selector();
         let is_own_namespace = options.own_namespace.as_ref() == Some(&cronjob.key.namespace);
         let creates = options.scope != CronJobScope::None;
-        let protection = match creates && Protection::is_needed(cronjob, options.hold_jobs_below_ttl, beside_built_in) {
+        let protection = match creates
+            && Protection::is_needed(cronjob, options.hold_jobs_below_ttl, selector.is_beside_built_in())
+        {
             false => Protection::None,
             true if !is_own_namespace && permissions.allows(Patch::Jobs).await => Protection::Finalizer,
             true => Protection::RecordAtOnce,
@@ -86,10 +83,9 @@ impl CronJobs {
             calendar,
             coordinator: Turn::begin(&self.shared, cronjob),
             failover,
-            beside_built_in,
-            adopts_none: options.scope == CronJobScope::None,
-            observes: self.shared.observes(cronjob),
-            witness: Some(self.shared.clone()),
+            selector,
+            unknown_receivers: self.shared.unknown_receivers(cronjob),
+            history_size: Some(history_size),
             reads_history: options.history,
             writes_history,
             protection,
@@ -97,46 +93,99 @@ impl CronJobs {
         }
     }
 
-    /// Sends the requests of `reconcile` until it is done.
-    async fn drive(&self, reconcile: &mut Reconcile<'_>, reported: &mut Reported, step: &StepContext) {
-        let shared = &*self.shared;
-        let mut started = reconcile.started();
+    /// Lets `reconcile` decide, the monitor assess, `reconcile` write, and the monitor notify.
+    async fn drive(
+        &self,
+        reconcile: &mut Reconcile<'_>,
+        monitor: &mut Monitor<'_>,
+        notified: &mut Option<NonZeroU32>,
+        step: &StepContext,
+    ) {
+        let shared = &self.shared;
+        let (mut started, mut response) = (reconcile.started(), None);
         reconcile.is_overloaded = shared.calls.is_overloaded();
-        reconcile.set_time(shared.clock.wall());
-        let mut next = reconcile.advance(None);
         loop {
-            shared.reporter.report_progress(reconcile, &mut reported.unexplained);
-            // Before a write, which may leave notifications out of a full history, and after it for those that it stores.
-            if matches!(next, None | Some(Request::PatchStatus { .. } | Request::PatchHistory { .. })) {
-                self.shared.notify(reconcile, &mut reported.notified, step.now);
-            }
-            let Some(request) = &next else {
-                return shared.reporter.report_explained(reconcile, &mut reported.unexplained);
-            };
-            self.check(request, reconcile, step.now, started);
-            let priority = reconcile.priority();
-            if priority.run.is_none() {
-                step.give_way();
-            }
-            let response = shared.calls.perform(&priority, request).await;
-            if let (Request::CreateJob(_), Response::Job(Ok(job))) = (request, &response)
-                && shared.calls.managed_by.is_own
-                && shared.leadership.is_some()
-            {
-                shared.created_jobs.add(&job.uid);
-            }
-            match (request, &response) {
-                (Request::CreateJob(job), Response::Job(Ok(_)))
-                    if job.request.is_none() && !reconcile.was_held_back(job.at) =>
-                {
-                    let lag = shared.clock.wall().signed_duration_since(reconcile.start_time(job.at));
-                    shared.reporter.metrics().lag(lag.max(TimeDelta::zero()).to_std().unwrap_or_default());
-                }
-                (_, Response::CronJob(Ok(live))) => started = started.max(live.status.last_schedule_time),
-                _ => {}
-            }
             reconcile.set_time(shared.clock.wall());
-            next = reconcile.advance(Some(response));
+            let progress = reconcile.advance(response.take());
+            let (events, effects) = (reconcile.take_events(), monitor.follow(&mut reconcile.history_handle()));
+            shared.apply(reconcile.base(), effects);
+            shared.reporter.report_events(reconcile.base(), &events);
+            match &progress {
+                Progress::Decided => {
+                    let mut effects = monitor.assess(&mut reconcile.history_handle(), false);
+                    if let Some(Effect::Confirm(jobs)) = effects.first() {
+                        let is_confirmed = Box::pin(self.confirm(reconcile, jobs, step)).await;
+                        reconcile.set_time(shared.clock.wall());
+                        effects = monitor.follow(&mut reconcile.history_handle());
+                        if is_confirmed {
+                            effects.extend(monitor.assess(&mut reconcile.history_handle(), true));
+                        } else {
+                            monitor.postpone(shared.clock.wall());
+                        }
+                    }
+                    shared.apply(reconcile.base(), effects);
+                }
+                Progress::Request(request) => {
+                    // The write may leave notifications out of a full history.
+                    if matches!(request, Request::PatchStatus { .. } | Request::PatchHistory { .. }) {
+                        shared.notify(monitor, &reconcile.history_handle(), notified);
+                    }
+                    self.check(request, reconcile, step.now, started);
+                    let priority = reconcile.priority();
+                    if priority.run.is_none() {
+                        step.give_way();
+                    }
+                    let received = response.insert(shared.calls.perform(&priority, request).await);
+                    match (request, &*received) {
+                        (Request::CreateJob(new), Response::Job(Ok(job))) => self.on_created(reconcile, new, job),
+                        (_, Response::CronJob(Ok(live))) => started = started.max(live.status.last_schedule_time),
+                        _ => {}
+                    }
+                }
+                Progress::Done => {
+                    shared.notify(monitor, &reconcile.history_handle(), notified);
+                    let effects = monitor.take_explained(&reconcile.history_handle());
+                    return shared.apply(reconcile.base(), effects);
+                }
+            }
+        }
+    }
+
+    /// Whether the API server has the CronJob and these Jobs as the caches show them.
+    async fn confirm(&self, reconcile: &mut Reconcile<'_>, jobs: &[Arc<str>], step: &StepContext) -> bool {
+        let (shared, key) = (&self.shared, reconcile.base().key.clone());
+        step.give_way();
+        let live = shared.calls.read_cronjob(&key).await;
+        if !live.is_ok_and(|live| live.resource_version == reconcile.base().resource_version) {
+            return false;
+        }
+        for name in jobs.iter().rev() {
+            let key = ObjectKey::new(key.namespace.clone(), name.clone());
+            let (live, cached) = (shared.calls.read_job(&key).await, shared.jobs.get(&key));
+            let is_current = match live {
+                Ok(live) => {
+                    reconcile.on_job_read(&live);
+                    cached.is_some_and(|it| {
+                        (&it.uid, it.finish, it.start_time) == (&live.uid, live.finish, live.start_time)
+                    })
+                }
+                Err(failure) => failure.is_unreadable() || failure.is_not_found() && cached.is_none(),
+            };
+            if !is_current {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn on_created(&self, reconcile: &Reconcile<'_>, new: &NewJob, job: &Job) {
+        let shared = &*self.shared;
+        if shared.calls.managed_by.is_own && shared.leadership.is_some() {
+            shared.created_jobs.add(&job.uid);
+        }
+        if new.request.is_none() && !reconcile.was_held_back(new.at) {
+            let lag = shared.clock.wall().signed_duration_since(reconcile.start_time(new.at));
+            shared.reporter.metrics().lag(lag.max(TimeDelta::zero()).to_std().unwrap_or_default());
         }
     }
 
@@ -153,7 +202,7 @@ impl CronJobs {
         }
     }
 
-    fn conclude(&self, cronjob: &CronJobObject, actor: &mut Actor, report: Report) -> Next {
+    fn conclude(&self, cronjob: &CronJobObject, actor: &mut Actor, report: Report, summary: Summary) -> Next {
         let reporter = &self.shared.reporter;
         let invalid = match report.validity {
             Validity::Unknown => actor.invalid,
@@ -162,11 +211,8 @@ impl CronJobs {
         };
         actor.recount(reporter.metrics(), invalid, cronjob.status.active.len() > CROWD);
         reporter.report(cronjob, &report.outcome);
-        let is_selected = self.shared.options.metrics.selects(cronjob.metrics);
-        if report.gauges.is_some() || !report.is_followed || !is_selected {
-            reporter.set_health(&cronjob.key, report.gauges.filter(|_| report.is_followed && is_selected));
-        }
-        next_of(&report.outcome, report.requeue_at, report.assess_at)
+        let requeue_at = [report.requeue_at, summary.revisit_at, summary.assess_at].into_iter().flatten().min();
+        next_of(&report.outcome, requeue_at, summary.assess_at)
     }
 
     /// An estimate for timers, without a reconcile.
@@ -257,9 +303,11 @@ impl Reconciler for CronJobs {
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
-        self.drive(&mut reconcile, &mut actor.reported, step).await;
+        let mut monitor = Monitor::begin(shared, &mut actor.reported.monitor, reconcile.base());
+        self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, step).await;
         let report = reconcile.finish();
-        self.conclude(&cronjob, actor, report)
+        let summary = shared.export(&monitor, &mut reconcile.history_handle());
+        self.conclude(&cronjob, actor, report, summary)
     }
 }
 

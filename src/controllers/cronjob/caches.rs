@@ -9,7 +9,7 @@ use crate::cluster::Change;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::Term;
 use crate::engine::Wake;
-use crate::model::{CronJob, FinishedRun, JobObject, ObjectKey};
+use crate::model::{CronJob, FinishedRun, JobObject, ObjectKey, Role};
 use crate::plan::CronJobObject;
 use crate::reconcile::triggers::{
     lists_disowned, may_wait_for, named_after, needs_relist_check, started_by_another, unrecorded_run,
@@ -38,8 +38,8 @@ impl Feed {
             }
             Change::Applied { old, new, initial } => {
                 self.shared.calendars.prepare(&new);
-                if self.shared.options.diagnose && (self.shared.runs(&new) || self.shared.observes(&new)) {
-                    self.shared.pods.prepare();
+                if self.shared.options.diagnose && self.shared.role(&new) != Role::Ignores {
+                    self.shared.monitoring.pods.prepare();
                 }
                 let edit = old.and_then(|old| {
                     if is_leader() {
@@ -99,7 +99,7 @@ impl Feed {
     /// The diagnosis of the Job may have changed.
     pub(super) fn on_findings(&self, job: &ObjectKey) {
         let owner = self.shared.jobs.store.get(job).and_then(|job| self.shared.owner(&job));
-        if let Some(owner) = owner.filter(|owner| self.shared.runs(owner) || self.shared.observes(owner)) {
+        if let Some(owner) = owner.filter(|owner| self.shared.role(owner) != Role::Ignores) {
             self.term.send(owner.key.clone(), Message::Changed(Wake::Listed));
         }
     }
@@ -127,8 +127,11 @@ impl Feed {
         let owner = self.shared.owner(job);
         let is_owner = |it: &&Arc<CronJobObject>| job.controller.as_ref().is_some_and(|owner| owner.uid == it.uid);
         let is_by_hand = job.scheduled_time.is_none() && !job.is_ours;
-        let is_foreign =
-            |owner: &&Arc<CronJobObject>| self.shared.observes(owner) || is_by_hand && self.shared.runs(owner);
+        let is_foreign = |owner: &&Arc<CronJobObject>| match self.shared.role(owner) {
+            Role::Runs => is_by_hand,
+            Role::Observes => true,
+            Role::Ignores => false,
+        };
         // A 404 for the whole collection empties the cache, and may have come from a proxy.
         if let Some(owner) = owner.as_ref().filter(is_owner).filter(is_foreign).filter(|_| jobs.store.has_synced()) {
             jobs.on_observed_deleted(job, owner, clock.wall());
@@ -140,7 +143,7 @@ impl Feed {
         if is_listed || unrecorded.is_some() || (job.is_ours && !is_recorded) {
             jobs.on_deleted(job, unrecorded);
         } else if is_recorded {
-            self.shared.pods.forget(&job.uid);
+            self.shared.monitoring.pods.forget(&job.uid);
         }
     }
 

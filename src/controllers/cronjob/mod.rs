@@ -6,7 +6,6 @@
 //! - Everything said about a CronJob goes through [`reporter::Reporter`], everything sent through [`calls::Calls`].
 
 mod actor;
-mod admission;
 mod caches;
 mod calls;
 mod checks;
@@ -15,15 +14,13 @@ mod failover;
 mod finalizers;
 mod jobs;
 mod managed_by;
-mod notifications;
+mod monitoring;
 mod permissions;
-mod pods;
 mod reporter;
 mod shared;
-mod witness;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
@@ -36,8 +33,8 @@ use self::failover::FailoverState;
 use self::finalizers::Finalizers;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
+use self::monitoring::Monitoring;
 use self::permissions::Permissions;
-use self::pods::Pods;
 use self::reporter::Reporter;
 use self::shared::Shared;
 use super::calendars::Calendars;
@@ -64,9 +61,8 @@ impl CronJobController {
             namespace: deps.namespace.clone(),
             cronjobs: deps.caches.cronjobs[flavor as usize].clone(),
             jobs: Jobs::new(deps.caches.jobs[flavor as usize].clone()),
-            pods: Pods::new(&deps.caches, flavor),
+            monitoring: Monitoring::new(&deps.caches, flavor),
             created_jobs: deps.created_jobs.clone(),
-            enqueue: OnceLock::new(),
             probed: AtomicBool::new(false),
             calls: Calls::new(
                 deps.api.clone(),
@@ -85,7 +81,7 @@ impl CronJobController {
         let mut engine = EngineSetup::new(registration, deps, options);
         let term = Term::new(CronJobs { shared: shared.clone(), failover: FailoverState::default() }, engine.clone());
         let weak = term.downgrade();
-        shared.enqueue.get_or_init(|| Box::new(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed))));
+        shared.monitoring.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)));
         engine.name = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
             Flavor::Volcano => "volcano-cronjob-finalizers",
@@ -97,7 +93,7 @@ impl CronJobController {
 
 impl Controller for CronJobController {
     fn subscribe(&self) {
-        let Shared { settings, options, cronjobs, jobs, pods, calendars, clock, .. } = &*self.feed.shared;
+        let Shared { settings, options, cronjobs, jobs, monitoring, calendars, clock, .. } = &*self.feed.shared;
         let feed = self.feed.clone();
         cronjobs.subscribe(cronjobs.demand().resource.to_string(), move |change| feed.on_cronjob(change));
         let feed = self.feed.clone();
@@ -106,7 +102,7 @@ impl Controller for CronJobController {
         let enqueue = move |key: &ObjectKey| term.send(key.clone(), Message::Changed(Wake::Now));
         calendars.subscribe(self.name, (**cronjobs).clone(), enqueue);
         if options.diagnose {
-            pods.subscribe(settings.flavor, clock.clone(), move |job| feed.on_findings(job));
+            monitoring.pods.subscribe(settings.flavor, clock.clone(), move |job| feed.on_findings(job));
         }
     }
 

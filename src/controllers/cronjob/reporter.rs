@@ -6,17 +6,11 @@ use crate::api::{rfc3339, wire};
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::controllers::{CronJobScope, Deps, Registration};
 use crate::model::{
-    CronJob, CronJobGauges, EventContent, EventType, FinishedRun, Flavor, Job, JobResult, ObjectKey, RunRecord, Uid,
-    job_name,
+    CronJob, CronJobGauges, EventContent, EventType, Flavor, Job, JobResult, ObjectKey, RunRecord, Uid, job_name,
 };
-use crate::reconcile::{Call, Notice, Outcome, Reconcile, Retry};
+use crate::reconcile::{Call, Outcome, Retry};
 use crate::schedule::{COUNTED, MissedCount};
 use crate::telemetry::{Breach, CronMetrics, RunMetrics};
-
-/// Failed runs that are logged and counted once the Pods have been listed.
-#[derive(Default)]
-#[allow(clippy::box_collection, reason = "every actor has one, and it is nearly always empty")]
-pub(super) struct Unexplained(Option<Box<Vec<FinishedRun>>>);
 
 /// Speaks for one controller. Cheap to clone.
 #[derive(Clone)]
@@ -58,35 +52,7 @@ impl Reporter {
         self.runs.clear_health(self.controller);
     }
 
-    /// Reports the events and outcomes that `reconcile` has produced so far.
-    pub(super) fn report_progress(&self, reconcile: &mut Reconcile<'_>, unexplained: &mut Unexplained) {
-        let (notices, events) = (reconcile.take_notices(), reconcile.take_events());
-        for notice in notices {
-            match notice {
-                Notice::Event(event) => self.report_events(reconcile.base(), &[event]),
-                Notice::Final { record: RunRecord::Finished(run), .. }
-                    if reconcile.awaits_pods && run.result == JobResult::Failed =>
-                {
-                    unexplained.0.get_or_insert_default().push(run);
-                }
-                Notice::Final { record, counted_before } => {
-                    self.report_outcome(reconcile.base(), &record, counted_before)
-                }
-            }
-        }
-        self.report_events(reconcile.base(), &events);
-    }
-
-    /// Reports the failures that have waited, with the causes that the history has by now.
-    pub(super) fn report_explained(&self, reconcile: &Reconcile<'_>, unexplained: &mut Unexplained) {
-        for run in unexplained.0.take_if(|_| !reconcile.awaits_pods).into_iter().flat_map(|runs| *runs) {
-            let is_same = |it: &&FinishedRun| (it.at, &it.request, &it.job) == (run.at, &run.request, &run.job);
-            let amended = reconcile.history().finished().find(is_same).cloned();
-            self.report_outcome(reconcile.base(), &RunRecord::Finished(amended.unwrap_or(run)), false);
-        }
-    }
-
-    fn report_outcome(&self, cronjob: &CronJob, record: &RunRecord, counted_before: bool) {
+    pub(super) fn report_outcome(&self, cronjob: &CronJob, record: &RunRecord, counted_before: bool) {
         self.log_outcome(&cronjob.key, record);
         if !counted_before {
             self.runs.count(self.controller, record);

@@ -160,7 +160,7 @@ impl Planner {
         let mut reconcile =
             Reconcile::begin(self.settings, context, view.cronjob.clone(), &scene, &mut memory, plan.now);
         let (mut response, mut writes) = (None, Writes::default());
-        while let Some(request) = reconcile.advance(response.take()) {
+        while let Some(request) = reconcile.next_request(response.take()) {
             response = Some(self.answer(&request, &scene, &mut writes, plan, ask).await);
         }
         (reconcile.finish(), writes)

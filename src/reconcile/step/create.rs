@@ -65,7 +65,7 @@ impl Reconcile<'_> {
         let job = NewJob {
             finalizer: self.protection == Protection::Finalizer,
             job_controller: self.base.job_controller,
-            signed: self.beside_built_in,
+            signed: self.is_beside_built_in(),
             exposes_time: self.base.policy().is_set,
             keeps_output: self.base.policy().keeps_output,
             pool: self.base.policy().pool.as_ref().map(|pool| pool.name.clone()),

@@ -1,9 +1,11 @@
 //! Feeds the run ledger with the ends of Jobs, and reports its transitions.
 
+use std::sync::Arc;
+
 use super::{Reconcile, is_child};
 use crate::model::{
-    EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, RunRecord, RunResult, SkippedRuns,
-    WallTime, unix_minutes,
+    EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, Role, RunRecord, RunResult,
+    SkippedRuns, WallTime, unix_minutes,
 };
 use crate::plan::{PREFIX, RunId};
 use crate::reconcile::ledger::{Observation, Transition};
@@ -54,8 +56,8 @@ impl Reconcile<'_> {
             Transition::Final(record) => {
                 let counted_before =
                     matches!(&record, RunRecord::Skipped(runs) if self.report_skipped(runs, previous_skip));
-                self.announce(&record);
-                self.notices.push(Notice::Final { record, counted_before });
+                let failures_in_a_row = self.history().consecutive_failures;
+                self.notices.push(Notice::Final { record, counted_before, failures_in_a_row });
             }
         }
         true
@@ -64,7 +66,7 @@ impl Reconcile<'_> {
     /// Returns whether an earlier leader has counted the runs. That includes runs before one that it started.
     fn report_skipped(&mut self, runs: &SkippedRuns, previous: Option<WallTime>) -> bool {
         let counted_before = self.memory.runs.was_counted_before(runs.last)
-            || self.is_ours() && Some(runs.last) < self.status.last_schedule_time;
+            || self.role() == Role::Runs && Some(runs.last) < self.status.last_schedule_time;
         let why = match (runs.cause.reason, &runs.cause.job) {
             (Reason::Forbid, Some(job)) => format!("Job {job} was still active and concurrencyPolicy is Forbid"),
             (Reason::MaxActive, Some(job)) => format!("{PREFIX}max-active was reached; the oldest active Job is {job}"),
@@ -88,7 +90,7 @@ impl Reconcile<'_> {
             _ => format!("Skipped the runs scheduled from {first} to {last}: {why}"),
         };
         // The event is named after the minute, which a short `@every` repeats.
-        if self.is_ours() && previous.map(unix_minutes) != Some(unix_minutes(runs.last)) {
+        if self.role() == Role::Runs && previous.map(unix_minutes) != Some(unix_minutes(runs.last)) {
             self.warn("RunSkipped", message, Some(runs.last));
         }
         counted_before
@@ -116,16 +118,26 @@ impl Reconcile<'_> {
         let is_known = || !history.lacks(&run) || Some(at) <= history.trimmed_through;
         if is_listed || !is_known() && self.own_run(job).is_some() {
             let is_news = is_listed || Some(at) > self.base.status.last_schedule_time || runs.journal.is_stored();
-            self.observe(at, Observation::Ended { run: self.completed(run, job), is_news });
-        } else {
-            self.amend(run, job);
+            self.record_end(run, Some(job), is_news);
+        } else if history.lacks_cause(&run) {
+            self.notices.push(Notice::LacksCause { run, job: Arc::new(job.clone()) });
         }
+    }
+
+    /// `is_news` is false for a Job that ended before the history began.
+    pub(super) fn record_end(&mut self, run: FinishedRun, job: Option<&Job>, is_news: bool) {
+        if let Some(job) = job
+            && self.history().lacks(&run)
+        {
+            self.notices.push(Notice::Recorded { run: run.clone(), job: Arc::new(job.clone()) });
+        }
+        self.observe(run.at, Observation::Ended { run, is_news });
     }
 
     /// Rule `read-job-counts`: the watch may never show the end that a response has shown. This reconcile goes on as
     /// upstream would, and the next one writes `lastSuccessfulTime`.
-    pub(super) fn on_job_read(&mut self, job: &Job) {
-        if job.finish.is_none() || !self.is_ours() || !is_child(job, &self.base, self.profile) {
+    pub(crate) fn on_job_read(&mut self, job: &Job) {
+        if job.finish.is_none() || self.role() != Role::Runs || !is_child(job, &self.base, self.profile) {
             return;
         }
         self.observe_end(job);
@@ -153,10 +165,7 @@ impl Reconcile<'_> {
         let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
         let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
         let run = job.and_then(|job| FinishedRun::of(at, job)).unwrap_or_else(unfinished);
-        let run = job
-            .into_iter()
-            .fold(FinishedRun { request: id.request().cloned(), ..run }, |run, job| self.completed(run, job));
-        self.observe(at, Observation::Ended { run, is_news: true });
+        self.record_end(FinishedRun { request: id.request().cloned(), ..run }, job, true);
     }
 
     /// Records that the Job of a run is gone. If the watch showed it finish, that counts (rule `deleted-job-counts`).
@@ -179,7 +188,7 @@ impl Reconcile<'_> {
             self.observe_gone(at);
         }
         // The built-in controller may have removed both the Job and its entry before this actor saw either.
-        let last = self.status.last_schedule_time.filter(|_| self.beside_built_in);
+        let last = self.status.last_schedule_time.filter(|_| self.is_beside_built_in());
         if let Some(job) = last
             .and_then(|at| self.cache.last_state(&self.job_key(&RunId::Scheduled(at))))
             .filter(|job| self.controls(job))

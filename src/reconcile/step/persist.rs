@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Reconcile, Task, cronjob_of};
-use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, StoredHistory};
+use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::request::{Request, Response};
@@ -36,7 +36,7 @@ impl Reconcile<'_> {
         let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
         let is_valid =
             || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some());
-        if self.is_observed() || is_valid() {
+        if self.role() == Role::Observes || is_valid() {
             self.memory.runs.journal.set_cutoff(cutoff);
         }
     }
@@ -65,7 +65,6 @@ impl Reconcile<'_> {
 
     /// Writes what no status write has carried.
     pub(super) fn write_history(&mut self) -> Option<Request> {
-        self.limit_output();
         self.memory.runs.journal.trim(History::KEPT);
         if !self.memory.runs.journal.needs_write() {
             return None;
@@ -84,14 +83,13 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Removes the text that must not be stored, or no longer.
-    fn limit_output(&mut self) {
-        let limits = self.witness.as_ref().map(|witness| witness.output_limits(&self.base));
-        if let Some(limited) = limits.and_then(|limits| self.history().with_output_within(limits)) {
-            *self.memory.runs.journal.edit() = limited;
-        }
-        if limits.and_then(|limits| self.base.history.get().with_output_within(limits)).is_some() {
-            self.memory.runs.journal.change();
+    /// Brings a history within its size limit.
+    fn fitter(&self) -> impl Fn(&mut History) + use<> {
+        let (size, base) = (self.history_size, self.base.clone());
+        move |history| {
+            if let Some(size) = size {
+                history.fit(|history| size(history, &base.uid));
+            }
         }
     }
 
@@ -99,14 +97,12 @@ impl Reconcile<'_> {
         if !self.writes_history || self.base.deleting || self.base.history == StoredHistory::Newer {
             return None;
         }
-        self.limit_output();
         let next = self
-            .valid_timetable()
-            .or_else(|| self.observed_timetable())
+            .effective_timetable()
             .filter(|_| !self.base.spec.suspend)
             .and_then(|timetable| timetable.next_run(&mut self.budget));
-        let (is_observed, fit) = (self.is_observed(), self.fitter());
-        self.memory.runs.journal.snapshot(next, self.beside_built_in, is_observed, fit)
+        let (is_observed, fit) = (self.role() == Role::Observes, self.fitter());
+        self.memory.runs.journal.snapshot(next, self.is_beside_built_in(), is_observed, fit)
     }
 
     fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {

@@ -1,4 +1,4 @@
-//! Whether a CronJob is ours to run, and the problems in its configuration that users have to fix.
+//! The problems in the configuration of a CronJob that users have to fix.
 
 use std::hash::BuildHasher;
 
@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 use rustc_hash::FxBuildHasher;
 
 use super::Reconcile;
-use crate::model::Adoption;
+use crate::model::{Adoption, Role};
 use crate::plan::{PREFIX, Problem, ProblemKind};
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
@@ -17,10 +17,6 @@ const REPEAT: TimeDelta = TimeDelta::minutes(50);
 const MOST_WARNINGS: usize = 5;
 
 impl Reconcile<'_> {
-    pub(super) fn is_ours(&self) -> bool {
-        !self.beside_built_in || self.base.adoption == Adoption::Marked && !self.adopts_none
-    }
-
     /// Leaves the CronJob to the built-in controller. What this actor knows of its runs would become outdated.
     pub(super) fn let_go(&mut self) {
         self.report_problems();
@@ -31,9 +27,10 @@ impl Reconcile<'_> {
 
     pub(super) fn report_problems(&mut self) {
         let mut problems = self.problems();
-        let witness = self.witness.as_ref().filter(|_| self.is_ours() || self.is_observed());
-        let unknown = witness.map(|witness| witness.unknown_receivers(&self.base)).unwrap_or_default();
-        problems.extend(unknown.into_iter().take(MOST_WARNINGS).map(|message| ("UnknownReceiver", message)));
+        let unknown = std::mem::take(&mut self.unknown_receivers);
+        if self.role() != Role::Ignores {
+            problems.extend(unknown.into_iter().take(MOST_WARNINGS).map(|message| ("UnknownReceiver", message)));
+        }
         if problems.is_empty() {
             self.memory.reported_problems = 0;
             return;
@@ -48,13 +45,17 @@ impl Reconcile<'_> {
 
     /// Event reasons and messages.
     fn problems(&self) -> Vec<(&'static str, String)> {
-        if !self.is_ours() {
+        if self.role() != Role::Runs {
             let ignores = self.base.policy().is_set && self.base.adoption == Adoption::LabelOnly;
             let effect =
                 if ignores { ". Until then its policy annotations, including any pause, are ignored" } else { "" };
             let half = self.base.adoption.problem().map(|text| ("HalfAdopted", text + effect));
-            let warnings =
-                self.base.policy().warnings.iter().filter(|it| self.is_observed() && it.is_about_notifications());
+            let warnings = self
+                .base
+                .policy()
+                .warnings
+                .iter()
+                .filter(|it| self.role() == Role::Observes && it.is_about_notifications());
             return half.into_iter().chain(warnings.take(MOST_WARNINGS).map(warning)).collect();
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());

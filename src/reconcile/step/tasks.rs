@@ -49,14 +49,8 @@ pub(super) enum Task {
     GetExisting(RunId),
     /// Delete the Job that came back without our owner reference.
     Disown(Arc<Job>),
-    /// Record the runs of others, assess the health and advance the incident.
-    Assess {
-        is_confirmed: bool,
-    },
-    /// Check that the cache shows the CronJob as it is.
-    ConfirmCronJob,
-    /// The same for the Job with this name.
-    ConfirmJob(Arc<str>),
+    /// Return to the caller, whose monitor may add to the history.
+    Assess,
     /// Decide what to write.
     Write,
     WriteStatus(Option<Arc<History>>),
@@ -85,11 +79,8 @@ impl Reconcile<'_> {
                 self.end_requested();
                 self.admit_requested();
             }
-            Task::ConfirmRequest(_) | Task::ConfirmCronJob => {
-                return Some(Request::GetCronJob { key: self.base.key.clone() });
-            }
-            Task::ConfirmJob(name) => return Some(Request::GetJob { key: self.sibling(name) }),
-            Task::Assess { is_confirmed } => self.assess(*is_confirmed),
+            Task::ConfirmRequest(_) => return Some(Request::GetCronJob { key: self.base.key.clone() }),
+            Task::Assess => self.store_cutoff(),
             Task::Gates => self.pass_gates(),
             Task::DeleteOld(_) if !self.portion.take_one() => {}
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::DeleteOverdue(job) | Task::Disown(job) => {
@@ -139,10 +130,8 @@ impl Reconcile<'_> {
             Task::ConfirmRequest(run) => self.on_request_confirmed(run, response),
             Task::CheckOverdue(job) => self.on_overdue_checked(&job.uid, response),
             Task::DeleteOverdue(job) => self.on_overdue_deleted(&job, response),
-            Task::ConfirmCronJob => self.on_cronjob_confirmed(response),
-            Task::ConfirmJob(name) => self.on_job_confirmed(&name, response),
             Task::Prepare | Task::FindOverdue | Task::Requests | Task::Stage(_) | Task::Gates | Task::Write => {}
-            Task::Assess { .. } => {}
+            Task::Assess => {}
         }
     }
 }

@@ -59,7 +59,8 @@ impl Reconcile<'_> {
                 jobs.sort_by(|a, b| self.history_order(a).cmp(&self.history_order(b)));
                 // A Job exceeds the limit from when the Job `limit` places after it finished.
                 let in_grace = jobs.iter().skip(jobs.len() - excess).enumerate().find_map(|(index, job)| {
-                    let end = job.completion_time.filter(|_| self.beside_built_in)?.checked_add_signed(HEAD_START)?;
+                    let end =
+                        job.completion_time.filter(|_| self.is_beside_built_in())?.checked_add_signed(HEAD_START)?;
                     (self.now < end).then_some((index, end))
                 });
                 grace_ends.extend(in_grace.map(|(_, end)| end));
@@ -102,7 +103,7 @@ impl Reconcile<'_> {
         // The step may fail before it notes the end, and the Job be gone whatever the answer was.
         self.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
         // Rule `no-empty-status`: after the head start, nothing else changes the status in this reconcile.
-        let is_unchanged = self.beside_built_in && !self.changed && !self.is_active(&job.uid);
+        let is_unchanged = self.is_beside_built_in() && !self.changed && !self.is_active(&job.uid);
         let result = self.on_deleted(job, response);
         self.changed &= !is_unchanged;
         let Err(failure) = result else { return };

@@ -25,7 +25,7 @@ pub(super) use self::turn::Turn;
 use super::shared::Shared;
 use crate::cache::{Cache, SyncState};
 use crate::cluster::Change;
-use crate::model::{Flavor, JobObject, ObjectKey};
+use crate::model::{Flavor, JobObject, ObjectKey, Role};
 use crate::plan::CronJobObject;
 use crate::reconcile::finalizer::owner_of;
 
@@ -153,7 +153,7 @@ impl Table {
             Change::Deleted { last } => (&last.key, None, None),
             _ => return,
         };
-        let ours = new.filter(|new| shared.runs(new));
+        let ours = new.filter(|new| shared.role(new) == Role::Runs);
         if ours.is_some_and(CronJobObject::is_coordinated) {
             self.needed.cancel();
         } else if !self.needed.is_cancelled() {
@@ -249,7 +249,7 @@ fn concerns_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject
     let [old_facts, new_facts] = [old, new].map(|it| {
         let history = it.history.get();
         let outcomes = (history.succeeded_through(), history.closed_through, history.cutoff);
-        (outcomes, history.skipped().next_back(), shared.runs(it), shared.observes(it), &it.policy)
+        (outcomes, history.skipped().next_back(), shared.role(it), &it.policy)
     });
     old_facts != new_facts || old.spec.schedule != new.spec.schedule || old.spec.time_zone != new.spec.time_zone
 }

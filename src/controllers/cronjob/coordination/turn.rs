@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::leader::unseen;
 use super::{Id, Shared};
-use crate::model::{Cause, ObjectKey, WallTime};
+use crate::model::{Cause, ObjectKey, Role, WallTime};
 use crate::plan::{BrokenChain, CronJobObject, Place, Plan, Pool, Supply, cycle_through, upstream_apis};
 use crate::reconcile::{Coordinator, Creation, Full};
 
@@ -25,7 +25,7 @@ impl Turn {
         shared: &Arc<Shared>,
         cronjob: &CronJobObject,
     ) -> Option<Box<dyn Coordinator>> {
-        if !cronjob.is_coordinated() || !shared.runs(cronjob) {
+        if !cronjob.is_coordinated() || shared.role(cronjob) != Role::Runs {
             return None;
         }
         let id = Id::new(shared.settings.flavor, &cronjob.key);
@@ -59,7 +59,7 @@ impl Turn {
     fn supply(&self, name: &Arc<str>, at: WallTime) -> Option<Supply> {
         let (Shared { table, settings, clock, .. }, (id, mut upstream)) =
             (&*self.shared, self.upstream(&self.id, name)?);
-        if !self.shared.runs(&upstream) && upstream.policy.is_some() {
+        if self.shared.role(&upstream) != Role::Runs && upstream.policy.is_some() {
             Arc::make_mut(&mut upstream).policy = None;
         }
         let jobs = table.api(id.flavor)?.jobs.children(&upstream.uid);
@@ -91,7 +91,7 @@ impl Coordinator for Turn {
         let (shared, names) = (&self.shared, &cronjob.policy().after);
         let unusable = names.iter().find_map(|name| match self.upstream(&self.id, name) {
             None => shared.table.knows_all_cronjobs().then(|| BrokenChain::Missing(name.clone())),
-            Some((_, it)) if shared.runs(&it) || shared.observes(&it) => None,
+            Some((_, it)) if shared.role(&it) != Role::Ignores => None,
             Some(_) => Some(BrokenChain::Unobserved(name.clone())),
         });
         unusable.or_else(|| {

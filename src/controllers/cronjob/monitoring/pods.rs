@@ -21,7 +21,7 @@ const FIRST_LISTS: Duration = Duration::from_secs(15);
 const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 
 #[derive(Clone)]
-pub(super) struct Pods {
+pub(in crate::controllers::cronjob) struct Pods {
     current: View<CachedPod, Attempt>,
     remembered: Arc<Mutex<Lru<Uid, Remembered>>>,
     events: Cache<Event>,
@@ -43,7 +43,7 @@ impl Pods {
     }
 
     /// Starts the watches.
-    pub(super) fn prepare(&self) {
+    pub(in crate::controllers::cronjob) fn prepare(&self) {
         self.current.cache.demand();
         self.events.demand();
     }
@@ -90,7 +90,7 @@ impl Pods {
         self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn forget(&self, job: &Uid) {
+    pub(in crate::controllers::cronjob) fn forget(&self, job: &Uid) {
         self.remembered().remove(job);
     }
 
@@ -158,7 +158,7 @@ impl Pods {
     }
 
     /// Passes each Job whose diagnosis may have changed to `enqueue`.
-    pub(super) fn subscribe(
+    pub(in crate::controllers::cronjob) fn subscribe(
         &self,
         flavor: Flavor,
         clock: Clock,

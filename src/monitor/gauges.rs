@@ -1,23 +1,17 @@
 //! The values of the per-CronJob metrics.
 
 use crate::health::Assessment;
-use crate::model::{CronJobGauges, History, Reason};
-use crate::plan::{Agenda, Budget, CronJobObject};
+use crate::model::{CronJobGauges, Reason, Role};
+use crate::reconcile::HistoryHandle;
 
-/// `timetable` is `None` if the schedule is invalid.
-pub(super) fn gauges(
-    cronjob: &CronJobObject,
-    history: &History,
-    assessment: &Assessment,
-    timetable: Option<&Agenda>,
-    budget: &mut Budget,
-) -> CronJobGauges {
-    let timetable = timetable.filter(|_| !cronjob.spec.suspend && history.paused.is_none());
+pub(super) fn gauges(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment) -> CronJobGauges {
+    let (next_run, is_ours) = (handle.next_start(), handle.role() == Role::Runs);
+    let (cronjob, history) = (handle.stored(), handle.history());
     let paused = history.paused.map(|since| (since, Reason::Failures));
     let blocked = history.blocked.as_ref().map(|blocked| (blocked.since, blocked.cause.reason)).or(paused);
     CronJobGauges {
         unhealthy: Some(assessment.health()).filter(|health| health.is_unhealthy()),
-        next_run: timetable.and_then(|timetable| Some(timetable.start_time(timetable.next_run(budget)?))),
+        next_run,
         last_success: cronjob.status.last_successful_time,
         success_expected: assessment.success_expected,
         waits_for: history.blocked.as_ref().and_then(|blocked| match blocked.cause.reason {
@@ -26,6 +20,7 @@ pub(super) fn gauges(
         }),
         consecutive_failures: history.consecutive_failures,
         blocked: blocked.filter(|_| !assessment.is_acknowledged()),
-        ..CronJobGauges::default()
+        invalid_annotations: is_ours && handle.has_invalid_annotations(),
+        has_policy: is_ours && cronjob.policy().is_set,
     }
 }

@@ -2,32 +2,29 @@
 
 use std::hash::BuildHasher;
 use std::num::NonZeroU32;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use rustc_hash::FxBuildHasher;
 
-use super::shared::Shared;
+use crate::controllers::cronjob::shared::Shared;
 use crate::health::Assessment;
 use crate::model::{Announcement, Condition, Health, NotificationKind, ObjectKey, Route, WallTime};
+use crate::monitor::{Monitor, Sources, announcements};
 use crate::notify::Alert;
 use crate::plan::CronJobObject;
-use crate::reconcile::{Reconcile, Witness};
-
-/// Enqueues a CronJob in the current term.
-pub(super) type Enqueue = OnceLock<Box<dyn Fn(&ObjectKey) + Send + Sync>>;
+use crate::reconcile::HistoryHandle;
 
 /// Changes when the notifier has to be told something new.
 fn digest(
     cronjob: &CronJobObject,
-    reconcile: &Reconcile<'_>,
+    handle: &HistoryHandle<'_, '_>,
     assessment: &Assessment,
     now: WallTime,
 ) -> Option<NonZeroU32> {
-    let history = reconcile.history();
+    let history = handle.history();
     let alerts =
         assessment.alerts(history, now).map(|(it, concern)| (it.kinds, concern.health, concern.at, &concern.cause));
-    let state =
-        (Vec::from_iter(alerts), reconcile.announcements(), assessment.suspended_run, history.consecutive_failures);
+    let state = (Vec::from_iter(alerts), announcements(handle), assessment.suspended_run, history.consecutive_failures);
     let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
 }
@@ -35,32 +32,38 @@ fn digest(
 impl Shared {
     /// Once a notification is settled, the CronJob is reconciled to remove it. `handed` is the digest of the last call
     /// that had anything to hand over.
-    pub(super) fn notify(self: &Arc<Self>, reconcile: &Reconcile<'_>, handed: &mut Option<NonZeroU32>, now: WallTime) {
-        let (base, history, notifier) = (reconcile.base(), reconcile.history(), &self.options.notifier);
-        if !reconcile.is_followed() && handed.take().is_some() {
+    pub(in crate::controllers::cronjob) fn notify(
+        self: &Arc<Self>,
+        monitor: &Monitor<'_>,
+        handle: &HistoryHandle<'_, '_>,
+        handed: &mut Option<NonZeroU32>,
+    ) {
+        let now = handle.now();
+        let (base, history, notifier) = (handle.stored(), handle.history(), &self.options.notifier);
+        if !handle.is_followed() && handed.take().is_some() {
             return self.resolve(&base.key);
         }
-        let Some(assessment) = reconcile.assessment().filter(|_| !reconcile.awaits_pods) else { return };
+        let Some(assessment) = monitor.announceable() else { return };
         let stored = base.history.get().incident();
         let is_quiet = history.unsent.is_empty()
             && assessment.suspended_run.is_none()
             && history.incident().conditions().chain(stored.conditions()).all(|it| it.ended.is_some());
         let route = if is_quiet && handed.is_none() { return } else { self.route(base) };
-        let cronjob = reconcile.current();
-        let digest = digest(&cronjob, reconcile, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
+        let cronjob = handle.current();
+        let digest = digest(&cronjob, handle, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
         let previous = std::mem::replace(handed, digest);
         if previous == digest {
             return;
         }
-        let (subject, evidence) = self.subject(cronjob, reconcile.calendar());
+        let (subject, evidence) = self.subject(cronjob, handle.calendar());
         let content = subject.notifications(self.as_of(now), &evidence, assessment);
         let (shared, key) = (Arc::downgrade(self), base.key.clone());
         let enqueue = Arc::new(move || {
-            if let Some(enqueue) = shared.upgrade().as_ref().and_then(|shared| shared.enqueue.get()) {
-                enqueue(&key);
+            if let Some(shared) = shared.upgrade() {
+                shared.monitoring.enqueue(&key);
             }
         });
-        for announcement in reconcile.announcements() {
+        for announcement in announcements(handle) {
             let was_settled = notifier.is_settled(&announcement.key(&base.uid));
             if !was_settled && notifier.submit(&route, &Arc::new(content(announcement)), enqueue.clone()) {
                 enqueue();
@@ -93,7 +96,7 @@ impl Shared {
 
     /// Resolves the alerts of a CronJob that is deleted, or no longer run or observed. If a 404 has emptied the cache,
     /// they are left to expire, because it may have come from a proxy.
-    pub(super) fn resolve(&self, key: &ObjectKey) {
+    pub(in crate::controllers::cronjob) fn resolve(&self, key: &ObjectKey) {
         let (notifier, key) = (&self.options.notifier, (self.settings.flavor, key));
         if !self.cronjobs.has_synced() {
             return notifier.forget_alerts(key);

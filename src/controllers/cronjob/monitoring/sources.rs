@@ -1,0 +1,57 @@
+//! The caches and settings of a running controller, as the monitor reads them.
+
+use std::sync::Arc;
+
+use crate::controllers::cronjob::shared::Shared;
+use crate::diagnosis::Findings;
+use crate::model::{Job, JobObject, OutputLimits, Route, Uid, WallTime};
+use crate::monitor::Sources;
+use crate::plan::{Calendar, CronJobObject};
+use crate::query::{AsOf, CronJobRecord, Evidence, Subject, Watch};
+
+impl Sources for Shared {
+    fn as_of(&self, now: WallTime) -> AsOf {
+        AsOf { now, local: self.settings.local_zone }
+    }
+
+    fn subject(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (Subject, Evidence) {
+        let mut jobs = self.jobs.store.children(&cronjob.uid);
+        let deleted = self.jobs.deleted_of(&cronjob.uid).into_iter().map(|(job, _)| job);
+        jobs.extend(deleted.filter(|job| job.finish.is_some()));
+        let unsuccessful = jobs.iter().filter(|job| !job.succeeded).map(|job| &**job);
+        let evidence = self.monitoring.pods.evidence(Some(&cronjob.uid), unsuccessful);
+        let (controller, neighbours) = (self.role(&cronjob).into(), self.neighbours(&cronjob));
+        let cronjob = Arc::new(CronJobRecord::of(self.settings.flavor, cronjob, controller));
+        (Subject { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)
+    }
+
+    fn watch(&self, cronjob: &Uid) -> Option<Watch> {
+        let mut unfinished = self.jobs.deleted_of(cronjob);
+        unfinished.retain(|(job, _)| job.finish.is_none());
+        self.jobs.store.has_synced().then(|| Watch { since: self.jobs.watched_since(), unfinished })
+    }
+
+    fn find_job(&self, job: &Job) -> Option<Arc<JobObject>> {
+        self.jobs.find(job)
+    }
+
+    fn findings(&self, job: &JobObject) -> Findings {
+        self.monitoring.pods.evidence(None, [job]).findings(job, self.clock.wall())
+    }
+
+    fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool {
+        self.monitoring.pods.are_expected() && self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded)
+    }
+
+    fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {
+        OutputLimits::new(cronjob.policy().keeps_output, self.options.termination_messages)
+    }
+
+    fn route(&self, cronjob: &CronJobObject) -> Route {
+        self.options.notifier.route(&cronjob.key.namespace, cronjob.subscription())
+    }
+
+    fn is_settled(&self, key: &str) -> bool {
+        self.options.notifier.is_settled(key)
+    }
+}

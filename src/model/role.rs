@@ -1,0 +1,74 @@
+//! Whether an installation runs, observes or ignores a CronJob.
+
+use super::Adoption;
+
+/// What this controller does with one CronJob.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Runs,
+    /// Another controller starts the runs, and this one records them.
+    Observes,
+    Ignores,
+}
+
+/// Which CronJobs the controller runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CronJobScope {
+    /// All of them. The built-in controller must be off.
+    All,
+    /// Those with the label `cronjob-controller.dev/managed=true` and `startingDeadlineSeconds: 0`.
+    Marked,
+    /// None: it only observes.
+    None,
+}
+
+/// Selects the CronJobs to observe by the label `cronjob-controller.dev/observed`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Observe {
+    /// All, except where the label is `false`.
+    All,
+    /// Only where the label is `true`.
+    Labelled,
+    /// No CronJob.
+    None,
+}
+
+/// The flags `--cronjob-controller` and `--observe`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CronJobSelector {
+    pub(crate) scope: CronJobScope,
+    pub(crate) observe: Observe,
+}
+
+impl Default for CronJobSelector {
+    fn default() -> Self {
+        Self { scope: CronJobScope::All, observe: Observe::None }
+    }
+}
+
+impl CronJobSelector {
+    /// Runs the adopted CronJobs and observes the others.
+    pub(crate) const MANAGED: Self = Self { scope: CronJobScope::Marked, observe: Observe::All };
+
+    /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
+    pub(crate) fn is_beside_built_in(self) -> bool {
+        self.scope != CronJobScope::All
+    }
+
+    /// `observed_label` is the value of [`OBSERVED_LABEL`](super::OBSERVED_LABEL).
+    pub(crate) fn role(self, adoption: Adoption, observed_label: Option<bool>) -> Role {
+        let is_selected = match self.observe {
+            Observe::All => observed_label != Some(false),
+            Observe::Labelled => observed_label == Some(true),
+            Observe::None => false,
+        };
+        match (self.scope, adoption) {
+            (CronJobScope::All, _) | (CronJobScope::Marked, Adoption::Marked) => Role::Runs,
+            (_, Adoption::Unmarked | Adoption::LabelOnly) if is_selected => Role::Observes,
+            // With a starting deadline of 0, the built-in controller starts no run to observe.
+            _ => Role::Ignores,
+        }
+    }
+}

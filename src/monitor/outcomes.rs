@@ -1,0 +1,132 @@
+//! Adds causes and notifications to the outcomes in the history, and records the runs that others have started.
+
+use std::sync::Arc;
+
+use chrono::SubsecRound;
+
+use super::{Effect, Monitor};
+use crate::model::{
+    Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Role,
+    RunRecord, seconds_between,
+};
+use crate::query::{Observed, Review};
+use crate::reconcile::{HistoryHandle, Notice};
+
+impl Monitor<'_> {
+    /// Takes in what the reconcile has recorded. Call it each time that the reconcile returns.
+    pub(crate) fn follow(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        for notice in handle.take_notices() {
+            match notice {
+                Notice::Event(event) => effects.push(Effect::Event(event)),
+                Notice::Recorded { run, job } => handle.edit_lazily().amend(&self.with_cause(run, &job)),
+                Notice::LacksCause { run, job } => self.amend(handle, run, &job),
+                Notice::Final { record, counted_before, failures_in_a_row } => {
+                    let record = match record {
+                        RunRecord::Finished(run) => RunRecord::Finished(entry_of(handle.history(), run)),
+                        skipped => skipped,
+                    };
+                    self.announce(handle, &record, failures_in_a_row);
+                    match record {
+                        RunRecord::Finished(run) if self.awaits_evidence && run.result == JobResult::Failed => {
+                            self.state.0.get_or_insert_default().unexplained.push(run);
+                        }
+                        record => effects.push(Effect::Outcome { record, counted_before }),
+                    }
+                }
+            }
+        }
+        effects
+    }
+
+    /// The failures that have waited for their evidence, with the causes that the history has by now.
+    pub(crate) fn take_explained(&mut self, handle: &HistoryHandle<'_, '_>) -> Vec<Effect> {
+        let Some(pending) = self.state.0.take_if(|_| !self.awaits_evidence) else { return Vec::new() };
+        let mut effects = Vec::new();
+        for run in pending.unexplained {
+            let record = RunRecord::Finished(entry_of(handle.history(), run));
+            effects.push(Effect::Outcome { record, counted_before: false });
+        }
+        effects
+    }
+
+    /// Records what `review` has found.
+    pub(super) fn record_review(&mut self, handle: &mut HistoryHandle<'_, '_>, review: &mut Review) -> Vec<Effect> {
+        let is_observed = handle.role() == Role::Observes;
+        // Jobs that ended before the observation, or before the last stored run, are listed but not counted or announced.
+        let since = match is_observed {
+            true => handle.history().observed,
+            false => handle.stored().history.get().finished().filter_map(FinishedRun::end).max(),
+        };
+        for outcome in std::mem::take(&mut review.outcomes) {
+            match outcome {
+                Observed::Finished(run, job) if handle.history().lacks(&run) => {
+                    let is_news = run.end().is_none_or(|end| Some(end) >= since);
+                    handle.record_end(run, &job, is_news);
+                }
+                Observed::Finished(run, job) => self.amend(handle, run, &job),
+                Observed::Skipped(runs, previous) => handle.record_skips(runs, previous),
+            }
+        }
+        let mut effects = self.follow(handle);
+        if let Some((mark, message)) = review.wrong_zone.take() {
+            handle.edit_and_flush().wrong_zone = Some(mark);
+            let (event_type, reason) = (EventType::Warning, "TimeZoneDiffers");
+            effects.push(Effect::Event(EventContent { event_type, reason, message, due_minutes: None }));
+        }
+        if is_observed {
+            handle.record_obstacle(review.blocked.take(), review.create_error.take());
+        }
+        effects
+    }
+
+    /// Marks a final outcome as unsent, so that the write that records it also records the notification.
+    fn announce(&self, handle: &mut HistoryHandle<'_, '_>, record: &RunRecord, failures_in_a_row: u32) {
+        let Some(event) = Announcement::of(record, failures_in_a_row, handle.now().trunc_subsecs(0)) else { return };
+        if self.sources.route(handle.stored()).of(event.kind, None).next().is_some() {
+            handle.edit_and_flush().unsent.push(event);
+        }
+    }
+
+    /// The watch of Pods can be behind that of Jobs, and an entry may be older than the permission to watch Pods.
+    fn amend(&self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
+        if !handle.history().lacks_cause(&run) {
+            return;
+        }
+        let run = self.with_cause(run, job);
+        if run.cause.as_ref().is_some_and(|cause| cause.is_specific()) {
+            handle.edit_and_flush().amend(&run);
+        }
+    }
+
+    /// `run` with the cause and the start time that the Pods of its `job` show.
+    fn with_cause(&self, run: FinishedRun, job: &Job) -> FinishedRun {
+        let findings = match self.sources.find_job(job) {
+            Some(known) if matches!(run.result, JobResult::Succeeded | JobResult::Failed) => {
+                self.sources.findings(&known)
+            }
+            Some(known) => {
+                // The last state of a deleted Job need not show its deletion.
+                let deleted = Arc::new(Job { deleting: true, ..Job::clone(&known) });
+                self.sources.findings(&JobObject { job: deleted, ..JobObject::clone(&known) })
+            }
+            None => Default::default(),
+        };
+        let cause = match run.result {
+            JobResult::Succeeded => findings.setback,
+            // The watch of Jobs may be behind the response that showed the failure.
+            JobResult::Failed => findings.cause.or(Some(FailureKind::JobFailed.into())),
+            _ => findings.cause,
+        };
+        let start_s = seconds_between(job.creation_time, findings.started);
+        FinishedRun { cause: cause.map(Arc::new), start_s, ..run }
+    }
+}
+
+/// `run` with the cause that `history` has for it.
+fn entry_of(history: &History, run: FinishedRun) -> FinishedRun {
+    match history.finished().find(|entry| entry.is_same(&run)) {
+        Some(entry) => FinishedRun { cause: entry.cause.clone(), start_s: entry.start_s, ..run },
+        None => run,
+    }
+}
