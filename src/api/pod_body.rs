@@ -120,22 +120,11 @@ fn controller_reference(owner: &OwnerReference) -> Value {
 /// Strategic merge patch that takes the tracking finalizer off the Pod with this uid; others stay. The server refuses it for a Pod of another
 /// uid (422), and with a `version` for one that has changed since (409).
 pub fn untrack_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
-    json!({ "metadata": untracked(uid, version) }).to_string().into_bytes()
-}
-
-/// Like [`untrack_patch`], and clears `managedFields`. An empty list would leave them as they are.
-pub(crate) fn untrack_ended_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
-    let mut metadata = untracked(uid, version);
-    metadata["managedFields"] = json!([{}]);
-    json!({ "metadata": metadata }).to_string().into_bytes()
-}
-
-fn untracked(uid: &str, version: Option<&str>) -> serde_json::Value {
     let mut metadata = json!({"uid": uid, "$deleteFromPrimitiveList/finalizers": [TRACKING_FINALIZER]});
     if let Some(version) = version {
         metadata["resourceVersion"] = version.into();
     }
-    metadata
+    json!({ "metadata": metadata }).to_string().into_bytes()
 }
 
 /// Strategic merge patch that makes `owner` the controller of the Pod with this uid and adds the tracking finalizer. The server refuses it

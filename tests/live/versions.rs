@@ -55,8 +55,7 @@ async fn condition(plane: &ControlPlane, job: &str, name: &str, value: &str) -> 
     plane.eventually(CONTROLLER, &format!("{name}={value} on {job}"), poll).await
 }
 
-/// A Pod that has ended loses its `managedFields` with its finalizer, and one that runs keeps them.
-async fn managed_fields_reset(plane: &ControlPlane) {
+async fn an_ended_pod_keeps_its_managed_fields(plane: &ControlPlane) {
     let metadata = |job: &str| {
         let pods =
             plane.kubectl_ok(&["get", "pods", "-l", &format!("job-name={job}"), "-o=json", "--show-managed-fields"]);
@@ -64,8 +63,7 @@ async fn managed_fields_reset(plane: &ControlPlane) {
     };
     let freed = || Some(metadata("marked")).filter(|it| it["finalizers"].is_null());
     let ended = plane.eventually(CONTROLLER, "the removal of the finalizer", freed).await;
-    assert!(ended["name"].is_string() && ended["managedFields"].is_null(), "{ended}");
-    assert!(metadata("paused")["managedFields"].is_array());
+    assert!(ended["managedFields"].is_array(), "{ended}");
 }
 
 /// A resumed Job that an older built-in controller suspended long ago, keeping its start time.
@@ -108,7 +106,7 @@ async fn cronjobs_and_jobs_run_on_this_release() {
     assert_eq!(condition(&plane, "job/paused", "Suspended", "True").await["active"], Value::Null);
     set_suspend(&plane, "job/paused", false);
     assert_eq!(condition(&plane, "job/paused", "Suspended", "False").await["active"], 1);
-    managed_fields_reset(&plane).await;
+    an_ended_pod_keeps_its_managed_fields(&plane).await;
     let recorded = || plane.object("cronjob/daily")?["status"].get("lastSuccessfulTime").cloned();
     plane.eventually(CONTROLLER, "lastSuccessfulTime", recorded).await;
     // No garbage collector runs, so a foreground deletion never finishes.

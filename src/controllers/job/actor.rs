@@ -65,7 +65,7 @@ impl BatchJobs {
                 };
                 Answer::Job(self.shared.calls.write_status(base, status).await.and_then(|it| it.decode(decode)))
             }
-            _ => self.shared.perform(call).await,
+            _ => self.shared.calls.perform(call).await,
         }
     }
 }

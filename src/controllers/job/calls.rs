@@ -32,7 +32,9 @@ impl Calls {
             Call::CreatePod { job, additions } => {
                 pod(self.pods(Lane::Create).create(&job.key.namespace, || new_pod(job, additions)).await)
             }
-            Call::PatchPod { key, patch } => self.patch_pod(key, || pod_patch(patch)).await,
+            Call::PatchPod { key, patch } => {
+                pod(self.pods(Lane::Status).patch(key, Patch::Strategic, || pod_patch(patch)).await)
+            }
             Call::DeletePod { key, uid } => Answer::Deleted(
                 self.pods(Lane::Delete).delete(key, || delete_body(uid.as_str(), Some("Background"))).await,
             ),
@@ -41,10 +43,6 @@ impl Calls {
                 Answer::Job(written.and_then(|it| it.decode(decode_batch_job)).map(Arc::new))
             }
         }
-    }
-
-    pub(super) async fn patch_pod(&self, key: &ObjectKey, body: impl FnOnce() -> Vec<u8>) -> Answer {
-        pod(self.pods(Lane::Status).patch(key, Patch::Strategic, body).await)
     }
 
     /// Writes the `status` that a Job has when the request can be sent.

@@ -121,7 +121,7 @@ impl Orphans {
         }
         let mut result = Ok(());
         for portion in lost_pods.chunks(MAX_PODS_PER_STEP) {
-            let answers = join_all(portion.iter().map(async |pod| self.shared.perform(&free(pod)).await)).await;
+            let answers = join_all(portion.iter().map(async |pod| self.shared.calls.perform(&free(pod)).await)).await;
             let warning = portion.iter().zip(&answers).find_map(|(pod, answer)| match answer {
                 Answer::Pod(Err(failure)) if !target_is_gone(failure) => Some((pod, kept_finalizer(pod, failure)?)),
                 _ => None,
