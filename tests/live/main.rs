@@ -11,5 +11,6 @@ mod shadow_beside;
 mod side_by_side;
 #[path = "../support/mod.rs"]
 mod support;
+mod twins;
 mod versions;
 mod volcano;

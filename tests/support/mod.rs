@@ -12,4 +12,5 @@ pub(crate) mod process;
 pub(crate) mod request;
 pub(crate) mod skip;
 pub(crate) mod turns;
+pub(crate) mod watch;
 pub(crate) mod web;
