@@ -12,8 +12,7 @@ use crate::support::controlplane::{ControlPlane, Options};
 const PAIRS: usize = 10;
 /// `Replace` and a deleted Job are left out, because there the decision itself needs a GET.
 const POLICIES: [&str; 2] = ["Forbid", "Allow"];
-const ACTIONS: [Action; 6] =
-    [Action::Hang, Action::Hang, Action::Hang, Action::Fail, Action::Fail, Action::Succeed];
+const ACTIONS: [Action; 6] = [Action::Hang, Action::Hang, Action::Hang, Action::Fail, Action::Fail, Action::Succeed];
 
 fn adopt(cronjob: &mut Value) {
     cronjob["metadata"]["labels"] = json!({"cronjob-controller.dev/managed": "true"});

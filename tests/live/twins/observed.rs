@@ -72,7 +72,8 @@ async fn compare(plane: &ControlPlane, audit: &AuditLog, kind: Kind, seed: u64) 
     let (client, receiver) = (plane.client().await, Server::receiver().await);
     let worlds = [World::new(&client, kind, "alone").await, World::new(&client, kind, "observed").await];
     let kubeconfig = plane.kubeconfig(OBSERVER, OBSERVER, Some("system:masters"));
-    let mut observer = controller(&kubeconfig, &["--cronjob-controller=none", "--observe=all", "--namespaces=observed"]);
+    let mut observer =
+        controller(&kubeconfig, &["--cronjob-controller=none", "--observe=all", "--namespaces=observed"]);
     observer.arg("--config").arg(receiver.configuration(plane)).stderr(Stdio::null());
     let first = KillOnDrop::spawn(&mut observer);
 

@@ -84,7 +84,11 @@ impl Pod<'_> {
     }
 
     fn withdraw_label_and_condition(&self) {
-        self.write(json!({"metadata": {"labels": {LABEL: null}}}), json!({"metadata": {"finalizers": [FINALIZER]}}), &[]);
+        self.write(
+            json!({"metadata": {"labels": {LABEL: null}}}),
+            json!({"metadata": {"finalizers": [FINALIZER]}}),
+            &[],
+        );
         let patch = json!({"status": {"conditions": [{"type": CONDITION, "$patch": "delete"}]}});
         self.write(patch, json!({"status": {}}), &["--subresource=status"]);
     }
@@ -96,7 +100,11 @@ impl Pod<'_> {
 
 async fn story(plane: &ControlPlane, managed_by: Option<&str>, way: Way, outcome: &str) -> Story {
     let job = format!("{way:?}-{outcome}-{}", managed_by.is_some()).to_lowercase();
-    plane.create_batch("Job", &job, &json!({"managedBy": managed_by, "backoffLimit": 0, "template": pod_template("run")}));
+    plane.create_batch(
+        "Job",
+        &job,
+        &json!({"managedBy": managed_by, "backoffLimit": 0, "template": pod_template("run")}),
+    );
     let selector = format!("--selector=job-name={job}");
     let running = || {
         let name = plane.kubectl_ok(&["get", "pods", &selector, "--field-selector=status.phase=Running", "-o=name"]);

@@ -102,7 +102,12 @@ impl Server {
 pub(super) fn controller(kubeconfig: &Path, flags: &[&str]) -> Command {
     let built = || env!("CARGO_BIN_EXE_cronjob-controller").into();
     let mut command = Command::new(std::env::var_os("CRONJOB_TWINS_BINARY").unwrap_or_else(built));
-    command.env_clear().args(["run", "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0"]);
+    command.env_clear().args([
+        "run",
+        "--leader-elect=false",
+        "--metrics-bind-address=0",
+        "--health-probe-bind-address=0",
+    ]);
     command.arg("--kubeconfig").arg(kubeconfig).args(flags);
     command
 }
