@@ -17,6 +17,7 @@ mod failure_policy;
 mod fallback;
 #[cfg(test)]
 mod fixtures;
+mod held;
 mod index_set;
 mod manage;
 mod mandate;
@@ -37,6 +38,7 @@ pub use accounting::MAX_UNCOUNTED;
 pub(crate) use accounting::with_ready_pods;
 pub(crate) use call::target_is_gone;
 pub use call::{Action, Answer, Call, CreationReason, Next, Outcome, PodList, PodPatch, StepError, Tally};
+pub(crate) use held::held_pods;
 pub use index_set::IndexSet;
 pub use manage::MAX_PODS_PER_STEP;
 pub use mandate::Mandate;

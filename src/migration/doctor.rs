@@ -56,6 +56,9 @@ pub(crate) async fn check_installation(
     let needs = Needs::of(scope, installation, &cronjobs, &jobs, only_observes);
     needs.check(client, scope, &installation.service_account, report).await;
     check_receivers(&cronjobs, receivers, report);
+    for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
+        pod.report(client, installation, report);
+    }
     if only_observes {
         check_observed(client, &cronjobs, report);
         report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
@@ -78,8 +81,6 @@ pub(crate) async fn check_installation(
     check_chains(scope, &cronjobs, report);
     check_adopted(client, installation, &cronjobs, report).await;
     check_rejections(client, scope, installation, &cronjobs, &jobs, report).await;
-    let grace = installation.clock.wall() - FINALIZER_GRACE;
-    report_held_pods(client, scope, jobs.iter().filter(|job| job.ended < Some(grace)), installation, report).await;
     if leader.is_ok_and(|leader| !leader.is_elected()) {
         report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
     } else {
@@ -173,7 +174,10 @@ pub(crate) async fn check_uninstall(
     }
     let jobs = scope.jobs(client, report).await?;
     report_dependent_jobs(client, &jobs, manager, report).await;
-    report_held_pods(client, scope, jobs.iter(), installation, report).await;
+    let finished = jobs.iter().filter(|it| it.job.finish.is_some() && it.is_managed_by(manager));
+    for pod in scope.held_pods(client, finished, report).await {
+        pod.report(client, installation, report);
+    }
     Ok(())
 }
 
@@ -211,20 +215,6 @@ fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Report)
         if let Some(policies) = entry.policy_keys().filter(|_| !may_be_ours) {
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
-    }
-}
-
-async fn report_held_pods(
-    client: &Client,
-    scope: &Scope,
-    jobs: impl Iterator<Item = &JobEntry>,
-    installation: &Installation,
-    report: &dyn Report,
-) {
-    let finished = jobs.filter(|it| it.job.finish.is_some() && it.is_managed_by(&installation.job_controller));
-    for pod in scope.held_pods(client, finished, report).await {
-        let release = client.invocation.own(&format!("release --all -n {}", pod.namespace()));
-        report.error(format!("{pod}; see the Job's events. If the controller is down, `{release}` removes it"));
     }
 }
 

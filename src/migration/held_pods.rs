@@ -1,23 +1,39 @@
-//! Pods that keep the tracking finalizer although their Job has finished. A running controller removes it at once. The
-//! built-in one does so only when the Job is deleted.
+//! Pods that keep the tracking finalizer although they or their Job have finished. A running controller removes it at
+//! once. If the Job is ours, the built-in one does so only when the Job is deleted.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use kube::api::ListParams;
 
 use super::jobs::JobEntry;
-use super::{Client, Report, Scope};
-use crate::api::{decode_pod, job_name_label, pods_path, untrack_patch};
+use super::{Client, Installation, Report, Scope};
+use crate::api::{decode_pod, pods_path, untrack_patch};
 use crate::client::{collection, encoded};
-use crate::model::{Flavor, Pod, TRACKING_FINALIZER};
+use crate::jobs::{Mandate, held_pods};
+use crate::model::{Pod, TRACKING_FINALIZER, Uid};
 
 pub(super) struct HeldPod<'a> {
-    pod: Pod,
-    job: &'a JobEntry,
+    pod: Arc<Pod>,
+    /// `None` if it is gone.
+    job: Option<&'a JobEntry>,
 }
 
 impl Scope {
+    async fn tracked_pods(&self, client: &Client, report: &dyn Report) -> Vec<Arc<Pod>> {
+        // The Pods of a Job with a manual selector have no label in common with the others.
+        let (selector, mut pods) = (ListParams::default().fields("spec.restartPolicy!=Always"), Vec::new());
+        for namespace in &self.namespaces {
+            let visit = |text: &str| pods.extend(decode_pod(text).ok().filter(|pod| pod.tracked).map(Arc::new));
+            let path = collection::<k8s_openapi::api::core::v1::Pod>(namespace.as_deref());
+            if let Err(failure) = client.list_text(&path, &selector, visit).await {
+                report.warning(format!("cannot check the finalizers of Pods: {failure}"));
+            }
+        }
+        pods
+    }
+
     /// Those of `jobs`, which have ended.
     pub(super) async fn held_pods<'a>(
         &self,
@@ -25,25 +41,59 @@ impl Scope {
         jobs: impl Iterator<Item = &'a JobEntry>,
         report: &dyn Report,
     ) -> Vec<HeldPod<'a>> {
-        let jobs: BTreeMap<_, _> = jobs.map(|entry| (&entry.job.uid, entry)).collect();
-        let (selector, mut held) = (ListParams::default().labels(job_name_label(Flavor::Kubernetes)), Vec::new());
-        for namespace in self.namespaces.iter().filter(|_| !jobs.is_empty()) {
-            let visit = |text: &str| {
-                let pod = decode_pod(text).ok().filter(|pod| pod.tracked);
-                held.extend(pod.and_then(|pod| Some(HeldPod { job: jobs.get(&pod.controller.as_ref()?.uid)?, pod })));
-            };
-            let path = collection::<k8s_openapi::api::core::v1::Pod>(namespace.as_deref());
-            if let Err(failure) = client.list_text(&path, &selector, visit).await {
-                report.warning(format!("cannot check the finalizers of Pods: {failure}"));
+        let jobs = by_uid(jobs);
+        if jobs.is_empty() {
+            return Vec::new();
+        }
+        let pods = self.tracked_pods(client, report).await.into_iter();
+        pods.map(|pod| HeldPod { job: job_of(&pod, &jobs), pod }).filter(|held| held.job.is_some()).collect()
+    }
+
+    /// Those that ended at least two minutes ago. A command cannot tell whether the controller has replaced the built-in
+    /// Job controller, so only the Pods of a third one are left out.
+    pub(super) async fn pods_held_too_long<'a>(
+        &self,
+        client: &Client,
+        jobs: &'a [JobEntry],
+        installation: &Installation,
+        report: &dyn Report,
+    ) -> Vec<HeldPod<'a>> {
+        let (jobs, mandate) = (by_uid(jobs.iter()), Mandate::all(installation.job_controller.as_str()));
+        let now = installation.clock.wall();
+        let per_index_job = |pod: &Pod| job_of(pod, &jobs)?.per_index.clone();
+        let mut held = Vec::new();
+        for pod in held_pods(self.tracked_pods(client, report).await, per_index_job, now) {
+            let job = job_of(&pod, &jobs);
+            if job.is_none_or(|job| mandate.covers_manager(job.managed_by.as_deref())) {
+                held.push(HeldPod { pod, job });
             }
         }
         held
     }
 }
 
+fn by_uid<'a>(jobs: impl Iterator<Item = &'a JobEntry>) -> BTreeMap<&'a Uid, &'a JobEntry> {
+    jobs.map(|entry| (&entry.job.uid, entry)).collect()
+}
+
+fn job_of<'a>(pod: &Pod, jobs: &BTreeMap<&Uid, &'a JobEntry>) -> Option<&'a JobEntry> {
+    jobs.get(&pod.controller.as_ref()?.uid).copied()
+}
+
 impl HeldPod<'_> {
-    pub(super) fn namespace(&self) -> &str {
-        &self.pod.key.namespace
+    pub(super) fn report(&self, client: &Client, installation: &Installation, report: &dyn Report) {
+        let namespace = &self.pod.key.namespace;
+        let advice = match self.job {
+            Some(entry) if entry.job.finish.is_some() && entry.is_managed_by(&installation.job_controller) => {
+                let release = client.invocation.own(&format!("release --all -n {namespace}"));
+                format!("see the Job's events. If the controller is down, `{release}` removes it")
+            }
+            _ => format!(
+                "its Job controller is down, or a policy rejects the patch; see the events with the reason \
+                 FailedRemoveFinalizer in {namespace}, or that controller's log"
+            ),
+        };
+        report.error(format!("{self}; {advice}"));
     }
 
     pub(super) async fn free(&self, client: &Client, report: &dyn Report) {
@@ -58,6 +108,12 @@ impl HeldPod<'_> {
 
 impl fmt::Display for HeldPod<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "pod {} of the finished {} still has the finalizer {TRACKING_FINALIZER}", self.pod.key, self.job)
+        let key = &self.pod.key;
+        match self.job {
+            Some(entry) if entry.job.finish.is_some() => write!(f, "pod {key} of the finished {entry}")?,
+            Some(entry) => write!(f, "pod {key} of {entry} has ended and")?,
+            None => write!(f, "pod {key}, whose Job is gone, has ended and")?,
+        }
+        write!(f, " still has the finalizer {TRACKING_FINALIZER}")
     }
 }

@@ -1,13 +1,14 @@
 //! Reads the Jobs of both APIs, and removes their run finalizer.
 
 use std::fmt;
+use std::sync::Arc;
 
 use anyhow::bail;
 use serde_json::Value;
 
-use crate::api::{DecodeError, decode_job_object, finalizer_patch, wire};
+use crate::api::{DecodeError, decode_batch_job, decode_job_object, finalizer_patch, wire};
 use crate::client::{Client, JSON_PATCH, Report, Scope};
-use crate::model::{Flavor, JobObject, WallTime};
+use crate::model::{BatchJob, Flavor, JobObject, WallTime};
 
 pub(super) struct JobEntry {
     pub(super) flavor: Flavor,
@@ -18,6 +19,8 @@ pub(super) struct JobEntry {
     /// It is being deleted in the foreground, which ends only once its Job controller has let its Pods go.
     pub(super) awaits_pods: bool,
     pub(super) managed_by: Option<String>,
+    /// The whole Job, only if it has `backoffLimitPerIndex`.
+    pub(super) per_index: Option<Arc<BatchJob>>,
 }
 
 impl Scope {
@@ -43,8 +46,13 @@ impl JobEntry {
         let has_active_pods = object["status"]["active"].as_u64() > Some(0);
         let mut finalizers = object["metadata"]["finalizers"].as_array().into_iter().flatten();
         let awaits_pods = job.deleting && finalizers.any(|name| name == "foregroundDeletion");
+        let per_index = match object["spec"]["backoffLimitPerIndex"] {
+            Value::Null => None,
+            _ => decode_batch_job(&object.to_string()).ok().map(Arc::new),
+        };
         Ok(Self {
             flavor,
+            per_index,
             ended: job.finish.and(job.completion_time).or(deleted),
             has_active_pods,
             awaits_pods,

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry as Registered;
 
@@ -44,6 +45,7 @@ pub struct JobMetrics {
     pods_finished: Counters<2>,
     failures_by_policy: Counters<1>,
     tracking: Counters<1>,
+    held_pods: Gauge,
     finished_indexes: Counters<2>,
     pods_creation: Counters<2>,
     external: Family<[(&'static str, String); 1], Counter>,
@@ -68,6 +70,7 @@ impl JobMetrics {
             pods_finished: Family::default(),
             failures_by_policy: Family::default(),
             tracking: Family::default(),
+            held_pods: Gauge::default(),
             finished_indexes: Family::default(),
             pods_creation: Family::default(),
             external: Family::default(),
@@ -107,6 +110,11 @@ impl JobMetrics {
             it.tracking,
         );
         to.register(
+            "cronjob_controller_held_pods",
+            "Pods that ended at least two minutes ago and still have the tracking finalizer",
+            it.held_pods,
+        );
+        to.register(
             "job_controller_job_finished_indexes",
             "Finished indexes, by status and kind of backoffLimit",
             it.finished_indexes,
@@ -144,6 +152,12 @@ impl JobMetrics {
             drop(self.finished_indexes.get_or_create(&[("status", status), ("backoffLimit", "global")]));
             drop(self.pods_creation.get_or_create(&[("reason", "new"), ("status", status)]));
         }
+    }
+
+    /// One instance of the Job controller had `before` held Pods, and has `now`.
+    pub(crate) fn recount_held_pods(&self, before: usize, now: usize) {
+        let [before, now] = [before, now].map(|count| i64::try_from(count).unwrap_or(i64::MAX));
+        self.held_pods.inc_by(now - before);
     }
 
     /// One step: its Job's completion mode, whether it went well, what it did, and how long it took.

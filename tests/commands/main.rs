@@ -4,6 +4,7 @@
 mod binary;
 mod dashboard;
 mod deployment;
+mod doctor;
 mod kubectl;
 mod load;
 mod manifests;

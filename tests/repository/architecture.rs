@@ -140,6 +140,8 @@ const ROOMS: &[Room] = &[
             "cluster",
             "query",
             "jobs::PodAdditions",
+            "jobs::Mandate",
+            "jobs::held_pods",
             "controllers::managed_by",
             "notify::Directory",
         ],

@@ -9,6 +9,7 @@
 mod actor;
 mod caches;
 mod calls;
+mod held;
 mod leftovers;
 mod orphans;
 mod reporter;
@@ -80,7 +81,14 @@ impl Controller for JobController {
 
     fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
         let takes_over = self.feed.orphans.is_standing_by();
-        begin.map(move |()| _ = takes_over.then(|| self.feed.suspect_pods(self.feed.shared.pods.list()))).boxed()
+        let lead = async move {
+            begin.await;
+            if takes_over {
+                self.feed.suspect_pods(self.feed.shared.pods.list());
+            }
+            self.feed.shared.export_held_pods().await;
+        };
+        lead.boxed()
     }
 
     fn counts(&self) -> Counts {

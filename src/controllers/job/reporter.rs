@@ -65,6 +65,10 @@ impl Reporter {
         tracing::warn!(controller = self.controller, %about, %error, "reconcile failed");
     }
 
+    pub(super) fn recount_held_pods(&self, before: usize, now: usize) {
+        self.metrics.recount_held_pods(before, now);
+    }
+
     /// Counts what a watch event means.
     pub(super) fn count(&self, reaction: &Reaction) {
         match reaction.tracking {

@@ -3,6 +3,7 @@
 mod burst;
 mod core;
 mod cost;
+mod held;
 mod indexed;
 mod lifecycle;
 mod nodes;

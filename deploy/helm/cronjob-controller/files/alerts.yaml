@@ -321,18 +321,13 @@ groups:
           description: Pods are not created, or finished Pods are not counted. Each Job is requeued within a minute.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobstepsfail
       - alert: JobPodsNotCounted
-        expr: |
-          sum by (namespace, pod) (
-            job_controller_terminated_pods_tracking_finalizer_total{event="add"} and on (job, instance) cronjob_controller_build_info
-          )
-          - sum by (namespace, pod) (job_controller_terminated_pods_tracking_finalizer_total{event="delete"}) > 0
-          unless on (namespace, pod) sum by (namespace, pod) (increase(job_controller_terminated_pods_tracking_finalizer_total{event="delete"}[15m])) > 0
-        for: 15m
+        expr: max by (namespace, pod) (cronjob_controller_held_pods) > 0
+        for: 1m
         labels:
           severity: warning
         annotations:
           summary: "{{ $value }} terminated Pods still have the Job tracking finalizer, according to {{ $labels.pod }}."
-          description: Nothing was counted for a quarter of an hour. Such Pods cannot be deleted, and their Jobs do not end.
+          description: They ended more than two minutes ago. Such Pods cannot be deleted, and their Jobs may not end.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobpodsnotcounted
   # From outside: needs kube-state-metrics. Sees what our own metrics cannot, such as a controller that is switched off.
   - name: cronjobs-kube-state-metrics

@@ -1,0 +1,95 @@
+//! What `doctor` says about Pods and Jobs that a controller has lost hold of.
+
+use chrono::TimeDelta;
+use cronjob_controller::clock::Clock;
+use cronjob_controller::jobs::names::MANAGED_BY_US;
+use cronjob_controller::model::{TRACKING_FINALIZER, WallTime};
+use cronjob_controller::sandbox::resources::find;
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::dashboard::cluster::{Cluster, job_spec};
+use crate::support::process::{binary, text};
+
+/// Standard output and standard error of a command in the namespace `bulk`.
+fn output(cluster: &Cluster, arguments: &[&str]) -> String {
+    let mut command = binary();
+    command.args(arguments).args(["-n", "bulk", "--kubeconfig"]).arg(cluster.kubeconfig.path());
+    let output = command.output().unwrap();
+    text(&output.stdout) + &text(&output.stderr)
+}
+
+async fn add_job(cluster: &Cluster, name: &str, patch: Value) -> Value {
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": job_spec()});
+    cluster.create("bulk", "jobs", job, patch).await
+}
+
+/// A tracked Pod without labels, which has succeeded at `ended` or else runs.
+async fn add_pod(cluster: &Cluster, name: &str, job: &Value, ended: Option<WallTime>) {
+    let (job_name, uid) = (&job["metadata"]["name"], &job["metadata"]["uid"]);
+    let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": job_name, "uid": uid, "controller": true});
+    let metadata = json!({"name": name, "finalizers": [TRACKING_FINALIZER], "ownerReferences": [owner]});
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": job_spec()["template"]["spec"]});
+    let mut pod = cluster.send(Method::POST, "/api/v1/namespaces/bulk/pods", pod).await;
+    pod["metadata"]["creationTimestamp"] = json!(cluster.due);
+    if ended.is_some() {
+        let container = json!({"name": "work", "state": {"terminated": {"exitCode": 0, "finishedAt": ended}}});
+        pod["status"] = json!({"phase": "Succeeded", "containerStatuses": [container]});
+    }
+    assert!(cluster.sandbox.store_unvalidated(find("", "v1", "pods").unwrap(), &pod));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_pod_that_has_kept_the_finalizer_for_two_minutes_is_named() {
+    let cluster = Cluster::start().await;
+    let complete = json!({"completionTime": cluster.due, "conditions": [{"type": "Complete", "status": "True"}]});
+    let ours = add_job(&cluster, "ours", json!({"spec": {"managedBy": MANAGED_BY_US}, "status": complete})).await;
+    let unmarked = add_job(&cluster, "unmarked", json!({})).await;
+    let foreign = add_job(&cluster, "foreign", json!({"spec": {"managedBy": "example.com/other"}})).await;
+    let gone = json!({"metadata": {"name": "gone", "uid": "1"}});
+    let now = Clock::system().wall();
+    let long_ago = Some(now - TimeDelta::minutes(2));
+    for (name, job, ended) in [
+        ("of-finished", &ours, long_ago),
+        ("of-unmarked", &unmarked, long_ago),
+        ("without-job", &gone, long_ago),
+        ("of-foreign", &foreign, long_ago),
+        ("recent", &unmarked, Some(now)),
+        ("running", &unmarked, None),
+    ] {
+        add_pod(&cluster, name, job, ended).await;
+    }
+    let findings = output(&cluster, &["doctor"]);
+    let held = findings.lines().filter(|line| line.contains(TRACKING_FINALIZER));
+    let names: Vec<&str> = held.filter_map(|line| line.split("pod bulk/").nth(1)?.split([' ', ',']).next()).collect();
+    assert_eq!(names, ["of-finished", "of-unmarked", "without-job"], "{findings}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scheduled_job_that_the_status_lacks_is_named() {
+    let cluster = Cluster::start().await;
+    let (now, minute) = (Clock::system().wall(), cluster.due.timestamp() / 60);
+    for (name, job_name, created, is_listed) in [
+        ("lost", format!("lost-{minute}"), cluster.due, false),
+        ("listed", format!("listed-{minute}"), cluster.due, true),
+        ("new", format!("new-{minute}"), now + TimeDelta::minutes(5), false),
+        ("manual", "manual-by-hand".to_owned(), cluster.due, false),
+    ] {
+        let mut cronjob = cluster.add("bulk", name, json!({"spec": {"concurrencyPolicy": "Forbid"}})).await;
+        let uid = &cronjob["metadata"]["uid"];
+        let owner = json!({"apiVersion": "batch/v1", "kind": "CronJob", "name": name, "uid": uid, "controller": true});
+        let scheduled =
+            (name != "manual").then(|| json!({"batch.kubernetes.io/cronjob-scheduled-timestamp": cluster.due}));
+        let metadata = json!({"creationTimestamp": created, "ownerReferences": [owner], "annotations": scheduled});
+        let job = add_job(&cluster, &job_name, json!({"metadata": metadata})).await;
+        if is_listed {
+            cronjob["status"]["active"] =
+                json!([{"namespace": "bulk", "name": job_name, "uid": job["metadata"]["uid"]}]);
+            assert!(cluster.sandbox.store_unvalidated(find("batch", "v1", "cronjobs").unwrap(), &cronjob));
+        }
+        let sentence = format!("status.active lacks the unfinished Job {job_name}");
+        for findings in [output(&cluster, &["doctor"]), output(&cluster, &["explain", name])] {
+            assert_eq!(findings.contains(&sentence), name == "lost", "{findings}");
+        }
+    }
+}
