@@ -129,6 +129,7 @@ impl Manager {
         });
         let (watches, recorder, created_jobs) = (clients.watches, recorder.with_budget(), CreatedJobs::default());
         let needs = needs(controllers, &options, &run_options);
+        let read_permits = super::cronjob::ReadPermits::default();
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
             let (client, clock) = (watches.clone(), clock.clone());
             let source = Source { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
@@ -145,6 +146,7 @@ impl Manager {
                 observer: observer.clone(),
                 leadership: leadership.clone(),
                 tables: tables.clone(),
+                read_permits: read_permits.clone(),
             }
         };
         let scopes: Vec<_> = instances(&run_options.namespaces, seed).into_iter().map(scope).collect();

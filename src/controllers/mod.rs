@@ -63,6 +63,7 @@ struct Deps {
     /// `None` without an election.
     leadership: Option<Leadership>,
     tables: cronjob::Tables,
+    read_permits: cronjob::ReadPermits,
 }
 
 /// The metrics that controllers report to.

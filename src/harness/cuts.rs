@@ -1,15 +1,19 @@
 //! Reconciles that are interrupted at each request, under caches that lag: the process crashes before or after the
 //! request arrives, or the response is lost. [`Server`] asserts that no run starts twice or beyond the concurrency limit.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::TimeDelta;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
+use super::monitored::FixedSources;
 use super::server::{Cache, Server};
 use super::{failed, failure};
+use crate::api::history_size;
 use crate::model::{Adoption, CronJobSelector, Flavor, MANAGED_LABEL, Policy, WallTime};
+use crate::monitor::{Monitor, MonitorState};
 use crate::plan::{MissedRuns, PREFIX};
 use crate::reconcile::{Context, Failover, Memory, Protection, Reconcile, Settings};
 use crate::schedule::Zone;
@@ -70,6 +74,9 @@ const FATES: [Fate; 6] =
 struct World {
     server: Server,
     memory: Memory,
+    monitor: MonitorState,
+    /// The keys of the notifications that the receiver has.
+    delivered: BTreeSet<String>,
     cache: Cache,
     failover: Option<Failover>,
     /// The second of each minute at which it reconciles.
@@ -84,6 +91,8 @@ impl World {
             cache: server.cache(),
             server,
             memory: Memory::default(),
+            monitor: MonitorState::default(),
+            delivered: BTreeSet::new(),
             failover: None,
             second: 30,
             fates: fates.into_iter(),
@@ -99,6 +108,7 @@ impl World {
         let context = Context {
             failover: self.failover,
             selector: if beside_built_in { CronJobSelector::MANAGED } else { CronJobSelector::default() },
+            history_size: Some(history_size),
             reads_history: true,
             writes_history: true,
             protection: if is_protected { Protection::Finalizer } else { Protection::None },
@@ -106,9 +116,12 @@ impl World {
             ..Context::default()
         };
         let settings = Settings { flavor: self.server.flavor, local_zone: Zone::UTC };
+        let (jobs, delivered) = (self.cache.jobs.clone(), self.delivered.clone());
+        let sources = FixedSources { flavor: settings.flavor, selector: context.selector, jobs, delivered, now };
+        let mut monitor = Monitor::begin(&sources, &mut self.monitor, &cronjob);
         let mut reconcile = Reconcile::begin(settings, context, cronjob, &self.cache, &mut self.memory, now);
         let (mut response, mut requests) = (None, 0);
-        while let Some(request) = reconcile.next_request(response.take()) {
+        while let Some(request) = sources.next_request(&mut reconcile, &mut monitor, response.take()) {
             requests += 1;
             let fate = self.fates.next().unwrap_or(Fate::Answered);
             let arrives = matches!(fate, Fate::Answered | Fate::CrashAfter | Fate::LostAfter);
@@ -118,7 +131,8 @@ impl World {
                 Fate::LostBefore | Fate::LostAfter => Some(failed(&request, failure(0, ""))),
                 Fate::Refused => Some(failed(&request, failure(500, "InternalError"))),
                 Fate::CrashBefore | Fate::CrashAfter => {
-                    drop(reconcile);
+                    drop((reconcile, monitor));
+                    self.monitor = MonitorState::default();
                     let failover =
                         Failover { at: now, previous_renewal: Some(now), cache_is_current: true, includes_jobs: false };
                     (self.memory, self.cache, self.failover) = (Memory::default(), self.server.cache(), Some(failover));
@@ -126,7 +140,7 @@ impl World {
                 }
             };
         }
-        reconcile.finish();
+        self.delivered.extend(sources.finish(&mut reconcile, &monitor));
         requests
     }
 
@@ -138,7 +152,8 @@ impl World {
     fn settle(&mut self, minute: i64) {
         for _ in 0..60 {
             self.sync_caches();
-            if self.reconcile(minute) == 0 {
+            let delivered = self.delivered.len();
+            if self.reconcile(minute) == 0 && self.delivered.len() == delivered {
                 let mut active: Vec<_> = self.server.cronjob.status.active.iter().map(|entry| &entry.uid).collect();
                 active.sort();
                 return assert_eq!(active, self.server.running().map(|job| &job.uid).collect::<Vec<_>>());
@@ -165,6 +180,9 @@ impl World {
         }
         assert_eq!(self.server.cronjob.status.last_schedule_time, Some(at(minute)));
         assert_eq!(self.server.created.iter().filter(|name| name.contains(['m', 'b'])).count(), requested);
+        let (cronjob, history) = (&self.server.cronjob, self.server.cronjob.history.get());
+        assert!(self.delivered.iter().any(|key| key.contains("succeeded") || key.contains("recovered")), "{history:?}");
+        assert!(history.unsent.is_empty(), "{cronjob:?}");
     }
 }
 

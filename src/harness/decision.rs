@@ -8,11 +8,17 @@ use std::sync::Arc;
 use chrono::{DateTime, Datelike, Utc};
 use serde_json::Value;
 
+use super::monitored::FixedSources;
 use super::{failed, failure, patch};
-use crate::api::{DecodeError, decode_calendar, decode_cronjob_object, decode_job, new_job_body, wire};
-use crate::model::{
-    Adoption, ApiFailure, CronJob, CronJobSelector, Flavor, Job, NewJob, ObjectKey, Policy, StoredHistory, Uid,
+use crate::api::{
+    DecodeError, decode_calendar, decode_cronjob_object, decode_job, decode_job_object, history_size, new_job_body,
+    wire,
 };
+use crate::model::{
+    Adoption, ApiFailure, CronJob, CronJobSelector, Flavor, Job, JobObject, NewJob, ObjectKey, Policy, StoredHistory,
+    Uid,
+};
+use crate::monitor::{Monitor, MonitorState};
 use crate::plan::{CronJobObject, Plan, RunId};
 use crate::reconcile::{
     Context, Edit, JobCache, Memory, Reconcile, Request, Response, Settings, on_cronjob_added, on_cronjob_updated,
@@ -34,22 +40,25 @@ pub fn run(input: &[u8]) {
     }
     let before = lines.next().and_then(|line| sound(decode_cronjob_object(line)));
     let (calendars, jobs): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains("ConfigMap"));
-    let jobs = jobs.into_iter().filter_map(|line| sound(decode_job(flavor, line))).map(Arc::new).collect();
-    let beside_built_in = cronjob.adoption == Adoption::Marked;
+    let objects: Vec<_> =
+        jobs.into_iter().filter_map(|line| sound(decode_job_object(flavor, line))).map(Arc::new).collect();
+    let jobs = objects.iter().map(|object| object.job.clone()).collect();
+    let beside_built_in = cronjob.adoption == Adoption::Marked || cronjob.observed.is_some();
     let edit = before.as_ref().and_then(|old| Edit::between(old, &cronjob, Zone::UTC, now)).map(Arc::new);
     let context = || Context {
         edit: edit.clone(),
         calendar: calendars.iter().find_map(|line| sound(decode_calendar(line))).map(Arc::new),
         selector: if beside_built_in { CronJobSelector::MANAGED } else { CronJobSelector::default() },
+        history_size: Some(history_size),
         reads_history: true,
         writes_history: true,
         ..Context::default()
     };
-    let mut scene = Scene { flavor, cronjob: Arc::new(cronjob), json, jobs, fates: fates.bytes().collect() };
+    let mut scene = Scene { flavor, cronjob: Arc::new(cronjob), json, jobs, objects, fates: fates.bytes().collect() };
     scene.announce(settings, before.as_deref(), now);
-    let mut memory = Memory::default();
+    let (mut memory, mut monitor) = (Memory::default(), MonitorState::default());
     for _ in 0..2 {
-        scene.reconcile(settings, context(), &mut memory, now);
+        scene.reconcile(settings, context(), &mut memory, &mut monitor, now);
     }
 }
 
@@ -75,6 +84,8 @@ struct Scene {
     cronjob: Arc<CronJobObject>,
     json: Value,
     jobs: Vec<Arc<Job>>,
+    /// The same Jobs, as the monitor reads them.
+    objects: Vec<Arc<JobObject>>,
     /// How each call is answered, the next one last.
     fates: Vec<u8>,
 }
@@ -105,12 +116,22 @@ impl Scene {
         }
     }
 
-    fn reconcile(&mut self, settings: Settings, context: Context, memory: &mut Memory, now: DateTime<Utc>) {
+    fn reconcile(
+        &mut self,
+        settings: Settings,
+        context: Context,
+        memory: &mut Memory,
+        monitor: &mut MonitorState,
+        now: DateTime<Utc>,
+    ) {
         let calendar = context.calendar.clone();
         let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
         let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
+        let (selector, jobs) = (context.selector, self.objects.clone());
+        let sources = FixedSources { flavor: self.flavor, selector, jobs, delivered: Default::default(), now };
+        let mut monitor = Monitor::begin(&sources, monitor, &live);
         let mut reconcile = Reconcile::begin(settings, context, live.clone(), &*self, memory, now);
-        while let Some(request) = reconcile.next_request(response.take()) {
+        while let Some(request) = sources.next_request(&mut reconcile, &mut monitor, response.take()) {
             requests += 1;
             assert!(requests <= self.most_requests(), "{requests} requests");
             if let Request::CreateJob(job) = &request {
@@ -124,7 +145,7 @@ impl Scene {
             }
             response = Some(self.respond(&request, fate, &live));
         }
-        reconcile.finish();
+        sources.finish(&mut reconcile, &monitor);
         drop(reconcile);
         (self.fates, self.json, self.cronjob) = (fates, json, live);
     }

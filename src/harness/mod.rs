@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod cuts;
 pub mod decision;
+mod monitored;
 #[cfg(test)]
 mod server;
 

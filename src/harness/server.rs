@@ -25,7 +25,7 @@ pub(super) struct Server {
 /// What the watches have shown.
 pub(super) struct Cache {
     pub(super) cronjob: Arc<CronJobObject>,
-    pub(super) jobs: Vec<Arc<Job>>,
+    pub(super) jobs: Vec<Arc<JobObject>>,
     version: u64,
 }
 
@@ -104,18 +104,18 @@ impl Server {
     }
 
     pub(super) fn cache(&self) -> Cache {
-        let jobs = self.jobs.values().map(|job| job.job.clone()).collect();
+        let jobs = self.jobs.values().map(|job| Arc::new(job.clone())).collect();
         Cache { cronjob: self.cronjob.clone(), jobs, version: self.version }
     }
 }
 
 impl JobCache for Cache {
     fn children(&self, _: &Uid) -> Vec<Arc<Job>> {
-        self.jobs.clone()
+        self.jobs.iter().map(|object| object.job.clone()).collect()
     }
 
     fn get(&self, key: &ObjectKey) -> Option<Arc<Job>> {
-        self.jobs.iter().find(|job| job.key == *key).cloned()
+        self.jobs.iter().find(|job| job.key == *key).map(|object| object.job.clone())
     }
 
     fn version(&self) -> Option<Box<str>> {

@@ -4,26 +4,30 @@
 //! - It changes only the run history, through a [`HistoryHandle`].
 //! - It assesses between a reconcile's decision and its writes, so that the incident goes out with the status.
 
+mod confirmation;
 mod gauges;
 mod incident;
 mod outcomes;
+mod state;
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
+use self::confirmation::Trust;
+pub(crate) use self::confirmation::{Confirmation, Reading};
+pub(crate) use self::incident::announcements;
+pub(crate) use self::state::MonitorState;
 use crate::diagnosis::Findings;
 use crate::health::Assessment;
 use crate::model::{
-    CronJobGauges, EventContent, FinishedRun, Job, JobObject, OutputLimits, Route, RunRecord, Uid, WallTime, job_name,
+    CronJobGauges, EventContent, Job, JobObject, ObjectKey, OutputLimits, Route, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, Evidence, Observed, Review, Subject, Watch};
+use crate::query::{AsOf, Evidence, Review, Subject, Watch};
 use crate::reconcile::HistoryHandle;
 
-/// When to look again after the API server has not confirmed the caches. The watch event usually comes first.
-const CONFIRM_AGAIN_AFTER: TimeDelta = TimeDelta::seconds(20);
-const LOOK_FOR_PODS_AFTER: TimeDelta = TimeDelta::seconds(1);
+const LOOK_FOR_EVIDENCE_AFTER: TimeDelta = TimeDelta::seconds(1);
 
 /// The caches and the settings that the monitor reads. No method sends a request.
 pub(crate) trait Sources: Sync {
@@ -34,6 +38,8 @@ pub(crate) trait Sources: Sync {
 
     /// `None` while the Jobs are unknown.
     fn watch(&self, cronjob: &Uid) -> Option<Watch>;
+
+    fn cached_job(&self, key: &ObjectKey) -> Option<Arc<Job>>;
 
     /// The cached or last state of `job`.
     fn find_job(&self, job: &Job) -> Option<Arc<JobObject>>;
@@ -61,18 +67,8 @@ pub(crate) enum Effect {
         record: RunRecord,
         counted_before: bool,
     },
-    /// Read the CronJob and the Jobs with these names from the API server.
-    Confirm(Vec<Arc<str>>),
-}
-
-/// What the monitor of one CronJob keeps between reconciles. It is nearly always empty.
-#[derive(Default)]
-pub(crate) struct MonitorState(Option<Box<Pending>>);
-
-#[derive(Default)]
-struct Pending {
-    /// Failed runs that are logged and counted once their evidence has been read.
-    unexplained: Vec<FinishedRun>,
+    /// Read the objects, [store](Confirmation::store) the responses and reconcile again.
+    Confirm(Arc<Confirmation>),
 }
 
 /// What the monitor has found in one reconcile.
@@ -103,24 +99,24 @@ impl<'a> Monitor<'a> {
 
     /// Records the runs of others, assesses the health and advances the incident. Call it at
     /// [`Progress::Decided`](crate::reconcile::Progress::Decided), after [`Self::follow`].
-    pub(crate) fn assess(&mut self, handle: &mut HistoryHandle<'_, '_>, is_confirmed: bool) -> Vec<Effect> {
-        let effects = self.assess_health(handle, is_confirmed);
+    pub(crate) fn assess(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
+        let effects = self.assess_health(handle);
         self.limit_output(handle);
         effects
     }
 
-    pub(crate) fn postpone(&mut self, time: WallTime) {
-        self.revisit_at = Some(time + CONFIRM_AGAIN_AFTER);
-    }
-
-    fn assess_health(&mut self, handle: &mut HistoryHandle<'_, '_>, is_confirmed: bool) -> Vec<Effect> {
-        let now = handle.now();
+    fn assess_health(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
+        let mut now = handle.now();
         let Some(mut review) = self.review(handle, now) else { return Vec::new() };
         let route = self.sources.route(handle.stored());
-        if self.needs_confirmation(handle, &review, &route) && !is_confirmed {
-            let mut jobs = review.assessment.decisive_jobs;
-            jobs.extend(handle.unconfirmed_run().map(|at| job_name(&handle.stored().key.name, at).into()));
-            return vec![Effect::Confirm(jobs)];
+        match self.trust(handle, &review, &route) {
+            Trust::NotNeeded => {}
+            Trust::Unconfirmed(effect) => return Vec::from_iter(effect),
+            // What has become due since then is left to the next reconcile, which the review's timers bring at once.
+            Trust::ConfirmedAsOf(time) => {
+                let Some(confirmed) = self.review(handle, time) else { return Vec::new() };
+                (now, review) = (time, confirmed);
+            }
         }
         let has_outcomes = !review.outcomes.is_empty();
         let effects = self.record_review(handle, &mut review);
@@ -132,7 +128,7 @@ impl<'a> Monitor<'a> {
         incident::follow_suspension(handle, &review.assessment, now);
         if self.awaits_evidence {
             if !route.0.is_empty() || handle.history().last_failure.is_some() {
-                review.assessment.look_again_at = Some(handle.time() + LOOK_FOR_PODS_AFTER);
+                review.assessment.look_again_at = Some(handle.time() + LOOK_FOR_EVIDENCE_AFTER);
             }
         } else if !review.is_ahead {
             self.follow_incident(handle, &mut review.assessment, &route, now);
@@ -153,18 +149,6 @@ impl<'a> Monitor<'a> {
             *cause = cause.with_output_within(self.sources.output_limits(handle.stored()).last);
         }
         Some(review)
-    }
-
-    /// A stale cache looks like a run that does not start or end. So before such a run is recorded or announced, or a
-    /// success that no Job shows ends an incident, the objects are read from the API server.
-    fn needs_confirmation(&self, handle: &HistoryHandle<'_, '_>, review: &Review, route: &Route) -> bool {
-        let is_miss =
-            |outcome: &Observed| matches!(outcome, Observed::Skipped(runs, _) if !runs.cause.reason.is_wanted());
-        if review.wrong_zone.is_some() || review.outcomes.iter().any(is_miss) {
-            return true;
-        }
-        let would_announce = !route.0.is_empty() && !self.awaits_evidence;
-        would_announce && review.assessment.suspects(handle.history().incident())
     }
 
     /// Removes the text that must not be stored, or no longer.
@@ -194,5 +178,3 @@ impl<'a> Monitor<'a> {
         }
     }
 }
-
-pub(crate) use self::incident::announcements;

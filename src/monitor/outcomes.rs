@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use chrono::SubsecRound;
 
+use super::state::Unexplained;
 use super::{Effect, Monitor};
 use crate::model::{
     Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Role,
@@ -19,35 +20,54 @@ impl Monitor<'_> {
         for notice in handle.take_notices() {
             match notice {
                 Notice::Event(event) => effects.push(Effect::Event(event)),
-                Notice::Recorded { run, job } => handle.edit_lazily().amend(&self.with_cause(run, &job)),
+                Notice::Recorded { run, job } => self.explain(handle, run, &job),
                 Notice::LacksCause { run, job } => self.amend(handle, run, &job),
                 Notice::Final { record, counted_before, failures_in_a_row } => {
+                    self.announce(handle, &record, failures_in_a_row);
                     let record = match record {
-                        RunRecord::Finished(run) => RunRecord::Finished(entry_of(handle.history(), run)),
+                        RunRecord::Finished(run) => {
+                            if let Some(unexplained) = self.state.find_unexplained(&run) {
+                                unexplained.is_news = true;
+                                continue;
+                            }
+                            RunRecord::Finished(entry_of(handle.history(), run))
+                        }
                         skipped => skipped,
                     };
-                    self.announce(handle, &record, failures_in_a_row);
-                    match record {
-                        RunRecord::Finished(run) if self.awaits_evidence && run.result == JobResult::Failed => {
-                            self.state.0.get_or_insert_default().unexplained.push(run);
-                        }
-                        record => effects.push(Effect::Outcome { record, counted_before }),
-                    }
+                    effects.push(Effect::Outcome { record, counted_before });
                 }
+            }
+        }
+        if !self.awaits_evidence {
+            for unexplained in self.state.take_unexplained() {
+                effects.extend(self.explain_again(handle, unexplained));
             }
         }
         effects
     }
 
-    /// The failures that have waited for their evidence, with the causes that the history has by now.
-    pub(crate) fn take_explained(&mut self, handle: &HistoryHandle<'_, '_>) -> Vec<Effect> {
-        let Some(pending) = self.state.0.take_if(|_| !self.awaits_evidence) else { return Vec::new() };
-        let mut effects = Vec::new();
-        for run in pending.unexplained {
-            let record = RunRecord::Finished(entry_of(handle.history(), run));
-            effects.push(Effect::Outcome { record, counted_before: false });
+    /// Gives the new entry of `run` its cause.
+    fn explain(&mut self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
+        let known = self.sources.find_job(job);
+        let run = self.with_cause(run, job, known.as_deref());
+        handle.edit_lazily().amend(&run);
+        if let Some(job) = known
+            && self.awaits_evidence
+            && run.result != JobResult::Succeeded
+        {
+            self.state.add_unexplained(Unexplained { run, job, is_news: false });
         }
-        effects
+    }
+
+    /// The evidence has been read. Returns the outcome if it has yet to be logged.
+    fn explain_again(&self, handle: &mut HistoryHandle<'_, '_>, unexplained: Unexplained) -> Option<Effect> {
+        let Unexplained { mut run, job, is_news } = unexplained;
+        let explained = self.with_cause(run.clone(), &job, Some(&job));
+        if has_specific_cause(&explained) && explained.cause != run.cause {
+            handle.edit_and_flush().amend(&explained);
+            run = explained;
+        }
+        is_news.then_some(Effect::Outcome { record: RunRecord::Finished(run), counted_before: false })
     }
 
     /// Records what `review` has found.
@@ -93,22 +113,22 @@ impl Monitor<'_> {
         if !handle.history().lacks_cause(&run) {
             return;
         }
-        let run = self.with_cause(run, job);
-        if run.cause.as_ref().is_some_and(|cause| cause.is_specific()) {
+        let run = self.with_cause(run, job, self.sources.find_job(job).as_deref());
+        if has_specific_cause(&run) {
             handle.edit_and_flush().amend(&run);
         }
     }
 
-    /// `run` with the cause and the start time that the Pods of its `job` show.
-    fn with_cause(&self, run: FinishedRun, job: &Job) -> FinishedRun {
-        let findings = match self.sources.find_job(job) {
+    /// `run` with the cause and the start time that the Pods of its `job` show. `known` is that Job in the cache.
+    fn with_cause(&self, run: FinishedRun, job: &Job, known: Option<&JobObject>) -> FinishedRun {
+        let findings = match known {
             Some(known) if matches!(run.result, JobResult::Succeeded | JobResult::Failed) => {
-                self.sources.findings(&known)
+                self.sources.findings(known)
             }
             Some(known) => {
                 // The last state of a deleted Job need not show its deletion.
-                let deleted = Arc::new(Job { deleting: true, ..Job::clone(&known) });
-                self.sources.findings(&JobObject { job: deleted, ..JobObject::clone(&known) })
+                let deleted = Arc::new(Job { deleting: true, ..Job::clone(known) });
+                self.sources.findings(&JobObject { job: deleted, ..JobObject::clone(known) })
             }
             None => Default::default(),
         };
@@ -121,6 +141,10 @@ impl Monitor<'_> {
         let start_s = seconds_between(job.creation_time, findings.started);
         FinishedRun { cause: cause.map(Arc::new), start_s, ..run }
     }
+}
+
+fn has_specific_cause(run: &FinishedRun) -> bool {
+    run.cause.as_ref().is_some_and(|cause| cause.is_specific())
 }
 
 /// `run` with the cause that `history` has for it.

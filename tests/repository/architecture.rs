@@ -176,7 +176,11 @@ const ROOMS: &[Room] = &[
         ],
         never: &[],
     },
-    Room { name: "harness", may_use: &["model", "schedule", "plan", "api", "reconcile"], never: &RUNTIMES },
+    Room {
+        name: "harness",
+        may_use: &["model", "schedule", "plan", "api", "diagnosis", "reconcile", "query", "monitor"],
+        never: &RUNTIMES,
+    },
     Room { name: "bin", may_use: &["cli"], never: &RUNTIMES },
 ];
 

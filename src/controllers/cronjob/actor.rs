@@ -17,7 +17,7 @@ use crate::controllers::CronJobScope;
 use crate::controllers::term::Renewable;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, WallTime};
-use crate::monitor::{Effect, Monitor, Summary};
+use crate::monitor::{Monitor, Summary};
 use crate::plan::{Agenda, CronJobObject, Plan};
 use crate::reconcile::{
     self, Context, Edit, JobCache, Memory, Outcome, Progress, Protection, Reconcile, Report, Request, Response,
@@ -59,11 +59,6 @@ impl Actor {
 impl CronJobs {
     async fn context(&self, cronjob: &CronJobObject, edit: Option<Arc<Edit>>, cache_is_current: bool) -> Context {
         let Shared { options, permissions, settings, .. } = &*self.shared;
-        if settings.flavor == Flavor::Volcano {
-            let now = self.shared.clock.wall();
-            let first_due = || self.timetable(&cronjob.key, edit.as_deref(), now)?.first_due();
-            Box::pin(self.shared.read_admissions(cronjob, || first_due().is_some_and(|at| at <= now), now)).await;
-        }
         let selector = options.selector();
         let is_own_namespace = options.own_namespace.as_ref() == Some(&cronjob.key.namespace);
         let creates = options.scope != CronJobScope::None;
@@ -112,17 +107,7 @@ impl CronJobs {
             shared.reporter.report_events(reconcile.base(), &events);
             match &progress {
                 Progress::Decided => {
-                    let mut effects = monitor.assess(&mut reconcile.history_handle(), false);
-                    if let Some(Effect::Confirm(jobs)) = effects.first() {
-                        let is_confirmed = Box::pin(self.confirm(reconcile, jobs, step)).await;
-                        reconcile.set_time(shared.clock.wall());
-                        effects = monitor.follow(&mut reconcile.history_handle());
-                        if is_confirmed {
-                            effects.extend(monitor.assess(&mut reconcile.history_handle(), true));
-                        } else {
-                            monitor.postpone(shared.clock.wall());
-                        }
-                    }
+                    let effects = monitor.assess(&mut reconcile.history_handle());
                     shared.apply(reconcile.base(), effects);
                 }
                 Progress::Request(request) => {
@@ -142,40 +127,9 @@ impl CronJobs {
                         _ => {}
                     }
                 }
-                Progress::Done => {
-                    shared.notify(monitor, &reconcile.history_handle(), notified);
-                    let effects = monitor.take_explained(&reconcile.history_handle());
-                    return shared.apply(reconcile.base(), effects);
-                }
+                Progress::Done => return shared.notify(monitor, &reconcile.history_handle(), notified),
             }
         }
-    }
-
-    /// Whether the API server has the CronJob and these Jobs as the caches show them.
-    async fn confirm(&self, reconcile: &mut Reconcile<'_>, jobs: &[Arc<str>], step: &StepContext) -> bool {
-        let (shared, key) = (&self.shared, reconcile.base().key.clone());
-        step.give_way();
-        let live = shared.calls.read_cronjob(&key).await;
-        if !live.is_ok_and(|live| live.resource_version == reconcile.base().resource_version) {
-            return false;
-        }
-        for name in jobs.iter().rev() {
-            let key = ObjectKey::new(key.namespace.clone(), name.clone());
-            let (live, cached) = (shared.calls.read_job(&key).await, shared.jobs.get(&key));
-            let is_current = match live {
-                Ok(live) => {
-                    reconcile.on_job_read(&live);
-                    cached.is_some_and(|it| {
-                        (&it.uid, it.finish, it.start_time) == (&live.uid, live.finish, live.start_time)
-                    })
-                }
-                Err(failure) => failure.is_unreadable() || failure.is_not_found() && cached.is_none(),
-            };
-            if !is_current {
-                return false;
-            }
-        }
-        true
     }
 
     fn on_created(&self, reconcile: &Reconcile<'_>, new: &NewJob, job: &Job) {
@@ -299,6 +253,10 @@ impl Reconciler for CronJobs {
             drop(Turn::begin(&self.shared, &cronjob));
             let next = self.timetable(key, edit.as_deref(), step.now).and_then(|timetable| timetable.next_due());
             return Next::failed(Retry::Backoff, next.and_then(|next| next.checked_add_signed(WAKE_DELAY)));
+        }
+        if shared.settings.flavor == Flavor::Volcano {
+            let first_due = || self.timetable(key, edit.as_deref(), step.now)?.first_due();
+            shared.request_admissions(&cronjob, || first_due().is_some_and(|at| at <= step.now), step.now);
         }
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =

@@ -33,7 +33,8 @@ use self::failover::FailoverState;
 use self::finalizers::Finalizers;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
-use self::monitoring::Monitoring;
+pub(super) use self::monitoring::ReadPermits;
+use self::monitoring::{Monitoring, Reads};
 use self::permissions::Permissions;
 use self::reporter::Reporter;
 use self::shared::Shared;
@@ -50,6 +51,7 @@ use crate::reconcile::Settings;
 pub(super) struct CronJobController {
     name: &'static str,
     feed: Feed,
+    reads: Term<Reads>,
 }
 
 impl CronJobController {
@@ -61,7 +63,7 @@ impl CronJobController {
             namespace: deps.namespace.clone(),
             cronjobs: deps.caches.cronjobs[flavor as usize].clone(),
             jobs: Jobs::new(deps.caches.jobs[flavor as usize].clone()),
-            monitoring: Monitoring::new(&deps.caches, flavor),
+            monitoring: Monitoring::new(deps, flavor),
             created_jobs: deps.created_jobs.clone(),
             probed: AtomicBool::new(false),
             calls: Calls::new(
@@ -80,14 +82,20 @@ impl CronJobController {
         shared.table.add_api(&shared);
         let mut engine = EngineSetup::new(registration, deps, options);
         let term = Term::new(CronJobs { shared: shared.clone(), failover: FailoverState::default() }, engine.clone());
-        let weak = term.downgrade();
-        shared.monitoring.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)));
         engine.name = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
             Flavor::Volcano => "volcano-cronjob-finalizers",
         };
-        let finalizers = Term::new(Finalizers(shared.clone()), engine);
-        Self { name: registration.name, feed: Feed { shared, term, finalizers } }
+        let finalizers = Term::new(Finalizers(shared.clone()), engine.clone());
+        engine.name = match flavor {
+            Flavor::Kubernetes => "kubernetes-cronjob-reads",
+            Flavor::Volcano => "volcano-cronjob-reads",
+        };
+        engine.concurrent_steps = Reads::CONCURRENCY;
+        let reads = Term::new(Reads(shared.clone()), engine);
+        let weak = term.downgrade();
+        shared.monitoring.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());
+        Self { name: registration.name, feed: Feed { shared, term, finalizers }, reads }
     }
 }
 
@@ -111,7 +119,7 @@ impl Controller for CronJobController {
     }
 
     fn queues(&self) -> Vec<&dyn Queue> {
-        vec![&self.feed.term, &self.feed.finalizers]
+        vec![&self.feed.term, &self.feed.finalizers, &self.reads]
     }
 
     fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
@@ -127,6 +135,7 @@ impl Controller for CronJobController {
 
     fn end_term(&self) {
         self.feed.shared.table.end_term();
+        self.feed.shared.monitoring.end_term();
         self.feed.shared.options.notifier.end_term();
         self.feed.shared.created_jobs.end_term();
     }
@@ -142,7 +151,7 @@ impl Controller for CronJobController {
     }
 
     fn counts(&self) -> Counts {
-        let mut engine = self.feed.term.supervisor().counts();
+        let mut engine = self.feed.term.supervisor().counts() + self.reads.supervisor().counts();
         engine.queues.queued += self.feed.shared.table.wakeups(self.feed.shared.settings.flavor);
         Counts {
             engine,

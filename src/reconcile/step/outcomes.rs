@@ -136,7 +136,7 @@ impl Reconcile<'_> {
 
     /// Rule `read-job-counts`: the watch may never show the end that a response has shown. This reconcile goes on as
     /// upstream would, and the next one writes `lastSuccessfulTime`.
-    pub(crate) fn on_job_read(&mut self, job: &Job) {
+    pub(super) fn on_job_read(&mut self, job: &Job) {
         if job.finish.is_none() || self.role() != Role::Runs || !is_child(job, &self.base, self.profile) {
             return;
         }

@@ -56,6 +56,9 @@ impl Reconcile<'_> {
             Err(failure) if with_history && failure.is_permanent() => self.todo.push_back(Task::WriteStatus(None)),
             Err(failure) => {
                 self.on_patch_failed(&failure);
+                if failure.is_conflict() {
+                    self.memory.conflicted = self.cached_version();
+                }
                 self.memory.writes.on_unwritten_success(self.status.last_successful_time);
                 let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
                 self.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
@@ -76,6 +79,7 @@ impl Reconcile<'_> {
         match cronjob_of(response) {
             Ok(cronjob) => self.on_patched(cronjob, true),
             Err(failure) if failure.is_permanent() => self.on_history_rejected(&failure.message),
+            // After a conflict the history waits for the watch. A GET could delay the next run.
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 self.memory.runs.journal.on_write_failed(false, self.time);
@@ -123,9 +127,7 @@ impl Reconcile<'_> {
     fn on_patch_failed(&mut self, failure: &ApiFailure) {
         if failure.is_not_found() {
             self.memory.on_gone(&self.base, self.now);
-        } else if failure.is_conflict() {
-            self.memory.conflicted = self.cached_version();
-        } else {
+        } else if !failure.is_conflict() {
             self.memory.runs.journal.on_write_unconfirmed();
         }
     }

@@ -3,40 +3,70 @@
 mod admission;
 mod notifications;
 mod pods;
+mod reads;
 mod sources;
 
 use std::num::NonZeroU32;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
+
+use dashmap::DashMap;
+use tokio::time::Instant;
 
 use self::pods::Pods;
+use self::reads::Read;
+pub(in crate::controllers) use self::reads::ReadPermits;
+pub(super) use self::reads::Reads;
 use super::shared::Shared;
-use crate::cache::Caches;
+use crate::controllers::Deps;
+use crate::controllers::term::WeakTerm;
 use crate::model::{CronJob, Flavor, ObjectKey};
 use crate::monitor::{Effect, Monitor, MonitorState, Summary};
 use crate::plan::{CronJobObject, PREFIX};
 use crate::reconcile::HistoryHandle;
 
-type Enqueue = Box<dyn Fn(&ObjectKey) + Send + Sync>;
-
 /// What only reports need. No decision reads it.
 pub(super) struct Monitoring {
     pub(super) pods: Pods,
-    /// Enqueues a CronJob in the current term.
-    enqueue: OnceLock<Enqueue>,
+    permits: ReadPermits,
+    /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
+    awaited_admissions: DashMap<ObjectKey, Instant>,
+    queues: OnceLock<Queues>,
+}
+
+/// Those of the current term.
+struct Queues {
+    enqueue_cronjob: Box<dyn Fn(&ObjectKey) + Send + Sync>,
+    reads: WeakTerm<Reads>,
 }
 
 impl Monitoring {
-    pub(super) fn new(caches: &Caches, flavor: Flavor) -> Self {
-        Self { pods: Pods::new(caches, flavor), enqueue: OnceLock::new() }
+    pub(super) fn new(deps: &Deps, flavor: Flavor) -> Self {
+        Self {
+            pods: Pods::new(&deps.caches, flavor),
+            permits: deps.read_permits.clone(),
+            awaited_admissions: DashMap::new(),
+            queues: OnceLock::new(),
+        }
     }
 
-    pub(super) fn connect(&self, enqueue: impl Fn(&ObjectKey) + Send + Sync + 'static) {
-        self.enqueue.get_or_init(|| Box::new(enqueue));
+    pub(super) fn connect(&self, enqueue_cronjob: impl Fn(&ObjectKey) + Send + Sync + 'static, reads: WeakTerm<Reads>) {
+        self.queues.get_or_init(|| Queues { enqueue_cronjob: Box::new(enqueue_cronjob), reads });
     }
 
-    fn enqueue(&self, key: &ObjectKey) {
-        if let Some(enqueue) = self.enqueue.get() {
-            enqueue(key);
+    /// The queued reads go with the term.
+    pub(super) fn end_term(&self) {
+        self.awaited_admissions.clear();
+    }
+
+    fn enqueue(&self, cronjob: &ObjectKey) {
+        if let Some(queues) = self.queues.get() {
+            (queues.enqueue_cronjob)(cronjob);
+        }
+    }
+
+    fn read(&self, cronjob: &ObjectKey, read: Read) {
+        if let Some(queues) = self.queues.get() {
+            queues.reads.send(cronjob.clone(), read);
         }
     }
 }
@@ -63,7 +93,9 @@ impl Shared {
                 Effect::Outcome { record, counted_before } => {
                     self.reporter.report_outcome(cronjob, &record, counted_before);
                 }
-                Effect::Confirm(_) => {}
+                Effect::Confirm(confirmation) => {
+                    self.monitoring.read(&cronjob.key, Read::Confirmation(Arc::downgrade(&confirmation)));
+                }
             }
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::diagnosis::Findings;
-use crate::model::{Job, JobObject, OutputLimits, Route, Uid, WallTime};
+use crate::model::{Job, JobObject, ObjectKey, OutputLimits, Route, Uid, WallTime};
 use crate::monitor::Sources;
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobRecord, Evidence, Subject, Watch};
@@ -31,6 +31,10 @@ impl Sources for Shared {
         self.jobs.store.has_synced().then(|| Watch { since: self.jobs.watched_since(), unfinished })
     }
 
+    fn cached_job(&self, key: &ObjectKey) -> Option<Arc<Job>> {
+        self.jobs.store.get(key).map(|object| object.job.clone())
+    }
+
     fn find_job(&self, job: &Job) -> Option<Arc<JobObject>> {
         self.jobs.find(job)
     }
@@ -40,7 +44,8 @@ impl Sources for Shared {
     }
 
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool {
-        self.monitoring.pods.are_expected() && self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded)
+        let may_need_cause = || self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded);
+        self.awaits_admissions(&cronjob.key) || self.monitoring.pods.are_expected() && may_need_cause()
     }
 
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {

@@ -1,0 +1,55 @@
+//! What the monitor of one CronJob keeps between reconciles.
+
+use std::sync::Arc;
+
+use super::confirmation::Confirmation;
+use crate::model::{FinishedRun, JobObject};
+
+/// It is nearly always empty, and then takes one word.
+#[derive(Default)]
+pub(crate) struct MonitorState(Option<Box<Pending>>);
+
+#[derive(Default)]
+struct Pending {
+    unexplained: Vec<Unexplained>,
+    confirmation: Option<Arc<Confirmation>>,
+}
+
+/// A run that did not succeed, and that was recorded while its evidence was still being read.
+pub(super) struct Unexplained {
+    pub(super) run: FinishedRun,
+    pub(super) job: Arc<JobObject>,
+    /// It has yet to be logged and counted.
+    pub(super) is_news: bool,
+}
+
+impl MonitorState {
+    pub(super) fn add_unexplained(&mut self, unexplained: Unexplained) {
+        self.0.get_or_insert_default().unexplained.push(unexplained);
+    }
+
+    pub(super) fn find_unexplained(&mut self, run: &FinishedRun) -> Option<&mut Unexplained> {
+        self.0.as_mut()?.unexplained.iter_mut().rfind(|unexplained| unexplained.run.is_same(run))
+    }
+
+    pub(super) fn take_unexplained(&mut self) -> Vec<Unexplained> {
+        self.take(|pending| &mut pending.unexplained)
+    }
+
+    pub(super) fn set_confirmation(&mut self, confirmation: Arc<Confirmation>) {
+        self.0.get_or_insert_default().confirmation = Some(confirmation);
+    }
+
+    pub(super) fn take_confirmation(&mut self) -> Option<Arc<Confirmation>> {
+        self.take(|pending| &mut pending.confirmation)
+    }
+
+    fn take<T: Default>(&mut self, field: impl FnOnce(&mut Pending) -> &mut T) -> T {
+        let Some(pending) = &mut self.0 else { return T::default() };
+        let taken = std::mem::take(field(pending));
+        if pending.unexplained.is_empty() && pending.confirmation.is_none() {
+            self.0 = None;
+        }
+        taken
+    }
+}
