@@ -67,6 +67,8 @@ struct Record<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     observed: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    schedule: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     wrong_zone: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     suspended: Option<Time>,
@@ -236,6 +238,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
             .map(|error| WireError { at: Time(error.at), message: error.message }),
         requests: history.requests.iter().map(WireProgress::of).collect(),
         observed: history.observed.map(Time),
+        schedule: history.observed_schedule,
         wrong_zone: history.wrong_zone,
         suspended: history.suspension.map(|it| Time(it.since)),
         resumed: history.suspension.and_then(|it| it.until).map(Time),
@@ -272,6 +275,7 @@ impl Record<'_> {
             runs,
             days: self.days.map(WireDays::into_model).unwrap_or_default(),
             observed: self.observed.map(|time| time.0),
+            observed_schedule: self.schedule,
             wrong_zone: self.wrong_zone,
             suspension: self
                 .suspended

@@ -1,5 +1,7 @@
 //! `doctor`: read-only checks of an installation and of the objects that depend on it.
 
+use std::collections::BTreeMap;
+
 use anyhow::Context;
 use chrono::TimeDelta;
 
@@ -15,10 +17,11 @@ use super::{Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope,
 use crate::api::rfc3339;
 use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
-use crate::model::{Adoption, RUN_FINALIZER, StoredHistory};
+use crate::model::{Adoption, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::notify::Directory;
 use crate::plan::CronJobObject;
 use crate::query::{Snapshot, Subject};
+use crate::reconcile::unrecorded::unlisted_job_warning;
 use crate::schedule::Zone;
 
 const OLDEST_SUPPORTED: (u32, u32) = (1, 29);
@@ -49,6 +52,7 @@ pub(crate) async fn check_installation(
         }
         Err(failure) => report.warning(format!("cannot check the leader: {failure}")),
     }
+    let read_at = installation.clock.wall();
     let cronjobs = scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await?;
     let jobs = scope.jobs(client, report).await?;
 
@@ -56,6 +60,7 @@ pub(crate) async fn check_installation(
     let needs = Needs::of(scope, installation, &cronjobs, &jobs, only_observes);
     needs.check(client, scope, &installation.service_account, report).await;
     check_receivers(&cronjobs, receivers, report);
+    check_active_lists(&cronjobs, &jobs, read_at, report);
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
         pod.report(client, installation, report);
     }
@@ -87,6 +92,19 @@ pub(crate) async fn check_installation(
         check_finalizers(client, installation, &jobs, report).await;
     }
     Ok(())
+}
+
+/// Names each unfinished scheduled Job that the status of its CronJob lacks.
+fn check_active_lists(cronjobs: &[CronJobRecord], jobs: &[JobEntry], read_at: WallTime, report: &dyn Report) {
+    let by_uid: BTreeMap<_, _> = cronjobs.iter().map(|cronjob| (&cronjob.uid, cronjob)).collect();
+    for JobEntry { job, .. } in jobs {
+        if let Some(owner) = &job.controller
+            && let Some(cronjob) = by_uid.get(&owner.uid)
+            && let Some(warning) = unlisted_job_warning(cronjob, job, read_at)
+        {
+            report.warning(format!("{cronjob}: {warning}"));
+        }
+    }
 }
 
 /// Checks the CronJobs of an installation that runs none of them.

@@ -61,12 +61,13 @@ pub(super) fn observer_rules(flavor: Flavor) -> [Rule; 2] {
     ["cronjobs", "jobs"].map(|resource| -> Rule { (wire(flavor).group, resource, &["get", "list", "watch"]) })
 }
 
-pub(super) fn history_rule(flavor: Flavor) -> Rule {
-    let resource = match flavor {
-        Flavor::Kubernetes => "cronjobs/status",
-        Flavor::Volcano => "cronjobs",
+/// For the history, and for the rule `lost-job-recorded`.
+pub(super) fn history_rules(flavor: Flavor) -> Vec<Rule> {
+    let resources: &[&str] = match flavor {
+        Flavor::Kubernetes => &["cronjobs/status"],
+        Flavor::Volcano => &["cronjobs", "cronjobs/status"],
     };
-    (wire(flavor).group, resource, &["patch"])
+    resources.iter().map(|resource| (wire(flavor).group, *resource, &["patch"][..])).collect()
 }
 
 /// The permissions in `rules` that a service account lacks, in one namespace or cluster-wide.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::installation::{
-    CALENDAR_RULE, DIAGNOSIS_RULES, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, history_rule,
+    CALENDAR_RULE, DIAGNOSIS_RULES, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, history_rules,
     missing_permissions, observer_rules,
 };
 use super::jobs::JobEntry;
@@ -29,7 +29,7 @@ impl Needs {
         let flavors = flavors.iter().copied();
         let mut optional = vec![(DIAGNOSIS_RULES.to_vec(), "the causes of failures are less exact")];
         if only_observes {
-            optional.push((flavors.clone().map(history_rule).collect(), "those CronJobs get no run history"));
+            optional.push((flavors.clone().flat_map(history_rules).collect(), "those CronJobs get no run history"));
             optional.push((vec![EVENT_RULE], "no events are recorded"));
             return Self { required: flavors.flat_map(observer_rules).collect(), optional };
         }

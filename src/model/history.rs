@@ -105,6 +105,8 @@ pub(crate) struct History {
     pub(crate) requests: Vec<Progress>,
     /// Since when the runs of another controller are recorded.
     pub(crate) observed: Option<WallTime>,
+    /// The fingerprint of the schedule that an observed CronJob had when this was written.
+    pub(crate) observed_schedule: Option<u32>,
     /// Identifies the schedule and the assumed time zone that the Jobs of another controller have contradicted.
     pub(crate) wrong_zone: Option<u32>,
     pub(crate) suspension: Option<Suspension>,
@@ -138,6 +140,7 @@ impl History {
             marked: false,
             requests: Vec::new(),
             observed: None,
+            observed_schedule: None,
             wrong_zone: None,
             suspension: None,
             incident: None,

@@ -4,11 +4,13 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::Monitor;
 use crate::health::{Assessment, Change, advance};
-use crate::model::{Announcement, Incident, Route, Suspension, WallTime};
+use crate::model::{Announcement, Incident, Role, Route, Suspension, WallTime};
 use crate::reconcile::HistoryHandle;
 
 /// How long a change of the incident waits to be stored before it is announced anyway.
 const STORED_WITHIN: TimeDelta = TimeDelta::minutes(1);
+/// The same for an observed CronJob, whose write may wait for its own controller indefinitely.
+const OBSERVED_STORED_WITHIN: TimeDelta = TimeDelta::seconds(5);
 
 /// The notifications that may be sent now.
 pub(crate) fn announcements<'h>(handle: &'h HistoryHandle<'_, '_>) -> &'h [Announcement] {
@@ -23,7 +25,8 @@ pub(super) fn unstored_until(handle: &HistoryHandle<'_, '_>) -> Option<WallTime>
     if !handle.can_be_stored() || !history.has_room_for_unsent() {
         return None;
     }
-    ((handle.time() - since).abs() < STORED_WITHIN).then(|| since + STORED_WITHIN)
+    let limit = if handle.role() == Role::Observes { OBSERVED_STORED_WITHIN } else { STORED_WITHIN };
+    ((handle.time() - since).abs() < limit).then(|| since + limit)
 }
 
 /// A suspension is worth a request only while a delay is being counted.

@@ -3,10 +3,10 @@
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
-use super::{RunPolicy, RunRequest};
+use super::{RunPolicy, RunRequest, fingerprint};
 use crate::model::{
-    Adoption, AlertLabels, CronJob, CronJobSelector, CronJobStatus, JobController, ObjectKey, Role, StoredHistory,
-    Subscription,
+    Adoption, AlertLabels, CronJob, CronJobSelector, CronJobStatus, Cutoff, JobController, ObjectKey, Role,
+    StoredHistory, Subscription, WallTime,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,6 +87,17 @@ impl CronJobObject {
         let (policy, history) = (self.policy(), self.history.get());
         let is_resumed = policy.resume.is_some() && policy.resume != history.resume;
         history.paused.is_some() && policy.pause_after_failures.is_some() && !is_resumed
+    }
+
+    /// The cutoff to assume if the schedule of an observed CronJob was edited after the last write of its history.
+    ///
+    /// The upstream controller does not look at an edited CronJob until its timer fires, and no write of ours may wake
+    /// it. So the time of the edit is not stored, and no run is known to be owed before the stored next one.
+    pub(crate) fn unstored_edit(&self, now: WallTime) -> Option<Cutoff> {
+        let history = self.history.get();
+        let is_edited = history.observed_schedule.is_some_and(|stored| stored != fingerprint(self));
+        let has_timer_fired = history.next.is_some_and(|next| next <= now);
+        (is_edited && !has_timer_fired).then_some(Cutoff { at: now, pending: None })
     }
 
     /// The key of its calendar ConfigMap.

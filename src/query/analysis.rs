@@ -1,11 +1,12 @@
 //! A CronJob with its related objects, and its schedule as the controller in charge applies it.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::{Controller, CronJobRecord, Evidence, Neighbours, Outcome, Run, recorded};
 use crate::client::Leader;
-use crate::model::{Adoption, History, JobObject, WallTime};
-use crate::plan::{Agenda, Budget, Calendar, CronJobObject, InvalidSchedule, Plan};
+use crate::model::{Adoption, History, JobObject, StoredHistory, WallTime};
+use crate::plan::{Agenda, Budget, Calendar, CronJobObject, InvalidSchedule, Plan, fingerprint};
 use crate::schedule::Zone;
 
 #[derive(Clone, Copy, Debug)]
@@ -47,10 +48,20 @@ impl Subject {
     /// The plan without the policies that the controller in charge ignores.
     pub(crate) fn plan(&self, as_of: AsOf) -> Plan {
         let policy = self.cronjob.policy.clone().filter(|_| self.cronjob.controller != Controller::Other);
-        let cronjob = Arc::new(CronJobObject { policy, ..CronJobObject::clone(&self.cronjob) });
+        let cronjob = Arc::new(CronJobObject { policy, ..self.with_assumed_cutoff(as_of.now).into_owned() });
         let mut plan = Plan::of(cronjob, self.calendar.clone(), as_of.local, as_of.now);
         self.broken_chain().inspect(|broken| plan.set_broken(broken));
         plan
+    }
+
+    /// The CronJob, with a cutoff in its history if it has an [edit](CronJobObject::unstored_edit) that is not stored.
+    fn with_assumed_cutoff(&self, now: WallTime) -> Cow<'_, CronJobObject> {
+        let cronjob: &CronJobObject = &self.cronjob;
+        let Some(cutoff) = cronjob.unstored_edit(now).filter(|_| self.is_observed()) else {
+            return Cow::Borrowed(cronjob);
+        };
+        let history = History { cutoff: Some((cutoff, fingerprint(cronjob))), ..cronjob.history.get().clone() };
+        Cow::Owned(CronJobObject { history: StoredHistory::Valid(history.into()), ..cronjob.clone() })
     }
 
     pub(crate) fn zone(&self, as_of: AsOf) -> Zone {
@@ -74,6 +85,8 @@ pub(super) struct Analysis<'a> {
     pub(super) plan: Plan,
     /// That of the plan.
     pub(super) cronjob: CronJobObject,
+    /// The same with all its annotations.
+    pub(super) annotated: Cow<'a, CronJobObject>,
     pub(super) local: Zone,
     pub(super) now: WallTime,
     pub(super) zone: Zone,
@@ -98,6 +111,7 @@ impl<'a> Analysis<'a> {
             subject,
             evidence,
             cronjob: plan.cronjob().clone(),
+            annotated: subject.with_assumed_cutoff(as_of.now),
             plan,
             now: as_of.now,
             zone,

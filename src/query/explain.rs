@@ -6,6 +6,7 @@ use super::analysis::Analysis;
 use super::{AsOf, Controller, Evidence, Explanation, Health, Outcome, Run, Source, Subject, text};
 use crate::health::GRACE;
 use crate::model::{Adoption, Reason, StoredHistory, WallTime};
+use crate::reconcile::unrecorded::unlisted_job_warning;
 
 impl Subject {
     /// Explains the run nearest to `at`, or else the newest scheduled one.
@@ -60,6 +61,8 @@ impl Subject {
         let mut notes = Vec::from_iter(
             history.map(|it| format!("{it}. Runs are inferred from the current spec, the status, Jobs and events.")),
         );
+        let unlisted = self.jobs.iter().flatten().filter_map(|job| unlisted_job_warning(cronjob, job, as_of.now));
+        notes.extend(unlisted.map(|warning| warning + "."));
         if policy.is_set && cronjob.controller != Controller::Ours {
             let note = match cronjob.controller {
                 Controller::Other => "Its scheduling policies change no run until it is adopted.",

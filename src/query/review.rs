@@ -16,8 +16,6 @@ use crate::plan::Agenda;
 
 /// How long the other controller and our caches get before a run counts as skipped.
 const SETTLED_AFTER: TimeDelta = TimeDelta::seconds(10);
-/// How long the other controller gets to record the end of a Job. A write of ours would make its own conflict.
-const RIGHT_OF_WAY: TimeDelta = TimeDelta::seconds(5);
 
 /// What only a controller that keeps watching knows.
 pub(crate) struct Watch {
@@ -109,17 +107,8 @@ impl Analysis<'_> {
         let mut runs: Vec<_> = finished.chain(deleted).collect();
         runs.retain(|(_, run)| history.lacks(run) && history.cannot_have_dropped(run) || history.lacks_cause(run));
         runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
-        for (job, run) in runs {
-            let is_listed = cronjob.status.active.iter().any(|entry| entry.uid == job.uid);
-            let until = run.end().map(|end| end + RIGHT_OF_WAY).filter(|until| *until > self.now);
-            match until {
-                Some(until) if is_listed => {
-                    review.is_ahead |= until - self.now <= RIGHT_OF_WAY * 2;
-                    return review.revisit(until);
-                }
-                _ if is_foreign(job) => review.outcomes.push(Observed::Finished(run, job.job.clone())),
-                _ => {}
-            }
+        for (job, run) in runs.into_iter().filter(|(job, _)| is_foreign(job)) {
+            review.outcomes.push(Observed::Finished(run, job.job.clone()));
         }
     }
 

@@ -66,7 +66,7 @@ impl Analysis<'_> {
             Active { run, job, pods, held_since, expiry }
         });
         Facts {
-            cronjob: &subject.cronjob,
+            cronjob: &self.annotated,
             plan: &self.plan,
             agenda: self.agenda.as_ref(),
             runs: &self.recorded,

@@ -187,15 +187,15 @@ impl Journal {
         &mut self,
         next: Option<WallTime>,
         marked: bool,
-        is_observed: bool,
+        observed_schedule: Option<u32>,
         fit: impl Fn(&mut History),
     ) -> Option<Arc<History>> {
         if self.rejected {
             return None;
         }
         let history = self.edit();
-        (history.next, history.marked) = (next, marked);
-        history.observed.take_if(|_| !is_observed);
+        (history.next, history.marked, history.observed_schedule) = (next, marked, observed_schedule);
+        history.observed.take_if(|_| observed_schedule.is_none());
         let mut snapshot = self.working.clone()?;
         if snapshot.runs.len() > History::KEPT {
             Arc::make_mut(&mut snapshot).trim(History::KEPT);

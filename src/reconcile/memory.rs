@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::cleanup::CleanupState;
 use super::edits::ScheduleState;
 use super::ledger::{Observation, RunLedger};
+use super::step::GateState;
 use super::writes::{Freshness, PendingWrites};
 use crate::model::{CronJob, Cutoff, Uid, WallTime};
 use crate::plan::CronJobObject;
@@ -19,6 +20,8 @@ pub struct Memory {
     pub(super) runs: RunLedger,
     pub(super) schedule: ScheduleState,
     pub(super) cleanup: CleanupState,
+    /// Only of an observed CronJob.
+    pub(super) gate: Option<Box<GateState>>,
     /// A hash of the cached `resourceVersion` at the last conflict. Triggers a GET unless the cache has moved on.
     pub(super) conflicted: Option<NonZeroU32>,
     /// The state that the previous leader left is known.

@@ -31,6 +31,7 @@ mod rule_tests;
 mod rules;
 mod step;
 pub(crate) mod triggers;
+pub(crate) mod unrecorded;
 mod watch;
 mod writes;
 

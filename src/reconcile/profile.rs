@@ -21,6 +21,7 @@ pub(super) enum Stage {
 
 /// How one controller decides and what it says. Where the peers print with `%q`, the texts use [`quote`].
 pub(super) struct Profile {
+    pub flavor: Flavor,
     /// `apiVersion` of CronJob and Job.
     pub api_version: &'static str,
     /// See [`Stage`].
@@ -43,6 +44,21 @@ pub(super) struct Profile {
     pub history_key: fn(&Job) -> Option<WallTime>,
     /// Reasons and messages.
     pub words: Words,
+}
+
+impl Profile {
+    /// The entry of `status.active` for `job`.
+    pub(super) fn reference_to(&self, job: &Job) -> ObjectReference {
+        ObjectReference {
+            kind: "Job".into(),
+            api_version: self.api_version.into(),
+            namespace: (&*job.key.namespace).into(),
+            name: (&*job.key.name).into(),
+            uid: job.uid.clone(),
+            resource_version: job.resource_version.clone(),
+            field_path: Box::default(),
+        }
+    }
 }
 
 /// A reason and the message that goes with it.
@@ -81,6 +97,7 @@ pub(super) fn profile(flavor: Flavor) -> &'static Profile {
 }
 
 static KUBERNETES: Profile = Profile {
+    flavor: Flavor::Kubernetes,
     api_version: "batch/v1",
     stages: &[Stage::History, Stage::Children { finished: true, unknown: true }, Stage::ActiveList],
     upkeep_while_deleting: true,
@@ -126,6 +143,7 @@ static KUBERNETES: Profile = Profile {
 };
 
 static VOLCANO: Profile = Profile {
+    flavor: Flavor::Volcano,
     api_version: "batch.volcano.sh/v1alpha1",
     stages: &[
         Stage::Children { finished: true, unknown: false },

@@ -150,6 +150,8 @@ pub(crate) struct Priority {
     pub(crate) run: Option<WallTime>,
     /// The request can be repeated later, and must not wait in the client's queue beyond this time.
     pub(crate) give_up_at: Option<WallTime>,
+    /// The request is cancelled at this time, even if it has been sent.
+    pub(crate) expires_at: Option<WallTime>,
     /// The built-in controller would otherwise send it, within the rate limit that its own CronJobs share.
     pub(crate) relieves_built_in: bool,
 }

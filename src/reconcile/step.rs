@@ -20,6 +20,7 @@ mod persist;
 mod portion;
 mod problems;
 mod recover;
+mod rehearsal;
 mod requested;
 mod skips;
 mod tasks;
@@ -32,6 +33,7 @@ use chrono::TimeDelta;
 
 use self::active::ActiveList;
 pub(crate) use self::history_handle::HistoryHandle;
+pub(super) use self::observed::GateState;
 pub use self::portion::PORTION;
 use self::portion::Portion;
 use self::tasks::Task;
@@ -47,8 +49,8 @@ use super::request::{
     Context, Failover, HistorySize, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
 };
 use crate::model::{
-    ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job,
-    ObjectReference, Reason, Role, RunResult, Uid, WallTime, unix_minutes,
+    ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job, Reason, Role,
+    RunResult, Uid, WallTime, unix_minutes,
 };
 use crate::plan::{Agenda, Budget, Calendar, CronJobObject, Mistake, Plan, RunId};
 use crate::schedule::Zone;
@@ -322,6 +324,7 @@ impl<'a> Reconcile<'a> {
             Some(Task::WriteStatus(_)) if records_start && self.protection == Protection::RecordAtOnce => {
                 (Some(WallTime::UNIX_EPOCH), None)
             }
+            Some(Task::RecordLost(_)) => (Some(WallTime::UNIX_EPOCH), None),
             Some(Task::WriteHistory) => (None, soon),
             Some(Task::DeleteOld(_)) => (self.pending_run(), self.first_due().and_then(|due| soon.max(Some(due)))),
             _ => (self.pending_run(), None),
@@ -333,7 +336,9 @@ impl<'a> Reconcile<'a> {
                 Some(Task::DeleteOld(_)) => is_last_deletion(),
                 _ => false,
             };
-        Priority { run, give_up_at, relieves_built_in }
+        let has_passed_gate = matches!(self.awaiting, Some(Task::WriteHistory)) && self.role() == Role::Observes;
+        let expires_at = has_passed_gate.then(|| self.time + observed::HORIZON);
+        Priority { run, give_up_at, expires_at, relieves_built_in }
     }
 
     pub(crate) fn finish(&mut self) -> Report {
@@ -447,15 +452,7 @@ impl<'a> Reconcile<'a> {
     /// Appends a Job to `active`.
     fn list(&mut self, job: &Job) {
         self.changed = true;
-        self.active.push(ObjectReference {
-            kind: "Job".into(),
-            api_version: self.profile.api_version.into(),
-            namespace: (&*job.key.namespace).into(),
-            name: (&*job.key.name).into(),
-            uid: job.uid.clone(),
-            resource_version: job.resource_version.clone(),
-            field_path: Box::default(),
-        });
+        self.active.push(self.profile.reference_to(job));
     }
 
     /// Lists the Job of a scheduled run as active and raises `lastScheduleTime`.

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::timeout;
+
 use super::ManagedBy;
 use crate::api::{
     Resource, decode_cronjob_object, decode_job, decode_job_object, delete_body, finalizer_patch, history_patch,
@@ -79,9 +81,14 @@ impl Calls {
             Request::PatchHistory { base, history } => {
                 let patch = if self.flavor == Flavor::Kubernetes { Patch::Status } else { Patch::Merge };
                 let body = move || history_patch(base, history);
-                Response::CronJob(cronjob(
-                    self.queued(CronJobs, Lane::Delete, priority).patch(&base.key, patch, body).await,
-                ))
+                let write = || self.queued(CronJobs, Lane::Delete, priority).patch(&base.key, patch, body);
+                let patched = match priority.expires_at {
+                    None => write().await,
+                    Some(at) => Box::pin(timeout(self.clock.until(at).max(SHORTEST_WAIT), write()))
+                        .await
+                        .unwrap_or_else(|_elapsed| Err(ApiFailure::no_answer())),
+                };
+                Response::CronJob(cronjob(patched))
             }
         }
     }
@@ -96,11 +103,8 @@ impl Calls {
 
     /// Makes the garbage collector delete the Pods of a Job that a finalizer keeps.
     pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
-        let jobs = self.queued(
-            Resource::Jobs,
-            Lane::Delete,
-            &Priority { run: job.scheduled_time, give_up_at: None, relieves_built_in: false },
-        );
+        let jobs =
+            self.queued(Resource::Jobs, Lane::Delete, &Priority { run: job.scheduled_time, ..Priority::default() });
         match jobs.delete(&job.key, || delete_body(job.uid.as_str(), Some("Foreground"))).await {
             Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
             _ => Ok(()),

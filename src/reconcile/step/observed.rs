@@ -1,12 +1,39 @@
-//! The reconcile of a CronJob that another controller runs.
+//! The reconcile of a CronJob that another controller runs, and the gate for its writes.
+//!
+//! Any write of ours wakes that controller and makes its next status write conflict. If it has just created a Job, it
+//! never records that Job. So the history waits while that controller has something to write (rule `observer-waits`),
+//! and a Job that is lost all the same is recorded for it (rule `lost-job-recorded`).
 
-use chrono::SubsecRound;
+use std::sync::Arc;
 
-use super::{ActiveList, Reconcile, Task};
-use crate::reconcile::request::Validity;
+use chrono::{SubsecRound, TimeDelta};
+
+use super::rehearsal::{UpstreamWrite, upstream_write};
+use super::{ActiveList, Reconcile, Settings, Task, cronjob_of, is_child};
+use crate::model::{EventType, Job, Reason, WallTime};
+use crate::reconcile::request::{Request, Response, Validity};
+use crate::reconcile::unrecorded::{record_run, scheduled_run};
+
+/// How far the gate looks ahead. A write that takes longer is given up.
+pub(super) const HORIZON: TimeDelta = TimeDelta::seconds(10);
+/// Upkeep that takes longer may never come, as when a policy rejects it. A conflict only makes the controller repeat it.
+const UPKEEP_WITHIN: TimeDelta = TimeDelta::minutes(1);
+/// For a gate that opens without a watch event, such as at a starting deadline.
+const TRY_AGAIN_AFTER: TimeDelta = TimeDelta::minutes(1);
+/// How long the other controller gets to record its Job. `creationTimestamp` is rounded down, so two to three seconds.
+const RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(3);
+
+/// What the gate of one CronJob keeps between reconciles.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::reconcile) struct GateState {
+    /// Since when a write has waited for upkeep alone.
+    upkeep_since: Option<WallTime>,
+    /// When the history was last sent.
+    sent_at: Option<WallTime>,
+}
 
 impl Reconcile<'_> {
-    /// There is nothing to decide. The only write is that of the history.
+    /// There is nothing to decide.
     pub(super) fn observe_only(&mut self) {
         self.report_problems();
         self.memory.runs.forget_open();
@@ -18,5 +45,83 @@ impl Reconcile<'_> {
             (history.observed, history.paused) = (Some(self.now.trunc_subsecs(0)), None);
         }
         self.todo = [Task::Assess, Task::WriteHistory].into();
+        if let Some(job) = self.lost_job() {
+            self.todo.push_front(Task::RecordLost(job));
+        }
+    }
+
+    /// Whether the history may be written now. The write carries the version of the CronJob that is judged here.
+    pub(super) fn pass_write_gate(&mut self) -> bool {
+        let (settings, now) = (Settings { flavor: self.profile.flavor, local_zone: self.local }, self.time);
+        let expected = upstream_write(settings, &self.base.cronjob, self.cache, now, now + HORIZON);
+        let must_store_incident = self.has_unstored_rejection();
+        let gate = self.memory.gate.get_or_insert_default();
+        let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
+        let closed_until = match expected {
+            UpstreamWrite::Nothing => None,
+            _ if must_store_incident => None,
+            UpstreamWrite::Run => Some(now + TRY_AGAIN_AFTER),
+            UpstreamWrite::Upkeep if now - upkeep_since >= UPKEEP_WITHIN => None,
+            UpstreamWrite::Upkeep => {
+                gate.upkeep_since = Some(upkeep_since);
+                Some(upkeep_since + UPKEEP_WITHIN)
+            }
+        };
+        if closed_until.is_none() {
+            gate.sent_at = Some(now);
+        }
+        self.revisit(closed_until);
+        closed_until.is_none()
+    }
+
+    /// The API server rejects the Job of the due run, and the incident about that is not stored. The other controller
+    /// keeps trying for as long as that lasts, so there is no better moment.
+    fn has_unstored_rejection(&self) -> bool {
+        let (history, stored) = (self.history(), self.base.history.get());
+        let is_rejected = history.blocked.as_ref().is_some_and(|blocked| blocked.cause.reason == Reason::CreateFailed);
+        is_rejected && (history.incident != stored.incident || history.unsent != stored.unsent)
+    }
+
+    /// A scheduled Job that was created around our last write, and that the other controller has failed to record.
+    fn lost_job(&mut self) -> Option<Arc<Job>> {
+        let sent_at = self.memory.gate.as_ref()?.sent_at?;
+        let around_write = sent_at - HORIZON..=sent_at + HORIZON * 2;
+        for job in self.cache.children(&self.base.uid) {
+            let is_unrecorded = scheduled_run(&self.base, &job) > self.base.status.last_schedule_time;
+            let Some(created) = job.creation_time else { continue };
+            if !is_unrecorded || !around_write.contains(&created) || !is_child(&job, &self.base, self.profile) {
+                continue;
+            }
+            if self.now >= created + RECORDED_WITHIN {
+                return Some(job);
+            }
+            self.revisit(Some(created + RECORDED_WITHIN));
+        }
+        None
+    }
+
+    /// It does not wait at the gate, because without it the next run may overlap `job`.
+    pub(super) fn record_lost(&self, job: &Job) -> Option<Request> {
+        let mut status = self.base.status.clone();
+        record_run(&mut status, self.profile.flavor, job, scheduled_run(&self.base, job)?);
+        Some(Request::PatchStatus { base: self.base.cronjob.clone(), status, history: None })
+    }
+
+    pub(super) fn on_lost_recorded(&mut self, job: &Job, response: Response) {
+        let lost =
+            format!("Job {}, which its controller did not record after a write of the run history", job.key.name);
+        match cronjob_of(response) {
+            Ok(cronjob) => {
+                self.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));
+                let newer = self.memory.on_written(&self.base, cronjob, self.now);
+                self.set_base(newer);
+                self.active = ActiveList::new(self.base.status.active.clone());
+            }
+            Err(failure) if failure.is_permanent() => {
+                self.memory.gate = None;
+                self.warn("FailedRecordJob", format!("Cannot add to the status: {lost}: {}", failure.brief()), None);
+            }
+            Err(_) => self.revisit(Some(self.time + RECORDED_WITHIN)),
+        }
     }
 }

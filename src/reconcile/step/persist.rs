@@ -39,6 +39,11 @@ impl Reconcile<'_> {
         if self.role() == Role::Observes || is_valid() {
             self.memory.runs.journal.set_cutoff(cutoff);
         }
+        // This actor knows of the edits, so its copy of the history must not suggest one that is not stored.
+        let schedule = self.history().observed_schedule.map(|_| fingerprint(&self.base));
+        if schedule != self.history().observed_schedule {
+            self.memory.runs.journal.change().observed_schedule = schedule;
+        }
     }
 
     pub(super) fn write_status(&self, history: Option<Arc<History>>) -> Request {
@@ -72,7 +77,11 @@ impl Reconcile<'_> {
         if !self.memory.runs.journal.needs_write() {
             return None;
         }
-        Some(Request::PatchHistory { history: self.history_snapshot()?, base: self.base.cronjob.clone() })
+        let history = self.history_snapshot()?;
+        if self.role() == Role::Observes && !self.pass_write_gate() {
+            return None;
+        }
+        Some(Request::PatchHistory { history, base: self.base.cronjob.clone() })
     }
 
     pub(super) fn on_history_written(&mut self, response: Response) {
@@ -105,8 +114,9 @@ impl Reconcile<'_> {
             .effective_timetable()
             .filter(|_| !self.base.spec.suspend)
             .and_then(|timetable| timetable.next_run(&mut self.budget));
-        let (is_observed, fit) = (self.role() == Role::Observes, self.fitter());
-        self.memory.runs.journal.snapshot(next, self.is_beside_built_in(), is_observed, fit)
+        let observed_schedule = (self.role() == Role::Observes).then(|| fingerprint(&self.base));
+        let (marked, fit) = (self.is_beside_built_in(), self.fitter());
+        self.memory.runs.journal.snapshot(next, marked, observed_schedule, fit)
     }
 
     fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {

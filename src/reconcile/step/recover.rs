@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{Reconcile, cronjob_of};
-use crate::model::{Policy, Reason, WallTime, unix_minutes};
+use crate::model::{Policy, Reason, Role, WallTime, unix_minutes};
 use crate::plan::{Agenda, Budget, CronJobObject, stable_hash};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
@@ -116,6 +116,12 @@ impl Reconcile<'_> {
         let base = self.base.clone();
         if self.memory.runs.journal.is_contested(&base.history, self.now) {
             self.on_history_rejected("another client, such as an operator, keeps removing or replacing it");
+        }
+        if self.memory.schedule.is_new()
+            && self.role() == Role::Observes
+            && let Some(cutoff) = base.unstored_edit(self.now)
+        {
+            self.memory.set_cutoff(Some(cutoff));
         }
         let (runs, schedule) = (&mut self.memory.runs, &mut self.memory.schedule);
         if self.reads_history && runs.journal.load(&base.history) {

@@ -49,6 +49,8 @@ pub(super) enum Task {
     GetExisting(RunId),
     /// Delete the Job that came back without our owner reference.
     Disown(Arc<Job>),
+    /// Record a Job that the controller of an observed CronJob has lost.
+    RecordLost(Arc<Job>),
     /// Return to the caller, whose monitor may add to the history.
     Assess,
     /// Decide what to write.
@@ -80,6 +82,7 @@ impl Reconcile<'_> {
                 self.admit_requested();
             }
             Task::ConfirmRequest(_) => return Some(Request::GetCronJob { key: self.base.key.clone() }),
+            Task::RecordLost(job) => return self.record_lost(job),
             Task::Assess => self.store_cutoff(),
             Task::Gates => self.pass_gates(),
             Task::DeleteOld(_) if !self.portion.take_one() => {}
@@ -126,6 +129,7 @@ impl Reconcile<'_> {
             Task::Lookup(run) | Task::GetExisting(run) => self.on_requested_lookup(&run, response),
             Task::Disown(_) => self.on_disowned(),
             Task::WriteStatus(history) => self.on_status_written(history.is_some(), response),
+            Task::RecordLost(job) => self.on_lost_recorded(&job, response),
             Task::WriteHistory => self.on_history_written(response),
             Task::ConfirmRequest(run) => self.on_request_confirmed(run, response),
             Task::CheckOverdue(job) => self.on_overdue_checked(&job.uid, response),

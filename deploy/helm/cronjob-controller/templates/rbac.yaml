@@ -5,8 +5,8 @@
 {{- $volcano := include "cc.runRules" "batch.volcano.sh" }}
 {{- if include "cc.observer" . }}
 {{- $history := ne (include "cc.setting" (list . "controllers" "runHistory")) "false" }}
-{{- $batch = include "cc.observeRules" (dict "group" "batch" "patch" (and $history "cronjobs/status")) }}
-{{- $volcano = include "cc.observeRules" (dict "group" "batch.volcano.sh" "patch" (and $history .Values.rbac.volcanoHistory "cronjobs")) }}
+{{- $batch = include "cc.observeRules" (dict "group" "batch" "patch" (and $history (list "cronjobs/status"))) }}
+{{- $volcano = include "cc.observeRules" (dict "group" "batch.volcano.sh" "patch" (and $history .Values.rbac.volcanoHistory (list "cronjobs" "cronjobs/status"))) }}
 {{- end }}
 {{- if .Values.rbac.kubernetes }}
 {{- $_ := set $roles $name (printf "%s\n%s" $batch (include "cc.eventRule" .)) }}
@@ -174,7 +174,7 @@ subjects:
   verbs: ["get", "list", "watch"]
 {{- if .patch }}
 - apiGroups: [{{ quote .group }}]
-  resources: [{{ quote .patch }}]
+  resources: {{ toJson .patch }}
   verbs: ["patch"]
 {{- end }}
 {{- end -}}

@@ -6,6 +6,7 @@ mod evidence;
 mod false_green;
 mod false_red;
 mod floods;
+mod harmless;
 mod receivers;
 
 use std::sync::{Arc, Mutex};
