@@ -181,7 +181,9 @@ impl World {
         assert_eq!(self.server.cronjob.status.last_schedule_time, Some(at(minute)));
         assert_eq!(self.server.created.iter().filter(|name| name.contains(['m', 'b'])).count(), requested);
         let (cronjob, history) = (&self.server.cronjob, self.server.cronjob.history.get());
-        assert!(self.delivered.iter().any(|key| key.contains("succeeded") || key.contains("recovered")), "{history:?}");
+        // A crash before Volcano's first history is written leaves only Jobs that precede the history.
+        let is_delivered = self.delivered.iter().any(|key| key.contains("succeeded") || key.contains("recovered"));
+        assert!(is_delivered || self.server.flavor == Flavor::Volcano && history.runs.is_empty(), "{history:?}");
         assert!(history.unsent.is_empty(), "{cronjob:?}");
     }
 }

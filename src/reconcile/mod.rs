@@ -43,7 +43,7 @@ pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
 pub use memory::Memory;
 pub(crate) use request::{
-    Context, Failover, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
+    Context, Expiry, Failover, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
 };
 pub use rules::Rule;
 pub(crate) use step::{HistoryHandle, Reconcile};

@@ -143,6 +143,15 @@ impl Request {
     }
 }
 
+/// When a request about the CronJob itself is cancelled, even if it has been sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expiry {
+    /// It then fails like a request without a response.
+    At(WallTime),
+    /// Once the watch has delivered another version of the CronJob. It then fails like a conflict.
+    NewVersion,
+}
+
 /// How urgent a request is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Priority {
@@ -150,8 +159,7 @@ pub(crate) struct Priority {
     pub(crate) run: Option<WallTime>,
     /// The request can be repeated later, and must not wait in the client's queue beyond this time.
     pub(crate) give_up_at: Option<WallTime>,
-    /// The request is cancelled at this time, even if it has been sent.
-    pub(crate) expires_at: Option<WallTime>,
+    pub(crate) expiry: Option<Expiry>,
     /// The built-in controller would otherwise send it, within the rate limit that its own CronJobs share.
     pub(crate) relieves_built_in: bool,
 }

@@ -46,7 +46,7 @@ use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{
-    Context, Failover, HistorySize, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
+    Context, Expiry, Failover, HistorySize, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
 };
 use crate::model::{
     ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job, Reason, Role,
@@ -281,6 +281,11 @@ impl<'a> Reconcile<'a> {
         &self.base
     }
 
+    /// The CronJob that this reconcile began with.
+    pub(crate) fn cached(&self) -> &CronJobObject {
+        &self.cached
+    }
+
     /// Whether the concurrency policy, the pool or an upstream made the run wait.
     pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
         let reasons = [Reason::Forbid, Reason::MaxActive, Reason::Pool, Reason::Dependency];
@@ -336,9 +341,14 @@ impl<'a> Reconcile<'a> {
                 Some(Task::DeleteOld(_)) => is_last_deletion(),
                 _ => false,
             };
-        let has_passed_gate = matches!(self.awaiting, Some(Task::WriteHistory)) && self.role() == Role::Observes;
-        let expires_at = has_passed_gate.then(|| self.time + observed::HORIZON);
-        Priority { run, give_up_at, expires_at, relieves_built_in }
+        let expiry = match self.awaiting {
+            Some(Task::WriteHistory) if self.role() == Role::Observes => {
+                Some(Expiry::At(self.time + observed::HORIZON))
+            }
+            Some(Task::Refresh) => Some(Expiry::NewVersion),
+            _ => None,
+        };
+        Priority { run, give_up_at, expiry, relieves_built_in }
     }
 
     pub(crate) fn finish(&mut self) -> Report {

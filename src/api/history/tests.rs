@@ -167,3 +167,15 @@ fn a_manual_run_that_an_unconfirmed_write_has_dropped_is_not_added_again() {
     merged.merge(&local);
     assert_eq!(merged, written);
 }
+
+#[test]
+fn the_incident_days_and_output_of_0_4_are_read_and_written_without_loss() {
+    for name in ["observed", "adopted", "days"] {
+        let path = format!("{}/tests/fixtures/histories/0.4.0-{name}.json", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).unwrap();
+        let header: Header = serde_json::from_str(&text).unwrap();
+        let uid = header.uid.unwrap().as_str().into();
+        let StoredHistory::Valid(history) = decode_history(&text, &uid) else { panic!("{name} is not valid") };
+        assert_eq!(encode_history(&history, &uid), text.trim_end());
+    }
+}

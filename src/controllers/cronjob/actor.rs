@@ -102,9 +102,7 @@ impl CronJobs {
         loop {
             reconcile.set_time(shared.clock.wall());
             let progress = reconcile.advance(response.take());
-            let (events, effects) = (reconcile.take_events(), monitor.follow(&mut reconcile.history_handle()));
-            shared.apply(reconcile.base(), effects);
-            shared.reporter.report_events(reconcile.base(), &events);
+            self.report_progress(reconcile, monitor);
             match &progress {
                 Progress::Decided => {
                     let effects = monitor.assess(&mut reconcile.history_handle());
@@ -120,7 +118,13 @@ impl CronJobs {
                     if priority.run.is_none() {
                         step.give_way();
                     }
-                    let received = response.insert(shared.calls.perform(&priority, request).await);
+                    let received = response.insert(match priority.expiry {
+                        None => shared.calls.perform(&priority, request).await,
+                        // Boxed, so that the other reconciles do not carry a timer.
+                        Some(expiry) => {
+                            Box::pin(shared.perform_until(expiry, reconcile.cached(), &priority, request)).await
+                        }
+                    });
                     match (request, &*received) {
                         (Request::CreateJob(new), Response::Job(Ok(job))) => self.on_created(reconcile, new, job),
                         (_, Response::CronJob(Ok(live))) => started = started.max(live.status.last_schedule_time),
@@ -130,6 +134,13 @@ impl CronJobs {
                 Progress::Done => return shared.notify(monitor, &reconcile.history_handle(), notified),
             }
         }
+    }
+
+    fn report_progress(&self, reconcile: &mut Reconcile<'_>, monitor: &mut Monitor<'_>) {
+        let events = reconcile.take_events();
+        let effects = monitor.follow(&mut reconcile.history_handle());
+        self.shared.apply(reconcile.base(), effects);
+        self.shared.reporter.report_events(reconcile.base(), &events);
     }
 
     fn on_created(&self, reconcile: &Reconcile<'_>, new: &NewJob, job: &Job) {

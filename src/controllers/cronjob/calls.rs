@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::timeout;
-
 use super::ManagedBy;
 use crate::api::{
     Resource, decode_cronjob_object, decode_job, decode_job_object, delete_body, finalizer_patch, history_patch,
@@ -17,7 +15,7 @@ use crate::plan::CronJobObject;
 use crate::reconcile::{Priority, Request, Response};
 
 /// The shortest wait in the client's queue, in real time. The sandbox's clock can run much faster.
-const SHORTEST_WAIT: Duration = Duration::from_millis(100);
+pub(super) const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
@@ -81,14 +79,9 @@ impl Calls {
             Request::PatchHistory { base, history } => {
                 let patch = if self.flavor == Flavor::Kubernetes { Patch::Status } else { Patch::Merge };
                 let body = move || history_patch(base, history);
-                let write = || self.queued(CronJobs, Lane::Delete, priority).patch(&base.key, patch, body);
-                let patched = match priority.expires_at {
-                    None => write().await,
-                    Some(at) => Box::pin(timeout(self.clock.until(at).max(SHORTEST_WAIT), write()))
-                        .await
-                        .unwrap_or_else(|_elapsed| Err(ApiFailure::no_answer())),
-                };
-                Response::CronJob(cronjob(patched))
+                Response::CronJob(cronjob(
+                    self.queued(CronJobs, Lane::Delete, priority).patch(&base.key, patch, body).await,
+                ))
             }
         }
     }

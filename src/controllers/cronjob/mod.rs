@@ -10,6 +10,7 @@ mod caches;
 mod calls;
 mod checks;
 mod coordination;
+mod expiry;
 mod failover;
 mod finalizers;
 mod jobs;

@@ -240,5 +240,5 @@ fn a_cutoff_from_a_clock_that_was_ahead_does_not_come_back() {
 
 #[test]
 fn it_is_small() {
-    assert!(size_of::<Memory>() <= 272, "{}", size_of::<Memory>());
+    assert!(size_of::<Memory>() <= 280, "{}", size_of::<Memory>());
 }

@@ -8,7 +8,7 @@ use chrono::TimeDelta;
 use super::{Reconcile, cronjob_of};
 use crate::model::{Policy, Reason, Role, WallTime, unix_minutes};
 use crate::plan::{Agenda, Budget, CronJobObject, stable_hash};
-use crate::reconcile::call::StepError;
+use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Failover, Request, Response};
 use crate::reconcile::writes::BELIEVED_FOR;
@@ -98,6 +98,9 @@ impl Reconcile<'_> {
                 self.live = Some(live.clone());
                 self.set_base(live);
                 return true;
+            }
+            Err(failure) if failure.is_conflict() => {
+                self.outcome.error = Some(StepError::new(failure.message, Retry::Conflict));
             }
             Err(failure) if !failure.is_not_found() => self.outcome.error = Some(StepError::of(&failure)),
             _ => self.memory.on_gone(&self.base, self.now),

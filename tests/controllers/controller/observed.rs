@@ -49,7 +49,8 @@ async fn only_the_history_of_a_selected_cronjob_is_written() {
             (&before["spec"], &before["status"], 0)
         );
         if is_written {
-            assert_eq!(api.outcomes(&world), ["08:00-08:01 x2 Superseded"]);
+            // No controller starts the due run, so the misses are counted and their write waits.
+            assert_eq!((api.counted(&world, "skipped", "Superseded"), api.outcomes(&world).len()), (2.0, 0));
         }
         assert_eq!(world.said("c").len(), 0);
         world.end().await;

@@ -2,13 +2,17 @@
 
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::jobs::names::MANAGED_BY_US;
-use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::Fault;
 use serde_json::json;
 
 use crate::job_controller::world::{World, is_tracked};
 
 const HELD: &str = "cronjob_controller_held_pods";
+
+fn rejection() -> Fault {
+    Fault::refuse(403, None).on(Verb::Patch).resource("", "pods").subresource(Subresource::Main)
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_counts_after_two_minutes_with_or_without_its_job_in_both_modes() {
@@ -25,8 +29,7 @@ async fn a_pod_counts_after_two_minutes_with_or_without_its_job_in_both_modes() 
         world.settle().await;
         world.succeed(&world.pods_of("allowed").await[0]).await;
         world.settle().await;
-        let policy =
-            world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Patch).resource("", "pods").skip(3));
+        let policy = world.sandbox.faults().install(rejection());
         let mut pods = Vec::new();
         for name in ["finished", "unfinished", "deleted"] {
             pods.push(world.pods_of(name).await.remove(0));
@@ -59,7 +62,7 @@ async fn a_failed_pod_does_not_count_while_it_waits_for_its_replacement() {
     assert!(is_tracked(&world.pods_of("indexed").await[0]));
     assert_eq!(world.metric(HELD), 0.0);
 
-    world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Patch).resource("", "pods"));
+    world.sandbox.faults().install(rejection());
     world.patch("indexed", json!({"spec": {"suspend": false}})).await;
     world.pass(30).await;
     assert_eq!(world.metric(HELD), 1.0);

@@ -3,7 +3,7 @@
 //! Each replica is a user of its own, so the audit log tells them apart. A tenure lasts from the arrival of a claim until the answer to
 //! the next holder's claim or to the own release; the server's clock orders everything.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -25,11 +25,14 @@ struct Tenure {
 }
 
 /// What the log says in the end.
+#[derive(Default)]
 pub(crate) struct Verdict {
     pub(crate) writes: usize,
     pub(crate) tenures: usize,
     /// Arrived after the tenure of their sender, from a line that had been frozen just before.
     pub(crate) thawed: usize,
+    /// The names of the Jobs that such a request may have created.
+    pub(crate) created_late: BTreeSet<String>,
     pub(crate) out_of_turn: Vec<String>,
 }
 
@@ -70,7 +73,7 @@ impl Audit {
         let (leases, others): (Vec<_>, Vec<_>) =
             entries.iter().filter(of_replicas).partition(|entry| word(entry, "/objectRef/resource") == "leases");
         let tenures = tenures(&leases);
-        let mut verdict = Verdict { writes: 0, tenures: tenures.len(), thawed: 0, out_of_turn: Vec::new() };
+        let mut verdict = Verdict { tenures: tenures.len(), ..Verdict::default() };
         // Events about the Lease itself are nobody's turn.
         let counts = |entry: &&&Value| !word(entry, "/objectRef/name").starts_with("cronjob-controller.");
         for entry in others.iter().filter(counts) {
@@ -82,6 +85,9 @@ impl Audit {
             let mut thaws = thaws.get(user).into_iter().flatten();
             if thaws.any(|thaw| *thaw <= at && at <= *thaw + THAW) {
                 verdict.thawed += 1;
+                if may_have_created_job(entry) {
+                    verdict.created_late.insert(word(entry, "/objectRef/name").to_owned());
+                }
             } else {
                 let (verb, uri) = (word(entry, "/verb"), word(entry, "/requestURI"));
                 verdict.out_of_turn.push(format!("{at} {user} {verb} {uri}"));
@@ -114,6 +120,12 @@ fn tenures(leases: &[&Value]) -> Vec<Tenure> {
         identity.clone_into(&mut holder);
     }
     tenures
+}
+
+/// A request that its client has cancelled is logged as a timeout, but can still take effect.
+fn may_have_created_job(entry: &Value) -> bool {
+    let is_rejected = entry["responseStatus"]["code"].as_u64().is_some_and(|code| (400..500).contains(&code));
+    word(entry, "/verb") == "create" && word(entry, "/objectRef/resource") == "jobs" && !is_rejected
 }
 
 fn word<'a>(entry: &'a Value, pointer: &str) -> &'a str {

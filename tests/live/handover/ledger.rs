@@ -184,10 +184,13 @@ impl Outcome {
         }
     }
 
-    pub(crate) fn check(&self) {
+    /// `created_late` names the Jobs whose create request the network delivered after its sender's term. The API has no
+    /// precondition that would reject it once the next leader's Job is deleted, so the guarantees exclude that case.
+    pub(crate) fn check(&self, created_late: &BTreeSet<String>) {
         assert!(self.due > 0 && self.deleted > 0, "nothing was due, or nothing cleaned away");
         assert_eq!(self.lost, [""; 0], "lost");
-        assert_eq!(self.repeated, [""; 0], "started more than once");
+        let repeated: Vec<_> = self.repeated.iter().filter(|job| !created_late.contains(*job)).collect();
+        assert_eq!(repeated, [""; 0], "started more than once");
         assert_eq!(self.unexpected, [""; 0], "started though not due");
     }
 }

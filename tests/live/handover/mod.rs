@@ -100,8 +100,9 @@ async fn no_run_is_lost_or_repeated_however_leaders_end() {
         verdict.out_of_turn.len(),
         verdict.thawed
     );
+    println!("Jobs that those may have created: {:?}", verdict.created_late);
     report.check();
-    outcome.check();
+    outcome.check(&verdict.created_late);
     assert!(verdict.writes > 0 && verdict.tenures > handovers, "the audit log is not complete");
     assert_eq!(verdict.out_of_turn, [""; 0], "written by who did not lead");
     assert!(fleet.terms_after_a_loss() > 0 || handovers < 50, "no process has led a second time");

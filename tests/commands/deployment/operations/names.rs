@@ -12,9 +12,9 @@ const PREFIX: &str = "cronjob-controller.dev/";
 const FOREIGN_PREFIXES: [&str; 3] = ["batch.kubernetes.io/", "volcano.sh/", "kueue.x-k8s.io/"];
 const OBJECT_CODE: [&str; 3] = ["src/api", "src/jobs", "src/model"];
 /// A CamelCase string literal in these paths is an event reason, unless `NOT_REASONS` lists it.
-const EMITTERS: [&str; 5] =
-    ["src/cluster/lease", "src/controllers", "src/jobs", "src/plan/problem.rs", "src/reconcile"];
-const NOT_REASONS: &str = "AlreadyExists Background Complete CompletionsReached Count CronJob CronJobList CronJobs \
+const EMITTERS: [&str; 6] =
+    ["src/cluster/lease", "src/controllers", "src/jobs", "src/monitor", "src/plan/problem.rs", "src/reconcile"];
+const NOT_REASONS: &str = "AlreadyExists Background Complete CompletionsReached Conflict Count CronJob CronJobList CronJobs \
     CronVolcanoJobSupport FailIndex FailJob FailureTarget Foreground Ignore Indexed Instant Job JobList \
     JobResumed JobSuspended Jobs Lease NonIndexed NotFound Pod PodList Pods Ready SelfSubjectAccessReview Shared Status \
     SuccessCriteriaMet SuccessPolicy Summary VolcanoJobSupport";

@@ -117,6 +117,7 @@ async fn an_edit_of_the_schedule_wakes_no_controller_and_raises_no_alarm() {
         scene.start_run(&read, "09:10:00").await;
         assert!(api.history(&scene.world)["cutoff"].is_object());
         scene.expect_no_alarm();
+        scene.world.run_jobs();
         // The control: the next run does not start.
         scene.expect("10:11:10", "Overdue").await;
         scene.end().await;
@@ -238,4 +239,20 @@ async fn no_run_waits_for_the_reads_of_an_alert() {
         assert!(scene.chat().contains(&"is behind".to_owned()), "{:?}", scene.chat());
         scene.end().await;
     }
+}
+
+/// Beside the built-in controller, which also records the end of a Job, such conflicts are routine.
+#[tokio::test(start_paused = true)]
+async fn no_run_waits_for_the_read_after_a_conflict_once_the_watch_has_caught_up() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob(MINUTELY, "45s", json!({}))).await;
+    scene.until("08:00:40").await;
+    let faults = scene.world.sandbox.faults();
+    faults.install(Fault::new(Action::Delay(Duration::from_secs(30))).on(Verb::Get));
+    faults.install(Fault::refuse(409, None).on(Verb::Patch).resource("batch", "cronjobs").times(1));
+    scene.until("08:00:50").await;
+    assert_eq!(faults.hits(), 2);
+    BATCH.annotate(&scene.world, json!({"example.com/edited": "true"})).await;
+    scene.until("08:01:01").await;
+    assert_eq!(scene.cronjob()["status"]["lastScheduleTime"], today("08:01:00"));
+    scene.end().await;
 }
