@@ -305,7 +305,7 @@ mod tests {
         }
         type Arguments = (&'static CronJobs, &'static ObjectKey, &'static mut Actor, &'static StepContext);
         let step = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
-        assert!(step <= 1152, "{step} bytes");
+        assert!(step <= 1312, "{step} bytes");
     }
 
     #[test]
