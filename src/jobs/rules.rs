@@ -4,7 +4,7 @@
 //!
 //! [`Rule`] is public and exhaustive, so some rules have no variant: `status-fits-server` ([`super::fallback`]),
 //! `unsupported-field-warns`, `success-before-deadline`, `leftover-pods-deleted`, `ready-when-sent`,
-//! `finalizer-rejection-warns`, `finished-in-one-write` and `ending-pod-awaited`.
+//! `finalizer-rejection-warns`, `finished-in-one-write`, `ending-pod-awaited` and `last-pod-at-once`.
 
 use crate::model::named_rules;
 

@@ -112,7 +112,9 @@ pub fn on_pod_updated(old: &Pod, new: &Pod, jobs: &dyn JobCache) -> Reaction {
     let moved = old.controller != new.controller;
     let before = owner(old, jobs).filter(|_| moved).map(|job| after_a_while(&job.key));
     let mut operations: Vec<Operation> = before.into_iter().collect();
-    if new.deleting() {
+    if let Some(job) = job_without_other_pods(old, new, jobs) {
+        operations.push(Operation::Sync(job));
+    } else if new.deleting() {
         operations.extend(on_pod_going(new, jobs));
     } else if new.controller.is_some() {
         operations.extend(on_pod_of_job(new, jobs));
@@ -133,6 +135,17 @@ pub fn on_pod_deleted(pod: &Pod, jobs: &dyn JobCache) -> Reaction {
         operations.extend(adopters(pod, jobs));
     }
     Reaction { operations, tracking, ..Reaction::default() }
+}
+
+/// The Job whose only unfinished Pod has ended with this update. There is nothing to batch that with, and it may end the
+/// Job (rule `last-pod-at-once`).
+fn job_without_other_pods(old: &Pod, new: &Pod, jobs: &dyn JobCache) -> Option<ObjectKey> {
+    if is_finished(old) || !is_finished(new) {
+        return None;
+    }
+    let job = owner(new, jobs)?;
+    let unfinished_pods = job.status.active.saturating_add(job.status.terminating.unwrap_or(0));
+    (unfinished_pods <= 1 && !job.finished()).then(|| job.key.clone())
 }
 
 /// A Pod with a controller is as it should be: its Job looks at it. One that appears after its Job has ended, for the answer to its

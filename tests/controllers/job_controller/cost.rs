@@ -41,6 +41,33 @@ async fn finished_in_one_write() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn last_pod_at_once() {
+    let soon = || tokio::time::sleep(std::time::Duration::from_millis(50));
+    for (succeeds, end) in [(true, "Complete"), (false, "Failed")] {
+        let world = World::new();
+        world.create("j", json!({"parallelism": 3, "completions": 3, "backoffLimit": 0})).await;
+        world.settle().await;
+        let pods = world.active("j").await;
+        world.sandbox.requests().reset();
+        for pod in &pods[1..] {
+            world.succeed(pod).await;
+            soon().await;
+        }
+        assert_eq!(patches(&world)[0], 0, "the ends of the other Pods are batched");
+        world.settle().await;
+
+        if succeeds {
+            world.succeed(&pods[0]).await
+        } else {
+            world.fail(&pods[0], 1).await
+        }
+        soon().await;
+        assert_eq!(world.conditions("j").last().map(String::as_str), Some(end));
+        world.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_next_process_removes_the_finalizer_that_a_finished_job_has_left() {
     let (mut world, pod) = running(json!({})).await;
     world.succeed(&pod).await;
