@@ -8,10 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
 use cronjob_controller::latest::Latest;
-use cronjob_controller::telemetry::{Health, Registry};
 use futures::{Stream, StreamExt, stream};
 use http::{Method, Request, Response};
 use http_body::Frame;
@@ -20,6 +17,7 @@ use kube::client::Body;
 use tokio_util::sync::CancellationToken;
 
 use crate::ALLOCATOR;
+use crate::manager::{START, manager};
 
 const CRONJOBS: usize = 10_000;
 const JOBS_OF_EACH: usize = 3;
@@ -169,23 +167,7 @@ async fn measure(jobs: usize, streams_lists: bool, expiries: u64) -> (u64, u64) 
         let answer = answering.clone().answer(&request);
         async move { Ok::<_, Infallible>(answer) }
     });
-    let client = kube::Client::new(service, "default");
-    let setup = Setup {
-        clients: Clients {
-            requests: client.clone(),
-            watches: client.clone(),
-            leases: client,
-            host: "made-on-demand".into(),
-        },
-        client_options: ApiClientOptions::default(),
-        clock: Clock::starting_at("2026-03-01T10:00:30Z".parse().unwrap()),
-        seed: 11,
-        registry: Registry::new(),
-        health: Health::default(),
-        observer: None,
-        election: None,
-    };
-    let manager = Manager::new(setup, Options::default(), &Registration::by_default());
+    let manager = manager(kube::Client::new(service, "default"), Clock::starting_at(START.parse().unwrap()));
     let counts = manager.counter();
     let stop = CancellationToken::new();
     let running = tokio_util::task::TaskTracker::new().spawn(manager.run(stop.clone()));

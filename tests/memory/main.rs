@@ -4,7 +4,9 @@
 #[cfg(target_os = "linux")]
 mod actors;
 mod caches;
+mod manager;
 mod schedule;
+mod wide_job;
 
 use std::alloc::System;
 use std::process::Command;

@@ -120,10 +120,22 @@ fn the_first_failure_is_remembered_among_many_deleted_pods() {
     let mut former = FormerPods::default();
     for index in 0..50 {
         let end = if index == 7 { ended(5, "Error", 9) } else { ended(1, "Error", 20) };
-        former.remember(attempt(&deleted(indexed(index, 0, pod("Failed", end)))).into(), Vec::new);
+        former.remember(attempt(&deleted(indexed(index, 0, pod("Failed", end)))).into());
     }
     let pods = former.with(Vec::new());
     assert_eq!((pods.len(), cause(&backoff(), &pods).member.index), (8, Some(7)));
+}
+
+#[test]
+fn the_retry_of_a_failed_pod_that_still_exists_is_remembered_among_many_successes() {
+    let failed = Arc::new(attempt(&indexed(7, 0, pod("Failed", ended(5, "Error", 9)))));
+    let mut former = FormerPods::default();
+    former.follow_failures(&failed);
+    for index in 0..50 {
+        let created_s = if index == 7 { 15 } else { 0 };
+        former.remember(attempt(&indexed(index, created_s, pod("Succeeded", ended(0, "Completed", 20)))).into());
+    }
+    assert!(former.with(Vec::new()).iter().any(|pod| pod.replaces(&failed)));
 }
 
 #[test]
@@ -296,8 +308,8 @@ fn a_success_keeps_a_setback_that_its_last_status_lacks() {
     };
     let done = pod("Succeeded", ended(0, "Completed", 9));
     let mut former = FormerPods::default();
-    former.remember(followed(&[restarted("Running", running(), ended(137, "OOMKilled", 3)), done.clone()]), Vec::new);
-    former.remember(followed(std::slice::from_ref(&done)), Vec::new);
+    former.remember(followed(&[restarted("Running", running(), ended(137, "OOMKilled", 3)), done.clone()]));
+    former.remember(followed(std::slice::from_ref(&done)));
     assert_eq!(setback(former.with(Vec::new()).remove(0), &[]), Some(FailureKind::OomKilled));
 
     let probed =

@@ -48,7 +48,7 @@ impl Replay {
                 let pod = Arc::new(Attempt::of(&wire, self.pods.remove(&wire.metadata.key()).as_deref()));
                 self.objects.insert(pod.pod.clone(), object.clone());
                 match is_gone {
-                    true => self.former.entry(pod.job.clone()).or_default().remember(pod, Vec::new),
+                    true => self.former.entry(pod.job.clone()).or_default().remember(pod),
                     false => _ = self.pods.insert(pod.pod.clone(), pod),
                 }
             }

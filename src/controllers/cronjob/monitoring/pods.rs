@@ -1,5 +1,7 @@
 //! The Pods and Warning events from which causes are found. Both permissions are optional, and no run waits for these
 //! caches.
+//!
+//! A Job can have thousands of Pods, so the handler of a watch event never looks at the siblings of its Pod.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -32,6 +34,8 @@ pub(in crate::controllers::cronjob) struct Pods {
 struct Remembered {
     /// The last state of Pods that have succeeded, or are being deleted, or are gone.
     pods: FormerPods,
+    /// One of its Pods has had a problem or a Warning.
+    had_trouble: bool,
     /// When the events of its PodGroup were read, and the one that says why it is not admitted.
     admission: Option<Box<(WallTime, Option<Arc<Event>>)>>,
 }
@@ -82,8 +86,22 @@ impl Pods {
 
     /// Whether something may hold up `job`. It is much cheaper than a diagnosis.
     fn may_hold_up(&self, job: &Uid) -> bool {
-        let has_events = |uid| !self.events.children(uid).is_empty();
-        has_events(job) || self.current.children(job).iter().any(|pod| pod.is_troubled() || has_events(&pod.uid))
+        self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_trouble)
+    }
+
+    fn has_events(&self, object: &Uid) -> bool {
+        !self.events.children(object).is_empty()
+    }
+
+    /// Keeps what the handlers have to know of `pod` when they see one of its siblings.
+    fn follow(&self, pod: &Arc<Attempt>, is_gone: bool) {
+        let has_trouble = !is_gone && (pod.is_troubled() || self.has_events(&pod.uid));
+        let mut jobs = self.remembered();
+        if has_trouble || jobs.get(&pod.job).is_some_and(|remembered| remembered.had_trouble) {
+            let remembered = jobs.get_or_put(pod.job.clone(), Remembered::default);
+            remembered.had_trouble = true;
+            remembered.pods.follow_failures(pod);
+        }
     }
 
     fn remembered(&self) -> MutexGuard<'_, Lru<Uid, Remembered>> {
@@ -95,11 +113,7 @@ impl Pods {
     }
 
     fn remember(&self, pod: Arc<Attempt>) {
-        let job = pod.job.clone();
-        self.remembered()
-            .get_or_put(job.clone(), Remembered::default)
-            .pods
-            .remember(pod, || self.current.children(&job));
+        self.remembered().get_or_put(pod.job.clone(), Remembered::default).pods.remember(pod);
     }
 
     pub(super) fn admission_read_at(&self, job: &Uid) -> Option<WallTime> {
@@ -122,6 +136,7 @@ impl Pods {
             _ => return None,
         };
         let is_gone = old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &new));
+        self.follow(&new, is_gone);
         if new.has_succeeded() {
             // The deletion of a Pod that succeeded earlier is no news, and its Job may be forgotten by now.
             let is_news = old.is_some() || !new.is_deleting();
@@ -147,12 +162,16 @@ impl Pods {
             .then_some(new)
     }
 
-    /// The Job that `event` is about, directly or through its Pod.
-    fn job_of(&self, event: &Event) -> Option<ObjectKey> {
+    /// Returns the Job that `event` is about, directly or through its Pod.
+    fn on_event(&self, event: &Event) -> Option<ObjectKey> {
         let object = ObjectKey::new(event.key.namespace.clone(), &*event.object_name);
         match &*event.object_kind {
             "Job" => Some(object),
-            "Pod" => Some(self.current.get(&object)?.job_key()),
+            "Pod" => {
+                let pod = self.current.get(&object)?;
+                self.follow(&pod, false);
+                Some(pod.job_key())
+            }
             _ => None,
         }
     }
@@ -178,7 +197,7 @@ impl Pods {
         let this = self.clone();
         self.events.subscribe(format!("events of {jobs}"), move |change| {
             if let Change::Applied { new, .. } = change {
-                this.job_of(&new).iter().for_each(&enqueue);
+                this.on_event(&new).iter().for_each(&enqueue);
             }
         });
     }
