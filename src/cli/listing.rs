@@ -36,7 +36,7 @@ impl Listing {
         };
         let (scope, as_of) = (Scope { api: None, namespaces: vec![None] }, AsOf { now, local: Zone::UTC });
         let subjects = read_subjects(&client, &scope, &Selection::All, &Terminal::default()).await?;
-        let evidence = Evidence::read_many(&client, &subjects, now).await;
+        let evidence = Evidence::read_many(&client, &subjects, as_of).await;
         let items = subjects.iter().map(|subject| serde_json::to_value(subject.summary(as_of, &evidence)));
         Ok(Self { items: items.collect::<Result<_, _>>()? })
     }

@@ -14,7 +14,7 @@ use super::app::App;
 use super::tasks::Tasks;
 use crate::model::{JobObject, Uid};
 use crate::query::logs::Pods;
-use crate::query::{Evidence, Subject};
+use crate::query::{AsOf, Evidence, Subject};
 
 /// How long pages wait for a read.
 const WAIT: Duration = Duration::from_millis(400);
@@ -40,12 +40,12 @@ impl EvidenceCache {
     /// For the CronJobs whose history does not store causes.
     pub(super) fn of_all(&self, app: Arc<App>) -> Arc<Read<Evidence>> {
         self.overview.get(app.options.clock.mono(), (), "", async move {
-            let now = app.options.now();
+            let as_of = AsOf { now: app.options.now(), local: app.options.local };
             let subjects: Vec<_> = (app.cache.views(&app.options).iter())
                 .flat_map(|view| view.subjects())
-                .filter(|subject| subject.needs_evidence(now))
+                .filter(|subject| subject.needs_evidence(as_of))
                 .collect();
-            Evidence::read_many(&app.options.client, &subjects, now).await
+            Evidence::read_many(&app.options.client, &subjects, as_of).await
         })
     }
 

@@ -10,10 +10,10 @@ use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
-use super::{CronJobRecord, Subject, pods};
+use super::{AsOf, Controller, CronJobRecord, Subject, pods};
 use crate::client::{Client, collection};
 use crate::diagnosis::{Attempt, Event, Findings, diagnose};
-use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Uid, WallTime};
+use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid, WallTime};
 
 /// The newest Jobs of one CronJob whose Pods are read.
 const MOST_JOBS: usize = 20;
@@ -69,24 +69,28 @@ impl Evidence {
     }
 
     /// What the summaries of `subjects` lack.
-    pub(crate) async fn read_many(client: &Client, subjects: &[Subject], now: WallTime) -> Self {
+    pub(crate) async fn read_many(client: &Client, subjects: &[Subject], as_of: AsOf) -> Self {
         let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
-        for (subject, job) in subjects.iter().flat_map(|it| it.unexplained_jobs(now).map(move |job| (it, job))) {
-            by_namespace.entry((subject.cronjob.flavor, &*job.key.namespace)).or_default().push(job);
+        for subject in subjects.iter().filter(|subject| subject.needs_evidence(as_of)) {
+            let jobs = by_namespace.entry((subject.cronjob.flavor, &*subject.cronjob.key.namespace)).or_default();
+            jobs.extend(subject.unexplained_jobs(as_of.now));
         }
         let mut lists = Vec::new();
         for ((flavor, namespace), jobs) in &by_namespace {
-            for (index, batch) in jobs.chunks(JOBS_PER_LIST).enumerate() {
-                let admissions = jobs.iter().any(|job| job.is_queued()).then_some(ADMISSIONS);
-                let selectors = [WARNINGS].into_iter().chain(admissions).filter(|_| index == 0);
-                let selectors = Vec::from_iter(selectors.map(str::to_owned));
-                lists.push(async move { Self::list(client, *flavor, namespace, batch, &selectors).await });
+            let list =
+                |jobs, events: Vec<String>| async move { Self::list(client, *flavor, namespace, jobs, &events).await };
+            let mut events = vec![WARNINGS.to_owned()];
+            if jobs.iter().any(|job| job.is_queued()) {
+                events.push(ADMISSIONS.to_owned());
             }
+            let mut batches = jobs.chunks(JOBS_PER_LIST);
+            lists.push(list(batches.next().unwrap_or_default(), events));
+            lists.extend(batches.map(|batch| list(batch, Vec::new())));
         }
         let mut evidence = Self::default();
         if lists.len() > MOST_LISTS {
             lists.truncate(MOST_LISTS);
-            evidence.failures.push("Some Pods were not read, because too many Jobs need a diagnosis".to_owned());
+            evidence.failures.push("Some Pods and events were not read, because too many runs need them".to_owned());
         }
         let mut parts = stream::iter(lists).buffered(CONCURRENT_LISTS);
         while let Some(part) = parts.next().await {
@@ -161,8 +165,22 @@ impl Evidence {
 
 impl Subject {
     /// Whether Pods or events could change its summary.
-    pub(crate) fn needs_evidence(&self, now: WallTime) -> bool {
-        self.unexplained_jobs(now).next().is_some()
+    pub(crate) fn needs_evidence(&self, as_of: AsOf) -> bool {
+        self.unexplained_jobs(as_of.now).next().is_some() || self.may_be_rejected(as_of)
+    }
+
+    /// Whether another controller has not started a due run of this CronJob. We write no history in that state, so
+    /// only an event can say that the Job was rejected.
+    fn may_be_rejected(&self, as_of: AsOf) -> bool {
+        let cronjob = &self.cronjob;
+        let is_forbidden = cronjob.spec.policy == Policy::Forbid && !cronjob.status.active.is_empty();
+        if cronjob.controller == Controller::Ours || cronjob.spec.suspend || is_forbidden {
+            return false;
+        }
+        let plan = self.plan(as_of);
+        let Ok(agenda) = plan.agenda() else { return false };
+        let oldest_due = agenda.pending_times(None).next();
+        oldest_due.is_some_and(|due| due + READY_WITHIN <= as_of.now)
     }
 
     /// The oldest Job that may be stuck and the last one that finished, if the history does not say what is wrong.

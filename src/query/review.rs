@@ -128,12 +128,14 @@ impl Analysis<'_> {
             }
             let run = self.infer(agenda, at);
             let settled = self.closes_at(agenda, at).map(|end| end + SETTLED_AFTER);
+            if run.skip_reason() == Some(Reason::CreateFailed)
+                && let Some(event) = self.evidence.events(&cronjob.uid, "FailedCreate").next()
+            {
+                let newest = agenda.newest().unwrap_or(at);
+                review.create_error = Some(CreateError { at: newest, message: event.message.clone() });
+            }
             if settled.is_none_or(|settled| settled > self.now) {
                 review.is_ahead |= run.is_problem();
-                let rejection = self.evidence.events(&cronjob.uid, "FailedCreate").next();
-                let rejection = rejection.filter(|_| run.skip_reason() == Some(Reason::CreateFailed));
-                let newest = agenda.newest().unwrap_or(at);
-                review.create_error = rejection.map(|event| CreateError { at: newest, message: event.message.clone() });
                 let reason = run.skip_reason().filter(|reason| !reason.is_wanted());
                 let since =
                     |reason| history.blocked.as_ref().filter(|it| it.cause.reason == reason).map_or(at, |it| it.since);

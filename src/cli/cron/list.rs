@@ -95,7 +95,7 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
     };
     let (mut subjects, as_of) = (session.subjects(&selection).await?, session.as_of);
     session.check_leader(&args.lease, &mut subjects).await?;
-    let evidence = Evidence::read_many(&session.client, &subjects, as_of.now).await;
+    let evidence = Evidence::read_many(&session.client, &subjects, as_of).await;
     let within = args.within.map(|within| TimeDelta::from_std(within).unwrap_or(TimeDelta::MAX));
     let rows = subjects.iter().map(|subject| Row {
         summary: subject.summary(as_of, &evidence),

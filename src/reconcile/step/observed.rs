@@ -1,8 +1,9 @@
 //! The reconcile of a CronJob that another controller runs, and the gate for its writes.
 //!
 //! Any write of ours wakes that controller and makes its next status write conflict. If it has just created a Job, it
-//! never records that Job. So the history waits while that controller has something to write (rule `observer-waits`),
-//! and a Job that is lost all the same is recorded for it (rule `lost-job-recorded`).
+//! never records that Job. If its Job is rejected, it tries again and doubles its backoff. So the history waits while that
+//! controller has something to write (rule `observer-waits`), and a Job that is lost all the same is recorded for it
+//! (rule `lost-job-recorded`).
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::rehearsal::{UpstreamWrite, upstream_write};
 use super::{ActiveList, Reconcile, Settings, Task, cronjob_of, is_child};
-use crate::model::{EventType, Job, Reason, WallTime};
+use crate::model::{EventType, Job, WallTime};
 use crate::reconcile::request::{Request, Response, Validity};
 use crate::reconcile::unrecorded::{record_run, scheduled_run};
 
@@ -54,12 +55,10 @@ impl Reconcile<'_> {
     pub(super) fn pass_write_gate(&mut self) -> bool {
         let (settings, now) = (Settings { flavor: self.profile.flavor, local_zone: self.local }, self.time);
         let expected = upstream_write(settings, &self.base.cronjob, self.cache, now, now + HORIZON);
-        let must_store_incident = self.has_unstored_rejection();
         let gate = self.memory.gate.get_or_insert_default();
         let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
         let closed_until = match expected {
             UpstreamWrite::Nothing => None,
-            _ if must_store_incident => None,
             UpstreamWrite::Run => Some(now + TRY_AGAIN_AFTER),
             UpstreamWrite::Upkeep if now - upkeep_since >= UPKEEP_WITHIN => None,
             UpstreamWrite::Upkeep => {
@@ -72,14 +71,6 @@ impl Reconcile<'_> {
         }
         self.revisit(closed_until);
         closed_until.is_none()
-    }
-
-    /// The API server rejects the Job of the due run, and the incident about that is not stored. The other controller
-    /// keeps trying for as long as that lasts, so there is no better moment.
-    fn has_unstored_rejection(&self) -> bool {
-        let (history, stored) = (self.history(), self.base.history.get());
-        let is_rejected = history.blocked.as_ref().is_some_and(|blocked| blocked.cause.reason == Reason::CreateFailed);
-        is_rejected && (history.incident != stored.incident || history.unsent != stored.unsent)
     }
 
     /// A scheduled Job that was created around our last write, and that the other controller has failed to record.

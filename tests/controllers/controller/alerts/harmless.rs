@@ -139,16 +139,38 @@ async fn a_notification_does_not_wait_for_a_controller_that_is_down() {
     }
 }
 
+/// Each write would make the other controller try again, fail, and double its backoff.
 #[tokio::test(start_paused = true)]
-async fn the_incident_of_a_rejected_job_is_stored() {
+async fn a_rejected_job_is_announced_without_a_write() {
     for api in APIS {
-        let mut scene = Scene::new(Mode::Observed, api, api.cronjob(DAILY, "5s", json!({}))).await;
+        let scene = Scene::new(Mode::Observed, api, api.cronjob(DAILY, "5s", json!({}))).await;
         scene.world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Create).resource(api.group, "jobs"));
-        scene.expect("08:01:10", "Blocked").await;
-        assert_eq!(api.history(&scene.world)["problem"]["health"], "Blocked");
-        scene.restart(config(&TYPES)).await;
-        scene.expect("08:05:00", "Blocked").await;
+        scene.until("08:00:00").await;
+        let before = scene.cronjob();
+        scene.until("08:05:00").await;
         assert_eq!(scene.chat(), ["is stuck"]);
+        assert_eq!(scene.cronjob(), before);
+        scene.expect("08:05:10", "Blocked").await;
+        scene.world.sandbox.heal();
+        scene.expect("08:20:00", "Healthy").await;
+        assert_eq!(api.outcomes(&scene.world), ["08:00 succeeded"]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_that_is_rejected_until_its_deadline_is_announced_with_the_rejection() {
+    for api in APIS {
+        let cronjob = api.cronjob(DAILY, "5s", json!({"startingDeadlineSeconds": 30}));
+        let scene = Scene::new(Mode::Observed, api, cronjob).await;
+        scene.world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Create).resource(api.group, "jobs"));
+        // The event arrives after the first look at the run.
+        let late_event = Fault::new(Action::Delay(Duration::from_secs(20))).on(Verb::Create).resource("", "events");
+        scene.world.sandbox.faults().install(late_event);
+        scene.until("08:02:00").await;
+        assert_eq!(scene.chat(), ["missed a run"]);
+        let message = scene.bodies("slack")[0]["text"].to_string();
+        assert!(message.contains("The Job could not be created: "), "{message}");
         scene.end().await;
     }
 }
