@@ -8,6 +8,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
+use dashmap::DashMap;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
@@ -71,8 +72,16 @@ pub(super) async fn compare_creators(
             installation.service_account
         ));
     }
-    let comparison = Comparison { installation, creators };
-    stream::iter(entries).map(|entry| comparison.check(entry)).buffered(CONCURRENCY).collect().await
+    let comparison = Comparison { installation, creators, unresponsive: DashMap::new() };
+    let findings = stream::iter(entries).map(|entry| comparison.check(entry)).buffered(CONCURRENCY).collect().await;
+    for (namespace, failure) in BTreeMap::from_iter(comparison.unresponsive) {
+        report.warning(format!(
+            "unchecked: admission in namespace {namespace}, because a dry run failed: {}. An admission webhook that hangs \
+             also delays the runs there",
+            quote(&failure)
+        ));
+    }
+    findings
 }
 
 impl Kind {
@@ -125,6 +134,8 @@ impl Creators {
 struct Comparison<'a> {
     installation: &'a Installation,
     creators: BTreeMap<(Arc<str>, Kind), Option<Creators>>,
+    /// The namespaces where a dry run got no response. Each further one would take as long.
+    unresponsive: DashMap<Arc<str>, ApiFailure>,
 }
 
 impl Comparison<'_> {
@@ -146,12 +157,12 @@ impl Comparison<'_> {
         let managed_by = pods.map(|_| &*installation.job_controller);
         let ours = new_job_body(entry.flavor, &NewJob { signed: true, ..plain.clone() }, managed_by);
         let bodies = [new_job_body(entry.flavor, &plain, None), ours];
-        let (job, finding) = self.compare(kind, jobs, &wire(entry.flavor).jobs_path(Some(namespace)), bodies).await;
+        let (job, finding) = self.compare(kind, jobs, namespace, bodies).await;
         let mut findings = Vec::from_iter(finding);
         if let Some((pods, body)) = pods.zip(job.as_ref().and_then(first_pod)) {
-            findings.extend(self.compare(Kind::Pod, pods, &pods_path(namespace), [body.clone(), body]).await.1);
+            findings.extend(self.compare(Kind::Pod, pods, namespace, [body.clone(), body]).await.1);
         }
-        if let Some(pods) = pods.filter(|_| findings.is_empty()) {
+        if let Some(pods) = pods.filter(|_| findings.is_empty() && !self.unresponsive.contains_key(namespace)) {
             findings.extend(self.check_pod_update(entry, pods).await);
         }
         findings
@@ -177,15 +188,20 @@ impl Comparison<'_> {
         &self,
         kind: Kind,
         creators: &Creators,
-        path: &str,
+        namespace: &Arc<str>,
         [built_in_body, our_body]: [Vec<u8>; 2],
     ) -> (Option<Value>, Option<Finding>) {
-        let create = async |client: &Client, body: &Vec<u8>| {
-            client.create(path, body.clone()).await.map(Option::unwrap_or_default)
+        let path = match kind {
+            Kind::Job(flavor) => wire(flavor).jobs_path(Some(namespace)),
+            Kind::Pod => pods_path(namespace),
         };
+        let create = async |client: &Client, body: &[u8]| self.dry_run(client, namespace, &path, body).await;
         let as_built_in = async || Some(create(creators.built_in.as_ref()?, &built_in_body).await);
         // In this order, a timestamp that differs in our result also differs between the other two.
         let (first, ours, second) = (as_built_in().await, create(&creators.ours, &our_body).await, as_built_in().await);
+        if self.unresponsive.contains_key(namespace) {
+            return (None, None);
+        }
         let finding = match (&ours, first, second) {
             (Err(failure), Some(Ok(_)), Some(Ok(_))) if failure.is_rejection() => {
                 Some(self.rejected(kind, "creates", failure))
@@ -205,6 +221,25 @@ impl Comparison<'_> {
             (Ok(_), ..) => None,
         };
         (ours.ok(), finding)
+    }
+
+    async fn dry_run(
+        &self,
+        client: &Client,
+        namespace: &Arc<str>,
+        path: &str,
+        body: &[u8],
+    ) -> Result<Value, ApiFailure> {
+        if let Some(failure) = self.unresponsive.get(namespace) {
+            return Err(failure.clone());
+        }
+        let created = client.create(path, body.to_vec()).await;
+        if let Err(failure) = &created
+            && failure.is_ambiguous()
+        {
+            self.unresponsive.insert(namespace.clone(), failure.clone());
+        }
+        created.map(Option::unwrap_or_default)
     }
 
     fn rejected(&self, kind: Kind, verb: &str, failure: &ApiFailure) -> Finding {

@@ -4,7 +4,7 @@
 use chrono::TimeDelta;
 
 use super::profile::profile;
-use crate::model::{CronJob, CronJobStatus, Flavor, Job, WallTime};
+use crate::model::{CronJob, CronJobStatus, Flavor, Job, Policy, WallTime};
 
 /// How far a controller's clock may be ahead of the API server's. A Job created earlier than this before its scheduled
 /// time is not a run, and recording it would suppress all runs until then.
@@ -40,10 +40,12 @@ pub(crate) fn unlisted_job_warning(cronjob: &CronJob, job: &Job, now: WallTime) 
     if !is_missing_from_active(&cronjob.status, job) || now - job.creation_time? < LISTED_WITHIN {
         return None;
     }
-    let mut warning =
-        format!("status.active lacks the unfinished Job {}, so the concurrency policy ignores it", job.key.name);
+    let mut warning = format!("status.active lacks the unfinished Job {}", job.key.name);
+    if cronjob.spec.policy != Policy::Allow {
+        warning += ". The next run can overlap it; to prevent that, suspend the CronJob until the Job has finished";
+    }
     if cronjob.status.last_schedule_time < Some(scheduled) {
-        warning += ", and its run can start again if the Job is deleted";
+        warning += ". Its run can start again if the Job is deleted";
     }
     Some(warning)
 }

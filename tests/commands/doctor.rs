@@ -4,6 +4,8 @@ use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::jobs::names::MANAGED_BY_US;
 use cronjob_controller::model::{TRACKING_FINALIZER, WallTime};
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::sandbox::resources::find;
 use http::Method;
 use serde_json::{Value, json};
@@ -71,11 +73,13 @@ async fn a_scheduled_job_that_the_status_lacks_is_named() {
     let (now, minute) = (Clock::system().wall(), cluster.due.timestamp() / 60);
     for (name, job_name, created, is_listed) in [
         ("lost", format!("lost-{minute}"), cluster.due, false),
+        ("lost-allow", format!("lost-allow-{minute}"), cluster.due, false),
         ("listed", format!("listed-{minute}"), cluster.due, true),
         ("new", format!("new-{minute}"), now + TimeDelta::minutes(5), false),
         ("manual", "manual-by-hand".to_owned(), cluster.due, false),
     ] {
-        let mut cronjob = cluster.add("bulk", name, json!({"spec": {"concurrencyPolicy": "Forbid"}})).await;
+        let policy = if name == "lost-allow" { "Allow" } else { "Forbid" };
+        let mut cronjob = cluster.add("bulk", name, json!({"spec": {"concurrencyPolicy": policy}})).await;
         let uid = &cronjob["metadata"]["uid"];
         let owner = json!({"apiVersion": "batch/v1", "kind": "CronJob", "name": name, "uid": uid, "controller": true});
         let scheduled =
@@ -89,7 +93,27 @@ async fn a_scheduled_job_that_the_status_lacks_is_named() {
         }
         let sentence = format!("status.active lacks the unfinished Job {job_name}");
         for findings in [output(&cluster, &["doctor"]), output(&cluster, &["explain", name])] {
-            assert_eq!(findings.contains(&sentence), name == "lost", "{findings}");
+            assert_eq!(findings.contains(&sentence), name.starts_with("lost"), "{findings}");
+            assert_eq!(
+                findings.contains(&format!("{sentence}. The next run can overlap")),
+                name == "lost",
+                "{findings}"
+            );
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hanging_webhook_is_reported_once_and_gets_no_more_dry_runs() {
+    let cluster = Cluster::start().await;
+    let adopted = json!({"metadata": {"labels": {"cronjob-controller.dev/managed": "true"}}, "spec": {"startingDeadlineSeconds": 0}});
+    for number in 0..12 {
+        cluster.add("bulk", &format!("c{number}"), adopted.clone()).await;
+    }
+    let hang = Fault::new(Action::Delay(std::time::Duration::from_secs(60)));
+    cluster.sandbox.faults().install(hang.on(Verb::Create).resource("batch", "jobs"));
+    let findings = output(&cluster, &["doctor", "--request-timeout=3s"]);
+    let warnings = Vec::from_iter(findings.lines().filter(|line| line.contains("no response")));
+    assert!(matches!(warnings[..], [line] if line.contains("admission in namespace bulk")), "{findings}");
+    assert!((1..=4).contains(&cluster.sandbox.faults().hits()), "{findings}");
 }
