@@ -21,10 +21,11 @@ impl History {
 
     /// False if `run` may have been added and trimmed already. One that ended after the oldest entry would still be there.
     pub(crate) fn cannot_have_dropped(&self, run: &FinishedRun) -> bool {
-        let oldest = self.runs.first().and_then(|record| match record {
-            RunRecord::Finished(run) => run.end().or(Some(run.at)),
-            RunRecord::Skipped(runs) => Some(runs.last),
-        });
+        // A skip can be recorded long after its time, as at the end of a suspension.
+        let oldest = match self.finished().next() {
+            Some(run) => run.end().or(Some(run.at)),
+            None => self.skipped().map(|runs| runs.last).max(),
+        };
         match run.request {
             None if Some(run.at) > self.trimmed_through => true,
             None => self.finished().filter_map(FinishedRun::end).min().is_some_and(|oldest| run.end() > Some(oldest)),
