@@ -12,7 +12,7 @@ use super::monitored::FixedSources;
 use super::server::{Cache, Server};
 use super::{failed, failure};
 use crate::api::history_size;
-use crate::model::{Adoption, CronJobSelector, Flavor, MANAGED_LABEL, Policy, WallTime};
+use crate::model::{Adoption, CronJobSelector, Flavor, JobResult, MANAGED_LABEL, Policy, RunRecord, WallTime};
 use crate::monitor::{Monitor, MonitorState};
 use crate::plan::{MissedRuns, PREFIX};
 use crate::reconcile::{Context, Failover, Memory, Protection, Reconcile, Settings};
@@ -181,9 +181,13 @@ impl World {
         assert_eq!(self.server.cronjob.status.last_schedule_time, Some(at(minute)));
         assert_eq!(self.server.created.iter().filter(|name| name.contains(['m', 'b'])).count(), requested);
         let (cronjob, history) = (&self.server.cronjob, self.server.cronjob.history.get());
-        // A crash before Volcano's first history is written leaves only Jobs that precede the history.
+        // A crash can leave no record of a success: before Volcano's first history is written, or between the deletion of
+        // a Job under a history limit of 0 and the write of its result.
+        let is_success =
+            |run: &RunRecord| matches!(run, RunRecord::Finished(run) if run.result == JobResult::Succeeded);
+        let has_success = history.runs.iter().any(is_success);
         let is_delivered = self.delivered.iter().any(|key| key.contains("succeeded") || key.contains("recovered"));
-        assert!(is_delivered || self.server.flavor == Flavor::Volcano && history.runs.is_empty(), "{history:?}");
+        assert!(is_delivered || !has_success, "{history:?}");
         assert!(history.unsent.is_empty(), "{cronjob:?}");
     }
 }
