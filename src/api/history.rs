@@ -355,7 +355,7 @@ impl Entry<'_> {
 
     fn for_older_releases(self, reason: Reason) -> Self {
         let known = match reason {
-            Reason::Pool | Reason::Dependency => Reason::Superseded,
+            Reason::Pool | Reason::Dependency | Reason::Backlog => Reason::Superseded,
             Reason::UpstreamSkipped => Reason::Excluded,
             _ => return self,
         };

@@ -95,6 +95,8 @@ pub(super) struct Watch<T> {
     pub(super) selector: String,
     /// The permission is checked first, so that its absence causes no failing requests.
     pub(super) is_optional: bool,
+    /// The first list waits until this cache has settled.
+    pub(super) after: Option<Status>,
     pub(super) timeout: Option<(Duration, Duration)>,
     pub(super) variant: Variant<T>,
 }
@@ -102,7 +104,15 @@ pub(super) struct Watch<T> {
 impl<T> Watch<T> {
     pub(super) fn new(seed: u64, decode: impl Fn(&str) -> Result<T, DecodeError> + Send + Sync + 'static) -> Self {
         let decode = Box::new(move |text: &str| decode(text).map_err(|error| error.told()));
-        Self { decode, seed, selector: String::new(), is_optional: false, timeout: None, variant: Variant::default() }
+        Self {
+            decode,
+            seed,
+            selector: String::new(),
+            is_optional: false,
+            after: None,
+            timeout: None,
+            variant: Variant::default(),
+        }
     }
 }
 
@@ -177,6 +187,9 @@ impl<T: Cached> Cache<T> {
             demanded.cancelled().await;
             if watch.is_optional {
                 await_permission(&source, &status).await;
+            }
+            if let Some(first) = watch.after {
+                first.settled().await;
             }
             reflector.run(stop).await;
         }));

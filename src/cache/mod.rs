@@ -24,7 +24,7 @@ use crate::api::{
 use crate::cluster::{Cached, Variant, cached_without_owner, identity_from_fields};
 use crate::diagnosis::{Attempt, Event};
 use crate::jobs::Mandate;
-use crate::model::{BatchJob, Flavor, JobObject, ObjectKey, Pod, PodTemplate, Uid};
+use crate::model::{BatchJob, Flavor, JobCondition, JobObject, LabelSelector, ObjectKey, Pod, PodTemplate, Uid};
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 
 /// Resuming a quiet watch of Events takes a new list, which scans them all in etcd.
@@ -112,7 +112,9 @@ impl Caches {
         let (store, diagnosis) = ((*self.all_pods).clone(), self.needs.diagnosis);
         let clock = source.clock.clone();
         let decode = move |text: &str| CachedPod::decode(text, diagnosis.then_some(&store), clock.wall());
-        self.all_pods.run(source, watch, Watch::new(3, decode));
+        // A Pod that is listed before its finished Job is kept whole at first, and the allocator does not return that memory.
+        let after = Some(self.jobs[Flavor::Kubernetes as usize].status().clone());
+        self.all_pods.run(source, watch, Watch { after, ..Watch::new(3, decode) });
         let events = Watch {
             selector: "?fieldSelector=type%3DWarning".to_owned(),
             is_optional: true,
@@ -136,11 +138,25 @@ impl Caches {
             if batch.finished() || !mandate.as_ref().is_some_and(|mandate| mandate.covers(&batch)) {
                 batch.spec.template = no_template.clone();
             }
+            if batch.finished() {
+                keep_only_the_end(&mut batch);
+            }
+            (batch.key, batch.uid) = (job.key.clone(), job.uid.clone());
             Ok(JobObject { batch: Some(Arc::new(batch)), ..job })
         };
         // A Job that only the Job controller cannot decode stays visible to its CronJob.
         Watch { variant: Variant { decode_part: Some(summary.decode), ..Variant::default() }, ..Watch::new(1, decode) }
     }
+}
+
+/// A finished Job adopts no Pod, and its status is never written again. Only its TTL needs a condition, for the time of the end.
+fn keep_only_the_end(job: &mut BatchJob) {
+    let status = &mut job.status;
+    let end = ["Complete", "Failed"].into_iter().find_map(|name| status.true_condition(name));
+    let end = end.map(|end| JobCondition { reason: Box::default(), message: Box::default(), ..end.clone() });
+    status.conditions = Vec::from_iter(end);
+    (status.completed_indexes, status.failed_indexes) = (Box::default(), None);
+    job.spec.selector = LabelSelector::nothing();
 }
 
 cached_without_owner!(Calendar);

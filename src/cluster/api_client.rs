@@ -11,7 +11,7 @@
 //! - A call may be dropped at any time: its slot comes back. What was sent before may still be applied.
 
 use std::pin::pin;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,14 +25,14 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{too_late, too_late_for_leader};
-use super::lanes::{Lane, Lanes, Slot, Urgency, Verdict};
+use super::lanes::{Lane, Lanes, Slot, Urgency, Verdict, due};
 use super::limit::{Concurrency, Limit};
 use super::metrics::{LaneMetrics, RequestMetrics};
 use super::validity::Validity;
 use super::window::{Permit, Window, WriteKind};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, WallTime};
 
 /// Wait before the first repetition when the server names none; it doubles from one to the next.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
@@ -86,7 +86,6 @@ pub struct ApiClient {
 }
 
 struct Inner {
-    overloaded_until: std::sync::Mutex<Option<Instant>>,
     client: Client,
     clock: Clock,
     window: Arc<Window>,
@@ -115,19 +114,7 @@ impl ApiClient {
         let lanes = Lanes::new(Limit::new(options.concurrency), metrics.lanes.clone());
         let rate = options.rate.map(|rate| Turnstile::new(&clock, rate));
         let window = Window::new(clock.clone(), metrics.lanes.clone());
-        Self {
-            inner: Arc::new(Inner {
-                overloaded_until: None.into(),
-                client,
-                clock,
-                window,
-                lanes,
-                rate,
-                metrics,
-                options,
-                gate,
-            }),
-        }
+        Self { inner: Arc::new(Inner { client, clock, window, lanes, rate, metrics, options, gate }) }
     }
 
     /// Sends `request` when its turn has come, and returns the body of the answer.
@@ -144,40 +131,47 @@ impl ApiClient {
     /// # Errors
     /// A write before a shut gate is [withheld](ApiFailure::withheld).
     pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        self.turn_for(urgency, is_write, None).await
+        self.turn_for(urgency, is_write, Terms::default()).await
     }
 
-    /// Whether requests are waiting, and a status write or a deletion has recently waited too long.
-    pub(crate) fn is_overloaded(&self) -> bool {
-        let until = *self.inner.overloaded_until();
-        until > Some(self.inner.clock.mono()) && self.inner.lanes.has_waiting_before(Lane::Event)
+    /// Whether a webhook seems to hold up such writes in this namespace.
+    pub(super) fn is_slow(&self, kind: WriteKind, namespace: &str) -> bool {
+        self.inner.window.is_slow(kind, namespace)
     }
 
-    /// Like [`Self::turn`]. A write with a `kind` passes admission webhooks, and first waits for the write window.
+    /// Like [`Self::turn`], on these `terms`.
     pub(crate) async fn turn_for<'a>(
         &'a self,
         urgency: &'a Urgency,
         is_write: bool,
-        kind: Option<WriteKind>,
+        terms: Terms,
     ) -> Result<Turn<'a>, ApiFailure> {
         // Also before the queue, so that what cannot be sent takes no slot from anybody.
         self.inner.pass_gate(is_write)?;
-        let slot = self.inner.enter(urgency, kind).await;
-        Ok(Turn { client: &self.inner, urgency, kind, slot })
+        let slot = self.inner.enter(urgency, terms).await;
+        Ok(Turn { client: &self.inner, urgency, terms, slot })
     }
+}
+
+/// How a request waits, besides its [`Urgency`].
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Terms {
+    /// The write passes admission webhooks, and first waits for the write window.
+    pub(crate) kind: Option<WriteKind>,
+    /// From then on a run waits for the response.
+    pub(crate) needed_at: Option<WallTime>,
 }
 
 /// The right to send one request now; given back when dropped.
 pub struct Turn<'a> {
     client: &'a Inner,
     urgency: &'a Urgency,
-    kind: Option<WriteKind>,
+    terms: Terms,
     slot: Admitted,
 }
 
-/// A longer wait of a status write or a deletion counts as overload. Most bursts are over by then.
+/// How long a status write or a deletion lets creates go first if no run needs it. Most bursts are over by then.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
-const OVERLOADED_FOR: Duration = Duration::from_secs(600);
 
 /// What one attempt holds while it is in flight.
 type Admitted = (Slot, Option<Box<Permit>>);
@@ -189,7 +183,7 @@ impl<'a> Turn<'a> {
     /// As [`ApiClient::send`].
     pub fn send(self, request: ApiRequest) -> BoxFuture<'a, Result<Bytes, ApiFailure>> {
         // On the heap, so that those who still wait are small.
-        Box::pin(self.client.attempts(self.urgency, self.kind, request, self.slot))
+        Box::pin(self.client.attempts(self.urgency, self.terms, request, self.slot))
     }
 }
 
@@ -198,7 +192,7 @@ impl Inner {
     async fn attempts(
         &self,
         urgency: &Urgency,
-        kind: Option<WriteKind>,
+        terms: Terms,
         request: ApiRequest,
         slot: Admitted,
     ) -> Result<Bytes, ApiFailure> {
@@ -211,51 +205,49 @@ impl Inner {
                 break;
             }
             sleep(wait).await;
-            let Ok(slot) = timeout_at(until, self.enter(urgency, kind)).await else { break };
+            let Ok(slot) = timeout_at(until, self.enter(urgency, terms)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
             result = self.attempt(&request, slot, until).await;
         }
         result
     }
 
-    async fn enter(&self, urgency: &Urgency, kind: Option<WriteKind>) -> Admitted {
-        // Boxed, because the thousands of status writes that wait in a burst need neither the window nor a rate limit.
+    /// Boxed, because thousands of requests wait in a burst, and each needs only one of the branches.
+    async fn enter(&self, urgency: &Urgency, terms: Terms) -> Admitted {
+        match urgency.lane {
+            Lane::Status | Lane::Delete => Box::pin(self.enter_or_promote(urgency, terms)).await,
+            _ => Box::pin(self.admit(urgency, terms.kind)).await,
+        }
+    }
+
+    /// Moves a write to the create lane once a run needs it, or once it has waited for [`LONGEST_WAIT`].
+    async fn enter_or_promote(&self, urgency: &Urgency, terms: Terms) -> Admitted {
+        let patience = terms.needed_at.map_or(LONGEST_WAIT, |at| self.clock.until(at).min(LONGEST_WAIT));
+        if !patience.is_zero()
+            && let Ok(admitted) = timeout(patience, self.admit(urgency, terms.kind)).await
+        {
+            return admitted;
+        }
+        let due = urgency.due.or(terms.kind.map(|_| due::CLEANUP));
+        self.admit(&Urgency { lane: Lane::Create, due, ..urgency.clone() }, terms.kind).await
+    }
+
+    /// Passes the write window, the lanes and the rate limit. Cancel safe.
+    async fn admit(&self, urgency: &Urgency, kind: Option<WriteKind>) -> Admitted {
+        // Boxed, because most requests need neither the window nor a rate limit.
         let permit = match kind {
             Some(kind) => Some(Box::new(Box::pin(self.window.enter(kind, urgency)).await)),
             None => None,
         };
-        let slot = match urgency.lane {
-            Lane::Status | Lane::Delete => Box::pin(self.enter_in_time(urgency)).await,
-            _ => self.lanes.enter(urgency).await,
-        };
+        // Other namespaces wait for such a permit, so its holder must not wait for the backlog of its own.
+        let is_scarce = permit.as_ref().is_some_and(|permit| permit.is_scarce());
+        let first = is_scarce.then(|| Urgency { lane: Lane::Create, due: Some(due::FIRST), ..urgency.clone() });
+        let urgency = first.as_ref().unwrap_or(urgency);
+        let slot = self.lanes.enter(urgency).await;
         match &self.rate {
             Some(rate) => (Box::pin(rate.pass(urgency, slot)).await, permit),
             None => (slot, permit),
         }
-    }
-
-    /// Waits for a slot, and notes when that takes so long that the API server cannot be keeping up.
-    async fn enter_in_time(&self, urgency: &Urgency) -> Slot {
-        let mut slot = pin!(self.lanes.enter(urgency));
-        loop {
-            match timeout(LONGEST_WAIT, &mut slot).await {
-                Ok(slot) => return slot,
-                Err(_elapsed) => self.on_starved(),
-            }
-        }
-    }
-
-    fn on_starved(&self) {
-        let now = self.clock.mono();
-        if self.overloaded_until().replace(now + OVERLOADED_FOR).is_none_or(|until| until <= now) {
-            tracing::warn!(
-                "the API server does not keep up: new runs wait for the requests of those that have started"
-            );
-        }
-    }
-
-    fn overloaded_until(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
-        self.overloaded_until.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends once; gives the slot back with what the answer says about the server's load.

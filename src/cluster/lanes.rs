@@ -61,6 +61,29 @@ pub struct Urgency {
     pub tenant: Arc<str>,
 }
 
+/// Values of [`Urgency::due`] for requests that serve no particular run. They order a lane: [`due::FIRST`], the runs by
+/// their scheduled time, [`due::PODS`], [`due::CLEANUP`], [`due::CRONJOB_STATUS`], and then the requests without a value.
+pub(crate) mod due {
+    use crate::model::WallTime;
+
+    pub(crate) const FIRST: WallTime = WallTime::UNIX_EPOCH;
+    /// The creation of a Pod, and the reads that it waits for. Only a Job can miss a starting deadline.
+    pub(crate) const PODS: WallTime = after_all_runs(0);
+    /// A deletion or a finalizer patch that has waited long. It holds one of a few permits of the write window, so behind
+    /// the statuses, which need none, it would fall ever further behind.
+    pub(crate) const CLEANUP: WallTime = after_all_runs(1);
+    /// It goes before the statuses of Jobs, each of which causes another.
+    pub(crate) const CRONJOB_STATUS: WallTime = after_all_runs(2);
+
+    const fn after_all_runs(rank: i64) -> WallTime {
+        const YEAR_100_000: i64 = 3_093_527_980_800;
+        match WallTime::from_timestamp(YEAR_100_000 + rank, 0) {
+            Some(time) => time,
+            None => WallTime::MAX_UTC,
+        }
+    }
+}
+
 /// Place among the requests of a tenant: lane, due instant, order of arrival. No two are equal.
 type Rank = (Lane, WallTime, u64);
 
@@ -139,10 +162,6 @@ impl Lanes {
             }
             drop(place);
         }
-    }
-
-    pub(super) fn has_waiting_before(&self, lane: Lane) -> bool {
-        self.lock().line.first_key_value().is_some_and(|(first, _)| first.0 < lane)
     }
 
     fn queue<'a>(&'a self, urgency: &'a Urgency, granted: oneshot::Sender<Slot>) -> Place<'a> {

@@ -25,6 +25,7 @@ pub use api_client::{ApiClient, ApiClientOptions, RateLimit, Turn};
 pub use api_request::ApiRequest;
 pub use events::{EventOptions, EventRecorder, EventTask, event_recorder};
 pub(crate) use exchange::exchange;
+pub(crate) use lanes::due;
 pub use lanes::{Lane, Urgency};
 pub use lease::{Election, ElectionError, Elector, ElectorSetup, LeaderMetrics, Leadership, Lost, Timing};
 pub use limit::Concurrency;

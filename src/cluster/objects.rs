@@ -9,12 +9,16 @@ use http::Method;
 use serde::Deserialize;
 use tokio::time::timeout;
 
+use super::api_client::Terms;
 use super::window::WriteKind;
 use super::{ApiClient, ApiRequest, Lane, Urgency};
 use crate::api::{DecodeError, Page, Resource, Segment, decode_list_version};
 use crate::model::{ApiFailure, ObjectKey, WallTime};
 
 pub(crate) const JSON: &str = "application/json";
+
+/// How long an urgent write that can be given up waits for a webhook that is known to time out.
+const BEHIND_SLOW_WEBHOOK: Duration = Duration::from_secs(1);
 
 /// One request about a resource. Its body is built when it can be sent: those of a burst would fill the memory.
 #[derive(Clone, Copy)]
@@ -24,6 +28,8 @@ pub(crate) struct Objects<'a> {
     lane: Lane,
     /// The scheduled time of the run that waits for it.
     due: Option<WallTime>,
+    /// From then on a run waits for it.
+    needed_at: Option<WallTime>,
     /// It is withheld if its turn takes longer.
     patience: Option<Duration>,
 }
@@ -64,13 +70,17 @@ impl Received {
 
 impl ApiClient {
     pub(crate) fn objects(&self, resource: Resource, lane: Lane) -> Objects<'_> {
-        Objects { api: self, resource, lane, due: None, patience: None }
+        Objects { api: self, resource, lane, due: None, needed_at: None, patience: None }
     }
 }
 
 impl<'a> Objects<'a> {
     pub(crate) fn due(self, due: Option<WallTime>) -> Self {
         Self { due, ..self }
+    }
+
+    pub(crate) fn needed_at(self, needed_at: Option<WallTime>) -> Self {
+        Self { needed_at, ..self }
     }
 
     pub(crate) fn giving_up_after(self, patience: Option<Duration>) -> Self {
@@ -142,13 +152,19 @@ impl<'a> Objects<'a> {
         verb: Verb<'_>,
         body: impl FnOnce() -> Result<Vec<u8>, ApiFailure>,
     ) -> impl Future<Output = Result<Received, ApiFailure>> {
-        let (Self { api, resource, lane, due, patience }, is_write) =
-            (self, !matches!(verb, Verb::Get(_) | Verb::List(_)));
-        let (urgency, kind) = (Urgency { lane, due, tenant: verb.namespace() }, verb.admitted(resource));
+        let Self { api, resource, lane, due, needed_at, patience } = self;
+        let is_write = !matches!(verb, Verb::Get(_) | Verb::List(_));
+        let urgency = Urgency { lane, due, tenant: verb.namespace() };
+        let terms = Terms { kind: verb.admitted(resource), needed_at };
+        let is_slow = || terms.kind.is_some_and(|kind| api.is_slow(kind, &urgency.tenant));
+        let patience = match patience {
+            Some(patience) if lane == Lane::Create && is_slow() => Some(patience.min(BEHIND_SLOW_WEBHOOK)),
+            patience => patience,
+        };
         async move {
             let sending = match patience {
-                None => api.turn_for(&urgency, is_write, kind).await,
-                Some(patience) => Box::pin(timeout(patience, api.turn_for(&urgency, is_write, kind)))
+                None => api.turn_for(&urgency, is_write, terms).await,
+                Some(patience) => Box::pin(timeout(patience, api.turn_for(&urgency, is_write, terms)))
                     .await
                     .unwrap_or_else(|_late| Err(ApiFailure::withheld())),
             }

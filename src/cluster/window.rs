@@ -126,6 +126,7 @@ pub(super) struct Permit {
     kind: WriteKind,
     namespace: Arc<str>,
     source: Source,
+    is_scarce: bool,
     /// Identifies it among the first requests of its kind, if its flow has had no response.
     first: Option<FirstRequest>,
     response: Option<(u16, Duration)>,
@@ -150,16 +151,29 @@ impl Window {
         }
     }
 
+    /// Whether the last such write in this namespace timed out, or nearly did.
+    pub(super) fn is_slow(&self, kind: WriteKind, namespace: &str) -> bool {
+        let state = self.lock();
+        let flow = state.kinds.get(&kind).and_then(|flows| flows.flows.get(namespace));
+        flow.is_some_and(|flow| flow.slow)
+    }
+
     /// Hands out the permits that are available after a change to one flow.
     fn grant(self: &Arc<Self>, kind: WriteKind, namespace: &Arc<str>) {
         loop {
             let mut state = self.lock();
             let now = self.clock.mono();
             let Some((kind, namespace, source)) = state.next(kind, namespace, now) else { return };
+            let is_scarce = match source {
+                Source::Flow => false,
+                Source::Kind => true,
+                Source::Probe => state.probes_in_use() >= PROBES,
+            };
             let Some((sender, first)) = state.take(kind, &namespace, source, now) else { return };
             // An unclaimed permit is dropped here, which takes the lock again.
             drop(state);
-            drop(sender.send(Permit { window: self.clone(), kind, namespace, source, first, response: None }));
+            let window = self.clone();
+            drop(sender.send(Permit { window, kind, namespace, source, is_scarce, first, response: None }));
         }
     }
 
@@ -212,9 +226,13 @@ impl State {
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
         let ((position, namespace), kind) = heads.min()?;
         let allowed = if position.is_idle() { PROBES + RESERVED } else { PROBES };
-        // A request whose shared credit has lapsed is as much of a risk as a probe.
+        (self.probes_in_use() < allowed).then(|| (*kind, namespace.clone(), Source::Probe))
+    }
+
+    /// A request whose shared credit has lapsed is as much of a risk as a probe.
+    fn probes_in_use(&self) -> usize {
         let lapsed: usize = self.kinds.values().map(|flows| flows.credits.earned.overdrawn()).sum();
-        (self.probes + lapsed < allowed).then(|| (*kind, namespace.clone(), Source::Probe))
+        self.probes + lapsed
     }
 
     fn take(
@@ -322,6 +340,11 @@ impl Source {
 }
 
 impl Permit {
+    /// Whether it counts, or can come to count, against the [`RESERVED`] permits.
+    pub(super) fn is_scarce(&self) -> bool {
+        self.is_scarce
+    }
+
     /// Returns the permit with the HTTP status of the write (0 without a response) and its latency.
     pub(super) fn finish(mut self, code: u16, latency: Duration) {
         self.response = Some((code, latency));

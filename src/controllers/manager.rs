@@ -139,6 +139,7 @@ impl Manager {
                 caches: Caches::new(source, needs.clone()),
                 recorder: recorder.clone(),
                 created_jobs: created_jobs.clone(),
+                backlogs: Arc::default(),
                 seed,
                 run_options: run_options.clone(),
                 namespace,

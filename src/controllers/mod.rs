@@ -7,6 +7,7 @@
 //! - With an election only the leader steps and writes; the others hold the same caches and wait.
 //! - At the end nothing new is begun, steps in flight finish within the budget, and what was said is still written.
 
+mod backlogs;
 mod calendars;
 mod controller;
 mod created_jobs;
@@ -53,6 +54,7 @@ struct Deps {
     caches: Caches,
     recorder: EventRecorder,
     created_jobs: created_jobs::CreatedJobs,
+    backlogs: Arc<backlogs::Backlogs>,
     clock: Clock,
     seed: u64,
     run_options: RunOptions,

@@ -148,7 +148,7 @@ impl Run {
     }
 
     pub(crate) fn is_waiting_for_others(&self) -> bool {
-        self.outcome == Outcome::Waiting && self.skip_reason().is_some_and(Reason::is_wait)
+        self.outcome == Outcome::Waiting && self.skip_reason().is_some_and(Reason::is_coordination)
     }
 
     /// Whether a user asked for it not to start.

@@ -54,6 +54,9 @@ pub(crate) fn cause(cause: &Cause, is_current: bool) -> String {
         Reason::Pool => format!("The run {is} waiting for a slot in its pool, where {job} held one"),
         Reason::Dependency => format!("The run {is} waiting for CronJob {upstream} to succeed"),
         Reason::UpstreamSkipped => format!("A policy or a clock change skipped the run of its upstream {upstream}"),
+        Reason::Backlog => {
+            format!("The run {is} waiting for the API server to take the writes of this CronJob's earlier runs")
+        }
         Reason::MaxActive => format!("{job} {is} still active, and max-active {is} reached"),
         Reason::Suspended => format!("The CronJob {is} suspended"),
         Reason::CreateFailed => "The Job could not be created".to_owned(),

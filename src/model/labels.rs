@@ -39,6 +39,12 @@ pub enum LabelOperator {
 }
 
 impl LabelSelector {
+    /// It selects no object, and is smaller than one with a label.
+    pub(crate) fn nothing() -> Self {
+        let never = LabelRequirement { key: Box::default(), operator: LabelOperator::In, values: Vec::new() };
+        Self { match_expressions: vec![never], ..Self::default() }
+    }
+
     /// Whether an object with these labels is selected.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))

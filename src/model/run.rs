@@ -79,6 +79,8 @@ named! {
         Dependency "Dependency",
         /// A policy skipped the run of an upstream.
         UpstreamSkipped "UpstreamSkipped",
+        /// Requests for earlier runs of its CronJob had not been answered.
+        Backlog "Backlog",
     }
 }
 
@@ -107,8 +109,13 @@ impl Reason {
         matches!(self, Self::Forbid | Self::MaxActive)
     }
 
-    /// Whether the run waits for other CronJobs. It leaves no other trace, so it has to be stored.
+    /// Whether the run waits for something that leaves no other trace, so that the reason has to be stored.
     pub(crate) fn is_wait(self) -> bool {
+        self.is_coordination() || self == Self::Backlog
+    }
+
+    /// Whether the run waits for other CronJobs.
+    pub(crate) fn is_coordination(self) -> bool {
         matches!(self, Self::Pool | Self::Dependency)
     }
 

@@ -52,7 +52,7 @@ impl Analysis<'_> {
             }
             return advice;
         }
-        let mut advice = Vec::from_iter(self.for_state(health));
+        let mut advice = Vec::from_iter(self.for_state(health, run));
         if let Some(run) = run.filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
             advice.extend(run.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor)));
@@ -94,8 +94,10 @@ impl Analysis<'_> {
         Some(suggest_kubectl(text, self.kubectl("delete job", name)))
     }
 
-    fn for_state(&self, health: Health) -> Option<Advice> {
+    fn for_state(&self, health: Health, run: Option<&Run>) -> Option<Advice> {
         let policy = self.cronjob.policy();
+        let has_cause = run.is_some_and(|run| run.blocked_by.is_some());
+        let is_guess = self.subject.cronjob.controller != Controller::Ours && !has_cause;
         Some(match health {
             _ if self.cronjob.deleting => return None,
             Health::Invalid => match self.plan.errors().next().map(|error| &error.kind).filter(|_| self.agenda.is_ok())
@@ -115,7 +117,7 @@ impl Analysis<'_> {
             Health::Paused if policy.pause_until.is_none_or(|until| until.resolve(self.zone) <= self.now) => {
                 say(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }
-            Health::Overdue | Health::Missed if self.subject.cronjob.controller != Controller::Ours => {
+            Health::Overdue | Health::Missed if is_guess => {
                 say("If the schedule was edited after that time, the run was never due.")
             }
             Health::Suspended | Health::Paused => suggest("To let runs start again", self.command("resume")),
@@ -157,6 +159,10 @@ impl Analysis<'_> {
             Some(Reason::NameTaken) if run.outcome == Outcome::Waiting => {
                 vec![suggest_kubectl("If that Job is not needed", self.kubectl("delete job", &job))]
             }
+            Some(Reason::Backlog) => vec![say(
+                "The controller's requests are slow or queued. Check the admission webhooks of this namespace, \
+                 --kube-api-qps and the load of the API server.",
+            )],
             Some(Reason::Deadline) => {
                 vec![controller, say("Raise the starting deadline if a late run is better than none.")]
             }

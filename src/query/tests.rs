@@ -179,6 +179,33 @@ fn without_a_history_skips_are_inferred_only_where_a_job_proves_them() {
 }
 
 #[test]
+fn a_schedule_edit_is_suggested_only_for_a_miss_without_a_known_cause() {
+    let suggests_edit = |case: Case| {
+        let explanation = case.spec("startingDeadlineSeconds", 60).explain("09:30", "09:00");
+        assert_eq!(explanation.cron_job.health, Health::Missed);
+        explanation.advice.iter().any(|advice| advice.text.contains("schedule was edited"))
+    };
+    assert!(suggests_edit(Case::built_in().job("08:00", Some(("Complete", "08:05")))));
+    let overran = Case::built_in().spec("concurrencyPolicy", "Forbid").job("08:00", Some(("Complete", "09:10")));
+    assert!(!suggests_edit(overran));
+}
+
+#[test]
+fn events_are_read_for_an_observed_run_that_could_have_started() {
+    let idle = || Case::built_in().job("08:00", Some(("Complete", "08:05")));
+    let cases = [
+        (idle(), "09:01", true),
+        (idle(), "08:59", false),
+        (idle().spec("suspend", true), "09:01", false),
+        (Case::built_in().spec("concurrencyPolicy", "Forbid").job("08:00", None), "09:01", false),
+        (Case::ours(), "09:01", false),
+    ];
+    for (index, (case, now, expected)) in cases.into_iter().enumerate() {
+        assert_eq!(case.subject().needs_evidence(as_of(now)), expected, "{index}");
+    }
+}
+
+#[test]
 fn the_controller_that_wrote_last_is_in_charge_unless_the_cronjob_was_released() {
     for (ours, expected) in [("07:00", Controller::Other), ("08:10", Controller::Ours)] {
         let mut case = Case::built_in().history(json!([]));

@@ -38,7 +38,11 @@ impl Analysis<'_> {
     /// The wait that the controller has stored for the run at `at`.
     pub(super) fn stored_wait(&self, at: WallTime) -> Option<Cause> {
         let blocked = self.history().blocked.as_ref().filter(|it| it.cause.reason.is_wait() && it.since <= at)?;
-        self.subject.is_coordinated().then(|| blocked.cause.clone())
+        let still_applies = match blocked.cause.reason {
+            Reason::Backlog => !self.subject.is_observed(),
+            _ => self.subject.is_coordinated(),
+        };
+        still_applies.then(|| blocked.cause.clone())
     }
 
     /// The wait that the other CronJobs imply for the pending run at `at`.

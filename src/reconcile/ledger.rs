@@ -41,11 +41,11 @@ struct Run {
     needs_lookup: bool,
     /// `status.lastScheduleTime` on the API server covers the run.
     persisted: bool,
-    /// The events that were emitted: one bit for each [`Reason`], and [`BACKLOG`].
+    /// The events that were emitted: one bit for each [`Reason`], and [`MANY_MISSED`].
     emitted: u32,
 }
 
-const BACKLOG: u32 = 1 << 31;
+const MANY_MISSED: u32 = 1 << 31;
 
 /// Something that a reconcile has learned about one run.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ pub(super) enum Observation {
     /// The lookup found its Job. This settles all other lookups: where runs must not overlap, earlier ones have ended.
     Found,
     /// It is the newest of more than 100 pending runs.
-    Backlog,
+    ManyMissed,
     Blocked(Cause),
     /// It has, or had, a Job.
     Started {
@@ -99,7 +99,7 @@ pub(super) enum Observation {
 /// A change that is reported to users, once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Transition {
-    Backlog,
+    ManyMissed,
     Blocked(Reason),
     Expired,
     Final(RunRecord),
@@ -142,7 +142,7 @@ impl RunLedger {
             Observation::Unconfirmed => self.entry(at).needs_lookup = true,
             Observation::LookedUp => self.entry(at).needs_lookup = false,
             Observation::Found => self.open.iter_mut().for_each(|run| run.needs_lookup = false),
-            Observation::Backlog => transition = self.entry(at).emit(BACKLOG).then_some(Transition::Backlog),
+            Observation::ManyMissed => transition = self.entry(at).emit(MANY_MISSED).then_some(Transition::ManyMissed),
             Observation::Blocked(cause) => transition = self.block(at, cause),
             Observation::Started { running } => self.start(at, running),
             Observation::Ended { run, is_news } => {

@@ -38,6 +38,8 @@ pub(crate) struct Context {
     pub(crate) protection: Protection,
     /// The Jobs that are being deleted and whose Pods have ended. Only a finalizer keeps them.
     pub(crate) ended_jobs: Box<[Uid]>,
+    /// When the Job controller queued the oldest of its unfinished reconciles for this CronJob's Jobs.
+    pub(crate) backlog_since: Option<WallTime>,
 }
 
 /// This replica became the leader after another one.
@@ -157,6 +159,8 @@ pub(crate) enum Expiry {
 pub(crate) struct Priority {
     /// The request is as urgent as the creation of a Job with this scheduled time.
     pub(crate) run: Option<WallTime>,
+    /// From this time on the next run waits for the response.
+    pub(crate) needed_at: Option<WallTime>,
     /// The request can be repeated later, and must not wait in the client's queue beyond this time.
     pub(crate) give_up_at: Option<WallTime>,
     pub(crate) expiry: Option<Expiry>,
@@ -220,4 +224,6 @@ pub(crate) struct Report {
     pub(crate) validity: Validity,
     /// When to reconcile for another reason than the next scheduled time.
     pub(crate) requeue_at: Option<WallTime>,
+    /// A run waits for the Job controller's reconciles that were queued before this time.
+    pub(crate) awaits_backlog_before: Option<WallTime>,
 }

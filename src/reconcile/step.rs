@@ -8,6 +8,7 @@
 
 mod active;
 mod admission;
+mod backlog;
 mod coordination;
 mod create;
 mod entries;
@@ -32,6 +33,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use self::active::ActiveList;
+use self::backlog::Backlog;
 pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::observed::GateState;
 pub use self::portion::PORTION;
@@ -85,8 +87,7 @@ pub(crate) struct Reconcile<'a> {
     selector: CronJobSelector,
     unknown_receivers: Box<[String]>,
     history_size: Option<HistorySize>,
-    /// The requests of runs that have started are behind, so a scheduled run would add to a backlog.
-    pub(crate) is_overloaded: bool,
+    backlog: Backlog,
     /// When to reconcile again for work that has to wait.
     revisit_at: Option<WallTime>,
     reads_history: bool,
@@ -145,6 +146,7 @@ impl<'a> Reconcile<'a> {
             writes_history,
             protection,
             ended_jobs,
+            backlog_since,
         } = context;
         let newest = memory.newest(&cached, now);
         let mut todo = VecDeque::new();
@@ -167,7 +169,7 @@ impl<'a> Reconcile<'a> {
             selector,
             unknown_receivers,
             history_size,
-            is_overloaded: false,
+            backlog: backlog_since.map_or(Backlog::Empty, Backlog::Since),
             revisit_at: None,
             reads_history,
             writes_history,
@@ -331,7 +333,7 @@ impl<'a> Reconcile<'a> {
             }
             Some(Task::RecordLost(_)) => (Some(WallTime::UNIX_EPOCH), None),
             Some(Task::WriteHistory) => (None, soon),
-            Some(Task::DeleteOld(_)) => (self.pending_run(), self.first_due().and_then(|due| soon.max(Some(due)))),
+            Some(Task::DeleteOld(_)) => (self.pending_run(), self.end_of_deletion_wait()),
             _ => (self.pending_run(), None),
         };
         let is_last_deletion = || !matches!(self.todo.front(), Some(Task::DeleteOld(_)));
@@ -346,9 +348,16 @@ impl<'a> Reconcile<'a> {
                 Some(Expiry::At(self.time + observed::HORIZON))
             }
             Some(Task::Refresh) => Some(Expiry::NewVersion),
+            Some(Task::WriteStatus(_)) if run.is_none() => self.status_write_expiry().map(Expiry::At),
             _ => None,
         };
-        Priority { run, give_up_at, expiry, relieves_built_in }
+        let needed_at = match self.awaiting {
+            Some(Task::WriteStatus(_)) => self.first_due(),
+            // Without this write, nothing shows why the run waits.
+            Some(Task::WriteHistory) if self.backlog.awaited().is_some() => Some(self.now),
+            _ => None,
+        };
+        Priority { run, needed_at, give_up_at, expiry, relieves_built_in }
     }
 
     pub(crate) fn finish(&mut self) -> Report {
@@ -366,7 +375,7 @@ impl<'a> Reconcile<'a> {
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
         let retry = self.memory.runs.journal.retry_at();
         let requeue_at = [self.revisit_at, expiry, cleanup, retry].into_iter().flatten().min();
-        Report { outcome, validity: self.validity, requeue_at }
+        Report { outcome, validity: self.validity, requeue_at, awaits_backlog_before: self.backlog.awaited() }
     }
 
     fn valid_timetable(&self) -> Option<Agenda> {

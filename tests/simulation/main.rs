@@ -10,6 +10,7 @@ mod coordination;
 mod deeds;
 mod engine;
 mod manifests;
+mod neighbours;
 mod notifications;
 mod oracle;
 mod people;
@@ -137,6 +138,7 @@ fn regression_seeds_pass() {
         (368, 24),       // No MissSchedule for a CronJob that was resumed during a failover.
         (12, 24),        // A run that Forbid held back fell into an outage.
         (28_720_505, 6), // Replace read a Job that had succeeded while the watch was blind.
+        (41, 24),        // A manual run during a suspension was counted again after it had left the history.
     ]);
 }
 

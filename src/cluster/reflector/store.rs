@@ -1,7 +1,7 @@
 //! The cache of one kind of object: by key, and by the uid of the owner.
 //!
 //! Invariants
-//! - Written by one reflector only; anybody may read. Readers never see half of a change.
+//! - Only one reflector adds, updates and removes objects; anybody may read or [shrink](Store::shrink) them. Readers never see half of a change.
 //! - Every object in the index by owner is in the map by key, and the other way round for objects with an owner.
 //! - An object whose owner's uid is empty or that has no owner is not in the index by owner; where the kind asks for it
 //!   ([`Cached::UNOWNED_ARE_INDEXED`]), it is in that by namespace.
@@ -243,6 +243,15 @@ impl<T: Cached> Store<T> {
 
     pub(crate) fn put(&self, new: &Arc<T>) -> Put<T> {
         self.write().put(new)
+    }
+
+    /// Replaces an object by a smaller form of the same version, if `smaller` returns one. No change is reported.
+    pub(crate) fn shrink(&self, key: &ObjectKey, smaller: impl FnOnce(&T) -> Option<T>) {
+        let mut state = self.write();
+        let Some(entry) = state.objects.get_mut(key) else { return };
+        let Some(object) = smaller(&entry.object).map(Arc::new) else { return };
+        entry.object = object.clone();
+        state.index(&object);
     }
 
     pub(crate) fn remove(&self, key: &ObjectKey) -> Option<Arc<T>> {

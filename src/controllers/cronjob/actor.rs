@@ -85,6 +85,7 @@ impl CronJobs {
             writes_history,
             protection,
             ended_jobs: self.shared.jobs.ended(cronjob),
+            backlog_since: self.shared.backlogs.as_ref().and_then(|backlogs| backlogs.since(&cronjob.key)),
         }
     }
 
@@ -98,7 +99,6 @@ impl CronJobs {
     ) {
         let shared = &self.shared;
         let (mut started, mut response) = (reconcile.started(), None);
-        reconcile.is_overloaded = shared.calls.is_overloaded();
         loop {
             reconcile.set_time(shared.clock.wall());
             let progress = reconcile.advance(response.take());
@@ -176,6 +176,9 @@ impl CronJobs {
         };
         actor.recount(reporter.metrics(), invalid, cronjob.status.active.len() > CROWD);
         reporter.report(cronjob, &report.outcome);
+        if let (Some(backlogs), Some(time)) = (&self.shared.backlogs, report.awaits_backlog_before) {
+            backlogs.enqueue_when_done(&cronjob.key, time);
+        }
         let requeue_at = [report.requeue_at, summary.revisit_at, summary.assess_at].into_iter().flatten().min();
         next_of(&report.outcome, requeue_at, summary.assess_at)
     }

@@ -9,8 +9,8 @@ use crate::api::{
     new_job_body, status_and_history_patch, wire,
 };
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, Lane, Objects, Patch, Received};
-use crate::model::{ApiFailure, Event, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, WallTime};
+use crate::cluster::{ApiClient, Lane, Objects, Patch, Received, due};
+use crate::model::{ApiFailure, Event, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL};
 use crate::plan::CronJobObject;
 use crate::reconcile::{Priority, Request, Response};
 
@@ -42,16 +42,12 @@ impl Calls {
     fn queued(&self, resource: fn(Flavor) -> Resource, lane: Lane, priority: &Priority) -> Objects<'_> {
         let (lane, due) = match priority.run {
             Some(run) => (Lane::Create, Some(run)),
-            // With a time, it goes before the statuses of Jobs, which would give the built-in controller more to do.
-            None if priority.relieves_built_in => (Lane::Status, Some(WallTime::UNIX_EPOCH)),
+            None if priority.relieves_built_in => (Lane::Create, Some(due::CRONJOB_STATUS)),
+            None if priority.needed_at.is_some() => (lane, Some(due::CRONJOB_STATUS)),
             None => (lane, None),
         };
         let patience = priority.give_up_at.map(|at| self.clock.until(at).max(SHORTEST_WAIT));
-        self.api.objects(resource(self.flavor), lane).due(due).giving_up_after(patience)
-    }
-
-    pub(super) fn is_overloaded(&self) -> bool {
-        self.api.is_overloaded()
+        self.api.objects(resource(self.flavor), lane).due(due).needed_at(priority.needed_at).giving_up_after(patience)
     }
 
     pub(in crate::controllers) async fn perform(&self, priority: &Priority, request: &Request) -> Response {
@@ -117,7 +113,7 @@ impl Calls {
             jobs.extend(decode_job_object(self.flavor, text));
             Ok(())
         };
-        self.jobs(Lane::Create).due(Some(WallTime::UNIX_EPOCH)).list(namespace, POOL_LABEL, visit).await?;
+        self.jobs(Lane::Create).due(Some(due::FIRST)).list(namespace, POOL_LABEL, visit).await?;
         Ok(jobs)
     }
 

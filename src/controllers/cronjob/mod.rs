@@ -18,6 +18,7 @@ mod managed_by;
 mod monitoring;
 mod permissions;
 mod reporter;
+mod scheduler;
 mod shared;
 
 use std::sync::Arc;
@@ -38,6 +39,7 @@ pub(super) use self::monitoring::ReadPermits;
 use self::monitoring::{Monitoring, Reads};
 use self::permissions::Permissions;
 use self::reporter::Reporter;
+use self::scheduler::CronJobScheduler;
 use self::shared::Shared;
 use super::calendars::Calendars;
 use super::controller::Controller;
@@ -66,6 +68,7 @@ impl CronJobController {
             jobs: Jobs::new(deps.caches.jobs[flavor as usize].clone()),
             monitoring: Monitoring::new(deps, flavor),
             created_jobs: deps.created_jobs.clone(),
+            backlogs: (flavor == Flavor::Kubernetes).then(|| deps.backlogs.clone()),
             probed: AtomicBool::new(false),
             calls: Calls::new(
                 deps.api.clone(),
@@ -94,6 +97,14 @@ impl CronJobController {
         };
         engine.concurrent_steps = Reads::CONCURRENCY;
         let reads = Term::new(Reads(shared.clone()), engine);
+        if let Some(backlogs) = &shared.backlogs {
+            backlogs.connect(CronJobScheduler {
+                cronjobs: shared.cronjobs.clone(),
+                selector: shared.options.selector(),
+                local_zone: options.local_zone,
+                term: term.downgrade(),
+            });
+        }
         let weak = term.downgrade();
         shared.monitoring.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());
         Self { name: registration.name, feed: Feed { shared, term, finalizers }, reads }

@@ -13,6 +13,7 @@ use crate::cache::Cache;
 use crate::clock::Clock;
 use crate::cluster::Leadership;
 use crate::controllers::RunOptions;
+use crate::controllers::backlogs::Backlogs;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::model::{Job, Role};
@@ -29,6 +30,8 @@ pub(super) struct Shared {
     pub(super) jobs: Jobs,
     pub(super) monitoring: Monitoring,
     pub(super) created_jobs: CreatedJobs,
+    /// `None` for Volcano, whose Jobs another process runs.
+    pub(super) backlogs: Option<Arc<Backlogs>>,
     /// A worker has taken the last probe.
     pub(super) probed: AtomicBool,
     pub(super) calendars: Calendars,

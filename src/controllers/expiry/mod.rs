@@ -166,7 +166,7 @@ impl ExpiryController {
         engine.concurrent_steps = options.concurrent_job_syncs;
         let expired = ExpiredJobs {
             jobs: jobs.clone(),
-            calls: Calls(deps.api.clone()),
+            calls: Calls::new(deps.api.clone()),
             clock: deps.clock.clone(),
             metrics: deps.metrics.jobs.clone(),
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::actor::BatchJobs;
+use super::actor::{BatchJobs, Message};
 use super::leftovers::COLLECTED_WITHIN;
 use super::orphans::{Orphans, Suspect};
 use super::shared::Shared;
@@ -12,7 +12,7 @@ use crate::engine::Wake;
 use crate::jobs::{
     Operation, Reaction, on_job_added, on_job_deleted, on_job_updated, on_pod_added, on_pod_deleted, on_pod_updated,
 };
-use crate::model::{BatchJob, ObjectKey, Pod};
+use crate::model::{BatchJob, ObjectKey, Pod, Uid};
 
 /// What both caches' changes have in common: whom they concern, and where they go.
 #[derive(Clone)]
@@ -34,18 +34,44 @@ impl Feed {
             Change::Unreadable { .. } => {}
             // Which Pods were its own nobody knows; looking at one whose Job is there costs no request.
             Change::UnreadableGone { key } => self.suspect_pods(self.shared.pods.in_namespace(&key.namespace)),
-            Change::Applied { old: None, new, initial } => self.send(on_job_added(&self.shared.mandate, &new), initial),
-            Change::Applied { old: Some(old), new, initial } => {
-                self.send(on_job_updated(&self.shared.mandate, &old, &new), initial);
+            Change::Applied { old, new, initial } => {
+                let reaction = match &old {
+                    None => on_job_added(&self.shared.mandate, &new),
+                    Some(old) => on_job_updated(&self.shared.mandate, old, &new),
+                };
+                self.send(reaction, initial);
+                if new.finished() && !old.is_some_and(|old| old.finished()) {
+                    self.on_job_finished(&new);
+                }
             }
             Change::Deleted { last } => self.on_job_gone(&last),
+        }
+    }
+
+    /// A finished Job needs no actor, and little of its counted Pods.
+    fn on_job_finished(&self, job: &BatchJob) {
+        if self.shared.mandate.covers(job) {
+            self.term.send_gone(job.key.clone(), Wake::Listed.into());
+        }
+        let pods = &self.shared.pods;
+        for pod in pods.children(&job.uid) {
+            pods.cache.shrink(&pod.key, |cached| cached.counted(&job.uid));
+        }
+    }
+
+    /// Keeps less of a Pod that is counted after its Job has finished, or is listed after it.
+    fn shrink_pod(&self, pod: &Pod) {
+        let Some(owner) = pod.controller.as_ref().filter(|_| !pod.tracked) else { return };
+        let job = self.shared.jobs.get(&ObjectKey::new(pod.key.namespace.clone(), &*owner.name));
+        if let Some(job) = job.filter(|job| job.finished()) {
+            self.shared.pods.cache.shrink(&pod.key, |cached| cached.counted(&job.uid));
         }
     }
 
     /// The actor of the Job goes; its Pods are looked at.
     fn on_job_gone(&self, last: &BatchJob) {
         if self.shared.mandate.covers(last) {
-            self.term.send_gone(last.key.clone(), Wake::Now);
+            self.term.send_gone(last.key.clone(), Wake::Now.into());
             let (job, uid, version) = (last.key.clone(), last.uid.clone(), last.resource_version.clone());
             self.suspect(Suspect::Leftovers { job, uid, version }, Wake::After(COLLECTED_WITHIN));
         }
@@ -53,6 +79,9 @@ impl Feed {
     }
 
     pub(super) fn on_pod(&self, change: Change<Pod>) {
+        if let Change::Applied { new, .. } = &change {
+            self.shrink_pod(new);
+        }
         let (reaction, initial) = match change {
             // Synced anew, too: while the server did not know Pods, some may have gone.
             Change::Synced | Change::Relisted => return self.look_at_running(),
@@ -86,6 +115,8 @@ impl Feed {
                 Operation::Sync(key) => self.wake(key, now),
                 Operation::SyncAfter(key, delay) => self.wake(key, Wake::After(delay)),
                 Operation::Orphan(key) => self.suspect(Suspect::Pod(key), now),
+                // A list has thousands of finished Jobs. A tracked Pod that is listed later is checked on its own event.
+                Operation::Sweep { uid, .. } if initial && !self.has_tracked_pod(&uid) => {}
                 Operation::Sweep { namespace, uid, selector } => {
                     self.suspect(Suspect::Of { namespace, uid, selector }, now);
                 }
@@ -93,11 +124,18 @@ impl Feed {
         }
     }
 
-    /// Jobs of others have no actor.
+    fn has_tracked_pod(&self, job: &Uid) -> bool {
+        self.shared.pods.children(job).iter().any(|pod| pod.tracked)
+    }
+
+    /// Finished Jobs and those of other controllers have no actor.
     fn wake(&self, key: ObjectKey, wake: Wake) {
-        if self.shared.jobs.get(&key).is_some_and(|job| self.shared.mandate.covers(&job)) {
-            self.term.send(key, wake);
+        if !self.shared.jobs.get(&key).is_some_and(|job| self.shared.mandate.covers(&job) && !job.finished()) {
+            return;
         }
+        let is_queued = wake == Wake::Now && self.shared.pods.cache.has_synced() && !self.term.is_standing_by();
+        let pending = if is_queued { self.shared.add_to_backlog(&key) } else { None };
+        self.term.send(key, Message { wake, pending });
     }
 
     fn suspect(&self, suspect: Suspect, wake: Wake) {

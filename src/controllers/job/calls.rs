@@ -7,21 +7,38 @@ use crate::api::{
     NewPod, Resource, adopt_patch, decode_batch_job, decode_pod, delete_body, delete_unchanged_body, job_status_patch,
     pod_body, query_text, release_patch, untrack_patch,
 };
-use crate::cluster::{ApiClient, Lane, Objects, Patch, Received};
+use crate::cache::CachedPod;
+use crate::cluster::{ApiClient, Cached, Lane, Objects, Patch, Received, due};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
-use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, Pod};
+use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, WallTime};
 
-/// No request has a scheduled time, so those of a due CronJob go first in their lane and namespace.
 #[derive(Clone)]
-pub(in crate::controllers) struct Calls(pub(in crate::controllers) ApiClient);
+pub(in crate::controllers) struct Calls {
+    api: ApiClient,
+    /// From then on a run of the Job's CronJob waits for these requests.
+    needed_at: Option<WallTime>,
+}
 
 impl Calls {
+    pub(in crate::controllers) fn new(api: ApiClient) -> Self {
+        Self { api, needed_at: None }
+    }
+
+    pub(super) fn needed_at(&self, needed_at: Option<WallTime>) -> Self {
+        Self { api: self.api.clone(), needed_at }
+    }
+
     pub(in crate::controllers) fn jobs(&self, lane: Lane) -> Objects<'_> {
-        self.0.objects(Resource::Jobs(Flavor::Kubernetes), lane)
+        self.objects(Resource::Jobs(Flavor::Kubernetes), lane)
     }
 
     fn pods(&self, lane: Lane) -> Objects<'_> {
-        self.0.objects(Resource::Pods, lane)
+        self.objects(Resource::Pods, lane)
+    }
+
+    fn objects(&self, resource: Resource, lane: Lane) -> Objects<'_> {
+        let due = (lane == Lane::Create).then_some(due::PODS);
+        self.api.objects(resource, lane).due(due).needed_at(self.needed_at)
     }
 
     /// Pods wait for what a reconcile reads, so reads have the lane of creates.
@@ -67,9 +84,9 @@ impl Calls {
     }
 
     /// Deletes `pod` unless it has changed, as it does when it is orphaned or gets another owner.
-    pub(super) async fn delete_if_unchanged(&self, pod: &Pod) -> Result<(), ApiFailure> {
-        match self.pods(Lane::Delete).delete(&pod.key, || delete_unchanged_body(&pod.uid, &pod.resource_version)).await
-        {
+    pub(super) async fn delete_if_unchanged(&self, pod: &CachedPod) -> Result<(), ApiFailure> {
+        let body = || delete_unchanged_body(pod.uid(), pod.resource_version());
+        match self.pods(Lane::Delete).delete(pod.key(), body).await {
             Err(failure) if !failure.is_not_found() && !failure.is_conflict() => Err(failure),
             _ => Ok(()),
         }
@@ -122,7 +139,7 @@ mod tests {
         let client = kube::Client::new(tower::service_fn(silence), "default");
         let concurrency = Concurrency { start: 1, min: 1, max: 1 };
         let options = ApiClientOptions { concurrency, ..ApiClientOptions::default() };
-        Calls(ApiClient::new(client, Clock::system(), options, RequestMetrics::default()))
+        Calls::new(ApiClient::new(client, Clock::system(), options, RequestMetrics::default()))
     }
 
     #[tokio::test(start_paused = true)]

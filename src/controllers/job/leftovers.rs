@@ -1,14 +1,12 @@
 //! Rule `leftover-pods-deleted`. The garbage collector has a rate limit, and Pods pile up while it is behind.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
 
 use super::orphans::Orphans;
-use crate::cache::CachedPod;
 use crate::jobs::MAX_PODS_PER_STEP;
-use crate::model::{ObjectKey, PodPhase, Uid};
+use crate::model::{ObjectKey, Uid};
 
 /// How long the garbage collector gets.
 pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(2);
@@ -17,17 +15,13 @@ impl Orphans {
     /// Deletes the finished Pods of a Job that was last seen at `version`, and returns whether others still run. A failed
     /// request is not retried: the garbage collector gets to its Pod in the end.
     pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> bool {
-        let is_left = |entry: &Arc<CachedPod>| match &**entry {
-            CachedPod::Whole { pod, is_co_owned: false, .. } if !pod.deleting() => Some(pod.clone()),
-            _ => None,
-        };
-        let pods: Vec<_> = self.shared.pods.cache.children(uid).iter().filter_map(is_left).collect();
+        let mut pods = self.shared.pods.cache.children(uid);
+        pods.retain(|pod| pod.is_ours_to_delete());
         // A Job that has become unreadable is also reported as deleted.
         if pods.is_empty() || !self.shared.jobs.cache.knows_gone(job, uid, version) {
             return false;
         }
-        let (finished, running): (Vec<_>, Vec<_>) =
-            pods.into_iter().partition(|pod| matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed));
+        let (finished, running): (Vec<_>, Vec<_>) = pods.into_iter().partition(|pod| pod.has_ended());
         for batch in finished.chunks(MAX_PODS_PER_STEP) {
             if let Err(error) = try_join_all(batch.iter().map(|pod| self.shared.calls.delete_if_unchanged(pod))).await {
                 tracing::debug!(%job, %error, "the Pods of a deleted Job are left to the garbage collector");

@@ -4,7 +4,7 @@
 //! Invariants
 //! - No step runs before both caches have synced.
 //! - What a watch event means is decided in `jobs::watch`, what a step does in `jobs::step`; here is only the wiring.
-//! - Only Jobs that the mandate covers have an actor, and the step looks once more.
+//! - Only unfinished Jobs that the mandate covers have an actor, and the step looks once more.
 
 mod actor;
 mod caches;
@@ -49,10 +49,11 @@ impl JobController {
             mandate: options.mandate.clone(),
             jobs: deps.caches.batch_jobs(),
             pods: deps.caches.pods(),
-            calls: Calls(deps.api.clone()),
+            calls: Calls::new(deps.api.clone()),
             reporter: Reporter::new(name, deps),
             clock: deps.clock.clone(),
             created: deps.created_jobs.clone(),
+            backlogs: deps.backlogs.clone(),
         });
         let mut engine = EngineSetup::new(registration, deps, options);
         (engine.rate_limiter, engine.concurrent_steps) = (RateLimiterConfig::Job, options.concurrent_job_syncs);

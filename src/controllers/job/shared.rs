@@ -1,11 +1,15 @@
 //! The parts of the Job controller that live as long as the process.
 
+use std::sync::Arc;
+
 use super::calls::Calls;
 use super::reporter::Reporter;
 use crate::cache::{JobView, PodView};
 use crate::clock::Clock;
+use crate::controllers::backlogs::{Backlogs, Pending};
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::jobs::Mandate;
+use crate::model::ObjectKey;
 
 pub(super) struct Shared {
     pub(super) mandate: Mandate,
@@ -15,4 +19,13 @@ pub(super) struct Shared {
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,
     pub(super) created: CreatedJobs,
+    pub(super) backlogs: Arc<Backlogs>,
+}
+
+impl Shared {
+    /// Adds a reconcile of this Job to the backlog of its CronJob. A finished Job needs no request.
+    pub(super) fn add_to_backlog(&self, key: &ObjectKey) -> Option<Box<Pending>> {
+        let job = self.jobs.cache.get(key).filter(|job| job.finish.is_none())?;
+        self.backlogs.add(&job, self.clock.wall())
+    }
 }

@@ -120,3 +120,13 @@ fn a_waiter_knows_its_place_and_is_blocked_only_by_stuck_holders() {
     let (health, message) = summary(&cases(stuck));
     assert!(health == Health::Blocked && message.contains("is stuck"), "{message}");
 }
+
+#[test]
+fn a_run_that_waits_for_its_backlog_is_blocked_and_one_that_is_lost_to_it_is_missed() {
+    let waiting = named("load", json!({"blocked": {"at": at("09:00"), "reason": "Backlog"}}));
+    let (health, message) = summary(&[waiting]);
+    assert!(health == Health::Blocked && message.contains("is waiting for the API server"), "{health}: {message}");
+    let skip = json!({"at": at("09:00"), "result": "skipped", "reason": "Superseded", "waited": "Backlog"});
+    let (health, message) = summary(&[named("load", json!({"runs": [skip]}))]);
+    assert!(health == Health::Missed && message.contains("was waiting for the API server"), "{health}: {message}");
+}

@@ -1,15 +1,10 @@
 //! Whether the pending scheduled run starts now: the scheduling policy, the deadline and the concurrency policy.
 
-use chrono::TimeDelta;
-
 use super::{PATIENCE, Reconcile, Task};
 use crate::model::{Cause, EventType, ObjectReference, Policy, Reason, WallTime, job_name};
-use crate::plan::{Agenda, Budget, MissedRuns, RunId, stable_hash};
+use crate::plan::{Agenda, Budget, MissedRuns, RunId};
 use crate::reconcile::ledger::Observation;
 use crate::schedule::{Missed, MissedKind};
-
-/// A deferred run is tried again after one to two times this.
-const RETRY_MS: u32 = 3000;
 
 impl Reconcile<'_> {
     pub(super) fn on_due(&mut self, agenda: &Agenda, due: Missed) {
@@ -35,7 +30,7 @@ impl Reconcile<'_> {
             return None;
         };
         if due.kind == MissedKind::Many && missed_runs == MissedRuns::Latest {
-            self.observe(newest, Observation::Backlog);
+            self.observe(newest, Observation::ManyMissed);
         }
         let at = agenda.oldest_owed(&mut Budget::full()).unwrap_or(newest);
         if self.is_recorded(at) || agenda.is_taken(at) {
@@ -45,7 +40,12 @@ impl Reconcile<'_> {
         if !self.follows_upstreams(agenda, at) {
             return None;
         }
-        if let Some(cause) = self.at_capacity() {
+        let blocker = self.at_capacity();
+        // A blocked run waits anyway, unless it is skipped at once: its blocker may have ended, with the status still queued.
+        if (blocker.is_none() || missed_runs == MissedRuns::Skip) && self.waits_for_backlog(agenda, at) {
+            return None;
+        }
+        if let Some(cause) = blocker {
             self.observe(at, Observation::Blocked(cause));
             if missed_runs == MissedRuns::Skip {
                 self.close(agenda, at);
@@ -56,12 +56,6 @@ impl Reconcile<'_> {
         let can_wait = |until: &WallTime| agenda.deadline_of(at).is_none_or(|expiry| expiry > *until + PATIENCE);
         if let Some(until) = self.job_status_stale_until().filter(|until| replaces && can_wait(until)) {
             self.revisit(Some(until));
-            return None;
-        }
-        // Rule `overload-defers`. A create that waited in the client instead would hold up the status and the cleanup.
-        if self.is_overloaded {
-            let spread_ms = stable_hash([self.base.uid.as_str()]) % RETRY_MS;
-            self.revisit(Some(self.now + TimeDelta::milliseconds((RETRY_MS + spread_ms).into())));
             return None;
         }
         let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest);

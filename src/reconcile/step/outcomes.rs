@@ -28,7 +28,7 @@ impl Reconcile<'_> {
         let previous_skip = self.skipped_through();
         let Some(transition) = self.memory.runs.apply(at, observation) else { return false };
         match transition {
-            Transition::Backlog => {
+            Transition::ManyMissed => {
                 let message =
                     "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew";
                 self.emit_for_run(EventType::Warning, "TooManyMissedTimes", message.to_owned(), at);

@@ -55,7 +55,9 @@ impl Reconcile<'_> {
         match cronjob_of(response) {
             Ok(cronjob) => {
                 self.on_patched(cronjob, with_history);
-                self.todo.push_back(Task::WriteHistory);
+                if !self.has_delayed_next_run() {
+                    self.todo.push_back(Task::WriteHistory);
+                }
             }
             // The annotation may be the cause, and must never keep the status from being written.
             Err(failure) if with_history && failure.is_permanent() => self.todo.push_back(Task::WriteStatus(None)),

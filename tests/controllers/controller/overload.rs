@@ -1,4 +1,4 @@
-//! Rule `overload-defers`: more runs are due than the API server can take.
+//! Rule `own-backlog-first` without our Job controller: more runs are due than the API server can take.
 
 use std::time::Duration;
 
@@ -38,7 +38,8 @@ async fn under_overload_runs_are_skipped_but_statuses_and_deletions_keep_up() {
                 .contains(job["metadata"]["uid"].as_str().unwrap())
         };
         let stale = stored.iter().filter(|job| job["status"]["succeeded"] == 1).filter(is_listed).count();
-        assert!(stale <= COUNT / 4 && stored.len() <= COUNT * 5 / 4, "minute {minute}: {stale} of {}", stored.len());
+        // Each CronJob may have the writes of one run queued.
+        assert!(stale <= COUNT && stored.len() <= 2 * COUNT, "minute {minute}: {stale} of {}", stored.len());
     }
     assert!(world.created("batch") > 2 * COUNT as u64, "{}", world.created("batch"));
     assert!(world.metric(r#"cron_missed_runs_total{controller="kubernetes-cronjob"}"#) > COUNT as f64);

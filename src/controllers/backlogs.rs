@@ -1,0 +1,137 @@
+//! The backlog of each CronJob: the reconciles of its Jobs that the Job controller has queued or is running.
+//!
+//! The Job controller holds a [`Pending`] for each of them. A CronJob whose run waits for them (rule `own-backlog-first`)
+//! is enqueued when they are done.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use rustc_hash::FxBuildHasher;
+
+use crate::model::{Job, ObjectKey, WallTime};
+
+/// The controller of `batch/v1` CronJobs, as the backlogs need it.
+pub(super) trait Scheduler: Send + Sync {
+    /// The CronJob of `job`, if this process starts its runs.
+    fn cronjob_of(&self, job: &Job) -> Option<ObjectKey>;
+
+    /// When the first run after `time` is due.
+    fn next_run(&self, cronjob: &ObjectKey, time: WallTime) -> Option<WallTime>;
+
+    fn enqueue(&self, cronjob: &ObjectKey);
+}
+
+#[derive(Default)]
+pub(super) struct Backlogs {
+    scheduler: OnceLock<Box<dyn Scheduler>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// A CronJob without a backlog has no entry.
+    by_cronjob: HashMap<ObjectKey, Backlog, FxBuildHasher>,
+    opened: u64,
+}
+
+#[derive(Default)]
+struct Backlog {
+    reconciles: BTreeSet<Entry>,
+    /// A run waits for the reconciles that were queued before this time.
+    awaited: Option<WallTime>,
+}
+
+/// When a reconcile was queued, and a number that makes it unique.
+type Entry = (WallTime, u64);
+
+/// One reconcile of a Job. It leaves the backlog when it is dropped.
+pub(super) struct Pending {
+    backlogs: Arc<Backlogs>,
+    cronjob: ObjectKey,
+    entry: Entry,
+    job_started: WallTime,
+}
+
+impl Backlog {
+    fn oldest(&self) -> Option<WallTime> {
+        self.reconciles.first().map(|(queued, _)| *queued)
+    }
+
+    fn has_any_before(&self, time: WallTime) -> bool {
+        self.oldest().is_some_and(|oldest| oldest < time)
+    }
+}
+
+impl Backlogs {
+    pub(super) fn connect(&self, scheduler: impl Scheduler + 'static) {
+        self.scheduler.get_or_init(|| Box::new(scheduler));
+    }
+
+    /// Adds a reconcile of `job`. `None` if no run of ours can wait for it.
+    pub(super) fn add(self: &Arc<Self>, job: &Job, now: WallTime) -> Option<Box<Pending>> {
+        let cronjob = self.scheduler.get()?.cronjob_of(job)?;
+        let mut state = self.lock();
+        state.opened += 1;
+        let entry = (now, state.opened);
+        state.by_cronjob.entry(cronjob.clone()).or_default().reconciles.insert(entry);
+        // The API server's clock may be behind ours.
+        let job_started = job.creation_time.max(job.scheduled_time).unwrap_or(now);
+        Some(Box::new(Pending { backlogs: self.clone(), cronjob, entry, job_started }))
+    }
+
+    /// When the oldest reconcile in the backlog was queued.
+    pub(super) fn since(&self, cronjob: &ObjectKey) -> Option<WallTime> {
+        self.lock().by_cronjob.get(cronjob)?.oldest()
+    }
+
+    /// Enqueues the CronJob once the reconciles that were queued before `time` are done, which may be now.
+    pub(super) fn enqueue_when_done(&self, cronjob: &ObjectKey, time: WallTime) {
+        if let Some(backlog) = self.lock().by_cronjob.get_mut(cronjob)
+            && backlog.has_any_before(time)
+        {
+            backlog.awaited = Some(time);
+            return;
+        }
+        self.enqueue(cronjob);
+    }
+
+    /// Returns whether a run has waited for this reconcile and no other.
+    fn remove(&self, cronjob: &ObjectKey, entry: Entry) -> bool {
+        let mut state = self.lock();
+        let Some(backlog) = state.by_cronjob.get_mut(cronjob) else { return false };
+        backlog.reconciles.remove(&entry);
+        let ends_wait = backlog.awaited.is_some_and(|time| !backlog.has_any_before(time));
+        if ends_wait {
+            backlog.awaited = None;
+        }
+        if backlog.reconciles.is_empty() {
+            state.by_cronjob.remove(cronjob);
+        }
+        ends_wait
+    }
+
+    fn enqueue(&self, cronjob: &ObjectKey) {
+        if let Some(scheduler) = self.scheduler.get() {
+            scheduler.enqueue(cronjob);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Pending {
+    /// When the run that follows this Job is due.
+    pub(super) fn needed_at(&self) -> Option<WallTime> {
+        self.backlogs.scheduler.get()?.next_run(&self.cronjob, self.job_started)
+    }
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        if self.backlogs.remove(&self.cronjob, self.entry) {
+            self.backlogs.enqueue(&self.cronjob);
+        }
+    }
+}

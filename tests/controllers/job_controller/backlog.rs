@@ -1,0 +1,152 @@
+//! Rule `own-backlog-first`, with the CronJob controller and the Job controller in one process.
+
+use cronjob_controller::cluster::Concurrency;
+use cronjob_controller::controllers::REGISTRY;
+use cronjob_controller::sandbox::call::{Subresource, Verb};
+use cronjob_controller::sandbox::faults::{Action, Fault};
+use cronjob_controller::sandbox::resources::find;
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::job_controller::world::*;
+
+/// The minute at which the world begins, as the names of Jobs have it.
+const START_MINUTE: u64 = 29_540_760;
+const MISSED: &str = r#"cron_missed_runs_total{controller="kubernetes-cronjob"}"#;
+const SKIPPED: &str = r#"cron_run_outcomes_total{controller="kubernetes-cronjob",outcome="skipped",reason="Backlog"}"#;
+
+async fn restart_with_all_controllers(world: &mut World) {
+    world.kill().await;
+    world.start_these(&Vec::from_iter(&REGISTRY));
+}
+
+/// It is due every minute unless `spec` says otherwise, and its Pods run for 15 s.
+async fn create_cronjob(world: &World, name: &str, spec: Value) {
+    let pod = json!({
+        "metadata": {"annotations": {"sandbox.cronjob-controller.dev/duration": "15s"}},
+        "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]},
+    });
+    let mut cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name},
+        "spec": {"schedule": "* * * * *", "successfulJobsHistoryLimit": 1, "jobTemplate": {"spec": {"template": pod}}}});
+    json_patch::merge(&mut cronjob["spec"], &spec);
+    world.request(Method::POST, "/apis/batch/v1/namespaces/default/cronjobs", &cronjob).await.unwrap();
+}
+
+fn job_name(cronjob: &str, minute: u64) -> String {
+    format!("{cronjob}-{}", START_MINUTE + minute)
+}
+
+fn has_started(world: &World, cronjob: &str, minute: u64) -> bool {
+    world.sandbox.get(jobs(), "default", &job_name(cronjob, minute)).is_some()
+}
+
+fn history(world: &World, name: &str) -> Value {
+    let cronjob = world.sandbox.get(find("batch", "v1", "cronjobs").unwrap(), "default", name).unwrap();
+    serde_json::from_str(cronjob["metadata"]["annotations"]["cronjob-controller.dev/history"].as_str().unwrap())
+        .unwrap()
+}
+
+fn delay_next_status_write(world: &World, name: &str, delay_s: u64) {
+    let delay = Fault::new(Action::Delay(seconds(delay_s))).on(Verb::Patch).subresource(Subresource::Status);
+    world.sandbox.faults().install(delay.name(name).times(1));
+}
+
+/// Returns at 10:02:01. The Pod of the first run of `slow` has ended at 10:01:50, and its Job's status arrives at 10:02:20.
+async fn with_slow_job_status(spec: Value) -> World {
+    let mut world = World::new();
+    restart_with_all_controllers(&mut world).await;
+    create_cronjob(&world, "slow", spec.clone()).await;
+    create_cronjob(&world, "control", spec).await;
+    world.pass(110).await;
+    delay_next_status_write(&world, &job_name("slow", 1), 30);
+    for cronjob in ["slow", "control"] {
+        world.succeed(&world.active(&job_name(cronjob, 1)).await[0]).await;
+    }
+    world.pass(11).await;
+    assert_eq!(world.sandbox.faults().hits(), 1);
+    assert_eq!(["slow", "control"].map(|name| has_started(&world, name, 2)), [false, true]);
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_waits_for_the_writes_of_its_earlier_run_and_says_so() {
+    for policy in ["Allow", "Replace"] {
+        let world = with_slow_job_status(json!({"concurrencyPolicy": policy})).await;
+        assert_eq!(history(&world, "slow")["blocked"]["reason"], "Backlog");
+        let metrics = world.registry.encode(cronjob_controller::telemetry::Exposition::PrometheusText).unwrap();
+        let is_shown = |line: &str| line.starts_with("cron_blocked") && line.contains(r#"reason="Backlog""#);
+        assert!(metrics.lines().any(|line| is_shown(line) && line.contains(r#""slow""#)), "{metrics}");
+        world.pass(18).await;
+        assert!(!has_started(&world, "slow", 2));
+        world.pass(2).await;
+        assert!(has_started(&world, "slow", 2));
+        let history = history(&world, "slow");
+        assert_eq!((&history["blocked"], &history["runs"][0]["result"]), (&Value::Null, &json!("succeeded")));
+        world.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_stops_waiting_shortly_before_its_deadline() {
+    let world = with_slow_job_status(json!({"startingDeadlineSeconds": 12})).await;
+    world.pass(5).await;
+    assert!(!has_started(&world, "slow", 2));
+    world.pass(2).await;
+    assert!(has_started(&world, "slow", 2));
+    assert_eq!(world.metric(MISSED), 0.0);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_status_write_is_cancelled_before_it_makes_the_next_run_miss_its_deadline() {
+    let mut world = World::new();
+    restart_with_all_controllers(&mut world).await;
+    create_cronjob(&world, "slow", json!({"startingDeadlineSeconds": 12})).await;
+    world.pass(110).await;
+    delay_next_status_write(&world, "slow", 30);
+    world.succeed(&world.active(&job_name("slow", 1)).await[0]).await;
+    world.pass(19).await;
+    assert_eq!((world.sandbox.faults().hits(), has_started(&world, "slow", 2)), (1, true));
+    assert_eq!(history(&world, "slow")["runs"][0]["result"], "succeeded");
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_are_missed() {
+    const COUNT: usize = 100;
+    let mut world = World::with_nodes();
+    // Eight writes a second, and the runs need about thirteen.
+    world.client_options.concurrency = Concurrency { start: 8, min: 8, max: 8 };
+    restart_with_all_controllers(&mut world).await;
+    for number in 0..COUNT {
+        create_cronjob(&world, &format!("c{number}"), json!({})).await;
+    }
+    create_cronjob(&world, "daily", json!({"schedule": "9 10 * * *"})).await;
+    let slow = Fault::new(Action::DelayAnswer(seconds(1)));
+    world.sandbox.faults().install(slow.on(Verb::Create).on(Verb::Patch).on(Verb::Delete));
+    let started = || world.sandbox.requests().of(Verb::Create, "batch", "jobs");
+    world.pass(5 * 60).await;
+    let before = started();
+    for minute in 6..=15 {
+        world.pass(15).await;
+        if minute == 10 {
+            assert_eq!(world.pods_of(&job_name("daily", 9)).await.len(), 1, "the daily run is late");
+        }
+        world.pass(45).await;
+        let jobs = world.request(Method::GET, "/apis/batch/v1/jobs", &Value::Null).await.unwrap();
+        let stored = (jobs["items"].as_array().unwrap().len(), world.all_pods().await.len());
+        assert!(stored.0 <= 3 * COUNT && stored.1 <= 3 * COUNT, "minute {minute}: {stored:?} Jobs and Pods");
+    }
+    let runs = started() - before;
+    assert!(runs >= 500, "{runs} runs in ten minutes");
+    // Missed runs are counted when their reconcile ends.
+    world.sandbox.heal();
+    world.pass(30).await;
+    assert!(world.metric(SKIPPED) > 100.0);
+    assert_eq!(world.metric(MISSED), world.metric(SKIPPED));
+    let is_lost = |run: &Value| run["waited"] == "Backlog" && run["reason"] == "Superseded";
+    assert!(
+        (0..COUNT).any(|number| history(&world, &format!("c{number}"))["runs"].as_array().unwrap().iter().any(is_lost))
+    );
+    world.end().await;
+}
