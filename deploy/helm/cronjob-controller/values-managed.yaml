@@ -2,3 +2,6 @@
 cronJobs: marked
 rbac:
   jobs: true
+resources:
+  requests:
+    memory: 128Mi

@@ -25,3 +25,6 @@ patches:
           - --controllers=*,kubernetes-job
           - --cronjob-controller=marked
           - --job-managed-by=cronjob-controller.dev/job-controller
+      - op: replace
+        path: /spec/template/spec/containers/0/resources/requests/memory
+        value: 128Mi
