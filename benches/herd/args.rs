@@ -35,7 +35,16 @@ pub(crate) enum Scenario {
     Jobs,
     /// Every-minute CronJobs for many minutes on a real control plane, with the garbage collector and other CronJobs beside.
     Sustained,
+    /// On that control plane, many CronJobs due at once in one namespace, beside a quiet namespace.
+    Burst,
+    /// On that control plane, from the end of a Pod until its Job is `Complete`.
+    Completion,
+    /// Our CPU for the Pods of one Job that another controller runs, by their number.
+    WideJob,
 }
+
+/// The scenarios that start a whole control plane.
+const ON_CONTROL_PLANE: [&str; 3] = ["sustained", "burst", "completion"];
 
 /// Which API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +76,7 @@ pub(crate) struct Args {
     pub(crate) scenario: Scenario,
 
     /// CronJobs (of the herd; in `alone`: those that are due one at a time). Default: 5000 in `herd`, 60 in `alone`, 20000 in
-    /// `cold-start`, 100000 in `memory` and `idle`, 1000 in `steady`, 2000 in `pods`.
+    /// `cold-start`, 100000 in `memory` and `idle`, 1000 in `steady`, 2000 in `pods`, 8000 in `burst`.
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) cronjobs: Option<usize>,
 
@@ -87,7 +96,7 @@ pub(crate) struct Args {
     /// `sandbox` (the binary's own, in a process of its own), `real` (etcd and kube-apiserver, started here) or the URL of one
     /// for tests, whose own CronJob controller is off. What the benchmark left there it removes, at the latest in its next run.
     #[arg(long, value_name = "SERVER", default_value = "sandbox")]
-    #[arg(default_value_if("scenario", "sustained", "real"))]
+    #[arg(default_value_ifs(ON_CONTROL_PLANE.map(|name| ("scenario", name, "real"))))]
     pub(crate) server: Choice,
 
     /// Kubeconfig for --server URL. Default: no credentials.
@@ -128,12 +137,12 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) running_pods: bool,
 
-    /// In `memory`: also run the Job controller, which caches Jobs and Pods whole.
+    /// In `memory`: also run the Job controller, and give each finished Job a Pod that has succeeded.
     #[arg(long)]
     pub(crate) job_controller: bool,
 
-    /// Processes of ours; of several one leads and the others stand by. In `sustained` 2, as in the install.
-    #[arg(default_value_if("scenario", "sustained", "2"))]
+    /// Processes of ours; of several one leads and the others stand by. In `sustained`, `burst` and `completion` 2, as in the install.
+    #[arg(default_value_ifs(ON_CONTROL_PLANE.map(|name| ("scenario", name, "2"))))]
     #[arg(long, value_name = "R", default_value_t = 1, value_parser = at_least_one)]
     pub(crate) replicas: usize,
 
@@ -147,7 +156,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "P", default_value_t = 5, value_parser = at_least_one)]
     pub(crate) pairs: usize,
 
-    /// Due instants to wait for in `alone` (default: 500); hours in `steady` (24); seconds in `idle` and `memory` (60).
+    /// Due instants to wait for in `alone` (default: 500); hours in `steady` (24); seconds in `idle` and `memory` (60);
+    /// Jobs in `completion` (20); Pods of the narrower Job in `wide-job` (2000).
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) length: Option<usize>,
 
@@ -186,10 +196,12 @@ pub(crate) struct Args {
 
 /// Options that only some scenarios heed, and which do.
 const HEEDED: [(&str, &[Scenario]); 32] = {
-    use Scenario::{Alone, ColdStart, Herd, Idle, Jobs, Memory, Pods, Query, Steady, Sustained};
+    use Scenario::{
+        Alone, Burst, ColdStart, Completion, Herd, Idle, Jobs, Memory, Pods, Query, Steady, Sustained, WideJob,
+    };
     const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query];
     [
-        ("cronjobs", &[Herd, Pods, Alone, ColdStart, Memory, Idle, Steady, Query]),
+        ("cronjobs", &[Burst, Herd, Pods, Alone, ColdStart, Memory, Idle, Steady, Query]),
         ("namespaces", &[Sustained, Herd, Pods, ColdStart, Memory, Idle, Query]),
         ("history", &[Herd, Alone, ColdStart, Memory, Idle, Query]),
         ("against", &[Herd]),
@@ -202,11 +214,11 @@ const HEEDED: [(&str, &[Scenario]); 32] = {
         ("server", WITH_SERVER),
         ("kubeconfig", WITH_SERVER),
         ("peer", &[Herd, Pods, Jobs]),
-        ("binary", &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query, Sustained]),
-        ("replicas", &[Sustained, Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods]),
+        ("binary", &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query, Sustained, Burst, Completion, WideJob]),
+        ("replicas", &[Sustained, Burst, Completion, Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods]),
         ("service_account", &[Herd, Alone, ColdStart, Memory, Idle]),
         ("pairs", &[Herd, Pods, ColdStart, Jobs, Query]),
-        ("length", &[Alone, Memory, Idle, Steady]),
+        ("length", &[Alone, Memory, Idle, Steady, Completion, WideJob]),
         ("beside", &[Alone]),
         ("jobs", &[Jobs]),
         ("pods", &[Jobs]),
@@ -214,11 +226,11 @@ const HEEDED: [(&str, &[Scenario]); 32] = {
         ("parallelism", &[Jobs]),
         ("every", &[Herd, Alone]),
         ("plot", &[Herd, Pods, Alone, Sustained]),
-        ("subjects", &[Sustained]),
+        ("subjects", &[Sustained, Burst, Completion]),
         ("rates", &[Sustained]),
-        ("minutes", &[Sustained]),
+        ("minutes", &[Sustained, Burst]),
         ("scheduler", &[Sustained]),
-        ("manifest", &[Sustained]),
+        ("manifest", &[Sustained, Burst, Completion]),
         ("save", &[Sustained]),
         ("from", &[Sustained]),
     ]
@@ -266,7 +278,9 @@ impl Args {
             Scenario::ColdStart | Scenario::Query => 20_000,
             Scenario::Memory | Scenario::Idle => 100_000,
             Scenario::Steady => 1_000,
-            Scenario::Jobs | Scenario::Sustained => 0,
+            Scenario::Burst => 8_000,
+            Scenario::WideJob => 1,
+            Scenario::Jobs | Scenario::Sustained | Scenario::Completion => 0,
         })
     }
 
@@ -279,6 +293,8 @@ impl Args {
         self.length.unwrap_or(match self.scenario {
             Scenario::Alone => 500,
             Scenario::Steady => 24,
+            Scenario::Completion => 20,
+            Scenario::WideJob => 2_000,
             _ => 60,
         })
     }

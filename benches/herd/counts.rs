@@ -15,18 +15,12 @@ const RESOURCES: [&str; 4] = ["cronjobs", "jobs", "pods", "events"];
 impl Counts {
     /// Asks the server.
     pub(crate) async fn of(client: &Client) -> anyhow::Result<Self> {
-        Self::read(client, |resource, _| RESOURCES.contains(&resource)).await
+        Ok(Self::parse(&server_metrics(client).await?, |resource, _| RESOURCES.contains(&resource)))
     }
 
-    /// Also Leases, discovery and all else, except the requests for these counts.
-    pub(crate) async fn of_everything(client: &Client) -> anyhow::Result<Self> {
-        Self::read(client, |_, subresource| subresource != "/metrics").await
-    }
-
-    async fn read(client: &Client, wanted: fn(&str, &str) -> bool) -> anyhow::Result<Self> {
-        let request = http::Request::get("/metrics").body(Vec::new())?;
-        let text = client.request_text(request).await.context("the server shows no metrics")?;
-        Ok(Self::parse(&text, wanted))
+    /// Also Leases, discovery and all else in `metrics`, except the requests for these counts.
+    pub(crate) fn of_everything(metrics: &str) -> Self {
+        Self::parse(metrics, |_, subresource| subresource != "/metrics")
     }
 
     fn parse(text: &str, wanted: fn(&str, &str) -> bool) -> Self {
@@ -80,6 +74,17 @@ impl Counts {
     pub(crate) fn conflicts(&self) -> u64 {
         self.0.iter().filter(|(row, _)| row.ends_with(" 409")).map(|(_, count)| count).sum()
     }
+}
+
+pub(crate) async fn server_metrics(client: &Client) -> anyhow::Result<String> {
+    let request = http::Request::get("/metrics").body(Vec::new())?;
+    client.request_text(request).await.context("the server shows no metrics")
+}
+
+/// All that kube-apiserver has allocated, including what it has freed.
+pub(crate) fn allocated_bytes(metrics: &str) -> anyhow::Result<f64> {
+    let value = metrics.lines().find_map(|line| line.strip_prefix("go_memstats_alloc_bytes_total "));
+    Ok(value.context("the server does not show its allocations")?.parse()?)
 }
 
 fn label<'a>(labels: &'a str, name: &str) -> &'a str {

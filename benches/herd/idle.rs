@@ -7,7 +7,7 @@ use anyhow::Context;
 use chrono::{DurationRound, TimeDelta};
 use cronjob_controller::api::{pod_path, rfc3339, wire};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::model::Flavor;
+use cronjob_controller::model::{Flavor, PodPhase};
 use http::Method;
 use kube::Client;
 use serde_json::{Value, json};
@@ -20,6 +20,7 @@ use super::progress::{bar, spinner};
 use super::report::{Report, idle_report};
 use super::server::{Server, WATCH_HISTORY};
 use super::subject::Subject;
+use super::template::pod_status;
 use super::world::{Extras, MERGE, Schedule, World, each, send, start};
 
 /// Memory in MiB, times in seconds.
@@ -82,28 +83,27 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
 /// Gives each CronJob a Job whose Pod has the status that a kubelet writes for a running one.
 async fn start_pods(client: &Client, world: &World) -> anyhow::Result<()> {
     let (cronjobs, now) = (world.stored(client).await?, Clock::system().wall());
-    let (at, time) = (now.duration_trunc(TimeDelta::minutes(1))?, rfc3339(now, 0));
-    let conditions = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"]
-        .map(|kind| json!({"type": kind, "status": "True", "lastTransitionTime": time}));
+    let at = now.duration_trunc(TimeDelta::minutes(1))?;
     let run = |number: usize| {
-        let (client, job, time, conditions) =
-            (client.clone(), start(&cronjobs[number], at), time.clone(), conditions.clone());
+        let (client, job) = (client.clone(), start(&cronjobs[number], at));
         let owner =
             wire(Flavor::Kubernetes).cronjob_status_path(&cronjobs[number].key.namespace, &cronjobs[number].key.name);
         async move {
             let pod: Value = serde_json::from_slice(&create_job_and_pod(client.clone(), job).await?)?;
-            let container = json!({"name": pod["spec"]["containers"][0]["name"], "image": "report", "imageID": "",
-                "ready": true, "restartCount": 0, "state": {"running": {"startedAt": time}}});
-            let status =
-                json!({"status": {"phase": "Running", "conditions": conditions, "containerStatuses": [container]}});
             let [namespace, name] = ["namespace", "name"].map(|it| pod["metadata"][it].as_str().unwrap_or_default());
             let job = &pod["metadata"]["ownerReferences"][0];
             let active = json!({"apiVersion": "batch/v1", "kind": "Job", "namespace": namespace, "name": job["name"], "uid": job["uid"]});
             let listed = json!({"status": {"lastScheduleTime": rfc3339(at, 0), "active": [active]}});
             send(&client, Method::PATCH, &owner, MERGE, listed.to_string()).await?;
-            send(&client, Method::PATCH, &(pod_path(namespace, name) + "/status"), MERGE, status.to_string())
-                .await
-                .map(drop)
+            send(
+                &client,
+                Method::PATCH,
+                &(pod_path(namespace, name) + "/status"),
+                MERGE,
+                pod_status(PodPhase::Running, now),
+            )
+            .await
+            .map(drop)
         }
     };
     each(cronjobs.len(), 64, run).await

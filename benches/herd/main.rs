@@ -41,6 +41,7 @@ mod template;
 mod turns;
 mod variants;
 mod watch;
+mod wide_job;
 mod world;
 
 #[path = "../../tests/support/mod.rs"]
@@ -99,6 +100,9 @@ pub(crate) fn measure(args: &Args) -> anyhow::Result<Report> {
             },
             Scenario::Pods => pods::run(args).await,
             Scenario::Sustained => sustained::run(args).await,
+            Scenario::Burst => sustained::burst::run(args).await,
+            Scenario::Completion => sustained::completion::run(args).await,
+            Scenario::WideJob => wide_job::run(args).await,
             Scenario::Alone => alone::run(args).await,
             Scenario::ColdStart => cold::run(args).await,
             Scenario::Query => query::run(args).await,

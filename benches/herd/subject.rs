@@ -31,7 +31,7 @@ fn our_flags(args: &Args) -> &'static [&'static str] {
         }
         Scenario::Pods => &[BOTH, "--job-controller=all"],
         Scenario::Jobs => &["--controllers=kubernetes-job", "--job-controller=all"],
-        _ if args.job_controller => &[BOTH],
+        _ if args.job_controller => &[BOTH, "--job-controller=all"],
         _ => &["--controllers=kubernetes-cronjob"],
     }
 }

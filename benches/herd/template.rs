@@ -1,5 +1,7 @@
 //! The Pod templates of the benchmark's CronJobs and Jobs.
 
+use cronjob_controller::api::rfc3339;
+use cronjob_controller::model::{PodPhase, WallTime};
 use serde_json::{Value, json};
 
 /// A Pod `spec` with one small container.
@@ -34,4 +36,26 @@ pub(crate) fn realistic_pod() -> Value {
     container["securityContext"] =
         json!({"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]}});
     spec
+}
+
+/// The patch with which a kubelet reports that such a Pod has succeeded at `at` or, for any other `phase`, that it runs.
+pub(crate) fn pod_status(phase: PodPhase, at: WallTime) -> String {
+    let (time, is_running) = (rfc3339(at, 0), phase != PodPhase::Succeeded);
+    let (phase, ready, state) = if is_running {
+        ("Running", "True", json!({"running": {"startedAt": time}}))
+    } else {
+        let end = json!({"exitCode": 0, "reason": "Completed", "startedAt": time, "finishedAt": time});
+        ("Succeeded", "False", json!({"terminated": end}))
+    };
+    let conditions = [
+        ("PodReadyToStartContainers", ready),
+        ("Initialized", "True"),
+        ("Ready", ready),
+        ("ContainersReady", ready),
+        ("PodScheduled", "True"),
+    ];
+    let conditions =
+        conditions.map(|(kind, status)| json!({"type": kind, "status": status, "lastTransitionTime": time}));
+    let container = json!({"name": "work", "image": "report", "imageID": "", "ready": is_running, "restartCount": 0, "state": state});
+    json!({"status": {"phase": phase, "conditions": conditions, "containerStatuses": [container]}}).to_string()
 }

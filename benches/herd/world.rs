@@ -7,7 +7,7 @@ use anyhow::Context;
 use bytes::Bytes;
 use chrono::TimeDelta;
 use cronjob_controller::api::{self, rfc3339};
-use cronjob_controller::model::{CronJob, Flavor, WallTime, job_name};
+use cronjob_controller::model::{CronJob, Flavor, PodPhase, WallTime, job_name};
 use http::Method;
 use http_body_util::BodyExt;
 use kube::Client;
@@ -18,8 +18,9 @@ use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
 
 use super::args::{Args, Scenario};
+use super::pods::create_job_and_pod;
 use super::progress::bar;
-use super::template::{pod, realistic_pod};
+use super::template::{pod, pod_status, realistic_pod};
 
 /// Requests in flight while a server is filled.
 const IN_FLIGHT: usize = 64;
@@ -44,12 +45,19 @@ pub(crate) struct Extras {
     marked: bool,
     jitter_s: Option<u32>,
     run_history: bool,
+    finished_pods: bool,
 }
 
 impl Extras {
     pub(crate) fn of(args: &Args) -> Self {
-        let realistic_template = matches!(args.scenario, Scenario::Pods | Scenario::Sustained);
-        Self { realistic_template, marked: args.marked, jitter_s: args.jitter, run_history: args.run_history }
+        let realistic_template = matches!(args.scenario, Scenario::Pods | Scenario::Sustained | Scenario::Burst);
+        Self {
+            realistic_template,
+            marked: args.marked,
+            jitter_s: args.jitter,
+            run_history: args.run_history,
+            finished_pods: args.job_controller,
+        }
     }
 }
 
@@ -185,6 +193,13 @@ impl World {
         format!("{}-{number:06}", self.name)
     }
 
+    /// Creates its first CronJob under another name.
+    pub(crate) async fn create_named(&self, client: &Client, name: &str) -> anyhow::Result<()> {
+        let mut cronjob = self.cronjob(0);
+        cronjob["metadata"]["name"] = name.into();
+        send(client, Method::POST, &self.cronjobs_path(0), JSON, cronjob.to_string()).await.map(drop)
+    }
+
     pub(crate) async fn create_one(&self, client: &Client, number: usize) -> anyhow::Result<()> {
         let path = self.cronjobs_path(number);
         let created = send(client, Method::POST, &path, JSON, self.cronjob(number).to_string()).await?;
@@ -198,7 +213,7 @@ impl World {
             _ => created.creation_time.context("a CronJob without its creation")? - TimeDelta::hours(3),
         };
         for back in 0..self.history {
-            create_finished(client, &created, last - TimeDelta::hours(back as i64)).await?;
+            create_finished(client, &created, last - TimeDelta::hours(back as i64), self.extras.finished_pods).await?;
         }
         let status = json!({"status": {"lastScheduleTime": rfc3339(last, 0), "lastSuccessfulTime": rfc3339(last, 0)}});
         let path = format!("{path}/{}", self.cronjob_name(number));
@@ -225,9 +240,17 @@ pub(crate) fn start(cronjob: &CronJob, at: WallTime) -> (String, Bytes) {
 }
 
 /// A Job that ended well at `at`.
-async fn create_finished(client: &Client, cronjob: &CronJob, at: WallTime) -> anyhow::Result<()> {
+async fn create_finished(client: &Client, cronjob: &CronJob, at: WallTime, with_pod: bool) -> anyhow::Result<()> {
     let (path, body) = start(cronjob, at);
-    send(client, Method::POST, &path, JSON, body).await?;
+    if with_pod {
+        let pod: Value = serde_json::from_slice(&create_job_and_pod(client.clone(), (path.clone(), body)).await?)?;
+        let pod =
+            api::pod_path(&cronjob.key.namespace, pod["metadata"]["name"].as_str().context("a Pod without a name")?);
+        send(client, Method::PATCH, &format!("{pod}/status"), MERGE, pod_status(PodPhase::Succeeded, at)).await?;
+        send(client, Method::PATCH, &pod, MERGE, r#"{"metadata":{"finalizers":null}}"#).await?;
+    } else {
+        send(client, Method::POST, &path, JSON, body).await?;
+    }
     let time = rfc3339(at, 0);
     let condition = |kind: &str| json!({"type": kind, "status": "True", "reason": "CompletionsReached", "lastProbeTime": time, "lastTransitionTime": time});
     let status = json!({"status": {

@@ -66,6 +66,20 @@ fn memory_is_asked_of_the_kernel_also_while_listing_anew() {
 }
 
 #[test]
+fn memory_is_measured_with_the_pods_of_finished_jobs() {
+    let report = measure(&["memory", "--cronjobs=20", "--history=3", "--job-controller", "--length=1"]);
+    assert!(report["tables"]["idle"]["steady, MiB"]["measured"].as_f64().unwrap() > 1.0, "{report:#}");
+}
+
+#[test]
+fn the_cpu_for_a_wide_job_is_compared_with_that_for_a_narrow_one() {
+    let report = measure(&["wide-job", "--length=5"]);
+    for job in ["a Job of a CronJob", "a Job without an owner"] {
+        assert!(report["tables"]["CPU s"][job]["ratio"].as_f64().unwrap() > 0.0, "{report:#}");
+    }
+}
+
+#[test]
 fn each_hour_of_virtual_time_starts_every_cronjob_once() {
     let report = measure(&["steady", "--cronjobs=30", "--length=2"]);
     for hour in ["hour 1", "hour 2"] {

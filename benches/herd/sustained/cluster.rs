@@ -12,7 +12,7 @@ use kube::Client;
 use serde_json::{Value, json};
 
 use super::super::args::Args;
-use super::super::counts::Counts;
+use super::super::counts::{Counts, allocated_bytes, server_metrics};
 use super::super::process::{Usage, usage};
 use super::super::server::{ACCOUNT, BINARY, SYSTEM};
 use super::super::support::binaries::find;
@@ -49,6 +49,7 @@ pub(super) struct Cluster {
 pub(super) struct Sample {
     requests: Counts,
     kubelet: Counts,
+    server_allocated_bytes: f64,
     usage: BTreeMap<String, Usage>,
 }
 
@@ -156,7 +157,9 @@ impl Cluster {
         let processes = self.processes.iter().cloned().chain([("benchmark".to_owned(), std::process::id())]);
         let usage = processes.map(|(name, pid)| Ok((name, usage(&[pid])?))).collect::<anyhow::Result<_>>()?;
         let kubelet = observer.kubelet_requests();
-        Ok(Sample { requests: Counts::of_everything(&self.admin).await?, kubelet, usage })
+        let metrics = server_metrics(&self.admin).await?;
+        let server_allocated_bytes = allocated_bytes(&metrics)?;
+        Ok(Sample { requests: Counts::of_everything(&metrics), kubelet, server_allocated_bytes, usage })
     }
 
     pub(super) fn keep_logs(&self, folder: &Path) -> anyhow::Result<()> {
@@ -173,6 +176,7 @@ impl Sample {
     pub(super) fn charge(&self, before: &Self, minute: &mut Minute) {
         minute.requests = self.requests.since(&before.requests).0;
         minute.kubelet_requests = self.kubelet.since(&before.kubelet).0;
+        minute.server_allocated_bytes = self.server_allocated_bytes - before.server_allocated_bytes;
         for ((name, now), before) in self.usage.iter().zip(before.usage.values()) {
             minute.cpu_s.insert(name.clone(), now.cpu_s - before.cpu_s);
             minute.resident_mib.insert(name.clone(), now.resident_mib);

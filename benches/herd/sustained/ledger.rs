@@ -20,6 +20,9 @@ use super::record::{Minute, Starts, Stored};
 
 /// The beginning of the names of the CronJobs that are never adopted.
 pub(super) const OTHER: &str = "other";
+/// The same for the every-minute CronJobs of the subject, and for those that are due once.
+pub(super) const LOAD: &str = "load";
+pub(super) const DAILY: &str = "daily";
 
 pub(super) struct Observer {
     shared: Arc<Shared>,
@@ -53,6 +56,11 @@ struct Ledger {
 struct Run {
     pod_s: f64,
     bound_s: Option<f64>,
+}
+
+pub(super) struct Wait {
+    pub(super) seconds: f64,
+    pub(super) is_skipped: bool,
 }
 
 /// The fields that are read of any watch event.
@@ -142,9 +150,9 @@ impl Observer {
     pub(super) fn fill_in_starts(&self, first: WallTime, minutes: &mut [Minute]) {
         let ledger = self.shared.ledger();
         for (minute, scheduled) in minutes.iter_mut().zip(first.timestamp() / 60..) {
-            let starts = |of_others: bool| {
+            let starts = |prefix: &str| {
                 let runs = ledger.runs.get(&scheduled).into_iter().flatten();
-                let runs = runs.filter(|(name, _)| name.starts_with(OTHER) == of_others).map(|(_, run)| run);
+                let runs = runs.filter(|(name, _)| name.starts_with(prefix)).map(|(_, run)| run);
                 let pod_s = sorted(runs.clone().map(|run| run.pod_s));
                 let bound_s = sorted(runs.filter_map(|run| run.bound_s));
                 let at = |times: &[f64], q| (!times.is_empty()).then(|| quantile(times, q));
@@ -156,8 +164,16 @@ impl Observer {
                     bound_p99_s: at(&bound_s, 0.99),
                 }
             };
-            (minute.load, minute.others) = (starts(false), starts(true));
+            (minute.load, minute.others, minute.daily) = (starts(LOAD), starts(OTHER), starts(DAILY));
         }
+    }
+
+    /// The time from `due` until `cronjob` had a Pod for that run or, if it skipped it, for a later one.
+    pub(super) fn wait(&self, cronjob: &str, due: WallTime) -> Option<Wait> {
+        let (ledger, minute) = (self.shared.ledger(), due.timestamp() / 60);
+        let mut later_minutes = ledger.runs.range(minute..);
+        let (started, run) = later_minutes.find_map(|(started, runs)| Some((started, runs.get(cronjob)?)))?;
+        Some(Wait { seconds: ((started - minute) * 60) as f64 + run.pod_s, is_skipped: *started != minute })
     }
 }
 

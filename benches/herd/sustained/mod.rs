@@ -1,7 +1,9 @@
 //! `sustained`: every-minute CronJobs over the whole life of their runs, with the real garbage collector, beside five CronJobs
 //! that the built-in controllers run. Each subject and rate gets a new control plane.
 
+pub(crate) mod burst;
 mod cluster;
+pub(crate) mod completion;
 mod kubelet;
 mod ledger;
 pub(crate) mod record;
@@ -54,7 +56,7 @@ impl Subject {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Options {
-    /// In `sustained`: who runs the CronJobs, comma-separated.
+    /// In `sustained`, `burst` and `completion`: which controllers run, comma-separated.
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "ours,default,unthrottled")]
     subjects: Vec<Subject>,
 
@@ -62,7 +64,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "1000", value_parser = at_least_one)]
     rates: Vec<usize>,
 
-    /// In `sustained`: the length of a run. Events expire after an hour.
+    /// In `sustained` and `burst`: the length of a run. Events expire after an hour.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=60))]
     minutes: u8,
 
@@ -70,7 +72,7 @@ pub(crate) struct Options {
     #[arg(long)]
     scheduler: bool,
 
-    /// In `sustained`: the install that gives our flags and permissions.
+    /// In `sustained`, `burst` and `completion`: the install that gives our flags and permissions.
     #[arg(long, value_name = "FILE", default_value = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/install-managed.yaml"))]
     manifest: PathBuf,
 
@@ -177,11 +179,17 @@ async fn create_cronjobs(args: &Args, cluster: &Cluster, subject: Subject, rate:
         schedule: Schedule::EveryMinute,
         extras: Extras::of(&Args { marked, ..args.clone() }),
     };
-    world("load", rate, args.namespaces, subject == Subject::Ours).create(&client, "load").await?;
+    world(ledger::LOAD, rate, args.namespaces, subject == Subject::Ours).create(&client, "load").await?;
     world(ledger::OTHER, OTHERS, 1, false).create(&client, "others").await?;
     let first = next_minute()?;
     if first != expected {
         eprintln!("some CronJobs were due before the last was created; those runs are not counted");
+    }
+    // The first minute has none, because it may be about to begin.
+    for minute in 1..args.sustained.minutes {
+        let busy = world(ledger::LOAD, 1, 1, subject == Subject::Ours);
+        let daily = World { schedule: Schedule::At(first + MINUTE * minute.into()), ..busy };
+        daily.create_named(&client, &format!("{}-{minute}", ledger::DAILY)).await?;
     }
     Ok(first)
 }

@@ -30,11 +30,16 @@ pub(crate) struct Record {
 pub(crate) struct Minute {
     pub(crate) load: Starts,
     pub(crate) others: Starts,
+    /// A CronJob in a namespace of the load that is due in this minute only.
+    #[serde(default)]
+    pub(crate) daily: Starts,
     pub(crate) jobs: Stored,
     pub(crate) pods: Stored,
     /// Of all clients, the fake kubelet included, by `VERB resource code`.
     pub(crate) requests: BTreeMap<String, u64>,
     pub(crate) kubelet_requests: BTreeMap<String, u64>,
+    #[serde(default)]
+    pub(crate) server_allocated_bytes: f64,
     /// By reason, with repeats.
     pub(crate) warnings: BTreeMap<String, u64>,
     pub(crate) cpu_s: BTreeMap<String, f64>,

@@ -60,12 +60,15 @@ fn figures(record: &Record, minutes: &[Minute]) -> Figures {
         ("others started", Some(sum(&|it| it.others.started as f64))),
         // The p99 of five is their maximum.
         ("others late s", worst(|it| it.others.pod_p99_s)),
+        ("daily started", Some(sum(&|it| it.daily.started as f64))),
+        ("daily late s", worst(|it| it.daily.pod_p99_s)),
         ("Jobs peak", worst(|it| Some(it.jobs.peak as f64))),
         ("Jobs end", last.map(|it| it.jobs.end as f64)),
         ("Pods peak", worst(|it| Some(it.pods.peak as f64))),
         ("Pods end", last.map(|it| it.pods.end as f64)),
         ("requests/run", ratio(requests, runs)),
         ("without kubelet", ratio(requests - kubelet, runs)),
+        ("server MB/run", ratio(sum(&|it| it.server_allocated_bytes) / 1e6, runs)),
         ("warnings/run", ratio(sum(&|it| total(&it.warnings)), runs)),
         ("our ms/run", cpu_ms(OURS)),
         ("built-in ms/run", cpu_ms("kube-controller-manager")),
@@ -78,7 +81,8 @@ fn figures(record: &Record, minutes: &[Minute]) -> Figures {
 }
 
 fn started(minutes: &[Minute]) -> f64 {
-    minutes.iter().map(|minute| minute.load.started + minute.others.started).sum::<usize>() as f64
+    minutes.iter().map(|minute| minute.load.started + minute.others.started + minute.daily.started).sum::<usize>()
+        as f64
 }
 
 fn floats(counts: &BTreeMap<String, u64>) -> Vec<(String, f64)> {
