@@ -37,7 +37,7 @@ impl Reconcile<'_> {
     pub(super) fn waits_for_backlog(&mut self, agenda: &Agenda, at: WallTime) -> bool {
         let Backlog::Since(since) = self.backlog else { return false };
         // A reconcile that has only just been queued is no sign of a backlog.
-        let queued_before = agenda.start_time(at) - PATIENCE;
+        let queued_before = shifted(agenda.start_time(at), -PATIENCE);
         let end = end_of_wait(agenda, at);
         if since >= queued_before || end.is_some_and(|end| end <= self.now) {
             return false;
@@ -52,7 +52,7 @@ impl Reconcile<'_> {
     pub(super) fn status_write_expiry(&self) -> Option<WallTime> {
         let agenda = self.valid_timetable().filter(|_| !self.base.spec.suspend)?;
         let end = end_of_wait(&agenda, agenda.next_scheduled()?)?;
-        Some(end.max(self.time + PATIENCE))
+        Some(end.max(shifted(self.time, PATIENCE)))
     }
 
     /// Until when the deletion of an old Job may stay queued. Before a run is due it is given up at that time, and the next
@@ -61,21 +61,21 @@ impl Reconcile<'_> {
         let end = match self.pending_run() {
             None => self.first_due()?,
             Some(at) => {
-                let longest = self.now + LONGEST_DELETION_WAIT;
+                let longest = shifted(self.now, LONGEST_DELETION_WAIT);
                 end_of_wait(&self.timetable()?, at).map_or(longest, |end| end.min(longest))
             }
         };
-        Some(end.max(self.time + PATIENCE))
+        Some(end.max(shifted(self.time, PATIENCE)))
     }
 
     /// Returns whether the next run has waited for the status write that has just succeeded, and records that.
     pub(super) fn has_delayed_next_run(&mut self) -> bool {
-        if self.time <= self.now + PATIENCE || self.base.spec.suspend || self.at_capacity().is_some() {
+        if self.time - self.now <= PATIENCE || self.base.spec.suspend || self.at_capacity().is_some() {
             return false;
         }
         let Some(agenda) = self.valid_timetable() else { return false };
         let Some(at) = agenda.next_scheduled() else { return false };
-        let has_waited = agenda.start_time(at) + PATIENCE < self.time;
+        let has_waited = self.time - agenda.start_time(at) > PATIENCE;
         // A run that is held for another reason would not have started either.
         if !has_waited || self.history().blocked.is_some() {
             return false;
@@ -88,5 +88,10 @@ impl Reconcile<'_> {
 /// When the run at `at` starts whatever is still queued. `None` if it has no deadline.
 fn end_of_wait(agenda: &Agenda, at: WallTime) -> Option<WallTime> {
     let deadline = agenda.deadline_of(at)?;
-    Some(agenda.start_time(at).max(deadline - BEFORE_DEADLINE))
+    Some(agenda.start_time(at).max(shifted(deadline, -BEFORE_DEADLINE)))
+}
+
+/// A time at the end of the range stays as it is.
+fn shifted(time: WallTime, by: TimeDelta) -> WallTime {
+    time.checked_add_signed(by).unwrap_or(time)
 }
