@@ -9,6 +9,9 @@ use crate::client::Invocation;
 use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, JobState, POOL_LABEL, Reason, job_name};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
+const SLOW_REQUESTS: &str =
+    "Check the admission webhooks of this namespace, --kube-api-qps and the load of the API server.";
+
 fn say(text: impl Into<String>) -> Advice {
     Advice { text: text.into(), command: None, is_own: false }
 }
@@ -159,10 +162,9 @@ impl Analysis<'_> {
             Some(Reason::NameTaken) if run.outcome == Outcome::Waiting => {
                 vec![suggest_kubectl("If that Job is not needed", self.kubectl("delete job", &job))]
             }
-            Some(Reason::Backlog) => vec![say(
-                "The controller's requests are slow or queued. Check the admission webhooks of this namespace, \
-                 --kube-api-qps and the load of the API server.",
-            )],
+            Some(Reason::Backlog) => {
+                vec![say(format!("The controller's requests are slow or queued. {SLOW_REQUESTS}"))]
+            }
             Some(Reason::Deadline) => {
                 vec![controller, say("Raise the starting deadline if a late run is better than none.")]
             }
@@ -181,7 +183,11 @@ impl Analysis<'_> {
                 run.job.as_deref().unwrap_or(&job)
             ))],
             None if run.job.is_none() && (health == Health::Overdue || run.outcome == Outcome::Skipped) => {
-                vec![controller, admission]
+                let mut advice = vec![controller, admission];
+                if run.outcome == Outcome::Waiting && self.subject.cronjob.controller == Controller::Ours {
+                    advice.push(say(SLOW_REQUESTS));
+                }
+                advice
             }
             _ => Vec::new(),
         }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use chrono::{DateTime, TimeDelta};
 
 use super::analysis::Analysis;
-use super::{AsOf, Evidence, Outcome, Run, Source, Subject, text};
+use super::{AsOf, Controller, Evidence, Outcome, Run, Source, Subject, text};
 use crate::model::{Cause, Reason, WallTime};
 use crate::plan::{Agenda, Hold};
 
@@ -107,6 +107,10 @@ impl Analysis<'_> {
                     Some("It has left the run history, which keeps the last 10 entries and the last failure")
                 }
                 Outcome::Unknown => Some("No record remains; it may have run and its Job been deleted"),
+                Outcome::Waiting if self.subject.cronjob.controller == Controller::Ours => Some(
+                    "No Job has been created yet. No policy holds the run, so the request may be queued or waiting for \
+                     the API server",
+                ),
                 Outcome::Waiting => Some("No Job has been created yet, and nothing visible prevents it"),
                 _ => Some("No Job was created in time, and no record says why"),
             };

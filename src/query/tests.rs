@@ -387,3 +387,12 @@ fn starts_per_minute_equal_the_sum_of_each_cronjobs_starts() {
     assert!(!expected.contains(&0));
     assert_eq!(starts_per_minute(&subjects, as_of, 1440), expected);
 }
+
+#[test]
+fn an_overdue_run_of_ours_points_to_slow_requests() {
+    for (case, is_ours) in [(Case::ours(), true), (Case::built_in(), false)] {
+        let Explanation { run, advice, .. } = case.explain("09:02", "09:00");
+        assert_eq!(run.unwrap().message.unwrap().contains("the request may be queued"), is_ours);
+        assert_eq!(advice.iter().any(|advice| advice.text.contains("admission webhooks")), is_ours);
+    }
+}
