@@ -11,7 +11,7 @@ use super::super::figures::{quantile, sorted};
 use super::super::report::{Report, Table, title};
 use super::super::world::{Extras, Schedule, World};
 use super::cluster::Cluster;
-use super::ledger::{Observer, Wait};
+use super::ledger::{BURST, Observer, Wait};
 use super::{CREATE_RATE, MINUTE, Subject};
 
 const QUIET_CRONJOBS: usize = 30;
@@ -59,7 +59,7 @@ async fn measure(args: &Args, subject: Subject) -> anyhow::Result<[Vec<Wait>; 2]
         extras: Extras::of(&Args { marked: subject == Subject::Ours, ..args.clone() }),
     };
     let quiet = world("quiet", QUIET_CRONJOBS, Schedule::EveryMinute);
-    let burst = world("burst", args.cronjobs(), Schedule::At(due));
+    let burst = world(BURST, args.cronjobs(), Schedule::At(due));
     burst.create(&clients.requests, "burst").await?;
     quiet.create(&clients.requests, "quiet").await?;
     anyhow::ensure!(clock.wall() < due, "the CronJobs were not created before they were due");

@@ -23,6 +23,8 @@ pub(super) const OTHER: &str = "other";
 /// The same for the every-minute CronJobs of the subject, and for those that are due once.
 pub(super) const LOAD: &str = "load";
 pub(super) const DAILY: &str = "daily";
+/// The same for a burst, whose Pods stay pending. The one kubelet would queue all other Pods behind them.
+pub(super) const BURST: &str = "burst";
 
 pub(super) struct Observer {
     shared: Arc<Shared>,
@@ -226,6 +228,9 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
     if !spec.node_name.is_empty() {
         run.bound_s.get_or_insert(late_s);
     } else if shared.scheduler {
+        return Ok(());
+    }
+    if cronjob.starts_with(BURST) {
         return Ok(());
     }
     let deleted = ledger.running.entry(metadata.uid).or_insert_with(|| {
