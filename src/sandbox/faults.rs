@@ -270,12 +270,24 @@ struct Inner {
     cuts: u64,
     /// How often a fault hit a request.
     hits: u64,
+    /// The faults that have hit none, even if they are removed.
+    unfired: Vec<(FaultId, Fault)>,
 }
 
 impl Faults {
     pub(super) fn new(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed);
-        Self { inner: Mutex::new(Inner { rng, next_id: 0, rules: Vec::new(), held: Vec::new(), cuts: 0, hits: 0 }) }
+        Self {
+            inner: Mutex::new(Inner {
+                rng,
+                next_id: 0,
+                rules: Vec::new(),
+                held: Vec::new(),
+                cuts: 0,
+                hits: 0,
+                unfired: Vec::new(),
+            }),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -287,11 +299,17 @@ impl Faults {
         self.lock().hits
     }
 
+    /// The faults that were installed and have never hit a request.
+    pub fn unfired(&self) -> Vec<Fault> {
+        self.lock().unfired.iter().map(|(_, fault)| fault.clone()).collect()
+    }
+
     /// Installs a fault. Of several that hit one request, all act.
     pub fn install(&self, fault: Fault) -> FaultId {
         let mut inner = self.lock();
         inner.next_id += 1;
         let id = FaultId(inner.next_id);
+        inner.unfired.push((id, fault.clone()));
         inner.rules.push((id, fault));
         id
     }
@@ -311,13 +329,17 @@ impl Faults {
 
     /// What happens to this request, in the order of installation.
     pub(super) fn decide(&self, call: &Call, client: &str) -> Vec<Action> {
-        let Inner { rng, rules, hits, .. } = &mut *self.lock();
+        let Inner { rng, rules, hits, unfired, .. } = &mut *self.lock();
         if rules.is_empty() {
             return Vec::new();
         }
         let name = name_of(call);
-        let act = |(_, rule): &mut (FaultId, Fault)| {
-            (rule.matches(call, &name, client) && rule.hits(rng)).then(|| rule.action.clone())
+        let act = |(id, rule): &mut (FaultId, Fault)| {
+            if !(rule.matches(call, &name, client) && rule.hits(rng)) {
+                return None;
+            }
+            unfired.retain(|(other, _)| other != id);
+            Some(rule.action.clone())
         };
         let actions: Vec<Action> = rules.iter_mut().filter_map(act).collect();
         *hits += actions.len() as u64;

@@ -22,9 +22,8 @@ fn lags(world: &World, name: &str) -> Vec<TimeDelta> {
 
 /// Answers of the server take this long, whatever is asked.
 fn answers_after(world: &World, time: Duration) {
-    for verb in [Verb::Create, Verb::Patch, Verb::Delete, Verb::Get] {
-        world.sandbox.faults().install(Fault::new(Action::DelayAnswer(time)).on(verb));
-    }
+    let slow = Fault::new(Action::DelayAnswer(time));
+    world.sandbox.faults().install(slow.on(Verb::Create).on(Verb::Patch).on(Verb::Delete).on(Verb::Get));
 }
 
 #[tokio::test(start_paused = true)]

@@ -488,9 +488,8 @@ async fn deleting_hundreds_of_stuck_jobs_by_hand_delays_no_run() {
     assert!(world.sandbox.store_unvalidated(cronjobs(), &stored));
     world.start();
     world.pass_until("2026-03-01T10:00:55Z").await;
-    for verb in [Verb::Patch, Verb::Get] {
-        world.sandbox.faults().install(Fault::new(Action::DelayAnswer(Duration::from_millis(20))).on(verb));
-    }
+    let slow = Fault::new(Action::DelayAnswer(Duration::from_millis(20)));
+    world.sandbox.faults().install(slow.on(Verb::Patch).on(Verb::Get));
     world.sandbox.requests().reset();
     for entry in &entries {
         world.delete(jobs(), "default", entry["name"].as_str().unwrap()).await;

@@ -431,6 +431,8 @@ impl World {
     /// Ends everything.
     pub(crate) async fn end(mut self) {
         self.stop().await;
+        let unfired = self.sandbox.faults().unfired();
+        assert!(unfired.is_empty(), "these faults never hit a request: {unfired:?}");
         self.background.cancel();
         self.tasks.close();
         self.tasks.wait().await;
