@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::days::WireDays;
 use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
-use super::incident::{WireAnnouncement, WireCondition, WireDelivery};
+use super::incident::{WireAnnouncement, WireClock, WireCondition, WireDelivery, WireDetails};
 use crate::model::{
     Blocked, Cause, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Progress, Reason,
-    RunRecord, SkippedRuns, StoredHistory, Stuck, Suspension, Uid, shortened,
+    RunRecord, SkippedRuns, StoredHistory, Stuck, Suspension, TrimmedEnds, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
@@ -51,6 +51,10 @@ struct Record<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     trimmed: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    trimmed_end: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trimmed_request_end: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     closed: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     paused: Option<Time>,
@@ -74,6 +78,8 @@ struct Record<'a> {
     suspended: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     resumed: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    succeed_within: Option<WireClock>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     problem: Option<WireCondition<'a>>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
@@ -86,6 +92,8 @@ struct Record<'a> {
     unsent: Vec<WireAnnouncement<'a>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     deliveries: Vec<Option<WireDelivery>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unsent_details: Vec<WireDetails>,
     #[serde(skip_serializing_if = "Option::is_none")]
     days: Option<WireDays>,
     /// Entries refer to them by index, since failures tend to repeat.
@@ -172,6 +180,12 @@ struct Entry<'a> {
     after: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     no_leader_since: Option<Time>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    api_server_down: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    stuck: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     delay: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -227,6 +241,8 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         queued: history.queued.map(Time),
         last_success: history.dropped_success.map(Time),
         trimmed: history.trimmed_through.map(Time),
+        trimmed_end: history.trimmed_ends.scheduled.map(Time),
+        trimmed_request_end: history.trimmed_ends.requested.map(Time),
         closed: history.closed_through.map(Time),
         paused: history.paused.map(Time),
         resume: history.resume,
@@ -242,17 +258,20 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         wrong_zone: history.wrong_zone,
         suspended: history.suspension.map(|it| Time(it.since)),
         resumed: history.suspension.and_then(|it| it.until).map(Time),
+        succeed_within: history.success_clock.as_deref().map(WireClock::of),
         problem: incident.problem.as_ref().and_then(WireCondition::of),
         behind: incident.behind.as_ref().and_then(WireCondition::of),
         stuck: incident.stuck.as_ref().map(|stuck| Entry {
             at: Some(Time(stuck.at)),
             job: stuck.job.clone(),
+            since: stuck.since.map(Time),
             cause: causes.index(stuck.cause.as_ref()),
             ..Entry::default()
         }),
         alarm: incident.problem.as_ref().and_then(|it| WireAnnouncement::alarm(it, history.consecutive_failures)),
         deliveries: history.unsent.iter().filter(|_| has_deliveries).map(WireDelivery::of).collect(),
         unsent: history.unsent.iter().map(WireAnnouncement::of).collect(),
+        unsent_details: WireDetails::of(&history.unsent),
         days: WireDays::of(&history.days),
         causes: causes.0.iter().map(|cause| WireDiagnosis::of(cause)).collect(),
         runs: history.runs.iter().map(|record| Entry::of(record, &causes)).collect(),
@@ -268,9 +287,19 @@ impl Record<'_> {
         let incident = Incident {
             problem: self.problem.and_then(WireCondition::into_model).or_else(|| self.alarm?.into_problem()),
             behind: self.behind.and_then(WireCondition::into_model),
-            stuck: self.stuck.and_then(|it| Some(Stuck { at: it.at?.0, job: it.job, cause: causes.get(it.cause) })),
+            stuck: self.stuck.and_then(|it| {
+                Some(Stuck {
+                    at: it.at?.0,
+                    job: it.job,
+                    since: it.since.map(|time| time.0),
+                    cause: causes.get(it.cause),
+                })
+            }),
         };
-        let mut deliveries = self.deliveries.into_iter();
+        let (mut deliveries, mut details) = (self.deliveries.into_iter(), self.unsent_details.into_iter());
+        let announcement = |wire: WireAnnouncement<'_>| {
+            wire.into_model(deliveries.next().flatten(), details.next().unwrap_or_default())
+        };
         Some(History {
             runs,
             days: self.days.map(WireDays::into_model).unwrap_or_default(),
@@ -280,8 +309,9 @@ impl Record<'_> {
             suspension: self
                 .suspended
                 .map(|since| Suspension { since: since.0, until: self.resumed.map(|time| time.0) }),
+            success_clock: self.succeed_within.map(|clock| Box::new(clock.into_model())),
             incident: (incident != Incident::NONE).then(|| Box::new(incident)),
-            unsent: self.unsent.into_iter().filter_map(|it| it.into_model(deliveries.next().flatten())).collect(),
+            unsent: self.unsent.into_iter().filter_map(announcement).collect(),
             closed_through: self.closed.map(|time| time.0),
             paused: self.paused.map(|time| time.0),
             resume: self.resume,
@@ -294,6 +324,10 @@ impl Record<'_> {
             queued: self.queued.map(|time| time.0),
             dropped_success: self.last_success.map(|time| time.0),
             trimmed_through: self.trimmed.map(|time| time.0),
+            trimmed_ends: TrimmedEnds {
+                scheduled: self.trimmed_end.map(|time| time.0),
+                requested: self.trimmed_request_end.map(|time| time.0),
+            },
             last_failure: self.last_failure.and_then(|entry| entry.finished(&causes)),
             last_miss: self.last_miss.and_then(|entry| entry.skipped()).map(Box::new),
             consecutive_failures: self.failures.unwrap_or(0),
@@ -327,6 +361,7 @@ impl Entry<'_> {
                 to: (runs.last != runs.first).then_some(Time(runs.last)),
                 count: (runs.count != 1).then_some(runs.count),
                 at_least: runs.at_least.then_some(true),
+                api_server_down: runs.api_server_down,
                 ..Self::with_cause(Time(runs.first), &runs.cause).for_older_releases(runs.cause.reason)
             },
         }
@@ -339,6 +374,7 @@ impl Entry<'_> {
             request: run.request.clone(),
             job: run.job.clone(),
             result,
+            stuck: run.was_stuck,
             delay: run.delay_s,
             duration: run.duration_s,
             start: run.start_s,
@@ -375,6 +411,7 @@ impl Entry<'_> {
             last: self.to.or(self.at)?.0,
             count: self.count.unwrap_or(1),
             at_least: self.at_least.unwrap_or(false),
+            api_server_down: self.api_server_down,
             cause: self.cause()?,
         })
     }
@@ -386,6 +423,7 @@ impl Entry<'_> {
             request: self.request.clone(),
             job: self.job.clone(),
             result,
+            was_stuck: self.stuck && result == JobResult::Unknown,
             delay_s: self.delay,
             duration_s: self.duration,
             start_s: self.start,

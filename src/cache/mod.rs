@@ -100,12 +100,12 @@ impl Caches {
             let (index, labels) = (flavor as usize, self.needs.labels.clone());
             self.cronjobs[index].run(source, watch, Watch::new(0, move |text| decode_labelled_cronjob(text, &labels)));
             self.jobs[index].run(source, watch, self.job_watch(flavor));
-            let store = (*self.labelled_pods[index]).clone();
+            let (store, clock) = ((*self.labelled_pods[index]).clone(), source.clock.clone());
             let pods = Watch {
                 selector: format!("?labelSelector={}", job_name_label(flavor)),
                 is_optional: true,
                 variant: Variant { reports_unkept: true, ..Variant::default() },
-                ..Watch::new(5, move |text| CachedPod::decode_attempt(text, &store))
+                ..Watch::new(5, move |text| CachedPod::decode_attempt(text, &store, clock.wall()))
             };
             self.labelled_pods[index].run(source, watch, pods);
         }

@@ -34,10 +34,10 @@ pub(crate) struct CountedPod {
 }
 
 impl CachedPod {
-    pub(super) fn decode_attempt(text: &str, store: &Store<Self>) -> Result<Self, DecodeError> {
+    pub(super) fn decode_attempt(text: &str, store: &Store<Self>, now: WallTime) -> Result<Self, DecodeError> {
         let wire = WirePod::decode(text)?;
         let old = store.get(&wire.metadata.key());
-        Ok(Self::Attempt(Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it)).into()))
+        Ok(Self::Attempt(Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it), now).into()))
     }
 
     /// `diagnosed` is the store, if causes are looked for. A success has an attempt only when it is news.
@@ -47,7 +47,7 @@ impl CachedPod {
         let flavor = Flavor::ALL.into_iter().find(|flavor| wire.metadata.label(job_name_label(*flavor)).is_some());
         let attempt = flavor.zip(diagnosed).and_then(|(flavor, store)| {
             let old = store.get(&wire.metadata.key());
-            let attempt = Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it));
+            let attempt = Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it), now);
             let is_known = old.is_some_and(|old| *old.uid() == attempt.uid && old.has_succeeded());
             let is_needed = !attempt.has_succeeded() || attempt.is_recent(now) && !is_known;
             is_needed.then(|| (flavor, Arc::new(attempt)))

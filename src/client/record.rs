@@ -25,6 +25,8 @@ pub(crate) struct CronJobRecord {
     pub(crate) controller: Controller,
     /// The field manager that owns `spec.suspend`, if it is true.
     pub(crate) suspended_by: Option<String>,
+    /// When that manager last wrote, which is no earlier than the suspension.
+    pub(crate) suspended_at: Option<WallTime>,
     /// When our controller last wrote to it.
     written_by_us: Option<WallTime>,
     /// Parsed, it would take many times the memory.
@@ -83,13 +85,24 @@ impl CronJobRecord {
             serde_json::from_str(manager.fields_v1.get()).is_ok_and(|it: Value| it["f:spec"]["f:suspend"].is_object())
         };
         let written_by_us = managers.iter().filter(|it| it.manager == FIELD_MANAGER).filter_map(|it| it.time).max();
-        let suspended_by = managers.into_iter().find(|it| object.spec.suspend && owns_suspend(it)).map(|it| it.manager);
-        Ok(Self { flavor, object, controller, suspended_by, written_by_us, text: None, marks: OnceLock::new() })
+        let suspender = managers.into_iter().find(|it| object.spec.suspend && owns_suspend(it));
+        let suspended_at = suspender.as_ref().and_then(|manager| manager.time);
+        let suspended_by = suspender.map(|manager| manager.manager);
+        Ok(Self { suspended_by, suspended_at, written_by_us, ..Self::of(flavor, object, controller) })
     }
 
     /// The record of a CronJob that this process runs or observes.
     pub(crate) fn of(flavor: Flavor, object: CronJobObject, controller: Controller) -> Self {
-        Self { flavor, object, controller, suspended_by: None, written_by_us: None, text: None, marks: OnceLock::new() }
+        Self {
+            flavor,
+            object,
+            controller,
+            suspended_by: None,
+            suspended_at: None,
+            written_by_us: None,
+            text: None,
+            marks: OnceLock::new(),
+        }
     }
 
     /// Like [`Self::decode`], but keeps the text.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
+use super::event::{CONTAINER_REASONS, SCHEDULING_REASONS, SETUP_REASONS};
 use super::probe::Probe;
 use super::sidecar::Lingering;
 use super::status::Status;
@@ -38,8 +39,10 @@ pub(crate) struct Attempt {
     pub(crate) restarts: u32,
     /// The container that is running, or was when the Pod was stopped, and since when.
     pub(crate) running: Option<(Box<str>, Option<WallTime>)>,
-    /// When a container last ended, or else when the Pod was created.
+    /// When it last made progress, or met the obstacle that it has now.
     pub(crate) since: Option<WallTime>,
+    /// The last obstacle that its status has shown since it made progress. The kubelet hides one while it retries.
+    last_obstacle: Option<FailureKind>,
     /// How often it has failed.
     pub(crate) failures: u32,
     pub(super) problem: Option<Box<Problem>>,
@@ -72,11 +75,11 @@ pub(crate) enum PodStage {
 
 impl Attempt {
     pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
-        WirePod::decode(text).map(|pod| Self::of(&pod, None))
+        WirePod::decode(text).map(|pod| Self::of(&pod, None, WallTime::UNIX_EPOCH))
     }
 
-    /// `earlier` is what was last known under the name of `pod`.
-    pub(crate) fn of(pod: &WirePod, earlier: Option<&Self>) -> Self {
+    /// `earlier` is what was last known under the name of `pod`, and `now` is when the watch shows the change.
+    pub(crate) fn of(pod: &WirePod, earlier: Option<&Self>, now: WallTime) -> Self {
         let (metadata, uid) = (&pod.metadata, pod.metadata.uid());
         let earlier = earlier.filter(|earlier| earlier.uid == uid);
         let status = Status::new(pod, earlier.and_then(|earlier| earlier.deleted));
@@ -107,15 +110,28 @@ impl Attempt {
             ended: last_end.filter(|_| stage >= PodStage::Succeeded),
             restarts: status.restarts(),
             running: status.running(),
-            since: last_end.max(metadata.creation_time()),
+            since: status.last_progress(),
+            last_obstacle: problem.as_ref().map(|problem| problem.diagnosis.kind).filter(|kind| kind.is_obstacle()),
             failures: status.failures(),
             problem,
             lingering: Lingering::of(&status).map(Box::new),
         };
         match earlier {
             Some(earlier) if attempt.is_deleting() => attempt.deleted_after(earlier),
-            _ => attempt,
+            Some(earlier) => attempt.changed_after(earlier, now),
+            None => attempt,
         }
+    }
+
+    /// A Pod's status has no time for the start of an obstacle, nor for the removal of a scheduling gate.
+    fn changed_after(mut self, earlier: &Self, now: WallTime) -> Self {
+        let has_progressed = self.since > earlier.since;
+        let known_obstacle = if has_progressed { None } else { earlier.last_obstacle };
+        let has_new_obstacle = self.last_obstacle.is_some() && self.last_obstacle != known_obstacle;
+        let is_ungated = earlier.stage == PodStage::Queued && self.stage != PodStage::Queued;
+        self.since = if has_new_obstacle || is_ungated { Some(now) } else { self.since.max(earlier.since) };
+        self.last_obstacle = self.last_obstacle.or(known_obstacle);
+        self
     }
 
     /// Stopping a Pod overwrites why it was waiting or had failed.
@@ -202,5 +218,18 @@ impl Attempt {
             is_waiting.then(|| Event::setup_failure(self, events, self.deleted.unwrap_or(now))).flatten()
         };
         own.cloned().or_else(lingering).or_else(setup)
+    }
+
+    /// When its [obstacle](Self::obstacle) began. Without a watch, only the Warnings show that.
+    pub(super) fn held_since(&self, events: &[Arc<Event>]) -> Option<WallTime> {
+        let reasons: &[&str] = match self.kind() {
+            Some(FailureKind::Unschedulable | FailureKind::MissingClaim) => &SCHEDULING_REASONS,
+            Some(kind) if kind.is_obstacle() => &CONTAINER_REASONS,
+            _ if self.started.is_none() => &SETUP_REASONS,
+            _ => &[],
+        };
+        let warnings = events.iter().filter(|event| event.object == self.uid && reasons.contains(&&*event.reason));
+        let first = warnings.filter(|event| Some(event.last) >= self.since).map(|event| event.first).min();
+        self.since.max(first)
     }
 }

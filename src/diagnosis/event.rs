@@ -8,7 +8,10 @@ use super::probe::Probe;
 use super::{Attempt, text};
 use crate::model::{Circumstance, Diagnosis, Event, FailureKind, WallTime};
 
-const SETUP_REASONS: [&str; 7] = [
+pub(super) const SCHEDULING_REASONS: [&str; 1] = ["FailedScheduling"];
+/// The kubelet cannot pull the image of a container, or cannot create the container.
+pub(super) const CONTAINER_REASONS: [&str; 3] = ["Failed", "InspectFailed", "ErrImageNeverPull"];
+pub(super) const SETUP_REASONS: [&str; 7] = [
     "FailedMount",
     "FailedAttachVolume",
     "FailedMapVolume",

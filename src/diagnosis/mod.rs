@@ -122,7 +122,7 @@ impl Case<'_> {
         let of_pod = obstacles.min_by_key(|(_, cause)| (waits_for_gang(cause), cause.kind.usually_heals()));
         let lacks_pods = of_pod.as_ref().map_or(current().next().is_none(), |(_, cause)| waits_for_gang(cause));
         let of_job = lacks_pods.then(|| self.creation(of_pod.is_some())).flatten();
-        of_job.or(of_pod.map(|(pod, cause)| Findings { held_since: pod.since, ..about(pod, cause) }))
+        of_job.or(of_pod.map(|(pod, cause)| Findings { held_since: pod.held_since(self.events), ..about(pod, cause) }))
     }
 
     /// Why Pods are not created. `has_gang`: the Job's Pods only wait for further ones.

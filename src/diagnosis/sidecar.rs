@@ -3,7 +3,7 @@
 use super::status::Status;
 use super::text;
 use crate::api::pod::ContainerStatus;
-use crate::model::{Diagnosis, FailureKind, JobObject};
+use crate::model::{Diagnosis, FailureKind, JobObject, JobProgress, JobState};
 
 pub(crate) const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
@@ -26,6 +26,9 @@ const SIDECAR_WORDS: [&str; 15] = [
     "sidecar",
 ];
 
+/// The names that proxies give their own containers. These are no guess, wherever the container stands.
+const PROXIES: [&str; 5] = ["cloud-sql-proxy", "cloudsql-proxy", "daprd", "istio-proxy", "linkerd-proxy"];
+
 pub(crate) fn is_known_sidecar(name: &str) -> bool {
     name.split('-').any(|word| SIDECAR_WORDS.contains(&word))
 }
@@ -36,6 +39,8 @@ pub(super) struct Lingering {
     container: Box<str>,
     /// The unfinished containers that are main containers too, unless they were injected.
     undecided: Vec<Box<str>>,
+    /// The containers in the order of the Pod's spec, and whether each runs. Empty if an annotation names the main one.
+    order: Vec<(Box<str>, bool)>,
 }
 
 impl Lingering {
@@ -52,12 +57,26 @@ impl Lingering {
         };
         let other = statuses.iter().find(|it| it.state.running.is_some()).filter(|_| main().any(has_finished))?;
         let undecided = main().filter(|it| !has_finished(it)).map(|it| it.name.clone()).collect();
-        Some(Self { container: other.name.clone(), undecided })
+        let is_running = |name: &str| statuses.iter().any(|it| *it.name == *name && it.state.running.is_some());
+        let containers = pod.spec.containers.iter().filter(|_| annotated.is_none());
+        let order = containers.map(|container| (container.name.clone(), is_running(&container.name))).collect();
+        Some(Self { container: other.name.clone(), undecided, order })
+    }
+
+    /// Whether the template's first container still runs. It usually does the work, whatever words its name has.
+    fn is_guess(&self, progress: &JobProgress) -> bool {
+        let first = self.order.iter().find(|(name, _)| !progress.lacks_container(name));
+        first.is_some_and(|(name, is_running)| *is_running && !PROXIES.contains(&&**name))
     }
 
     /// `failure` is that of the main container.
     pub(super) fn diagnosis(&self, job: &JobObject, failure: Option<Diagnosis>) -> Option<Diagnosis> {
         let progress = job.progress.as_deref()?;
+        // That the Job had to be stopped is the evidence for a guess.
+        let was_stopped = job.deleting || matches!(progress.state, JobState::Failed | JobState::Aborted);
+        if self.is_guess(progress) && !was_stopped {
+            return None;
+        }
         let failure = failure.filter(|it| it.exit_code.is_some());
         self.undecided.iter().all(|name| progress.lacks_container(name)).then(|| Diagnosis {
             container: Some(self.container.clone()),

@@ -58,6 +58,13 @@ impl<'a> Status<'a> {
         self.states().filter_map(|it| it.finished_at).max()
     }
 
+    /// When the Pod was created, was bound to a node or got its sandbox, or when a container ended.
+    pub(super) fn last_progress(&self) -> Option<WallTime> {
+        let reached = |kind| self.condition(kind, "True")?.last_transition_time;
+        let times = [self.pod.metadata.creation_time(), reached("PodScheduled"), reached("PodReadyToStartContainers")];
+        times.into_iter().flatten().max().max(self.last_end())
+    }
+
     pub(super) fn running(&self) -> Option<(Box<str>, Option<WallTime>)> {
         self.workers().find_map(|it| {
             let stopped = it.state.terminated.as_ref().filter(|end| self.was_stopped(end));

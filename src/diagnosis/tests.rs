@@ -229,7 +229,7 @@ fn obstacles_come_from_the_status_or_from_events() {
 fn a_deadline_names_what_the_job_was_waiting_for() {
     let unknown = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
     let last = WirePod::decode(&deleted(pod("Failed", unknown)).to_string()).unwrap();
-    let last = Attempt::of(&last, Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))));
+    let last = Attempt::of(&last, Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))), at(42));
     let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[], at(50)).cause.unwrap();
     assert_eq!(cause.to_string(), "The Job exceeded its deadline. The image report:v9 cannot be pulled");
     let killed = deleted(pod("Failed", ended(137, "Error", 42)));

@@ -1,6 +1,7 @@
 //! Runs a reconcile together with its monitor, on fixed Jobs and with one receiver that accepts everything.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::failure;
@@ -74,7 +75,11 @@ impl Sources for FixedSources {
     }
 
     fn watch(&self, _cronjob: &Uid) -> Option<Watch> {
-        Some(Watch { since: WallTime::UNIX_EPOCH, unfinished: Vec::new() })
+        Some(Watch { since: WallTime::UNIX_EPOCH, unfinished: Vec::new(), outage_end: None })
+    }
+
+    fn api_outage(&self) -> Option<RangeInclusive<WallTime>> {
+        None
     }
 
     fn cached_job(&self, key: &ObjectKey) -> Option<Arc<Job>> {
@@ -104,5 +109,9 @@ impl Sources for FixedSources {
 
     fn is_settled(&self, key: &str) -> bool {
         self.delivered.contains(key)
+    }
+
+    fn settled_receivers(&self, _key: &str) -> Vec<Arc<str>> {
+        Vec::new()
     }
 }

@@ -6,7 +6,9 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::results::FLAPS_WITHIN;
 use super::{Assessment, Concern, Finding, GRACE};
-use crate::model::{Announcement, Condition, Health, History, Incident, NotificationKind, Route, Stuck, WallTime};
+use crate::model::{
+    Announcement, Condition, Health, History, Incident, NotificationKind, Route, RunKey, Stuck, WallTime,
+};
 
 const REMINDER_AFTER: TimeDelta = TimeDelta::hours(1);
 
@@ -32,8 +34,8 @@ pub(crate) fn advance(history: &History, assessment: &Assessment, route: &Route,
     for (condition, finding) in
         [(&mut incident.problem, &assessment.problem), (&mut incident.behind, &assessment.behind)]
     {
-        if let Some(condition) = condition.as_mut().filter(|it| it.is_open(now) && !assessment.is_acknowledged()) {
-            change.announce_problem(condition, &finding.concerns, route);
+        if let Some(condition) = condition.as_mut().filter(|it| it.is_open(now)) {
+            change.announce_problem(condition, finding.unacknowledged(), route);
         }
     }
     if let Some(condition) = ended.into_iter().flatten().next() {
@@ -83,20 +85,24 @@ impl Change {
         };
         // A calendar or an upstream may be applied a moment after the CronJob that needs it.
         let since = if first.health == Health::Invalid { now + GRACE } else { now };
-        if !is_unended && !assessment.is_acknowledged() {
+        if !is_unended && !first.is_acknowledged {
             let notified = slot.take().and_then(|ended| ended.notified).or(Some(Vec::new()));
-            *slot = Some(Condition { needs: finding.needs, notified, ..Condition::new(first.health, first.at, since) });
+            *slot = Some(Condition {
+                needs: finding.needs,
+                notified,
+                ..Condition::new(first.health, first.run.clone(), since)
+            });
         }
         let condition = slot.as_mut().filter(|it| it.ended.is_none())?;
-        let newest = finding.concerns.iter().rev().max_by_key(|it| it.at)?;
-        condition.has_news |= newest.at > condition.at || first.health.kind() != condition.health.kind();
-        if newest.at >= condition.at {
-            (condition.at, condition.request) = (newest.at, newest.request.clone());
+        let newest = finding.concerns.iter().rev().max_by_key(|it| it.run.at)?;
+        condition.has_news |= newest.run.at > condition.run.at || first.health.kind() != condition.health.kind();
+        if newest.run.at >= condition.run.at {
+            condition.run = newest.run.clone();
         }
         condition.health = first.health;
         condition.kinds = condition.kinds.iter().chain(finding.concerns.iter().map(|it| it.health.kind())).collect();
         // Times in the future come from a wrong clock.
-        (condition.since, condition.at) = (condition.since.min(since), condition.at.min(now));
+        (condition.since, condition.run.at) = (condition.since.min(since), condition.run.at.min(now));
         condition.notified_at = condition.notified_at.min(since);
         self.look_again(condition.since);
         None
@@ -107,9 +113,11 @@ impl Change {
         let concern = assessment.stuck.as_ref().filter(|_| is_due);
         let stuck = concern.map(|concern| {
             let cause = concern.job.as_ref().and_then(|run| run.cause.clone()).map(Arc::new);
-            Stuck { at: concern.subject().0, job: concern.job.as_ref().and_then(|run| run.job.clone()), cause }
+            let job = concern.job.as_ref().and_then(|run| run.job.clone());
+            let since = job.is_some().then(|| concern.began.trunc_subsecs(0));
+            Stuck { at: concern.subject().at, job, since, cause }
         });
-        if let Some(concern) = concern.filter(|_| incident.stuck.is_none() && !assessment.is_acknowledged())
+        if let Some(concern) = concern.filter(|concern| incident.stuck.is_none() && !concern.is_acknowledged)
             && route.of(NotificationKind::Stuck, None).next().is_some()
         {
             self.unsent.push(self.announcement(NotificationKind::Stuck, concern.subject()));
@@ -164,8 +172,8 @@ impl Change {
         let names = route.0.iter().filter(|it| knows(&it.name, true) && !knows(&it.name, false));
         let (all, kind) = (Vec::from_iter(names.clone().map(|it| it.name.clone())), NotificationKind::Recovered);
         let to = names.filter(|it| it.changes.contains(kind)).map(|it| it.name.clone()).collect();
-        let success = assessment.success.clone().filter(|(at, _)| *at >= ended.at);
-        let run = success.unwrap_or((ended.at, ended.request.clone()));
+        let success = assessment.success.clone().filter(|success| success.at >= ended.run.at);
+        let run = success.unwrap_or(ended.run.clone());
         // While the other condition is open, a success is still only a success.
         let replaces =
             if incident.conditions().all(|it| it.ended.is_some()) { NotificationKind::Succeeded } else { kind };
@@ -177,8 +185,8 @@ impl Change {
         }
     }
 
-    fn announcement(&self, kind: NotificationKind, (at, request): (WallTime, Option<Arc<str>>)) -> Announcement {
-        Announcement { kind, at, request, failures_in_a_row: self.failures_in_a_row, time: Some(self.now), to: None }
+    fn announcement(&self, kind: NotificationKind, run: RunKey) -> Announcement {
+        Announcement::new(kind, run, self.failures_in_a_row, self.now)
     }
 
     /// Sends `change` in place of the event of the same run that has the kind `replaces`, so that a run has one event.
@@ -186,8 +194,7 @@ impl Change {
         if to.is_empty() {
             return;
         }
-        let is_same =
-            |it: &Announcement| (it.kind, it.at, &it.request, &it.to) == (replaces, change.at, &change.request, &None);
+        let is_same = |it: &Announcement| it.kind == replaces && it.run.is_same(&change.run) && it.to.is_none();
         if let Some(index) = self.unsent.iter().position(is_same) {
             self.unsent.remove(index);
             let others =
@@ -205,7 +212,7 @@ impl Change {
 impl Assessment {
     /// Whether a condition that does not hold has ended. A suspension, a wait or a deleted Job only hides it.
     fn shows_end_of(&self, condition: &Condition) -> bool {
-        self.success.as_ref().is_some_and(|(at, _)| *at >= condition.at)
+        self.success.as_ref().is_some_and(|success| success.at >= condition.run.at)
             || self.health() == Health::Healthy && condition.health != Health::Behind
     }
 
@@ -215,7 +222,7 @@ impl Assessment {
         let both = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)];
         both.into_iter().any(|(stored, finding)| {
             match (stored.as_ref().filter(|it| it.ended.is_none()), finding.concerns.first()) {
-                (None, Some(concern)) => is_absence(concern) && !self.is_acknowledged(),
+                (None, Some(concern)) => is_absence(concern) && !concern.is_acknowledged,
                 (Some(_), None) => self.has_unexplained_success,
                 _ => false,
             }

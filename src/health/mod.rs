@@ -3,28 +3,40 @@
 //! - It does no I/O and reads no clock.
 //! - It states what is true now. Runs count in scheduled order, whenever their results arrive.
 //! - Only [`advance`] turns an assessment into notifications.
+//!
+//! Begin with [`assess`]. Each of its steps is a method of [`Facts`], in the file for its subject.
 
+mod assessment;
 mod incident;
 mod owed;
 mod progress;
 mod results;
 mod run;
 mod starts;
+mod stop;
+#[cfg(test)]
+mod tests;
 pub(crate) mod text;
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
+use self::assessment::Finding;
+pub(crate) use self::assessment::{Assessment, Concern};
 pub(crate) use self::incident::{Change, advance};
 pub(crate) use self::progress::Active;
 pub(crate) use self::run::{Outcome, Run, Source, display_as_serialized};
-use crate::model::{Condition, Health, History, NotificationKind, Reason, WallTime};
+use self::stop::Stop;
+use crate::model::{Health, History, WallTime};
 use crate::plan::{Agenda, CronJobObject, InvalidSchedule, Plan};
 use crate::schedule::Zone;
 
 /// How long a due run may wait. It covers a failover and a small clock skew.
 pub(crate) const GRACE: TimeDelta = TimeDelta::minutes(1);
+
+/// How long the kubelets get after an outage to report what has happened during it.
+const KUBELETS_REPORT_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
 /// What is known about one CronJob.
 pub(crate) struct Facts<'a> {
@@ -47,171 +59,52 @@ pub(crate) struct Facts<'a> {
     pub(crate) has_other_times: bool,
     pub(crate) has_zero_deadline: bool,
     pub(crate) suspended_by: Option<&'a str>,
+    /// `spec.suspend` was true by then.
+    pub(crate) suspended_at: Option<WallTime>,
     pub(crate) no_leader_since: Option<WallTime>,
+    /// When the control plane was last down, as far as the caller knows.
+    pub(crate) outage_end: Option<WallTime>,
     pub(crate) zone: Zone,
     pub(crate) now: WallTime,
 }
 
-/// Why a CronJob is not `Healthy`.
-#[derive(Clone, Debug)]
-pub(crate) struct Concern {
-    pub(crate) health: Health,
-    pub(crate) message: String,
-    /// The diagnosis in one word.
-    pub(crate) cause: Option<String>,
-    /// The time and the request of the run that it is about.
-    pub(crate) at: WallTime,
-    pub(crate) request: Option<Arc<str>>,
-    /// The run with a Job that is the reason.
-    pub(crate) job: Option<Box<Run>>,
-    /// It is over, and only the rules for a problem that returns keep it.
-    pub(crate) is_over: bool,
-}
-
-/// One condition of an incident as it is now.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Finding {
-    /// Most urgent first. Empty if the condition does not hold.
-    pub(crate) concerns: Vec<Concern>,
-    /// See [`Condition::needs`].
-    needs: u8,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Assessment {
-    /// `None` if it is healthy.
-    pub(crate) shown: Option<Concern>,
-    /// Both are found during a suspension too.
-    pub(crate) problem: Finding,
-    pub(crate) behind: Finding,
-    /// The run that cannot start or does not end.
-    pub(crate) stuck: Option<Concern>,
-    /// The time and the request of the newest success.
-    success: Option<(WallTime, Option<Arc<str>>)>,
-    /// The newest run with a result has succeeded.
-    has_succeeded: bool,
-    /// The newest time that `spec.suspend` keeps from starting, and its start time.
-    pub(crate) suspended_run: Option<(WallTime, WallTime)>,
-    /// A delay is being counted, so the end of a suspension matters.
-    pub(crate) has_delay: bool,
-    /// Only the status shows the last success. It may be that of an older run, whose end a stale cache lacks.
-    has_unexplained_success: bool,
-    /// The Jobs that the concerns or such a success rest on.
-    pub(crate) decisive_jobs: Vec<Arc<str>>,
-    pub(crate) success_expected: Option<WallTime>,
-    /// When it may change although no object does.
-    pub(crate) look_again_at: Option<WallTime>,
-}
-
 pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
-    let (incident, mut timer) = (facts.history().incident(), Timer { now: facts.now, next: None });
-    let (suspension, pause) = (facts.suspension(), facts.pause(&mut timer));
-    let is_stopped = suspension.is_some() || pause.is_some();
-    let resumed = facts.resumed(is_stopped);
-    let (invalid, outage) = (facts.invalid(), facts.outage());
-    let delay = if is_stopped { None } else { facts.delay(resumed, &mut timer) };
-    let (delayed, waiting) = (delay.clone().filter(|it| it.health.is_unhealthy()), delay);
-    let stuck = (invalid.clone().or(facts.held_up(&mut timer))).or(delayed).or_else(|| facts.piling_up(&mut timer));
+    let incident = facts.history().incident();
+    let mut timer = Timer::new(facts.now);
 
-    let mut problems = facts.failures(resumed);
-    if let Some(stuck) = stuck.clone() {
-        // A stuck run does not hide the failure of a later one.
-        let is_later =
-            |it: &Concern| (stuck.health, it.health) == (Health::Blocked, Health::Failing) && it.at > stuck.at;
-        problems.insert(problems.iter().position(is_later).map_or(0, |index| index + 1), stuck);
-    }
-    let deadline = facts.deadline(resumed);
-    let behind = deadline.filter(|(_, by)| timer.has_passed(*by)).map(|(at, _)| facts.behind(at, problems.first()));
-    let problem = facts.finding(problems, incident.problem.as_ref());
-    let behind = facts.finding(Vec::from_iter(behind), incident.behind.as_ref());
+    let stop = facts.stop(&mut timer);
+    let delay = facts.delay(&stop, &mut timer);
+    let stuck = facts.stuck(delay.as_ref(), &stop, &mut timer);
+    let problems = facts.problems(stuck.as_ref(), &stop);
 
-    let current = behind.concerns.iter().chain(&problem.concerns).min_by_key(|it| it.is_over);
-    let shown = (suspension.or(invalid).or(pause).or(outage).or(current.map(|it| facts.counted(it))))
-        .or(waiting)
-        .or_else(|| facts.starting())
-        .or_else(|| facts.unknown());
-    let reasons = stuck.iter().chain(&behind.concerns).filter_map(|it| it.job.as_deref());
-    let newest = facts.active.last().map(|it| it.run).filter(|_| current.is_some());
-    let active = reasons.chain(newest).filter(|it| it.outcome == Outcome::Running);
-    let has_unexplained_success = facts.unexplained_success().is_some();
-    let sources =
-        facts.active.first().map(|it| it.run).into_iter().chain(facts.scheduled().find(|it| it.job.is_some()));
-    let decisive = active.chain(sources.filter(|_| has_unexplained_success));
-    let mut decisive_jobs = Vec::from_iter(decisive.filter_map(|it| it.job.clone()));
-    decisive_jobs.sort_unstable();
-    decisive_jobs.dedup();
-    let success = facts.runs.iter().find(|run| run.outcome == Outcome::Succeeded);
+    let clock = facts.success_clock(&stop);
+    let behind = facts.behind(clock.as_ref(), problems.first(), &stop, &mut timer);
+
+    let problem = facts.finding(problems, incident.problem.as_ref(), &stop, &mut timer);
+    let behind = facts.finding(Vec::from_iter(behind), incident.behind.as_ref(), &stop, &mut timer);
+    let worst = worst_concern(&behind, &problem);
+
     Assessment {
-        shown,
+        shown: facts.shown(worst, delay, &stop),
+        decisive_jobs: facts.decisive_jobs(stuck.as_ref(), &behind, &problem),
+        success: facts.successes().next().map(Run::key),
+        has_succeeded: facts.has_succeeded(),
+        has_unexplained_success: facts.unexplained_success().is_some(),
+        suspended_run: facts.suspended_run(),
+        success_expected: facts.success_expected(clock.as_ref(), &stop),
+        success_clock: clock.map(|clock| clock.state),
+        suspension: stop.suspension,
+        stop: stop.concern,
+        look_again_at: timer.next,
         problem,
         behind,
         stuck,
-        success: success.map(|run| (run.scheduled_time, run.request.clone())),
-        has_succeeded: facts
-            .results()
-            .next()
-            .map_or(facts.succeeded.is_some(), |run| run.outcome == Outcome::Succeeded),
-        suspended_run: facts.suspended_run(),
-        has_delay: facts.pending.is_some() || deadline.is_some_and(|(at, _)| at <= facts.now),
-        has_unexplained_success,
-        decisive_jobs,
-        success_expected: deadline.map(|(_, by)| by).or_else(|| facts.success_implied(resumed)).filter(|_| !is_stopped),
-        look_again_at: timer.next,
     }
 }
 
-impl Assessment {
-    pub(crate) fn health(&self) -> Health {
-        self.shown.as_ref().map_or(Health::Healthy, |concern| concern.health)
-    }
-
-    /// A user has stopped the runs, which silences the incident.
-    pub(crate) fn is_acknowledged(&self) -> bool {
-        matches!(self.health(), Health::Suspended | Health::Paused)
-    }
-
-    pub(crate) fn concerns(&self) -> impl Iterator<Item = &Concern> {
-        self.problem.concerns.iter().chain(&self.behind.concerns)
-    }
-
-    /// The conditions of `history` whose alerts fire, each with its most urgent concern.
-    pub(crate) fn alerts<'a>(
-        &'a self,
-        history: &'a History,
-        now: WallTime,
-    ) -> impl Iterator<Item = (&'a Condition, &'a Concern)> {
-        let incident = history.incident();
-        let both = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)].into_iter();
-        both.filter_map(|(condition, finding)| condition.as_ref().zip(finding.concerns.first()))
-            .filter(move |(condition, _)| condition.is_open(now) && !self.is_acknowledged())
-    }
-
-    /// Whether the event of one run agrees with the state of the CronJob. A skip stands for the result before it.
-    pub(crate) fn agrees_with(&self, kind: NotificationKind, history: &History, now: WallTime) -> bool {
-        let is_open = self.concerns().next().is_some() || history.incident().conditions().any(|it| it.is_open(now));
-        kind.is_problem() == is_open && (kind != NotificationKind::Skipped || self.has_succeeded)
-    }
-}
-
-impl Concern {
-    /// The time and the request of the run that its notification names. For a run that waits, that is the one in its way.
-    pub(crate) fn subject(&self) -> (WallTime, Option<Arc<str>>) {
-        let run = self.job.as_ref().filter(|_| self.health.kind() == NotificationKind::Stuck);
-        run.map_or((self.at, self.request.clone()), |run| (run.scheduled_time, run.request.clone()))
-    }
-
-    fn new(health: Health, message: impl Into<String>, at: WallTime) -> Self {
-        Self { health, message: message.into(), cause: None, at, request: None, job: None, is_over: false }
-    }
-
-    fn about(health: Health, message: impl Into<String>, run: &Run) -> Self {
-        Self {
-            cause: run.cause_kind().map(str::to_owned).or(run.root_cause.clone()),
-            request: run.request.clone(),
-            job: run.job.is_some().then(|| Box::new(run.clone())),
-            ..Self::new(health, message, run.last_time())
-        }
-    }
+/// The most urgent concern that is not acknowledged. One that is over comes last.
+fn worst_concern<'f>(behind: &'f Finding, problem: &'f Finding) -> Option<&'f Concern> {
+    behind.unacknowledged().iter().chain(problem.unacknowledged()).min_by_key(|concern| concern.is_over)
 }
 
 /// Remembers the next limit that has not passed.
@@ -221,6 +114,10 @@ struct Timer {
 }
 
 impl Timer {
+    fn new(now: WallTime) -> Self {
+        Self { now, next: None }
+    }
+
     fn has_passed(&mut self, limit: WallTime) -> bool {
         if limit > self.now {
             self.next = Some(self.next.map_or(limit, |next| next.min(limit)));
@@ -239,21 +136,79 @@ impl Facts<'_> {
         self.runs.iter().filter(|run| run.request.is_none())
     }
 
-    /// Delays count from then. The end of a suspension may not be stored yet.
-    fn resumed(&self, is_stopped: bool) -> Option<WallTime> {
-        if is_stopped {
-            return Some(self.now);
+    /// When an alarm with this `limit` is due. After an outage, a new one waits for the kubelets.
+    fn alarm_time(&self, limit: WallTime, is_raised: bool) -> WallTime {
+        match self.outage_end {
+            Some(end) if !is_raised => limit.max(end + KUBELETS_REPORT_WITHIN),
+            _ => limit,
         }
-        let suspension = self.history().suspension?;
-        let first_run = || {
-            self.scheduled().filter(|run| run.job.is_some()).map(Run::created).filter(|at| *at > suspension.since).min()
-        };
-        Some(suspension.until.or_else(first_run).map_or(self.now, |at| at.min(self.now)))
     }
 
-    fn suspended_run(&self) -> Option<(WallTime, WallTime)> {
-        let run = self.pending.or(self.scheduled().next()).filter(|run| run.skip_reason() == Some(Reason::Suspended));
-        let at = run.filter(|_| self.cronjob.spec.suspend)?.last_time();
-        Some((at, self.agenda.ok()?.start_time(at)))
+    /// Whether a run that reaches its `limit` is stuck now.
+    fn is_stuck_after(&self, limit: WallTime, timer: &mut Timer) -> bool {
+        timer.has_passed(self.alarm_time(limit, self.history().incident().stuck.is_some()))
+    }
+
+    /// The run that cannot start or does not end.
+    fn stuck(&self, delay: Option<&Concern>, stop: &Stop, timer: &mut Timer) -> Option<Concern> {
+        let mut concern = if let Some(invalid) = self.invalid() {
+            invalid
+        } else if let Some(held_up) = self.held_up(stop, timer) {
+            held_up
+        } else if let Some(delay) = delay.filter(|delay| delay.health.is_unhealthy()) {
+            delay.clone()
+        } else {
+            self.piling_up(timer)?
+        };
+        concern.is_acknowledged = stop.acknowledges(&concern);
+        Some(concern)
+    }
+
+    /// The failed, missed and stuck runs, most urgent first.
+    fn problems(&self, stuck: Option<&Concern>, stop: &Stop) -> Vec<Concern> {
+        let mut problems = self.failures(stop.resumed);
+        let Some(stuck) = stuck else { return problems };
+        // A stuck run does not hide the failure of a later one.
+        let is_later_failure = |other: &Concern| {
+            stuck.health == Health::Blocked && other.health == Health::Failing && other.run.at > stuck.run.at
+        };
+        let index = problems.iter().position(is_later_failure).map_or(0, |failure| failure + 1);
+        problems.insert(index, stuck.clone());
+        problems
+    }
+
+    /// The concern that gives the CronJob its health.
+    fn shown(&self, worst: Option<&Concern>, delay: Option<Concern>, stop: &Stop) -> Option<Concern> {
+        if let Some(stopped) = &stop.concern {
+            let Some(worst) = worst else { return Some(stopped.clone()) };
+            let mut shown = self.counted(worst);
+            shown.message = format!("{}. {}", shown.message, stopped.message);
+            return Some(shown);
+        }
+        if let Some(general) = self.invalid().or_else(|| self.outage()) {
+            return Some(general);
+        }
+        if let Some(worst) = worst {
+            return Some(self.counted(worst));
+        }
+        delay.or_else(|| self.starting()).or_else(|| self.unknown())
+    }
+
+    /// The Jobs that the concerns, or a success that only the status shows, rest on.
+    fn decisive_jobs(&self, stuck: Option<&Concern>, behind: &Finding, problem: &Finding) -> Vec<Arc<str>> {
+        let mut runs: Vec<&Run> =
+            stuck.into_iter().chain(&behind.concerns).filter_map(|concern| concern.job.as_deref()).collect();
+        if !behind.concerns.is_empty() || !problem.concerns.is_empty() {
+            runs.extend(self.active.last().map(|newest| newest.run));
+        }
+        runs.retain(|run| run.outcome == Outcome::Running);
+        if self.unexplained_success().is_some() {
+            runs.extend(self.active.first().map(|oldest| oldest.run));
+            runs.extend(self.scheduled().find(|run| run.job.is_some()));
+        }
+        let mut jobs: Vec<_> = runs.into_iter().filter_map(|run| run.job.clone()).collect();
+        jobs.sort_unstable();
+        jobs.dedup();
+        jobs
     }
 }

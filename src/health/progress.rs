@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{Concern, Facts, GRACE, Outcome, Run, Timer, text};
+use super::{Concern, Facts, GRACE, Outcome, Run, Stop, Timer, text};
 use crate::diagnosis::{Attempt, PodStage};
 use crate::model::{FailureKind, Health, JobObject, JobState, WallTime};
 
@@ -31,6 +31,26 @@ pub(crate) struct Active<'a> {
     pub(crate) held_since: Option<WallTime>,
     /// When it ends by itself.
     pub(crate) expiry: Option<WallTime>,
+}
+
+/// When an active run counts as stuck.
+struct Limit {
+    /// When the problem that it measures began.
+    began: WallTime,
+    end: WallTime,
+    /// `None` if the message of the run says it all.
+    why: Option<String>,
+}
+
+impl Limit {
+    fn after(began: WallTime, length: TimeDelta) -> Option<Self> {
+        Some(Self { began, end: began.checked_add_signed(length)?, why: None })
+    }
+
+    /// The run is no problem before `end`.
+    fn at(end: WallTime, why: String) -> Self {
+        Self { began: end, end, why: Some(why) }
+    }
 }
 
 impl Active<'_> {
@@ -64,71 +84,119 @@ impl Facts<'_> {
         self.durations().max()
     }
 
-    /// The oldest active run that has passed one of its limits.
-    pub(super) fn held_up(&self, timer: &mut Timer) -> Option<Concern> {
-        let longest = self.longest_success();
-        let usual = longest.filter(|_| self.durations().count() >= ENOUGH);
-        self.active.iter().find_map(|active| {
-            active.expiry.inspect(|expiry| _ = timer.has_passed(*expiry));
-            let limits = [self.start_limit(active, longest), Self::stop_limit(active), self.run_limit(active, usual)];
-            let (_, why) = limits.into_iter().flatten().find(|(limit, _)| timer.has_passed(*limit))?;
-            self.about_active(active.run, Health::Blocked, why)
-        })
+    /// The oldest active run that has passed one of its limits, preferring one that is not acknowledged.
+    pub(super) fn held_up(&self, stop: &Stop, timer: &mut Timer) -> Option<Concern> {
+        let mut acknowledged = None;
+        for active in &self.active {
+            let Some(limit) = self.passed_limit(active, timer) else { continue };
+            let Some(mut concern) = self.about_active(active.run, Health::Blocked, limit.why) else { continue };
+            concern.began = limit.began;
+            if !stop.acknowledges(&concern) {
+                return Some(concern);
+            }
+            acknowledged.get_or_insert(concern);
+        }
+        acknowledged
     }
 
-    fn start_limit(&self, active: &Active<'_>, longest: Option<TimeDelta>) -> Option<(WallTime, Option<String>)> {
-        let (run, is_unready) = (active.run, active.state() == Some(JobState::NotReady));
-        let stored = self.history().stuck(run.job.as_deref()?);
-        let limit = match run.cause.as_ref().filter(|cause| cause.kind.is_obstacle()) {
-            Some(cause) if cause.is_queued() => return None,
-            Some(cause) => {
-                // The other container may have work of its own, as it had in earlier runs.
-                let usual = longest.filter(|_| cause.kind == FailureKind::Sidecar).unwrap_or_default();
-                let since = active.held_since.unwrap_or(run.created()).max(run.created() + usual * 2);
-                since + if cause.kind.usually_heals() { STARTUP } else { PERSON_NEEDED_AFTER }
-            }
-            // As when a user resumes an aborted Job.
-            None if stored.is_some_and(|it| it.cause.is_some()) && active.waits_after_failure() => self.now,
-            None if active.lacks_pod() => run.created() + STARTUP,
-            None if active.pods.is_none() => stored.filter(|it| is_unready || it.cause.is_some()).map(|_| self.now)?,
-            None => {
-                active.pods().find(|pod| is_unready && pod.stage == PodStage::Starting && !pod.is_deleting())?.created?
-                    + STARTUP
-            }
+    fn passed_limit(&self, active: &Active<'_>, timer: &mut Timer) -> Option<Limit> {
+        if let Some(expiry) = active.expiry {
+            timer.has_passed(expiry);
+        }
+        let limits = [self.start_limit(active), Self::stop_limit(active), self.run_limit(active)];
+        limits.into_iter().flatten().find(|limit| self.is_stuck_after(limit.end, timer))
+    }
+
+    /// Whether the active Job with this name does its work, and has not taken so long that it seems to hang.
+    pub(crate) fn only_overruns(&self, job: &str) -> bool {
+        let Some(active) = self.active.iter().find(|active| active.run.job.as_deref() == Some(job)) else {
+            return false;
         };
-        // A stuck Job stays stuck while one obstacle follows another.
-        Some((if stored.is_some() { self.now } else { limit }, None))
+        let is_working =
+            active.state() == Some(JobState::Running) || active.pods().any(|pod| pod.stage == PodStage::Started);
+        let hung_after = HUNG_AFTER.max(self.longest_success().unwrap_or_default() * HUNG_FACTOR);
+        is_working
+            && active.run.cause.is_none()
+            && self.now - active.run.created() < hung_after
+            && self.passed_limit(active, &mut Timer::new(self.now)).is_none()
     }
 
-    fn stop_limit(active: &Active<'_>) -> Option<(WallTime, Option<String>)> {
+    /// The limit for whatever keeps its Pods from starting, or from ending once their work is done.
+    fn start_limit(&self, active: &Active<'_>) -> Option<Limit> {
+        let run = active.run;
+        let obstacle = run.cause.as_ref().filter(|cause| cause.kind.is_obstacle());
+        let limit = match obstacle {
+            Some(obstacle) if obstacle.is_queued() => return None,
+            Some(obstacle) => self.obstacle_limit(active, obstacle.kind),
+            None => Self::startup_limit(active),
+        };
+        let Some(stored) = self.history().stuck(run.job.as_deref()?) else { return limit };
+        // A stuck Job stays stuck while one obstacle follows another.
+        let goes_on = match active.pods {
+            _ if limit.is_some() => true,
+            None => stored.cause.is_some() || active.state() == Some(JobState::NotReady),
+            // As when a user resumes an aborted Job.
+            Some(_) => stored.cause.is_some() && active.waits_after_failure(),
+        };
+        goes_on.then(|| Limit { began: stored.since.unwrap_or(run.created()), end: self.now, why: None })
+    }
+
+    fn obstacle_limit(&self, active: &Active<'_>, kind: FailureKind) -> Option<Limit> {
+        let created = active.run.created();
+        let mut began = active.held_since.unwrap_or(created).max(created);
+        if kind == FailureKind::Sidecar {
+            // The other container may have work of its own, as it had in earlier runs.
+            began = began.max(created + self.longest_success().unwrap_or_default() * 2);
+        }
+        Limit::after(began, if kind.usually_heals() { STARTUP } else { PERSON_NEEDED_AFTER })
+    }
+
+    /// For a Job without a Pod, or a Pod that does not start, when nothing shows why.
+    fn startup_limit(active: &Active<'_>) -> Option<Limit> {
+        if active.lacks_pod() {
+            // A suspended Job gets a new start time when it is resumed.
+            let started = active.job.and_then(|job| job.start_time);
+            return Limit::after(started.into_iter().fold(active.run.created(), WallTime::max), STARTUP);
+        }
+        if active.state() != Some(JobState::NotReady) {
+            return None;
+        }
+        let starting = active.pods().filter(|pod| pod.stage == PodStage::Starting && !pod.is_deleting());
+        Limit::after(starting.filter_map(|pod| pod.since).min()?, STARTUP)
+    }
+
+    fn stop_limit(active: &Active<'_>) -> Option<Limit> {
         let progress = active.job?.progress.as_deref()?;
         if progress.state == JobState::Aborted {
-            return Some((WallTime::MIN_UTC, None));
+            let began = progress.since.unwrap_or(active.run.created());
+            return Some(Limit { began, end: WallTime::MIN_UTC, why: None });
         }
         let failing = progress.since.filter(|_| progress.state == JobState::Failed);
         let failing = failing.map(|since| (since, "The Job has failed, but its Pods do not end"));
         let terminating = active.pods().filter_map(|pod| pod.grace_end).min();
         let terminating = terminating.map(|end| (end, "A Pod is still terminating after its grace period"));
         let (since, why) = failing.into_iter().chain(terminating).min()?;
-        Some((since.checked_add_signed(SHUTDOWN)?, Some(why.to_owned())))
+        Some(Limit { why: Some(why.to_owned()), ..Limit::after(since, SHUTDOWN)? })
     }
 
-    fn run_limit(&self, active: &Active<'_>, usual: Option<TimeDelta>) -> Option<(WallTime, Option<String>)> {
-        let (policy, job) =
-            (self.cronjob.policy(), active.job.filter(|job| job.is_queued() || job.state() != Some(JobState::Held))?);
+    fn run_limit(&self, active: &Active<'_>) -> Option<Limit> {
+        let policy = self.cronjob.policy();
+        let job = active.job.filter(|job| job.is_queued() || job.state() != Some(JobState::Held))?;
         if let Some(limit) = policy.max_duration {
             // Our controller deletes the Job instead, unless a user created it.
             let end = active.run.created().checked_add_signed(if self.is_ours { limit + GRACE } else { limit })?;
-            return Some((
+            return Some(Limit::at(
                 end,
-                Some(format!("The run exceeds max-duration ({})", text::duration(limit.num_seconds()))),
+                format!("The run exceeds max-duration ({})", text::duration(limit.num_seconds())),
             ));
         }
-        let usual = usual.filter(|_| policy.succeed_within.is_none() && !job.is_queued())?;
-        let end =
-            job.start_time.unwrap_or(active.run.created()).checked_add_signed(HUNG_AFTER.max(usual * HUNG_FACTOR))?;
-        let why = || format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()));
-        Some((end, (end <= self.now).then(why)))
+        if policy.succeed_within.is_some() || job.is_queued() || self.durations().count() < ENOUGH {
+            return None;
+        }
+        let usual = self.longest_success()?;
+        let started = job.start_time.unwrap_or(active.run.created());
+        let end = started.checked_add_signed(HUNG_AFTER.max(usual * HUNG_FACTOR))?;
+        Some(Limit::at(end, format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()))))
     }
 
     /// A Pod that waits for a node or its volumes.
@@ -165,7 +233,7 @@ impl Facts<'_> {
     }
 
     pub(super) fn piling_up(&self, timer: &mut Timer) -> Option<Concern> {
-        let (oldest, count, _) = self.pile().filter(|(.., limit)| timer.has_passed(*limit))?;
+        let (oldest, count, _) = self.pile().filter(|(.., limit)| self.is_stuck_after(*limit, timer))?;
         let (job, age) = (oldest.job.as_ref()?, text::relative(oldest.created(), self.now));
         let message = format!("{count} runs are active and none of them ends (oldest: Job {job}, created {age})");
         Some(Concern::about(Health::Blocked, message, oldest))

@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 
-use super::{Concern, Facts, Finding, GRACE, Outcome, Run, text};
+use super::{Concern, Facts, Finding, GRACE, Outcome, Run, Stop, Timer, text};
 use crate::model::{Condition, Health, NotificationKind, Policy, Reason, WallTime};
 
 /// A problem that returns this soon flaps.
@@ -25,8 +25,17 @@ impl Facts<'_> {
         runs.into_iter()
     }
 
-    fn successes(&self) -> impl Iterator<Item = &Run> {
+    /// Newest first.
+    pub(super) fn successes(&self) -> impl Iterator<Item = &Run> {
         self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded)
+    }
+
+    /// Whether the newest run with a result has succeeded.
+    pub(super) fn has_succeeded(&self) -> bool {
+        match self.results().next() {
+            Some(newest) => newest.outcome == Outcome::Succeeded,
+            None => self.succeeded.is_some(),
+        }
     }
 
     /// The end of a success that only the status shows, as when its Job is gone.
@@ -103,47 +112,93 @@ impl Facts<'_> {
     }
 
     /// Combines the `concerns` of one condition with its `stored` state.
-    pub(super) fn finding(&self, mut concerns: Vec<Concern>, stored: Option<&Condition>) -> Finding {
-        let Some(stored) = stored else { return Finding { concerns, needs: 0 } };
-        let needs = match (stored.ended, concerns.first()) {
-            (None, _) => stored.needs,
-            (Some(ended), Some(new)) if self.now - ended < FLAPS_WITHIN && new.health != Health::Invalid => {
-                // A run that is stuck again has to succeed. Its failure needs that anyway.
-                if new.at > stored.at { FLAPPING_NEEDS } else { 1 }
+    pub(super) fn finding(
+        &self,
+        mut concerns: Vec<Concern>,
+        stored: Option<&Condition>,
+        stop: &Stop,
+        timer: &mut Timer,
+    ) -> Finding {
+        let needs = stored.map_or(0, |stored| self.successes_needed(stored, concerns.first()));
+        if needs >= FLAPPING_NEEDS {
+            for concern in &mut concerns {
+                concern.message += &format!(
+                    ". It flaps, so it counts as recovered after {needs} successes in a row, or an hour after one"
+                );
             }
-            _ => 0,
-        };
-        if concerns.is_empty() && stored.ended.is_none() && stored.health != Health::Invalid {
-            concerns.extend(self.unfinished(stored));
         }
-        for concern in concerns.iter_mut().filter(|it| needs >= FLAPPING_NEEDS && !it.is_over) {
-            concern.message += &format!(". It flaps, so it counts as recovered after {needs} successes in a row");
+        if let Some(stored) = stored
+            && concerns.is_empty()
+            && stored.ended.is_none()
+            && stored.health != Health::Invalid
+        {
+            concerns.extend(self.unfinished(stored, timer));
         }
+        for concern in &mut concerns {
+            concern.is_acknowledged = stop.acknowledges(concern);
+        }
+        concerns.sort_by_key(|concern| concern.is_acknowledged);
         Finding { concerns, needs }
     }
 
+    /// See [`Condition::needs`]. `current` is the most urgent concern of the `stored` condition.
+    fn successes_needed(&self, stored: &Condition, current: Option<&Concern>) -> u8 {
+        let Some(ended) = stored.ended else { return stored.needs };
+        let Some(current) = current else { return 0 };
+        if self.now - ended >= FLAPS_WITHIN || current.health == Health::Invalid {
+            return 0;
+        }
+        // A run that is stuck again has to succeed. Its failure needs that anyway.
+        if current.run.at > stored.run.at { FLAPPING_NEEDS } else { 1 }
+    }
+
     /// What keeps a condition open whose problem is not there now.
-    fn unfinished(&self, stored: &Condition) -> Option<Concern> {
-        let is_success = |run: &&Run| run.outcome == Outcome::Succeeded;
-        let mut newest = self.results().filter(is_success).take(2).peekable();
-        let blocks = stored.kinds.iter().any(|kind| matches!(kind, NotificationKind::Missed | NotificationKind::Stuck))
-            && newest.peek().is_some_and(|run| run.ended() >= Some(stored.at));
-        let count = self.results().take_while(|run| is_success(run) && run.scheduled_time >= stored.at).count();
-        let last = self.runs.iter().find(|run| run.covers(stored.at) && run.is_problem());
-        let message = match stored.needs {
-            _ if blocks && newest.all(|run| self.has_overrun(run)) => {
-                "Its runs take longer than the time to the next run, and concurrencyPolicy is Forbid".to_owned()
-            }
-            needs if count >= needs.into() => return None,
-            FLAPPING_NEEDS.. => {
-                let last = last.map(|run| format!(". Its last problem: {}", describe(run))).unwrap_or_default();
-                format!("It flaps, and has {count} of the {} successes in a row that it needs{last}", stored.needs)
-            }
-            _ => "A run was stuck more than once, and has not succeeded yet".to_owned(),
+    fn unfinished(&self, stored: &Condition, timer: &mut Timer) -> Option<Concern> {
+        let last_problem = self.runs.iter().find(|run| run.is(&stored.run) && run.is_problem());
+        let message = if self.always_overruns(stored) {
+            "Its runs take longer than the time to the next run, and concurrencyPolicy is Forbid".to_owned()
+        } else {
+            self.missing_successes(stored, last_problem, timer)?
         };
-        let cause = last.and_then(Run::cause_kind);
-        let concern = Concern::new(stored.health, message, stored.at);
-        Some(Concern { cause: cause.map(str::to_owned), request: stored.request.clone(), is_over: true, ..concern })
+        Some(Concern {
+            cause: last_problem.and_then(Run::cause_kind).map(str::to_owned),
+            run: stored.run.clone(),
+            is_over: true,
+            ..Concern::new(stored.health, message, stored.run.at)
+        })
+    }
+
+    /// Whether runs were held up, and the newest successes would hold up the next ones too.
+    fn always_overruns(&self, stored: &Condition) -> bool {
+        let has_blocked =
+            stored.kinds.contains(NotificationKind::Missed) || stored.kinds.contains(NotificationKind::Stuck);
+        let newest: Vec<_> = self.results().filter(|run| run.outcome == Outcome::Succeeded).take(2).collect();
+        has_blocked
+            && newest.first().is_some_and(|run| run.ended() >= Some(stored.run.at))
+            && newest.iter().all(|run| self.has_overrun(run))
+    }
+
+    /// Says what a problem that has returned still needs to end. `None` if it has ended.
+    fn missing_successes(&self, stored: &Condition, last_problem: Option<&Run>, timer: &mut Timer) -> Option<String> {
+        let counts = |run: &&Run| run.outcome == Outcome::Succeeded && run.scheduled_time >= stored.run.at;
+        let streak: Vec<_> = self.results().take_while(counts).collect();
+        if streak.len() >= stored.needs.into() {
+            return None;
+        }
+        let repaired_at = streak.iter().map(|run| run.ended().unwrap_or(run.created())).min();
+        if repaired_at.is_some_and(|at| timer.has_passed(at + FLAPS_WITHIN)) {
+            return None;
+        }
+        if stored.needs < FLAPPING_NEEDS {
+            return Some("A run was stuck more than once, and has not succeeded yet".to_owned());
+        }
+        let (count, needs) = (streak.len(), stored.needs);
+        let mut message =
+            format!("It flaps, and has {count} of the {needs} successes in a row that it needs to recover early");
+        if let Some(run) = last_problem {
+            message += &format!(". Its last problem: {}", describe(run));
+        }
+        Some(message)
     }
 
     /// Whether `run` would have held up the next one even if it had started on time.

@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 use serde::Serialize;
 
 use crate::api::WireDiagnosis;
-use crate::model::{Diagnosis, Reason, WallTime, unix_minutes};
+use crate::model::{Diagnosis, Reason, RunKey, WallTime, unix_minutes};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) enum Outcome {
@@ -78,6 +78,9 @@ fn serialize_cause<S: serde::Serializer>(cause: &Option<Diagnosis>, serializer: 
 }
 
 impl Run {
+    /// The reason of a run whose Job was stuck, and was deleted.
+    pub(crate) const DELETED_STUCK: &str = "DeletedWhileStuck";
+
     pub(crate) fn new(scheduled_time: WallTime, outcome: Outcome, source: Source) -> Self {
         let (through, reason, message, job, blocked_by, request, delay_seconds, duration_seconds) = Default::default();
         Self {
@@ -109,6 +112,21 @@ impl Run {
     /// Scheduled times in the same minute are the same run.
     pub(crate) fn covers(&self, at: WallTime) -> bool {
         (unix_minutes(self.scheduled_time)..=unix_minutes(self.last_time())).contains(&unix_minutes(at))
+    }
+
+    /// For a range, that of its last time.
+    pub(crate) fn key(&self) -> RunKey {
+        let job = self.request.as_ref().and(self.job.clone());
+        RunKey { at: self.last_time(), request: self.request.clone(), job }
+    }
+
+    /// Whether it is the run with this `key`, or a range that has it.
+    pub(crate) fn is(&self, key: &RunKey) -> bool {
+        if self.through.is_some() { key.request.is_none() && self.covers(key.at) } else { self.key().is_same(key) }
+    }
+
+    pub(crate) fn was_deleted_stuck(&self) -> bool {
+        self.reason.as_deref() == Some(Self::DELETED_STUCK)
     }
 
     /// When its Job was created; the scheduled time if that is unknown.

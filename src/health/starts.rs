@@ -2,37 +2,18 @@
 
 use chrono::TimeDelta;
 
-use super::{Concern, Facts, GRACE, Outcome, Timer, text};
-use crate::model::{Health, Reason, WallTime};
-use crate::plan::{Budget, Times};
+use super::{Concern, Facts, GRACE, Outcome, Run, Stop, Timer, text};
+use crate::model::{Health, RunKey, WallTime};
+use crate::plan::Budget;
 
 /// Objects may be read well after `now` was taken.
 const AHEAD: TimeDelta = TimeDelta::minutes(30);
 
 impl Facts<'_> {
     /// A concern about no particular run.
-    fn general(&self, health: Health, message: impl Into<String>) -> Concern {
+    pub(super) fn general(&self, health: Health, message: impl Into<String>) -> Concern {
         let at = self.cronjob.status.last_schedule_time.or(self.cronjob.creation_time).unwrap_or(self.now);
         Concern::new(health, message, at)
-    }
-
-    pub(super) fn suspension(&self) -> Option<Concern> {
-        let message = match self.suspended_by {
-            _ if self.cronjob.deleting => "It is being deleted".to_owned(),
-            Some(manager) => format!("spec.suspend was set by {manager}"),
-            None => self.cronjob.spec.suspend.then(|| "spec.suspend is true".to_owned())?,
-        };
-        Some(self.general(Health::Suspended, message))
-    }
-
-    pub(super) fn pause(&self, timer: &mut Timer) -> Option<Concern> {
-        let (reason, until) = self.agenda.ok()?.bound(self.now)?;
-        let message = match reason {
-            Reason::NotAfter => "The time in the annotation not-after has passed".to_owned(),
-            _ if timer.has_passed(until) => return None,
-            _ => format!("No run before {}", text::time(until, self.zone)),
-        };
-        Some(self.general(Health::Paused, message))
     }
 
     pub(super) fn outage(&self) -> Option<Concern> {
@@ -42,9 +23,6 @@ impl Facts<'_> {
     pub(super) fn invalid(&self) -> Option<Concern> {
         let message = match self.agenda {
             Err(error) => error.in_field(),
-            Ok(it) if matches!(it.times(), Times::Upstream(_)) && it.times_after(self.now).next().is_none() => {
-                "spec.schedule matches no date".to_owned()
-            }
             _ if self.has_zero_deadline => {
                 "spec.startingDeadlineSeconds is 0, so the built-in controller starts no run".to_owned()
             }
@@ -57,26 +35,39 @@ impl Facts<'_> {
     }
 
     /// A due run that has not started. It is `Waiting` until no run has started for [`GRACE`].
-    pub(super) fn delay(&self, resumed: Option<WallTime>, timer: &mut Timer) -> Option<Concern> {
+    pub(super) fn delay(&self, stop: &Stop, timer: &mut Timer) -> Option<Concern> {
+        if stop.is_in_effect() {
+            return None;
+        }
         let newest =
             self.pending.or(self.scheduled().next()).filter(|run| run.job.is_none() && !run.is_deliberate())?;
         let message = newest.message.clone()?;
         if newest.is_routine_wait() {
             return Some(Concern::about(Health::Waiting, message, newest));
         }
-        let (at, since) = self.first_unstarted(resumed).filter(|(at, _)| *at <= newest.last_time())?;
-        let lasts = timer.has_passed(since + GRACE + TimeDelta::milliseconds(1));
+        let (at, since) = self.first_unstarted(stop.resumed).filter(|(at, _)| *at <= newest.last_time())?;
+        let lasts = self.is_stuck_after(since + GRACE + TimeDelta::milliseconds(1), timer);
         let blocker = self.active.iter().map(|it| it.run).find(|run| run.job == newest.blocked_by);
         if newest.skip_reason().is_some() && (newest.outcome == Outcome::Waiting || blocker.is_some()) {
-            let cause = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}"));
             let health = if lasts { Health::Blocked } else { Health::Waiting };
-            let concern = Concern::about(health, message + &cause.unwrap_or_default(), blocker.unwrap_or(newest));
-            return Some(Concern { at, request: None, ..concern });
+            let message = match blocker.and_then(|run| self.state_of_blocker(run)) {
+                Some(state) => format!("{message}. {state}"),
+                None => message,
+            };
+            let concern = Concern::about(health, message, blocker.unwrap_or(newest));
+            return Some(Concern { run: RunKey::scheduled(at), ..concern });
         }
         // Our controller would have recorded a skip.
         let is_overdue = self.pending.is_some() && (newest.outcome == Outcome::Waiting || self.is_ours);
         let message = format!("A run was due {}, and none has started", text::relative(since, self.now));
         (lasts && is_overdue).then(|| Concern::new(Health::Overdue, message, at))
+    }
+
+    fn state_of_blocker(&self, run: &Run) -> Option<String> {
+        if self.only_overruns(run.job.as_deref()?) {
+            return Some("That Job is running, and overruns the interval of the schedule".to_owned());
+        }
+        run.cause.as_ref().map(ToString::to_string)
     }
 
     /// The first scheduled time after the last run with a Job or a deliberate skip, and since when it could have started.

@@ -8,6 +8,8 @@ use crate::schedule::Zone;
 pub(crate) const NO_LEASE: &str = "No Lease of cronjob-controller was found. Unless it runs without leader election or \
                                    with a Lease that you cannot see, adopted CronJobs start no runs";
 
+pub(crate) const API_SERVER_DOWN: &str = "The API server was down or unreachable";
+
 /// The two largest units, as in `3h5m`.
 pub(crate) fn duration(seconds: i64) -> String {
     let s = seconds.unsigned_abs();

@@ -72,7 +72,7 @@ impl Days {
 
     pub(crate) fn count(&mut self, record: &RunRecord) {
         match record {
-            RunRecord::Finished(run) if run.result != JobResult::Unknown => {
+            RunRecord::Finished(run) if run.reported_result() != JobResult::Unknown => {
                 self.count_run(run.at, run.result == JobResult::Succeeded, run.duration_s);
             }
             RunRecord::Skipped(runs) if !runs.cause.reason.is_wanted() => {

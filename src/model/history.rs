@@ -1,12 +1,14 @@
 //! The run history of one CronJob, as stored in its annotation.
 
 mod findings;
+mod trimming;
 
 use std::sync::Arc;
 
+pub(crate) use self::trimming::TrimmedEnds;
 use super::{
-    Announcement, Cause, Days, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkippedRuns, Suspension,
-    WallTime,
+    Announcement, Cause, Days, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkippedRuns, SuccessClock,
+    Suspension, WallTime,
 };
 
 /// What the history annotation of a CronJob holds.
@@ -76,6 +78,7 @@ pub(crate) struct History {
     pub(crate) runs: Vec<RunRecord>,
     /// The latest scheduled time among the entries that were dropped from `runs`.
     pub(crate) trimmed_through: Option<WallTime>,
+    pub(crate) trimmed_ends: TrimmedEnds,
     /// The outcomes that were dropped from `runs`. Until then an entry can still be corrected, or merged with a copy.
     pub(crate) days: Days,
     pub(crate) last_failure: Option<FinishedRun>,
@@ -110,6 +113,8 @@ pub(crate) struct History {
     /// Identifies the schedule and the assumed time zone that the Jobs of another controller have contradicted.
     pub(crate) wrong_zone: Option<u32>,
     pub(crate) suspension: Option<Suspension>,
+    /// Only with `succeed-within`.
+    pub(crate) success_clock: Option<Box<SuccessClock>>,
     pub(crate) incident: Option<Box<Incident>>,
     /// The notifications that some receiver has not accepted yet, oldest first.
     pub(crate) unsent: Vec<Announcement>,
@@ -123,6 +128,7 @@ impl History {
         static EMPTY: History = History {
             runs: Vec::new(),
             trimmed_through: None,
+            trimmed_ends: TrimmedEnds::NONE,
             days: Days::NONE,
             last_failure: None,
             last_miss: None,
@@ -143,6 +149,7 @@ impl History {
             observed_schedule: None,
             wrong_zone: None,
             suspension: None,
+            success_clock: None,
             incident: None,
             unsent: Vec::new(),
         };
@@ -207,8 +214,8 @@ impl History {
             RunRecord::Finished(old) => !old.is_same(&run),
             RunRecord::Skipped(runs) => run.request.is_some() || !runs.covers(run.at),
         });
-        if let Some(id) = run.request.as_ref().filter(|_| run.job.is_none()) {
-            self.progress_mut(id).active.retain(|at| *at != run.at);
+        if let Some(progress) = self.requests.iter_mut().find(|progress| Some(&progress.id) == run.request.as_ref()) {
+            progress.active.retain(|at| *at != run.at);
         }
         let has_failed = |run: &FinishedRun| matches!(run.result, JobResult::Failed | JobResult::TimedOut);
         if has_failed(&run) && self.last_failure.as_ref().is_none_or(|last| last.at <= run.at) {
@@ -252,23 +259,6 @@ impl History {
         }
     }
 
-    /// Drops the oldest entries beyond `kept`.
-    pub(crate) fn trim(&mut self, kept: usize) {
-        let succeeded = self.succeeded_through();
-        for record in self.runs.drain(..self.runs.len().saturating_sub(kept)) {
-            self.trimmed_through = self.trimmed_through.max(record.last());
-            self.days.count(&record);
-            if let RunRecord::Skipped(runs) = record
-                && !runs.cause.reason.is_deliberate()
-            {
-                self.last_miss = Some(Box::new(runs));
-            }
-        }
-        self.dropped_success = None;
-        self.dropped_success = succeeded.filter(|_| self.succeeded_through() < succeeded);
-        self.runs.shrink_to_fit();
-    }
-
     /// Adds the outcomes that only `local` has. Where the two disagree, this one wins.
     pub(crate) fn merge(&mut self, local: &Self) {
         let through = self.runs.iter().filter_map(RunRecord::last).max().max(self.trimmed_through);
@@ -306,10 +296,9 @@ impl History {
 
     /// False if the outcome of `run` may have been added and trimmed already.
     fn awaits(&self, run: &FinishedRun) -> bool {
-        let Some(id) = &run.request else { return Some(run.at) > self.trimmed_through };
-        if run.job.is_some() {
-            return self.cannot_have_dropped(run);
+        match run.request.as_ref().and_then(|id| self.progress(id)) {
+            Some(progress) => progress.through < Some(run.at) || progress.active.contains(&run.at),
+            None => self.was_never_trimmed(run),
         }
-        self.progress(id).is_none_or(|progress| progress.through < Some(run.at) || progress.active.contains(&run.at))
     }
 }

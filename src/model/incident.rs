@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::run::named;
-use super::{Diagnosis, Kinds, NotificationKind, WallTime};
+use super::{Diagnosis, Kinds, NotificationKind, RunKey, WallTime};
 
 named! {
     /// In the order of urgency.
@@ -68,9 +68,8 @@ pub(crate) struct Condition {
     /// An ended condition is kept for a while, to tell whether it returns.
     pub(crate) ended: Option<WallTime>,
     pub(crate) health: Health,
-    /// The time and the request of the newest run that it was about.
-    pub(crate) at: WallTime,
-    pub(crate) request: Option<Arc<str>>,
+    /// The newest run that it was about.
+    pub(crate) run: RunKey,
     /// Every kind that it has had.
     pub(crate) kinds: Kinds,
     /// The successes in a row that it needs to end, because it has returned.
@@ -89,6 +88,8 @@ pub(crate) struct Stuck {
     pub(crate) at: WallTime,
     /// The Job that does not end.
     pub(crate) job: Option<Arc<str>>,
+    /// When the problem began. Releases up to 0.4.0 did not store that.
+    pub(crate) since: Option<WallTime>,
     pub(crate) cause: Option<Arc<Diagnosis>>,
 }
 
@@ -99,11 +100,30 @@ pub(crate) struct Suspension {
     pub(crate) until: Option<WallTime>,
 }
 
+/// The state of `succeed-within`, which outlasts suspensions, edits, `adopt` and `release`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SuccessClock {
+    /// The creation, the first observation or the last edit of the schedule. No time up to it becomes owed.
+    pub(crate) after: WallTime,
+    /// The oldest scheduled time that has passed without a success.
+    pub(crate) owed: Option<WallTime>,
+    /// How long the CronJob has been suspended since then, without its last [`Suspension`].
+    pub(crate) paused_s: u32,
+}
+
 impl Condition {
-    pub(crate) fn new(health: Health, at: WallTime, since: WallTime) -> Self {
-        let (kinds, notified) = ([health.kind()].into_iter().collect(), Some(Vec::new()));
-        let (ended, request, needs, has_news) = Default::default();
-        Self { since, ended, health, at, request, kinds, needs, notified, notified_at: since, has_news }
+    pub(crate) fn new(health: Health, run: RunKey, since: WallTime) -> Self {
+        Self {
+            since,
+            ended: None,
+            health,
+            run,
+            kinds: Kinds::default().with(health.kind()),
+            needs: 0,
+            notified: Some(Vec::new()),
+            notified_at: since,
+            has_news: false,
+        }
     }
 
     pub(crate) fn is_open(&self, now: WallTime) -> bool {

@@ -3,7 +3,7 @@
 /// Why a CronJob cannot run: label `reason` of `cron_invalid`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidReason {
-    /// `spec.schedule` does not parse or never comes due.
+    /// `spec.schedule` does not parse.
     Schedule,
     /// `spec.timeZone` is not a zone.
     TimeZone,

@@ -39,8 +39,8 @@ pub(crate) use diagnosis::{Circumstance, Diagnosis, FailureKind, Member};
 pub(crate) use event::Event;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub use failure::ApiFailure;
-pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory};
-pub(crate) use incident::{Condition, Health, Incident, Stuck, Suspension};
+pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory, TrimmedEnds};
+pub(crate) use incident::{Condition, Health, Incident, Stuck, SuccessClock, Suspension};
 pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
@@ -61,7 +61,7 @@ pub use pod::{
 };
 pub(crate) use role::{CronJobSelector, Role};
 pub(crate) use rules::named_rules;
-pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunRecord, SkippedRuns, seconds_between};
+pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunKey, RunRecord, SkippedRuns, seconds_between};
 pub use run_result::RunResult;
 
 /// An instant on the wall clock, in UTC.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::run::named;
-use super::{Flavor, JobResult, ObjectKey, RunRecord, Uid, WallTime};
+use super::{Flavor, JobResult, ObjectKey, RunKey, RunRecord, Uid, WallTime};
 
 named! {
     NotificationKind {
@@ -26,6 +26,11 @@ impl NotificationKind {
     pub(crate) fn is_problem(self) -> bool {
         matches!(self, Self::Failed | Self::Missed | Self::Stuck | Self::Behind)
     }
+
+    /// Whether it neither opens nor ends an incident.
+    pub(crate) fn is_routine(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Skipped)
+    }
 }
 
 /// A set of [`NotificationKind`]s.
@@ -35,6 +40,10 @@ pub(crate) struct Kinds(u8);
 impl Kinds {
     pub(crate) fn contains(self, kind: NotificationKind) -> bool {
         self.0 & (1 << kind as u8) != 0
+    }
+
+    pub(crate) fn with(self, kind: NotificationKind) -> Self {
+        Self(self.0 | 1 << kind as u8)
     }
 
     pub(crate) fn is_empty(self) -> bool {
@@ -48,7 +57,7 @@ impl Kinds {
 
 impl FromIterator<NotificationKind> for Kinds {
     fn from_iter<I: IntoIterator<Item = NotificationKind>>(kinds: I) -> Self {
-        Self(kinds.into_iter().fold(0, |bits, kind| bits | 1 << kind as u8))
+        kinds.into_iter().fold(Self::default(), Self::with)
     }
 }
 
@@ -95,38 +104,66 @@ pub(crate) type AlertLabels = Vec<(Arc<str>, Box<str>)>;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Announcement {
     pub(crate) kind: NotificationKind,
-    /// The scheduled time; for a range of skips, the last.
-    pub(crate) at: WallTime,
-    pub(crate) request: Option<Arc<str>>,
+    /// For a range of skips, the last.
+    pub(crate) run: RunKey,
     pub(crate) failures_in_a_row: u32,
     /// When it became known. Release 0.3.0 did not store that.
     pub(crate) time: Option<WallTime>,
     /// The receivers of a change of the incident. `None`: those that get this kind for each run.
     pub(crate) to: Option<Vec<Arc<str>>>,
+    /// The receivers that have accepted it, or for which it was dropped.
+    pub(crate) settled: Vec<Arc<str>>,
 }
 
 impl Announcement {
+    /// An event for the receivers that get this `kind` for each run.
+    pub(crate) fn new(kind: NotificationKind, run: RunKey, failures_in_a_row: u32, time: WallTime) -> Self {
+        Self { kind, run, failures_in_a_row, time: Some(time), to: None, settled: Vec::new() }
+    }
+
     /// The event of a final outcome, unless its result is unknown.
     pub(crate) fn of(record: &RunRecord, failures_in_a_row: u32, now: WallTime) -> Option<Self> {
-        let (kind, at, request) = match record {
-            RunRecord::Skipped(runs) if runs.cause.reason.is_wanted() => (NotificationKind::Skipped, runs.last, None),
-            RunRecord::Skipped(runs) => (NotificationKind::Missed, runs.last, None),
+        let (kind, run) = match record {
+            RunRecord::Skipped(runs) => {
+                let is_wanted = runs.cause.reason.is_wanted();
+                (
+                    if is_wanted { NotificationKind::Skipped } else { NotificationKind::Missed },
+                    RunKey::scheduled(runs.last),
+                )
+            }
             RunRecord::Finished(run) => {
-                let kind = match run.result {
+                let kind = match run.reported_result() {
                     JobResult::Unknown => return None,
                     JobResult::Succeeded => NotificationKind::Succeeded,
                     JobResult::Failed | JobResult::TimedOut | JobResult::Replaced => NotificationKind::Failed,
                 };
-                (kind, run.at, run.request.clone())
+                (kind, run.key())
             }
         };
-        Some(Self { kind, at, request, failures_in_a_row, time: Some(now), to: None })
+        Some(Self::new(kind, run, failures_in_a_row, now))
+    }
+
+    /// Whether both are the same delivery, however far it has come.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        (self.kind, &self.run, self.time, &self.to) == (other.kind, &other.run, other.time, &other.to)
+    }
+
+    pub(crate) fn add_settled(&mut self, receivers: &[Arc<str>]) {
+        for receiver in receivers {
+            if !self.settled.contains(receiver) {
+                self.settled.push(receiver.clone());
+            }
+        }
     }
 
     /// The [`Notification::id`] for the CronJob with this `uid`.
     pub(crate) fn id(&self, uid: &Uid) -> String {
-        let request = self.request.as_ref().map(|id| format!("{id}/")).unwrap_or_default();
-        format!("{uid}/{request}{}/{}", self.at.format("%FT%TZ"), self.kind.as_str())
+        let RunKey { at, request, job } = &self.run;
+        let mut id = format!("{uid}/");
+        for part in request.iter().chain(job) {
+            id = id + part + "/";
+        }
+        format!("{id}{}/{}", at.format("%FT%TZ"), self.kind.as_str())
     }
 
     /// The [`Notification::key`] for the CronJob with this `uid`.
@@ -154,9 +191,13 @@ pub(crate) struct Notification {
     pub(crate) key: Arc<str>,
     /// See [`Announcement::to`].
     pub(crate) to: Option<Vec<Arc<str>>>,
+    /// See [`Announcement::settled`].
+    pub(crate) settled: Vec<Arc<str>>,
     pub(crate) kind: NotificationKind,
-    /// Whether it agrees with the CronJob's state now. The late result of an older run does not.
-    pub(crate) is_current: bool,
+    /// The kinds of problems that the CronJob has now. The late result of an older run can contradict them.
+    pub(crate) open_problems: Kinds,
+    /// False for a skip that does not stand for a success.
+    pub(crate) may_check_in: bool,
     pub(crate) labels: AlertLabels,
     pub(crate) flavor: Flavor,
     pub(crate) cronjob: ObjectKey,

@@ -69,7 +69,7 @@ named! {
         NotAfter "NotAfter",
         Excluded "Excluded",
         Calendar "Calendar",
-        /// `missed-runs: skip`, after an outage or a suspension.
+        /// `missed-runs: skip`, after a suspension.
         NoCatchUp "NoCatchUp",
         /// `pause-after-failures`.
         Failures "Failures",
@@ -156,6 +156,32 @@ impl From<Reason> for Cause {
     }
 }
 
+/// Identifies a run in the history, the incident and the notifications, whoever has started or recorded it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct RunKey {
+    /// The scheduled time. For a manual run, the creation of its Job.
+    pub(crate) at: WallTime,
+    /// The id of the request, unless it is a scheduled run.
+    pub(crate) request: Option<Arc<str>>,
+    /// See [`FinishedRun::job`].
+    pub(crate) job: Option<Arc<str>>,
+}
+
+impl RunKey {
+    pub(crate) fn scheduled(at: WallTime) -> Self {
+        Self { at, request: None, job: None }
+    }
+
+    /// A run is its Job. Users reuse the names of deleted Jobs, so the time counts too. A name that is not stored
+    /// follows from the request and the minute.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        match (&self.job, &other.job) {
+            (Some(job), Some(other_job)) => job == other_job && self.at == other.at,
+            _ => self.request == other.request && unix_minutes(self.at) == unix_minutes(other.at),
+        }
+    }
+}
+
 /// A run that had a Job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FinishedRun {
@@ -163,9 +189,11 @@ pub(crate) struct FinishedRun {
     pub(crate) at: WallTime,
     /// The id of the request, unless it is a scheduled run.
     pub(crate) request: Option<Arc<str>>,
-    /// The name of its Job, if a user created it. All other names follow from the run.
+    /// The name of its Job, unless it is a scheduled run. Releases up to 0.4.0 left it out for their own requests.
     pub(crate) job: Option<Arc<str>>,
     pub(crate) result: JobResult,
+    /// Its Job was stuck when it was deleted. See [`Self::reported_result`].
+    pub(crate) was_stuck: bool,
     /// From the scheduled time to the creation of the Job.
     pub(crate) delay_s: Option<u32>,
     /// From the creation of the Job to its end.
@@ -184,16 +212,24 @@ impl FinishedRun {
 
     pub(crate) fn new(at: WallTime, result: JobResult, created: Option<WallTime>, ended: Option<WallTime>) -> Self {
         let (delay_s, duration_s) = (seconds_between(Some(at), created), seconds_between(created, ended));
-        Self { at, request: None, job: None, result, delay_s, duration_s, start_s: None, cause: None }
+        Self { at, request: None, job: None, result, was_stuck: false, delay_s, duration_s, start_s: None, cause: None }
     }
 
     pub(crate) fn end(&self) -> Option<WallTime> {
         self.at.checked_add_signed(TimeDelta::seconds(i64::from(self.delay_s?) + i64::from(self.duration_s?)))
     }
 
-    /// Scheduled times in the same minute share a Job name, and so are the same run.
+    pub(crate) fn key(&self) -> RunKey {
+        RunKey { at: self.at, request: self.request.clone(), job: self.job.clone() }
+    }
+
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        (&self.request, &self.job) == (&other.request, &other.job) && unix_minutes(self.at) == unix_minutes(other.at)
+        self.key().is_same(&other.key())
+    }
+
+    /// Reports count a stuck run that was deleted as failed. Decisions read `result`, so that a report changes no run.
+    pub(crate) fn reported_result(&self) -> JobResult {
+        if self.was_stuck { JobResult::Failed } else { self.result }
     }
 }
 
@@ -209,12 +245,14 @@ pub(crate) struct SkippedRuns {
     pub(crate) count: u32,
     /// The range was too long to count, and `count` is a lower bound.
     pub(crate) at_least: bool,
+    /// The API server was unreachable at all these times.
+    pub(crate) api_server_down: bool,
     pub(crate) cause: Cause,
 }
 
 impl SkippedRuns {
     pub(crate) fn one(at: WallTime, cause: Cause) -> Self {
-        Self { first: at, last: at, count: 1, at_least: false, cause }
+        Self { first: at, last: at, count: 1, at_least: false, api_server_down: false, cause }
     }
 
     pub(crate) fn covers(&self, at: WallTime) -> bool {

@@ -1,16 +1,18 @@
-//! Keeps the incident and the suspension in the history in line with the assessment.
+//! Keeps the incident, its clocks and its deliveries in the history in line with the assessment.
 
-use chrono::{SubsecRound, TimeDelta};
+use chrono::TimeDelta;
 
 use super::Monitor;
 use crate::health::{Assessment, Change, advance};
-use crate::model::{Announcement, Incident, Role, Route, Suspension, WallTime};
+use crate::model::{Announcement, Incident, Role, Route, WallTime};
 use crate::reconcile::HistoryHandle;
 
 /// How long a change of the incident waits to be stored before it is announced anyway.
 const STORED_WITHIN: TimeDelta = TimeDelta::minutes(1);
 /// The same for an observed CronJob, whose write may wait for its own controller indefinitely.
 const OBSERVED_STORED_WITHIN: TimeDelta = TimeDelta::seconds(5);
+/// Most deliveries end sooner, and then need no write for each receiver.
+const STORE_DELIVERY_AFTER: TimeDelta = TimeDelta::seconds(5);
 
 /// The notifications that may be sent now.
 pub(crate) fn announcements<'h>(handle: &'h HistoryHandle<'_, '_>) -> &'h [Announcement] {
@@ -20,7 +22,8 @@ pub(crate) fn announcements<'h>(handle: &'h HistoryHandle<'_, '_>) -> &'h [Annou
 /// Until when the notifications wait for a write. A new leader cannot announce the end of what it does not know.
 pub(super) fn unstored_until(handle: &HistoryHandle<'_, '_>) -> Option<WallTime> {
     let (history, stored) = (handle.history(), handle.stored().history.get());
-    let changes = history.unsent.iter().filter(|change| change.to.is_some() && !stored.unsent.contains(change));
+    let is_stored = |change: &Announcement| stored.unsent.iter().any(|known| known.is_same(change));
+    let changes = history.unsent.iter().filter(|change| change.to.is_some() && !is_stored(change));
     let since = changes.filter_map(|change| change.time).min()?;
     if !handle.can_be_stored() || !history.has_room_for_unsent() {
         return None;
@@ -29,24 +32,44 @@ pub(super) fn unstored_until(handle: &HistoryHandle<'_, '_>) -> Option<WallTime>
     ((handle.time() - since).abs() < limit).then(|| since + limit)
 }
 
-/// A suspension is worth a request only while a delay is being counted.
-pub(super) fn follow_suspension(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment, now: WallTime) {
-    let (known, now) = (handle.history().suspension, now.trunc_subsecs(0));
-    let is_open = |suspension: &Suspension| suspension.until.is_none();
-    let current = match (known.filter(is_open), assessment.is_acknowledged()) {
-        (None, true) => Some(Suspension { since: now, until: None }),
-        (Some(open), false) => Some(Suspension { until: Some(now), ..open }),
-        _ => known,
-    };
-    let stored = handle.stored().history.get().suspension;
-    if current != stored && (assessment.has_delay || stored.as_ref().is_some_and(is_open)) {
-        handle.edit_and_flush().suspension = current;
-    } else if current != known {
-        handle.edit_lazily().suspension = current;
+/// A suspension needs a write, because its time decides what it acknowledges. The clock of `succeed-within` changes with
+/// each run, and whatever it has to outlast causes a write.
+pub(super) fn follow_clocks(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment) {
+    if !handle.is_followed() {
+        return;
+    }
+    if handle.history().suspension != assessment.suspension {
+        handle.edit_and_flush().suspension = assessment.suspension;
+    }
+    if handle.history().success_clock.as_deref() != assessment.success_clock.as_ref() {
+        handle.edit_lazily().success_clock = assessment.success_clock.map(Box::new);
     }
 }
 
 impl Monitor<'_> {
+    /// Stores which receivers are done with each notification, so that the next leader sends it only to the others.
+    /// Returns when that will need a write.
+    pub(super) fn follow_deliveries(&self, handle: &mut HistoryHandle<'_, '_>) -> Option<WallTime> {
+        let mut unsent = handle.history().unsent.clone();
+        let mut oldest_unstored = None;
+        for announcement in &mut unsent {
+            announcement.add_settled(&self.sources.settled_receivers(&announcement.key(&handle.stored().uid)));
+            let stored = handle.stored().history.get().unsent.iter().find(|stored| stored.is_same(announcement));
+            if stored.is_some_and(|stored| stored.settled != announcement.settled) {
+                oldest_unstored = oldest_unstored.or(announcement.time);
+            }
+        }
+        if unsent != handle.history().unsent {
+            handle.edit_lazily().unsent = unsent;
+        }
+        let since = oldest_unstored?;
+        if (handle.time() - since).abs() < STORE_DELIVERY_AFTER {
+            return Some(since + STORE_DELIVERY_AFTER);
+        }
+        handle.edit_and_flush();
+        None
+    }
+
     pub(super) fn follow_incident(
         &self,
         handle: &mut HistoryHandle<'_, '_>,

@@ -10,6 +10,7 @@ mod incident;
 mod outcomes;
 mod state;
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
@@ -39,6 +40,9 @@ pub(crate) trait Sources: Sync {
     /// `None` while the Jobs are unknown.
     fn watch(&self, cronjob: &Uid) -> Option<Watch>;
 
+    /// The last period in which the API server was unreachable.
+    fn api_outage(&self) -> Option<RangeInclusive<WallTime>>;
+
     fn cached_job(&self, key: &ObjectKey) -> Option<Arc<Job>>;
 
     /// The cached or last state of `job`.
@@ -56,6 +60,9 @@ pub(crate) trait Sources: Sync {
 
     /// Whether all receivers are done with the notification that has this key.
     fn is_settled(&self, key: &str) -> bool;
+
+    /// The receivers that are done with it, while others are not.
+    fn settled_receivers(&self, key: &str) -> Vec<Arc<str>>;
 }
 
 /// Something for the caller to do.
@@ -125,7 +132,7 @@ impl<'a> Monitor<'a> {
             review = again;
         }
         self.revisit_at = review.revisit_at;
-        incident::follow_suspension(handle, &review.assessment, now);
+        incident::follow_clocks(handle, &review.assessment);
         if self.awaits_evidence {
             if !route.0.is_empty() || handle.history().last_failure.is_some() {
                 review.assessment.look_again_at = Some(handle.time() + LOOK_FOR_EVIDENCE_AFTER);
@@ -133,6 +140,8 @@ impl<'a> Monitor<'a> {
         } else if !review.is_ahead {
             self.follow_incident(handle, &mut review.assessment, &route, now);
         }
+        let store_at = self.follow_deliveries(handle);
+        review.assessment.look_again_at = review.assessment.look_again_at.into_iter().chain(store_at).min();
         self.assessment = Some(Box::new(review.assessment));
         effects
     }

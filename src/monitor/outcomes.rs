@@ -7,8 +7,8 @@ use chrono::SubsecRound;
 use super::state::Unexplained;
 use super::{Effect, Monitor};
 use crate::model::{
-    Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Role,
-    RunRecord, seconds_between,
+    Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Reason, Role,
+    RunRecord, SkippedRuns, seconds_between,
 };
 use crate::query::{Observed, Review};
 use crate::reconcile::{HistoryHandle, Notice};
@@ -23,17 +23,20 @@ impl Monitor<'_> {
                 Notice::Recorded { run, job } => self.explain(handle, run, &job),
                 Notice::LacksCause { run, job } => self.amend(handle, run, &job),
                 Notice::Final { record, counted_before, failures_in_a_row } => {
-                    self.announce(handle, &record, failures_in_a_row);
                     let record = match record {
-                        RunRecord::Finished(run) => {
-                            if let Some(unexplained) = self.state.find_unexplained(&run) {
-                                unexplained.is_news = true;
-                                continue;
-                            }
-                            RunRecord::Finished(entry_of(handle.history(), run))
+                        RunRecord::Finished(run) => RunRecord::Finished(as_reported(handle.history(), run)),
+                        RunRecord::Skipped(runs) => {
+                            self.name_outage(handle, &runs);
+                            RunRecord::Skipped(runs)
                         }
-                        skipped => skipped,
                     };
+                    self.announce(handle, &record, failures_in_a_row);
+                    if let RunRecord::Finished(run) = &record
+                        && let Some(unexplained) = self.state.find_unexplained(run)
+                    {
+                        unexplained.is_news = true;
+                        continue;
+                    }
                     effects.push(Effect::Outcome { record, counted_before });
                 }
             }
@@ -49,7 +52,7 @@ impl Monitor<'_> {
     /// Gives the new entry of `run` its cause.
     fn explain(&mut self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
         let known = self.sources.find_job(job);
-        let run = self.with_cause(run, job, known.as_deref());
+        let run = with_stuck(handle.history(), self.with_cause(run, job, known.as_deref()), job);
         handle.edit_lazily().amend(&run);
         if let Some(job) = known
             && self.awaits_evidence
@@ -67,7 +70,20 @@ impl Monitor<'_> {
             handle.edit_and_flush().amend(&explained);
             run = explained;
         }
-        is_news.then_some(Effect::Outcome { record: RunRecord::Finished(run), counted_before: false })
+        let record = RunRecord::Finished(FinishedRun { result: run.reported_result(), ..run });
+        is_news.then_some(Effect::Outcome { record, counted_before: false })
+    }
+
+    /// Notes in the entry that has `runs` whether it lies within an outage of the API server.
+    fn name_outage(&self, handle: &mut HistoryHandle<'_, '_>, runs: &SkippedRuns) {
+        if !matches!(runs.cause.reason, Reason::Deadline | Reason::Superseded | Reason::CreateFailed) {
+            return;
+        }
+        let outage = self.sources.api_outage();
+        if let Some(entry) = handle.edit_lazily().skipped_at_mut(runs.last) {
+            entry.api_server_down =
+                outage.is_some_and(|outage| outage.contains(&entry.first) && outage.contains(&entry.last));
+        }
     }
 
     /// Records what `review` has found.
@@ -147,10 +163,29 @@ fn has_specific_cause(run: &FinishedRun) -> bool {
     run.cause.as_ref().is_some_and(|cause| cause.is_specific())
 }
 
-/// `run` with the cause that `history` has for it.
-fn entry_of(history: &History, run: FinishedRun) -> FinishedRun {
+/// `run` with whether its `job` was stuck when it was deleted. The incident names only the oldest stuck Job, and stands
+/// for the others with the same cause.
+fn with_stuck(history: &History, run: FinishedRun, job: &Job) -> FinishedRun {
+    let Some(stuck) = &history.incident().stuck else { return run };
+    if run.result != JobResult::Unknown {
+        return run;
+    }
+    if stuck.job.as_ref() == Some(&job.key.name) {
+        return FinishedRun { was_stuck: true, cause: stuck.cause.clone().or(run.cause), ..run };
+    }
+    let was_stuck = match (&stuck.cause, &run.cause) {
+        (Some(announced), Some(own)) => own.kind == announced.kind && own.kind.is_obstacle(),
+        _ => false,
+    };
+    FinishedRun { was_stuck, ..run }
+}
+
+/// `run` with what the monitor has added to its entry in `history`.
+fn as_reported(history: &History, run: FinishedRun) -> FinishedRun {
     match history.finished().find(|entry| entry.is_same(&run)) {
-        Some(entry) => FinishedRun { cause: entry.cause.clone(), start_s: entry.start_s, ..run },
-        None => run,
+        Some(entry) if entry.result == run.result => {
+            FinishedRun { result: entry.reported_result(), cause: entry.cause.clone(), start_s: entry.start_s, ..run }
+        }
+        _ => run,
     }
 }

@@ -85,7 +85,9 @@ fn recipient(receiver: &ReceiverConfig, subscription: &Subscription) -> Recipien
     use NotificationKind::{Recovered, Succeeded};
     let is_change = |kind: NotificationKind| kind.is_problem() || kind == Recovered;
     let is_wanted = |kind| match subscription.kinds {
-        _ if receiver.kind == ReceiverType::Healthchecks || receiver.all_outcomes => true,
+        _ if receiver.all_outcomes => true,
+        // Without its successes, a check would go down.
+        _ if receiver.kind == ReceiverType::Healthchecks && !NotificationKind::is_problem(kind) => true,
         Some(kinds) => kinds.contains(kind) || (kind == Recovered && kinds.contains(Succeeded)),
         None => is_change(kind),
     };

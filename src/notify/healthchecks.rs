@@ -1,10 +1,52 @@
 //! Check-ins with the slug URLs of the Healthchecks pinging API.
 
+use std::time::Duration;
+
 use ring::digest::{SHA256, digest};
+use tokio::time::Instant;
 
 use super::Request;
 use super::text::{self, Audience};
-use crate::model::{Flavor, Notification};
+use crate::lru::Lru;
+use crate::model::{Flavor, Kinds, Notification, ObjectKey, Recipient};
+
+/// Healthchecks may ignore further pings of one check within [`PING_WINDOW`].
+const MOST_PINGS: usize = 5;
+const PING_WINDOW: Duration = Duration::from_secs(60);
+
+/// The times of each check's pings within [`PING_WINDOW`], oldest first.
+pub(super) struct PingLimit(Lru<(Flavor, ObjectKey), Vec<Instant>>);
+
+impl PingLimit {
+    pub(super) fn new(capacity: usize) -> Self {
+        Self(Lru::new(capacity))
+    }
+
+    pub(super) fn record(&mut self, ping: &Notification, now: Instant) {
+        let times = self.0.get_or_put((ping.flavor, ping.cronjob.clone()), || Vec::with_capacity(1));
+        times.retain(|at| now < *at + PING_WINDOW);
+        times.push(now);
+    }
+
+    /// When the check of `ping` takes the next one, unless it does now.
+    pub(super) fn reached_until(&self, ping: &Notification, now: Instant) -> Option<Instant> {
+        let times = self.0.get(&(ping.flavor, ping.cronjob.clone()))?;
+        let until = times[times.len().checked_sub(MOST_PINGS)?] + PING_WINDOW;
+        (until > now).then_some(until)
+    }
+}
+
+/// Whether the ping agrees with the state that the check should show. Only the problems that `recipient` gets count.
+pub(super) fn is_current(notification: &Notification, recipient: &Recipient) -> bool {
+    let is_change = notification.to.is_some() && !notification.kind.is_routine();
+    let is_down = notification.open_problems.iter().any(|kind| recipient.changes.contains(kind));
+    is_change || notification.may_check_in && notification.kind.is_problem() == is_down
+}
+
+/// Whether one of the `later` kinds replaces the ping. A routine ping expires soon, so it replaces only its like.
+pub(super) fn is_outdated(notification: &Notification, later: Kinds) -> bool {
+    later.iter().any(|new| !new.is_routine() || notification.kind.is_routine())
+}
 
 pub(super) fn check_in(notification: &Notification, audience: Audience) -> Request {
     let signal = if notification.kind.is_problem() { "/fail" } else { "" };

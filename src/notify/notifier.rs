@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::client::Http;
 use super::metrics::Metrics;
-use super::state::{Outbox, State};
+use super::state::{Callback, Outbox, State};
 use super::text::Audience;
 use super::worker::{self, Worker};
 use super::{Alert, DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Transport};
@@ -129,18 +129,25 @@ impl Notifier {
         labels.map(|(name, key)| (name.as_str().into(), key.clone())).collect()
     }
 
-    /// Queues the notification unless its key is known. True once it is settled: each of its receivers has accepted it,
-    /// or it was dropped for good.
+    /// Queues the notifications of one CronJob whose keys are not known. They enter together, so that a later one can
+    /// replace an earlier one. True if one of them is settled: each of its receivers has accepted it, or it was dropped.
     ///
-    /// After a call that returned false, the latest `on_settled` is called once, unless the term ends first. Another
-    /// notification's `submit` may make that call, so `on_settled` must not take a lock that callers of `submit` hold.
-    pub(crate) fn submit(
-        &self,
-        route: &Route,
-        notification: &Arc<Notification>,
-        on_settled: Arc<dyn Fn() + Send + Sync>,
-    ) -> bool {
-        self.update(|state| state.submit(route, notification, on_settled)).unwrap_or(true)
+    /// For the others, the latest `on_progress` is called whenever a receiver is done, until the term ends. Another
+    /// call of `submit` may make that call, so `on_progress` must not take a lock that callers of `submit` hold.
+    pub(crate) fn submit(&self, route: &Route, notifications: &[Arc<Notification>], on_progress: Callback) -> bool {
+        let submit_all = |state: &mut State| {
+            let mut has_settled = false;
+            for notification in notifications {
+                has_settled |= state.submit(route, notification, on_progress.clone());
+            }
+            has_settled
+        };
+        self.update(submit_all).unwrap_or(!notifications.is_empty())
+    }
+
+    /// The receivers that are done with a notification that is not settled.
+    pub(crate) fn settled_receivers(&self, key: &str) -> Vec<Arc<str>> {
+        self.update(|state| state.settled_receivers(key)).unwrap_or_default()
     }
 
     /// Only the most recently settled keys are remembered.

@@ -7,9 +7,10 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use tokio::time::Instant;
 
-use crate::model::Notification;
+use crate::model::{Kinds, Notification};
 
 pub(super) const CAPACITY: usize = 20_000;
 pub(super) const FIRST_BACKOFF: Duration = Duration::from_secs(1);
@@ -66,6 +67,34 @@ impl Queue {
         });
     }
 
+    /// Keeps the oldest notification of a CronJob, and so the others, from being sent before `until`.
+    pub(super) fn hold(&mut self, notification: &Notification, until: Instant) {
+        self.edit(notification, |fifo| {
+            if let Some(item) = fifo.front_mut() {
+                item.retry = Some((until, FIRST_BACKOFF));
+            }
+        });
+    }
+
+    /// The outdated notifications of the CronJob of `notification`, oldest first.
+    pub(super) fn outdated_of(
+        &self,
+        notification: &Notification,
+        is_outdated: impl IsOutdated,
+    ) -> Vec<Arc<Notification>> {
+        let key = &notification.cronjob;
+        let namespace = self.namespaces.entries.get(&key.namespace);
+        match namespace.and_then(|namespace| namespace.entries.get(&key.name)) {
+            Some(fifo) => outdated(fifo, &is_outdated),
+            None => Vec::new(),
+        }
+    }
+
+    pub(super) fn all_outdated(&self, is_outdated: impl IsOutdated) -> Vec<Arc<Notification>> {
+        let fifos = self.namespaces.entries.values().flat_map(|namespace| namespace.entries.values());
+        fifos.flat_map(|fifo| outdated(fifo, &is_outdated)).collect()
+    }
+
     /// The oldest notification of each of the next CronJobs in turn that are not backing off.
     pub(super) fn next(&mut self, at_most: usize, now: Instant) -> Vec<Arc<Notification>> {
         let mut round: Vec<Arc<Notification>> = Vec::new();
@@ -108,6 +137,26 @@ impl Queue {
         let key = &notification.cronjob;
         self.namespaces.edit(&key.namespace, |namespace| namespace.edit(&key.name, edit))
     }
+}
+
+/// Judges a notification by the kinds of those that follow it for the same CronJob.
+pub(super) trait IsOutdated: Fn(&Notification, Kinds) -> bool {}
+
+impl<F: Fn(&Notification, Kinds) -> bool> IsOutdated for F {}
+
+fn outdated(fifo: &Fifo, is_outdated: &impl IsOutdated) -> Vec<Arc<Notification>> {
+    // CronJobs of both APIs can have the same name.
+    let mut later_by_uid = FxHashMap::default();
+    let mut found = Vec::new();
+    for Item { notification, .. } in fifo.iter().rev() {
+        let later: &mut Kinds = later_by_uid.entry(&notification.uid).or_default();
+        if is_outdated(notification, *later) {
+            found.push(Arc::clone(notification));
+        }
+        *later = later.with(notification.kind);
+    }
+    found.reverse();
+    found
 }
 
 trait Items: Default {

@@ -11,9 +11,11 @@ use super::Request;
 use super::text::{self, Audience};
 use crate::escape;
 use crate::lru::Lru;
-use crate::model::{Notification, NotificationKind, Uid, WallTime, last_lines};
+use crate::model::{Kinds, Notification, NotificationKind, Uid, WallTime, last_lines};
 
 const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
+/// A digest and a few retries take less, so a receiver that is up hears of every change.
+const OUTDATED_AFTER: TimeDelta = TimeDelta::minutes(2);
 /// With the cluster's name and the heading, a message stays within the 2,000 characters that Discord accepts.
 const MAX_DETAIL_BYTES: usize = 1400;
 const MAX_COUNTS_BYTES: usize = 350;
@@ -37,6 +39,18 @@ impl Skips {
         }
         last.is_some()
     }
+}
+
+/// Whether an old change of the incident is replaced by one of the `later` kinds.
+pub(super) fn is_outdated(notification: &Notification, later: Kinds, now: WallTime) -> bool {
+    use NotificationKind::{Behind, Recovered};
+    let old = notification.kind;
+    if old.is_routine() || now - notification.time < OUTDATED_AFTER {
+        return false;
+    }
+    // Being behind is a condition of its own, and a recovery ends both.
+    let replaces = |new: NotificationKind| new == Recovered || old == Recovered || (new == Behind) == (old == Behind);
+    later.iter().any(|new| !new.is_routine() && replaces(new))
 }
 
 /// One message, and how many of the first `waiting` notifications it covers.

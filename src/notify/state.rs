@@ -9,14 +9,15 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::alertmanager::{Alert, Alerts, Update};
+use super::healthchecks::PingLimit;
 use super::metrics::ReceiverMetrics;
 use super::queue::{CAPACITY, Queue};
 use super::slack::Skips;
-use super::{ReceiverConfig, ReceiverType, healthchecks};
+use super::{ReceiverConfig, ReceiverType, healthchecks, slack};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
 use crate::lru::Lru;
-use crate::model::{Flavor, Notification, NotificationKind, ObjectKey, Route};
+use crate::model::{Flavor, Notification, ObjectKey, Recipient, Route};
 
 const MAX_AGE: Duration = Duration::from_secs(25 * 3600);
 /// The monitor stamps a check-in on arrival, so a late success would be taken for that of a later run.
@@ -25,7 +26,7 @@ const EXPIRE_EVERY: Duration = Duration::from_secs(10);
 /// Requests in flight to one receiver, each for another CronJob.
 const CONCURRENCY: usize = 8;
 
-pub(super) type Callback = Arc<dyn Fn() + Send + Sync>;
+pub(crate) type Callback = Arc<dyn Fn() + Send + Sync>;
 
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(super) enum DropReason {
@@ -63,6 +64,7 @@ pub(super) struct Outbox {
     expire_at: Instant,
     queue: Queue,
     skips: Skips,
+    pings: PingLimit,
     alerts: Alerts,
 }
 
@@ -77,6 +79,7 @@ impl Outbox {
             expire_at: clock.mono(),
             queue: Queue::default(),
             skips: Skips::new(CAPACITY),
+            pings: PingLimit::new(CAPACITY),
             alerts: Alerts::default(),
         }
     }
@@ -107,8 +110,11 @@ impl Outbox {
 }
 
 struct Pending {
-    receivers: usize,
-    on_settled: Callback,
+    /// How many receivers have it in their queues.
+    waiting: usize,
+    /// The names of the others.
+    settled: Vec<Arc<str>>,
+    on_progress: Callback,
 }
 
 pub(super) struct State {
@@ -142,23 +148,34 @@ impl State {
         self.settled.get(key).is_some()
     }
 
-    pub(super) fn submit(&mut self, route: &Route, notification: &Arc<Notification>, on_settled: Callback) -> bool {
+    pub(super) fn settled_receivers(&self, key: &str) -> Vec<Arc<str>> {
+        self.pending.get(key).map(|pending| pending.settled.clone()).unwrap_or_default()
+    }
+
+    /// Returns whether the notification is settled.
+    pub(super) fn submit(&mut self, route: &Route, notification: &Arc<Notification>, on_progress: Callback) -> bool {
         let key = &notification.key;
         if let Some(pending) = self.pending.get_mut(key) {
-            pending.on_settled = on_settled;
+            pending.on_progress = on_progress;
             return false;
         }
         if self.is_settled(key) {
             return true;
         }
-        let recipients = route.of(notification.kind, notification.to.as_deref());
-        let receivers = recipients.filter(|recipient| self.enqueue(&recipient.name, notification)).count();
-        if receivers == 0 {
-            self.settled.get_or_put(Arc::clone(key), || ());
-        } else {
-            self.pending.insert(Arc::clone(key), Pending { receivers, on_settled });
+        let mut pending = Pending { waiting: 0, settled: Vec::new(), on_progress };
+        for recipient in route.of(notification.kind, notification.to.as_deref()) {
+            if !notification.settled.contains(&recipient.name) && self.enqueue(recipient, notification) {
+                pending.waiting += 1;
+            } else {
+                pending.settled.push(recipient.name.clone());
+            }
         }
-        receivers == 0
+        if pending.waiting == 0 {
+            self.settled.get_or_put(Arc::clone(key), || ());
+            return true;
+        }
+        self.pending.insert(Arc::clone(key), pending);
+        false
     }
 
     /// Checks in for a scheduled time that a suspension leaves without an outcome.
@@ -173,13 +190,13 @@ impl State {
     }
 
     /// Whether the notification now waits for this receiver.
-    fn enqueue(&mut self, receiver: &str, notification: &Arc<Notification>) -> bool {
-        let Some(outbox) = self.outboxes.iter_mut().find(|outbox| outbox.name == receiver) else { return false };
-        let is_routine = matches!(notification.kind, NotificationKind::Succeeded | NotificationKind::Skipped);
+    fn enqueue(&mut self, recipient: &Recipient, notification: &Arc<Notification>) -> bool {
+        let Some(index) = self.outboxes.iter().position(|outbox| outbox.name == *recipient.name) else { return false };
+        let outbox = &mut self.outboxes[index];
         let lifetime = match outbox.kind {
             ReceiverType::Slack if outbox.skips.repeats(notification) => return false,
-            ReceiverType::Healthchecks if !notification.is_current => return false,
-            ReceiverType::Healthchecks if is_routine => {
+            ReceiverType::Healthchecks if !healthchecks::is_current(notification, recipient) => return false,
+            ReceiverType::Healthchecks if notification.kind.is_routine() => {
                 let age = (self.clock.wall() - notification.time).max(TimeDelta::zero());
                 (MAX_CHECK_IN_AGE - age).to_std().unwrap_or_default()
             }
@@ -192,16 +209,18 @@ impl State {
         let evicted = outbox.queue.push(notification, self.clock.mono() + lifetime);
         outbox.on_changed(evicted.as_deref());
         let Some(evicted) = evicted else { return true };
-        self.release(&evicted.key);
+        self.release(index, &evicted.key);
         evicted.key != notification.key
     }
 
-    /// One receiver no longer holds the notification.
-    fn release(&mut self, key: &Arc<str>) {
+    /// The receiver `index` no longer holds the notification.
+    fn release(&mut self, index: usize, key: &Arc<str>) {
         let Some(pending) = self.pending.get_mut(key) else { return };
-        pending.receivers -= 1;
-        if pending.receivers == 0 {
-            self.callbacks.extend(self.pending.remove(key).map(|pending| pending.on_settled));
+        pending.waiting -= 1;
+        pending.settled.push(self.outboxes[index].name.as_str().into());
+        self.callbacks.push(pending.on_progress.clone());
+        if pending.waiting == 0 {
+            self.pending.remove(key);
             self.settled.get_or_put(Arc::clone(key), || ());
         }
     }
@@ -249,13 +268,55 @@ impl State {
                 Vec::from_iter((!updates.is_empty()).then_some(Batch::Alerts(updates)))
             }
             _ if outbox.queue.len() == 0 => Vec::new(),
-            ReceiverType::Slack => vec![Batch::Digest(outbox.queue.all())],
+            ReceiverType::Slack => vec![self.next_digest(index)],
             ReceiverType::CloudEvents => outbox.queue.next(CONCURRENCY, now).into_iter().map(Batch::Event).collect(),
-            ReceiverType::Healthchecks => outbox.queue.next(CONCURRENCY, now).into_iter().map(Batch::CheckIn).collect(),
+            ReceiverType::Healthchecks => self.next_check_ins(index, now),
         };
+        let outbox = &self.outboxes[index];
         outbox.update_depth();
         let ask_at = batches.is_empty().then(|| outbox.alerts.repeat_at().or_else(|| outbox.queue.retry_at()));
         (batches, ask_at.flatten())
+    }
+
+    fn next_digest(&mut self, index: usize) -> Batch {
+        let now = self.clock.wall();
+        let outdated =
+            self.outboxes[index].queue.all_outdated(|old: &Notification, later| slack::is_outdated(old, later, now));
+        self.withdraw(index, &outdated);
+        Batch::Digest(self.outboxes[index].queue.all())
+    }
+
+    /// A check gets only its newest state, and waits while it is at its limit of pings.
+    fn next_check_ins(&mut self, index: usize, now: Instant) -> Vec<Batch> {
+        let mut batches = Vec::new();
+        while batches.is_empty() {
+            let round = self.outboxes[index].queue.next(CONCURRENCY, now);
+            if round.is_empty() {
+                break;
+            }
+            for oldest in round {
+                let outdated = self.outboxes[index].queue.outdated_of(&oldest, healthchecks::is_outdated);
+                self.withdraw(index, &outdated);
+                if outdated.iter().any(|withdrawn| withdrawn.key == oldest.key) {
+                    continue;
+                }
+                let outbox = &mut self.outboxes[index];
+                match outbox.pings.reached_until(&oldest, now) {
+                    Some(until) => outbox.queue.hold(&oldest, until),
+                    None => batches.push(Batch::CheckIn(oldest)),
+                }
+            }
+        }
+        batches
+    }
+
+    /// Removes notifications that later ones have replaced. That is no loss, so it is not counted as a drop.
+    fn withdraw(&mut self, index: usize, notifications: &[Arc<Notification>]) {
+        for notification in notifications {
+            if self.outboxes[index].queue.remove(notification) {
+                self.release(index, &notification.key);
+            }
+        }
     }
 
     fn expire(&mut self, index: usize, now: Instant) {
@@ -271,6 +332,9 @@ impl State {
     pub(super) fn on_outcome(&mut self, index: usize, batch: &Batch, outcome: Outcome) {
         let outbox = &mut self.outboxes[index];
         let dropped = if let Outcome::Dropped(reason) = outcome { Some(reason) } else { None };
+        if let (Batch::CheckIn(ping), Outcome::Sent) = (batch, outcome) {
+            outbox.pings.record(ping, self.clock.mono());
+        }
         match (batch, outcome) {
             (Batch::Alerts(updates), Outcome::Retry(_)) => updates.iter().for_each(|one| outbox.alerts.on_failed(one)),
             (Batch::Event(one) | Batch::CheckIn(one), Outcome::Retry(_)) => {
@@ -299,7 +363,7 @@ impl State {
                     Some(reason) => outbox.on_dropped(notification, reason),
                     None => _ = outbox.metrics.sent.inc(),
                 }
-                self.release(&notification.key);
+                self.release(index, &notification.key);
             }
         }
     }

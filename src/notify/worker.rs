@@ -110,9 +110,9 @@ fn outcome(result: &Result<Response, DeliveryError>, kind: ReceiverType) -> Outc
     match response.status {
         _ if response.is_success() => Outcome::Sent,
         429 => Outcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
-        500.. => Outcome::Retry(retry_after),
+        408 | 500.. => Outcome::Retry(retry_after),
         // A Knative sink responds so while it is not ready or is busy.
-        404 | 408 | 409 if kind == ReceiverType::CloudEvents => Outcome::Retry(retry_after),
+        404 | 409 if kind == ReceiverType::CloudEvents => Outcome::Retry(retry_after),
         status => Outcome::Dropped(DropReason::Rejected(status)),
     }
 }

@@ -126,7 +126,9 @@ impl RunPolicy {
                     Mistake::expected(value, "true or false")
                 }),
             },
-            "succeed-within" => match length(value, "a duration such as 30m or 2h", |it| it.num_seconds() > 0) {
+            "succeed-within" if word.eq_ignore_ascii_case("none") => {}
+            "succeed-within" => match length(value, "a duration such as 30m or 2h, or none", |it| it.num_seconds() > 0)
+            {
                 Ok(within) => self.succeed_within = Some(within),
                 Err(mistake) => self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || mistake),
             },

@@ -82,6 +82,9 @@ impl Analysis<'_> {
         let is_covered = |it: &Run| explained.is_some_and(|run| it.job == run.job || it.job == run.blocked_by);
         let stuck = self.assess().stuck?.job.filter(|it| it.outcome == Outcome::Running && !is_covered(it))?;
         let name = &self.subject.job(stuck.job.as_deref()?)?.key.name;
+        if self.facts(None).only_overruns(name) {
+            return None;
+        }
         let text = format!("Job {name} is stuck. If its run is no longer needed");
         let delete = suggest_kubectl(text, self.kubectl("delete job", name));
         let remedy = stuck.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor));
@@ -210,6 +213,12 @@ impl Analysis<'_> {
             run.blocked_by.as_deref().and_then(|name| self.subject.job(name)).filter(|job| job.finish.is_none())
         {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
+            if self.facts(None).only_overruns(&job.key.name) {
+                let name = &job.key.name;
+                return vec![say(format!(
+                    "Job {name} has been running for {age}. If runs need that long, lengthen the interval or let them overlap."
+                ))];
+            }
             let blocker = self.recorded.iter().find(|it| it.job == run.blocked_by);
             let message = blocker.and_then(|it| it.message.as_ref());
             advice.extend(message.map(|message| say(format!("The active Job: {message}"))));
@@ -242,7 +251,7 @@ impl Analysis<'_> {
             {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
-            (Outcome::Failed, _) if has_no_logs(run) => return None,
+            (Outcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,
             (Outcome::Failed, Some(job))
                 if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() =>
             {
@@ -266,7 +275,7 @@ impl Analysis<'_> {
             None => subject.jobs.is_some(),
         };
         let has_failed = run.outcome == Outcome::Failed || run.cause.as_ref().is_some_and(|it| it.exit_code.is_some());
-        if !is_gone || !has_failed || has_no_logs(run) || run.output().is_some() {
+        if !is_gone || !has_failed || has_no_logs(run) || run.was_deleted_stuck() || run.output().is_some() {
             return Vec::new();
         }
         let (is_ours, (field, value)) = (cronjob.controller == Controller::Ours, OUTPUT_POLICY);

@@ -81,6 +81,9 @@ impl Subject {
             let zone = as_of.local.name();
             notes.push(format!("spec.timeZone is not set; {zone} is assumed (--default-time-zone)."));
         }
+        if self.plan(as_of).timetable().is_ok_and(|agenda| agenda.times_after(as_of.now).next().is_none()) {
+            notes.push("Its schedule matches no further date, so it runs only by hand.".to_owned());
+        }
         let unread =
             [("Jobs", self.jobs.is_none()), ("calendar", policy.calendar.is_some() && self.calendar.is_none())];
         notes.extend(
@@ -183,10 +186,14 @@ impl Analysis<'_> {
         let error = self.history().create_error.as_ref().filter(|error| error.at == run.scheduled_time);
         // The previous time was skipped in an outage because this one was already due, so the outage covers both.
         let previous = self.scheduled_in(WallTime::UNIX_EPOCH, run.scheduled_time - TimeDelta::seconds(1));
-        let outage = previous.and_then(|at| self.history().skipped_at(at)).map(|runs| runs.cause.clone());
+        let skipped = previous.and_then(|at| self.history().skipped_at(at));
+        let was_api_server_down =
+            skipped.is_some_and(|runs| runs.api_server_down && runs.cause.reason == Reason::Superseded);
+        let outage = skipped.map(|runs| runs.cause.clone());
         let outage = outage.filter(|cause| cause.no_leader_since.is_some() && cause.reason == Reason::Superseded);
         let cause = match (error, outage.or_else(|| self.at_capacity(due, run.created() - GRACE))) {
             (Some(error), _) => format!("{}: {}", text::cause(&Reason::CreateFailed.into(), false), error.message),
+            (None, _) if was_api_server_down => text::API_SERVER_DOWN.to_owned(),
             (None, Some(cause)) => text::cause(&cause, false),
             (None, None) if self.subject.is_coordinated() => {
                 "It may have waited for its pool or an upstream".to_owned()

@@ -22,8 +22,9 @@ impl Subject {
 
 impl Analysis<'_> {
     fn notification(&self, announcement: &Announcement, assessment: &Assessment) -> Notification {
-        let (cronjob, Announcement { kind, at, request, failures_in_a_row, time, to }) =
-            (&self.subject.cronjob, announcement.clone());
+        let cronjob = &self.subject.cronjob;
+        let Announcement { kind, run: key, failures_in_a_row, time, to, settled } = announcement.clone();
+        let at = key.at;
         let is_skip = matches!(kind, NotificationKind::Missed | NotificationKind::Skipped);
         let outcome = match kind {
             _ if is_skip => Outcome::Skipped,
@@ -33,15 +34,15 @@ impl Analysis<'_> {
             _ => Outcome::Waiting,
         };
         let is_its_run = |run: &&Run| {
-            run.request == request
-                && run.covers(at)
-                && (kind == NotificationKind::Behind || (run.outcome == Outcome::Skipped) == is_skip)
+            run.is(&key) && (kind == NotificationKind::Behind || (run.outcome == Outcome::Skipped) == is_skip)
         };
         let (pending, run) = (self.newest_unrecorded(), self.recorded.iter().find(is_its_run).cloned());
-        let run =
-            run.or(pending.clone().filter(|run| run.covers(at))).unwrap_or(Run::new(at, outcome, Source::History));
+        let run = run
+            .or(pending.clone().filter(|run| run.is(&key)))
+            .unwrap_or(Run { job: key.job.clone(), ..Run::new(at, outcome, Source::History) });
         let is_state = to.is_some() || kind == NotificationKind::Stuck;
-        let concern = assessment.concerns().find(|it| is_state && it.health.kind() == kind && it.subject().0 == at);
+        let concern =
+            assessment.concerns().find(|it| is_state && it.health.kind() == kind && it.subject().is_same(&key));
         let is_blocker = |it: &&Run| it.outcome == Outcome::Running && it.job.is_some() && it.job == run.blocked_by;
         let blocker = self.recorded.iter().find(is_blocker);
         let cause = match kind {
@@ -59,14 +60,9 @@ impl Analysis<'_> {
             _ => run.message.clone().filter(|_| kind.is_problem() || is_skip).map(|it| it + &held_up),
         };
         let is_result = !matches!(kind, NotificationKind::Stuck | NotificationKind::Behind);
-        let is_current = match (kind, &to) {
-            // Suspended times are checked in when they are due, and recorded later.
-            (NotificationKind::Skipped, None) if run.skip_reason() == Some(Reason::Suspended) => false,
-            (NotificationKind::Succeeded | NotificationKind::Skipped, _) | (_, None) => {
-                assessment.agrees_with(kind, self.history(), self.now)
-            }
-            (_, Some(_)) => true,
-        };
+        // Suspended times are checked in when they are due, and recorded later.
+        let is_checked_in = to.is_none() && run.skip_reason() == Some(Reason::Suspended);
+        let may_check_in = kind != NotificationKind::Skipped || assessment.has_succeeded && !is_checked_in;
         let command = match kind {
             NotificationKind::Failed | NotificationKind::Missed => {
                 format!("explain {} --at {}", cronjob.arguments(), at.to_rfc3339_opts(SecondsFormat::Secs, true))
@@ -78,15 +74,17 @@ impl Analysis<'_> {
             id: announcement.id(&cronjob.uid).into(),
             key: announcement.key(&cronjob.uid).into(),
             kind,
-            is_current,
+            open_problems: assessment.open_problems(self.history(), self.now),
+            may_check_in,
             to,
+            settled,
             labels: cronjob.alert_labels.clone(),
             flavor: cronjob.flavor,
             cronjob: cronjob.key.clone(),
             uid: cronjob.uid.clone(),
             scheduled_time: at,
             time: run.ended().filter(|_| is_result).or(time).unwrap_or(self.now),
-            request,
+            request: key.request,
             job: self.subject.job_span(&run),
             outcome: run.outcome.to_string(),
             cause: cause.map(str::to_owned),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{CronJobRecord, Evidence, Outcome, Run, Source, Subject, text};
 use crate::diagnosis::PodStage;
 use crate::model::{
-    Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, SkippedRuns, WallTime, job_name,
+    Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, RunKey, SkippedRuns, WallTime, job_name,
     seconds_between, unix_minutes,
 };
 use crate::plan::RunId;
@@ -37,10 +37,13 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
         .chain(of_status(subject));
     let mut by_job = BTreeMap::new();
     for run in traces {
-        by_job.entry(run.job.clone()).or_insert(run);
+        // Users give a new Job the name of one that they have deleted.
+        let created = (run.request.as_deref() == Some(MANUAL)).then_some(run.scheduled_time);
+        by_job.entry((run.job.clone(), created)).or_insert(run);
     }
     // A dropped entry is not corrected if its run starts after all.
-    let has_started = |runs: &SkippedRuns| by_job.contains_key(&Some(job_name(&cronjob.key.name, runs.last).into()));
+    let has_started =
+        |runs: &SkippedRuns| by_job.contains_key(&(Some(job_name(&cronjob.key.name, runs.last).into()), None));
     let skips = history.skipped().chain(history.last_miss.as_deref().filter(|runs| !has_started(runs)));
     let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|it| of_skips(history, it))).collect();
     runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
@@ -80,8 +83,8 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
         None => (Outcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
     };
     let (history, findings) = (cronjob.history.get(), evidence.findings(job, now));
-    let is_entry = |run: &&FinishedRun| run.request == request && unix_minutes(run.at) == unix_minutes(at);
-    let entry = history.finished().chain(&history.last_failure).find(is_entry);
+    let key = RunKey { at, request: request.clone(), job: request.as_ref().map(|_| job.key.name.clone()) };
+    let entry = history.finished().chain(&history.last_failure).find(|run| run.key().is_same(&key));
     let stored = entry.and_then(|run| run.cause.as_deref());
     let setback = stored.or(findings.setback.as_ref()).filter(|_| outcome == Outcome::Succeeded).map(despite);
     let cause = match job.finish {
@@ -186,6 +189,7 @@ fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
         JobResult::Failed => Some("The Job failed; the run history does not store why"),
         JobResult::Replaced => Some("concurrencyPolicy Replace deleted the unfinished Job for a newer run"),
         JobResult::TimedOut => Some("The Job exceeded max-duration and was deleted"),
+        JobResult::Unknown if run.was_stuck => Some("The Job was stuck, and was deleted"),
         JobResult::Unknown => Some("The Job was deleted before its result was recorded"),
     };
     let (cause, setback) = match run.result {
@@ -194,21 +198,24 @@ fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
     };
     let sentences =
         message.map(str::to_owned).into_iter().chain(cause.map(ToString::to_string)).chain(setback.map(despite));
+    let reason =
+        if run.was_stuck { Some(Run::DELETED_STUCK) } else { cause.and_then(|cause| cause.job_reason.as_deref()) };
     Run {
         job: Some(run.job.clone().unwrap_or_else(derived)),
         request: run.request.clone(),
-        reason: cause.and_then(|cause| cause.job_reason.as_deref()).map(str::to_owned),
+        reason: reason.map(str::to_owned),
         message: sentences.reduce(|first, second| format!("{first}. {second}")),
         cause: cause.cloned(),
         start_seconds: run.start_s,
         delay_seconds: run.delay_s,
         duration_seconds: run.duration_s,
-        ..Run::new(run.at, outcome(run.result), Source::History)
+        ..Run::new(run.at, outcome(run.reported_result()), Source::History)
     }
 }
 
 fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
-    let mut message = text::cause(&runs.cause, false);
+    let mut message =
+        if runs.api_server_down { text::API_SERVER_DOWN.to_owned() } else { text::cause(&runs.cause, false) };
     match history
         .create_error
         .as_ref()
@@ -226,7 +233,7 @@ fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
         message: Some(message),
         blocked_by: runs.cause.blocking_job().cloned(),
         waits_for: runs.cause.upstream().cloned().into_iter().collect(),
-        no_leader_since: runs.cause.no_leader_since,
+        no_leader_since: runs.cause.no_leader_since.filter(|_| !runs.api_server_down),
         ..Run::new(runs.first, Outcome::Skipped, Source::History)
     }
 }

@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use super::inferred::LONGEST_GAP;
 use super::{AsOf, Controller, Evidence, Outcome, Source, Subject, recorded};
-use crate::health::{Assessment, GRACE};
+use crate::health::{Assessment, Facts, GRACE, assess};
 use crate::model::{
     Blocked, Cause, CreateError, FinishedRun, Job, JobObject, JobResult, Policy, Reason, SkippedRuns, WallTime,
     unix_minutes,
@@ -23,6 +23,8 @@ pub(crate) struct Watch {
     pub(crate) since: WallTime,
     /// Recently deleted Jobs that had not finished, and when they went. Finished ones are in the [`Subject`].
     pub(crate) unfinished: Vec<(Arc<JobObject>, WallTime)>,
+    /// See [`Facts::outage_end`].
+    pub(crate) outage_end: Option<WallTime>,
 }
 
 /// An outcome of a run that a user or another controller was in charge of.
@@ -64,7 +66,9 @@ impl Review {
 impl Subject {
     pub(crate) fn review(&self, as_of: AsOf, evidence: &Evidence, watch: &Watch) -> Review {
         let analysis = Analysis::new(self, as_of, evidence);
-        let mut review = Review::of(analysis.assess());
+        let pending = analysis.newest_unrecorded();
+        let facts = Facts { outage_end: watch.outage_end, ..analysis.facts(pending.as_ref()) };
+        let mut review = Review::of(assess(&facts));
         analysis.review_jobs(watch, &mut review);
         if self.cronjob.controller == Controller::Other {
             let is_seen = analysis.unexpected_run().is_some_and(|run| run.scheduled_time >= watch.since);
@@ -105,7 +109,7 @@ impl Analysis<'_> {
             (job, FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) })
         });
         let mut runs: Vec<_> = finished.chain(deleted).collect();
-        runs.retain(|(_, run)| history.lacks(run) && history.cannot_have_dropped(run) || history.lacks_cause(run));
+        runs.retain(|(_, run)| history.lacks(run) && history.was_never_trimmed(run) || history.lacks_cause(run));
         runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
         for (job, run) in runs.into_iter().filter(|(job, _)| is_foreign(job)) {
             review.outcomes.push(Observed::Finished(run, job.job.clone()));

@@ -78,7 +78,9 @@ impl Analysis<'_> {
             has_other_times: self.has_other_times(),
             has_zero_deadline: subject.has_zero_deadline(),
             suspended_by: subject.cronjob.suspended_by.as_deref(),
+            suspended_at: subject.cronjob.suspended_at,
             no_leader_since: subject.no_leader_since(),
+            outage_end: None,
             zone: self.zone,
             now: self.now,
         }

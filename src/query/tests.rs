@@ -133,7 +133,7 @@ fn health_follows_from_the_newest_runs_and_the_configuration() {
         (succeeded().spec("schedule", "* * * * *"), "09:00", Health::Overdue),
         (succeeded().spec("startingDeadlineSeconds", 60), "09:30", Health::Missed),
         (succeeded().spec("startingDeadlineSeconds", 0), "08:30", Health::Invalid),
-        (succeeded().spec("schedule", "0 0 30 2 *"), "08:30", Health::Invalid),
+        (succeeded().spec("schedule", "0 0 30 2 *"), "08:30", Health::Healthy),
         (succeeded().spec("timeZone", "Mars/Base"), "08:30", Health::Invalid),
         (succeeded().spec("suspend", true), "12:30", Health::Suspended),
         (succeeded().annotated("pause-until", "2027-01-01"), "08:30", Health::Healthy),
@@ -394,5 +394,15 @@ fn an_overdue_run_of_ours_points_to_slow_requests() {
         let Explanation { run, advice, .. } = case.explain("09:02", "09:00");
         assert_eq!(run.unwrap().message.unwrap().contains("the request may be queued"), is_ours);
         assert_eq!(advice.iter().any(|advice| advice.text.contains("admission webhooks")), is_ours);
+    }
+}
+
+#[test]
+fn deleting_a_job_is_advised_only_once_it_seems_to_hang() {
+    let case = Case::built_in().spec("schedule", "*/10 * * * *").spec("concurrencyPolicy", "Forbid").job("08:00", None);
+    for (now, seems_to_hang) in [("08:15", false), ("09:15", true)] {
+        let advice = case.subject().explain(as_of(now), None, &Evidence::default()).advice;
+        let deletes = advice.iter().any(|it| it.command.as_ref().is_some_and(|command| command.starts_with("delete")));
+        assert_eq!(deletes, seems_to_hang, "{advice:?}");
     }
 }

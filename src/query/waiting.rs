@@ -154,7 +154,7 @@ impl Analysis<'_> {
         };
         let assessment = is_current.then(|| assess(&self.facts(pending)));
         let is_stopped = |it: &Concern| it.health == Health::Suspended || self.subject.no_leader_since().is_some();
-        let stopped = assessment.and_then(|it| it.shown.filter(is_stopped).or(it.stuck));
+        let stopped = assessment.and_then(|it| it.stop.into_iter().chain(it.shown).find(is_stopped).or(it.stuck));
         match (run, run.map(|run| run.outcome), stopped) {
             (Some(run), Some(Outcome::Failed | Outcome::TimedOut | Outcome::Replaced), _) => about("failed", run),
             (Some(run), Some(Outcome::Skipped), _) if run.is_deliberate() && !is_current => {

@@ -174,6 +174,10 @@ impl Journal {
         if self.history().closed_through.is_some_and(is_ahead) {
             self.change().closed_through = None;
         }
+        let ends = self.history().trimmed_ends;
+        if [ends.scheduled, ends.requested].into_iter().flatten().any(|end| end - now > TimeDelta::hours(1)) {
+            self.edit().trimmed_ends = ends.until(now.trunc_subsecs(0));
+        }
         if let Some(days) = self.history().days.until(Day(Day::of(now).0 + 1)) {
             self.edit().days = days;
         }

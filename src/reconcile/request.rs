@@ -214,6 +214,8 @@ pub(crate) enum Validity {
     #[default]
     Unknown,
     Valid,
+    /// Its schedule matches no further date. Upstream calls that invalid, and users choose it to run a CronJob only by hand.
+    NeverDue,
     Invalid(InvalidReason),
 }
 

@@ -50,7 +50,7 @@ const ROOMS: &[Room] = &[
     Room { name: "manifest", may_use: &["model", "schema", "plan", "api"], never: &["kube", "tokio", "clap"] },
     Room {
         name: "health",
-        may_use: &["model", "schedule", "plan", "diagnosis", "api::WireDiagnosis"],
+        may_use: &["model", "schedule", "plan", "diagnosis", "api::WireDiagnosis", "api::decode_cronjob_object"],
         never: &RUNTIMES,
     },
     Room { name: "reconcile", may_use: &["model", "schedule", "plan"], never: &RUNTIMES },

@@ -78,6 +78,8 @@ impl Transport for Receiver {
 struct Record {
     #[serde(default)]
     unsent: Vec<Vec<Value>>,
+    #[serde(default, rename = "unsentDetails")]
+    details: Vec<Value>,
     runs: Vec<Run>,
 }
 
@@ -86,12 +88,14 @@ struct Run {
     at: String,
     to: Option<String>,
     request: Option<String>,
+    job: Option<String>,
     result: String,
     reason: Option<String>,
 }
 
-fn id(uid: &str, request: Option<&str>, at: &str, kind: &str) -> String {
-    format!("{uid}/{}{at}/{kind}", request.map(|id| format!("{id}/")).unwrap_or_default())
+fn id(uid: &str, request: Option<&str>, job: Option<&str>, at: &str, kind: &str) -> String {
+    let parts = [Some(uid), request, request.and(job), Some(at), Some(kind)];
+    Vec::from_iter(parts.into_iter().flatten()).join("/")
 }
 
 /// Whatever a stored history has shown is owed, unless its CronJob was deleted while the notification was unsent.
@@ -125,10 +129,10 @@ pub(crate) fn judge(seed: u64, entries: &[Entry]) -> Vec<Violation> {
         let uid = metadata["uid"].as_str().unwrap();
         let Some(text) = metadata["annotations"]["cronjob-controller.dev/history"].as_str() else { continue };
         let Some(record) = serde_json::from_str::<Record>(text).ok().filter(|_| text.contains(uid)) else { continue };
-        let unsent = record
-            .unsent
-            .iter()
-            .map(|it| id(uid, it.get(3).and_then(Value::as_str), it[1].as_str().unwrap(), it[0].as_str().unwrap()));
+        let unsent = record.unsent.iter().enumerate().map(|(index, it)| {
+            let job = record.details.get(index).and_then(|details| details["job"].as_str());
+            id(uid, it.get(3).and_then(Value::as_str), job, it[1].as_str().unwrap(), it[0].as_str().unwrap())
+        });
         if is_deleted {
             // At the end, only what has just happened may still be on its way.
             deleted
@@ -143,7 +147,7 @@ pub(crate) fn judge(seed: u64, entries: &[Entry]) -> Vec<Violation> {
                 "skipped" if !WANTED_SKIPS.contains(&run.reason.as_deref()?) => "missed",
                 _ => return None,
             };
-            Some(id(uid, run.request.as_deref(), run.to.as_ref().unwrap_or(&run.at), kind))
+            Some(id(uid, run.request.as_deref(), run.job.as_deref(), run.to.as_ref().unwrap_or(&run.at), kind))
         });
         for id in unsent.chain(recorded) {
             let about = || format!("{}/{}", changed.object.namespace(), changed.object.name());

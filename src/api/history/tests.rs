@@ -179,3 +179,32 @@ fn the_incident_days_and_output_of_0_4_are_read_and_written_without_loss() {
         assert_eq!(encode_history(&history, &uid), text.trim_end());
     }
 }
+
+#[test]
+fn the_fields_of_0_5_are_read_and_written_without_loss() {
+    let text = concat!(
+        r#"{"v":1,"uid":"u","trimmedEnd":"2026-03-01T07:00:09Z","trimmedRequestEnd":"2026-03-01T06:00:09Z","#,
+        r#""succeedWithin":{"after":"2026-03-01T00:00:00Z","owed":"2026-03-01T08:00:00Z","paused":60},"#,
+        r#""stuck":{"at":"2026-03-01T10:00:00Z","job":"c-2","since":"2026-03-01T10:00:03Z"},"#,
+        r#""unsent":[["missed","2026-03-01T08:00:00Z",0],["failed","2026-03-01T09:00:00Z",0,"manual"]],"#,
+        r#""deliveries":[[3600],[9,["team","log"]]],"unsentDetails":[{},{"job":"first","settled":["team"]}],"runs":["#,
+        r#"{"at":"2026-03-01T08:00:00Z","result":"skipped","reason":"Deadline","apiServerDown":true},"#,
+        r#"{"at":"2026-03-01T09:00:00Z","request":"manual","result":"unknown","job":"first","stuck":true}]}"#,
+    );
+    assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+}
+
+#[test]
+fn a_manual_run_is_new_until_its_own_entry_is_dropped() {
+    let failed = decode_history(VERSION_1, &"u".into()).get().last_failure.clone().unwrap();
+    let manual = FinishedRun { request: Some("manual".into()), job: Some("by-hand".into()), ..failed.clone() };
+    let mut history = History::default();
+    for minutes in 1..=15 {
+        history.add_finished(FinishedRun { at: failed.at + chrono::TimeDelta::minutes(minutes), ..failed.clone() });
+    }
+    history.trim(History::KEPT);
+    assert!(history.was_never_trimmed(&manual));
+    history.add_finished(manual.clone());
+    history.trim(0);
+    assert!(!history.was_never_trimmed(&manual));
+}

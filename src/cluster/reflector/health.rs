@@ -1,13 +1,15 @@
 //! What a reflector says of itself to health checks and to people.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 /// Every wait of a reflector ends much sooner, whatever the server does: the longest is for a watch that shows nothing. Pauses come on top.
 const STANDSTILL: Duration = Duration::from_secs(15 * 60);
+
+const SHORTEST_OUTAGE: Duration = Duration::from_secs(10);
 
 /// What a reflector is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +45,24 @@ pub struct ReflectorReport {
 pub struct ReflectorHealth {
     report: Arc<Mutex<ReflectorReport>>,
     forbidden: Arc<AtomicBool>,
+    interruptions: Arc<Mutex<Interruptions>>,
+}
+
+/// The periods in which every list and watch has failed.
+#[derive(Debug, Default)]
+struct Interruptions {
+    failing_since: Option<Instant>,
+    /// The last one that was long enough to be an outage.
+    last_outage: Option<(Instant, Instant)>,
+}
+
+impl Interruptions {
+    fn outage(&self, now: Instant) -> Option<(Instant, Instant)> {
+        match self.failing_since {
+            Some(since) if now.saturating_duration_since(since) >= SHORTEST_OUTAGE => Some((since, now)),
+            _ => self.last_outage,
+        }
+    }
 }
 
 impl ReflectorHealth {
@@ -54,7 +74,7 @@ impl ReflectorHealth {
             moves_by: now + STANDSTILL,
             trouble: None,
         };
-        Self { report: Arc::new(Mutex::new(report)), forbidden: Arc::default() }
+        Self { report: Arc::new(Mutex::new(report)), forbidden: Arc::default(), interruptions: Arc::default() }
     }
 
     /// The state now.
@@ -67,12 +87,25 @@ impl ReflectorHealth {
         self.forbidden.load(Ordering::Relaxed)
     }
 
+    /// The start and the end of the last outage of the API server. One that goes on ends at `now`.
+    pub(crate) fn last_outage(&self, now: Instant) -> Option<(Instant, Instant)> {
+        self.interruptions().outage(now)
+    }
+
+    fn interruptions(&self) -> MutexGuard<'_, Interruptions> {
+        self.interruptions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn on_response(&self, code: u16) {
         self.forbidden.fetch_or(code == 403, Ordering::Relaxed);
     }
 
     pub(crate) fn on_progress(&self, phase: Phase, now: Instant) {
         self.forbidden.store(false, Ordering::Relaxed);
+        let mut interruptions = self.interruptions();
+        interruptions.last_outage = interruptions.outage(now);
+        interruptions.failing_since = None;
+        drop(interruptions);
         self.with(|report| {
             report.phase = phase;
             report.absent = false;
@@ -89,6 +122,10 @@ impl ReflectorHealth {
 
     /// A failure at `now`, after which it pauses.
     pub(crate) fn on_trouble(&self, phase: Phase, trouble: String, now: Instant, pause: Duration) {
+        let is_unreachable = phase != Phase::Absent && !self.is_forbidden();
+        let mut interruptions = self.interruptions();
+        interruptions.failing_since = is_unreachable.then(|| interruptions.failing_since.unwrap_or(now));
+        drop(interruptions);
         self.with(|report| {
             report.moves_by = now.checked_add(pause + STANDSTILL).unwrap_or(report.moves_by);
             report.phase = phase;

@@ -171,7 +171,7 @@ impl CronJobs {
         let reporter = &self.shared.reporter;
         let invalid = match report.validity {
             Validity::Unknown => actor.invalid,
-            Validity::Valid => None,
+            Validity::Valid | Validity::NeverDue => None,
             Validity::Invalid(reason) => Some(reason),
         };
         actor.recount(reporter.metrics(), invalid, cronjob.status.active.len() > CROWD);
@@ -206,6 +206,7 @@ impl Renewable for CronJobs {
 
     fn on_take_over(&self) {
         self.failover.begin(&self.shared);
+        self.shared.note_failover();
     }
 }
 

@@ -66,7 +66,7 @@ impl Reporter {
                 %cronjob,
                 scheduled_time = rfc3339(run.at, 0),
                 outcome = run.result.as_str(),
-                job = run.request.is_none().then(|| job_name(&cronjob.name, run.at)),
+                job = if run.request.is_none() { Some(job_name(&cronjob.name, run.at)) } else { run.job.as_deref().map(str::to_owned) },
                 request = run.request.as_deref(),
                 delay_s = run.delay_s,
                 duration_s = run.duration_s,

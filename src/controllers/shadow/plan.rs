@@ -304,7 +304,7 @@ impl Plan {
             Action::Missed
         } else if has(RunResult::AlreadyExists) {
             Action::Exists
-        } else if matches!(validity, Validity::Invalid(why) if is_invalid(*why)) {
+        } else if *validity == Validity::NeverDue || matches!(validity, Validity::Invalid(why) if is_invalid(*why)) {
             Action::Invalid
         } else if cronjob.spec.suspend {
             Action::Suspended

@@ -5,7 +5,7 @@ use super::*;
 /// The Pod after each of its `versions`, as the cache follows it.
 fn followed(versions: &[Value]) -> Arc<Attempt> {
     let follow = |earlier: Option<Attempt>, pod: &Value| {
-        Some(Attempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref()))
+        Some(Attempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref(), at(0)))
     };
     versions.iter().fold(None, follow).unwrap().into()
 }
@@ -329,4 +329,56 @@ fn a_failed_hook_and_an_earlier_exit_come_before_what_follows() {
         let both = json!([{"name": "a", "state": ended(3, "Error", 3)}, {"name": "b", "state": ended(137, "OOMKilled", second)}]);
         assert_eq!(attempt(&with(pod("Failed", json!({})), "status", "containerStatuses", both)).kind(), Some(kind));
     }
+}
+
+#[test]
+fn the_first_container_of_the_template_is_a_sidecar_only_once_its_job_was_stopped() {
+    let kind = |order: &[&str], template: &str, reason| {
+        let statuses = order.iter().map(|name| {
+            let state = if *name == "upload" { ended(0, "", 2) } else { running() };
+            json!({"name": name, "state": state})
+        });
+        let pod = with(pod("Running", json!({})), "status", "containerStatuses", statuses.collect());
+        let pod = with(pod, "spec", "containers", order.iter().map(|name| json!({"name": name})).collect());
+        let mut job = job(reason);
+        job.progress.as_mut().unwrap().containers = template.into();
+        diagnose(&job, &each(&[pod]), &[], at(50)).cause.map(|cause| cause.kind)
+    };
+    let sidecar = Some(FailureKind::Sidecar);
+    assert_eq!(kind(&["backup-agent", "upload"], "backup-agent upload", None), None);
+    assert_eq!(kind(&["istio-proxy", "backup-agent", "upload"], "backup-agent upload", None), None);
+    assert_eq!(kind(&["upload", "backup-agent"], "upload backup-agent", None), sidecar);
+    assert_eq!(kind(&["istio-proxy", "upload"], "upload", None), sidecar);
+    assert_eq!(kind(&["backup-agent", "upload"], "backup-agent upload", Some("DeadlineExceeded")), sidecar);
+}
+
+#[test]
+fn an_obstacle_begins_when_the_watch_or_a_warning_first_shows_it() {
+    let scheduled = |status: &str, reason: &str, second| {
+        let condition =
+            json!({"type": "PodScheduled", "status": status, "reason": reason, "lastTransitionTime": time(second)});
+        with(pod("Pending", json!({})), "status", "conditions", json!([condition]))
+    };
+    let pulling = |reason: &str| pod("Pending", waiting(reason, ""));
+    let since = |versions: &[(u32, Value)]| {
+        let mut attempt = None;
+        for (second, pod) in versions {
+            attempt = Some(Attempt::of(&WirePod::decode(&pod.to_string()).unwrap(), attempt.as_ref(), at(*second)));
+        }
+        attempt.unwrap().since.unwrap()
+    };
+    let (gated, no_node) = (scheduled("False", "SchedulingGated", 0), scheduled("False", "Unschedulable", 0));
+    assert_eq!(since(&[(0, gated), (600, no_node.clone()), (700, no_node.clone())]), at(600));
+    assert_eq!(since(&[(900, scheduled("True", "", 70))]), at(70));
+    let retried = [
+        (0, no_node),
+        (75, pulling("ErrImagePull")),
+        (90, pulling("ContainerCreating")),
+        (95, pulling("ImagePullBackOff")),
+    ];
+    assert_eq!(since(&retried), at(75));
+
+    let warning = Event { first: at(80), last: at(85), ..Arc::into_inner(event("pod", "Failed", "", 1)).unwrap() };
+    let findings = diagnose(&job(None), &each(&[pulling("ErrImagePull")]), &[warning.into()], at(90));
+    assert_eq!(findings.held_since, Some(at(80)));
 }

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use super::History;
-use crate::model::{Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, OutputLimits, RunRecord, Stuck};
+use crate::model::{
+    Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, OutputLimits, RunRecord, SkippedRuns, Stuck,
+    WallTime,
+};
 
 /// Without the days and the output that `keep-output` adds.
 const LONGEST_BYTES: usize = 2048;
@@ -19,25 +22,20 @@ impl History {
         self.finished().any(|old| old.is_same(run) && old.result == JobResult::Failed && is_vague(old))
     }
 
-    /// False if `run` may have been added and trimmed already. One that ended after the oldest entry would still be there.
-    pub(crate) fn cannot_have_dropped(&self, run: &FinishedRun) -> bool {
-        // A skip can be recorded long after its time, as at the end of a suspension.
-        let oldest = match self.finished().next() {
-            Some(run) => run.end().or(Some(run.at)),
-            None => self.skipped().map(|runs| runs.last).max(),
-        };
-        match run.request {
-            None if Some(run.at) > self.trimmed_through => true,
-            None => self.finished().filter_map(FinishedRun::end).min().is_some_and(|oldest| run.end() > Some(oldest)),
-            Some(_) => self.runs.len() < FEWEST_RUNS || run.end() > oldest,
-        }
-    }
-
     /// Gives the entry of `run` its cause.
     pub(crate) fn amend(&mut self, run: &FinishedRun) {
         for old in self.finished_mut().filter(|old| old.is_same(run)) {
             (old.cause, old.start_s) = (run.cause.clone(), old.start_s.or(run.start_s));
+            old.was_stuck |= run.was_stuck && old.result == JobResult::Unknown;
         }
+    }
+
+    /// The range of skips that covers `at`.
+    pub(crate) fn skipped_at_mut(&mut self, at: WallTime) -> Option<&mut SkippedRuns> {
+        self.runs.iter_mut().find_map(|record| match record {
+            RunRecord::Skipped(runs) if runs.covers(at) => Some(runs),
+            _ => None,
+        })
     }
 
     /// With the last failure.
@@ -86,13 +84,18 @@ impl History {
                 self.amend(run);
             }
         }
-        let missing: Vec<_> = local.unsent.iter().filter(|it| !self.unsent.contains(it)).cloned().collect();
-        self.unsent.extend(missing);
+        for announcement in &local.unsent {
+            match self.unsent.iter_mut().find(|known| known.is_same(announcement)) {
+                Some(known) => known.add_settled(&announcement.settled),
+                None => self.unsent.push(announcement.clone()),
+            }
+        }
         if local.incident().changed() >= self.incident().changed() {
             self.incident.clone_from(&local.incident);
         }
         self.suspension =
             self.suspension.into_iter().chain(local.suspension).max_by_key(|it| it.until.unwrap_or(it.since));
+        self.success_clock = local.success_clock.clone().or(self.success_clock.take());
         self.wrong_zone = local.wrong_zone.or(self.wrong_zone);
         self.observed = self.observed.or(local.observed);
     }
@@ -122,9 +125,9 @@ impl History {
     pub(crate) fn fit(&mut self, size: impl Fn(&Self) -> usize) {
         let without_messages = |it: &Diagnosis| Diagnosis { message: None, termination_message: None, ..it.clone() };
         let reductions: [&dyn Fn(&Diagnosis) -> Diagnosis; 2] = [&without_messages, &|it| it.kind.into()];
-        // Successes matter least, and changes of the incident most.
+        // Successes matter least, and the newest changes of the incident most.
         while self.unsent.len() > MOST_UNSENT {
-            let weight = |it: &Announcement| (it.to.is_some(), it.kind.is_problem());
+            let weight = |it: &Announcement| (it.to.is_some(), it.to.is_some() || it.kind.is_problem());
             self.unsent.remove((0..self.unsent.len()).min_by_key(|index| weight(&self.unsent[*index])).unwrap_or(0));
         }
         let newest = [self.last_failure.as_ref(), self.last_output()].map(|run| run?.cause.clone());

@@ -128,8 +128,8 @@ async fn check_ins_report_problems_as_failures_and_deliberate_skips_as_success()
     let rig = Rig::new(receivers(&["healthchecks"]));
     for kind in [Failed, Missed, Stuck, Recovered, Succeeded, Skipped] {
         rig.send("shop/report", 1, kind);
+        pass(20).await;
     }
-    pass(1).await;
     // printf shop/report | sha256sum
     let slug = "/shop_report-1d7479ffb5cd35e0";
     let suffixes: Vec<String> = rig.attempts().into_iter().map(|attempt| attempt.request.suffix).collect();
@@ -146,9 +146,9 @@ async fn a_late_check_in_is_dropped_unless_it_changes_the_state() {
     let rig = Rig::new(receivers(&["healthchecks"]));
     rig.reply(|_| status(503));
     let from_the_last_leader = rig.event("shop/old", 1, Succeeded);
-    rig.send("shop/report", 1, Succeeded);
-    rig.send("shop/report", 2, Failed);
-    rig.send("shop/report", 3, Recovered);
+    rig.send("shop/a", 1, Succeeded);
+    rig.send("shop/b", 2, Failed);
+    rig.send("shop/c", 3, Recovered);
     pass(290).await;
     assert_eq!(rig.counts("healthchecks"), [0, 0, 3]);
     pass(20).await;

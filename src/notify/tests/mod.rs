@@ -4,6 +4,7 @@ mod alerts;
 mod configuration;
 mod formats;
 mod loopback;
+mod outdated;
 mod queues;
 mod real_alertmanager;
 
@@ -136,7 +137,9 @@ impl Rig {
             id,
             // Each problem and recovery is a change of the incident.
             to: (problem || kind == Recovered).then(|| to.collect()),
-            is_current: true,
+            settled: Vec::new(),
+            open_problems: problem.then_some(kind).into_iter().collect(),
+            may_check_in: true,
             labels: Vec::new(),
             kind,
             flavor: Flavor::Kubernetes,
@@ -169,7 +172,7 @@ impl Rig {
     fn submit(&self, notification: Notification) -> bool {
         let callbacks = Arc::clone(&self.callbacks);
         let on_settled = Arc::new(move || _ = callbacks.fetch_add(1, Ordering::Relaxed));
-        self.notifier.submit(&self.route(&notification), &Arc::new(notification), on_settled)
+        self.notifier.submit(&self.route(&notification), &[Arc::new(notification)], on_settled)
     }
 
     fn send(&self, cronjob: &str, run: u32, kind: NotificationKind) -> bool {

@@ -17,12 +17,13 @@ async fn a_notification_settles_once_when_all_its_receivers_have_it() {
     pass(100).await;
     assert_eq!(rig.accepted("cloudevents").iter().map(|it| it.at_ms).collect::<Vec<_>>(), [0]);
     assert!(!rig.notifier.is_settled("shop/report/1/failed"));
+    assert_eq!(rig.notifier.settled_receivers("shop/report/1/failed"), ["cloudevents".into()]);
 
     rig.reply(|_| status(200));
     pass(100).await;
     assert!(rig.notifier.is_settled("shop/report/1/failed") && rig.send("shop/report", 1, Failed));
     pass(100).await;
-    assert_eq!((rig.callbacks(), rig.counts("slack"), rig.counts("cloudevents")), (1, [1, 0, 0], [1, 0, 0]));
+    assert_eq!((rig.callbacks(), rig.counts("slack"), rig.counts("cloudevents")), (2, [1, 0, 0], [1, 0, 0]));
 }
 
 #[tokio::test(start_paused = true)]
@@ -149,7 +150,7 @@ async fn the_next_term_can_send_what_the_last_one_forgot() {
     assert_eq!((rig.counts("slack"), rig.counts("cloudevents"), rig.callbacks()), ([0; 3], [0; 3], 0));
     assert!(!rig.send("shop/report", 1, Missed));
     pass(1).await;
-    assert_eq!((rig.counts("slack"), rig.counts("cloudevents"), rig.callbacks()), ([1, 0, 0], [1, 0, 0], 1));
+    assert_eq!((rig.counts("slack"), rig.counts("cloudevents"), rig.callbacks()), ([1, 0, 0], [1, 0, 0], 2));
 }
 
 #[tokio::test(start_paused = true)]

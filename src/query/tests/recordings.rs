@@ -45,7 +45,11 @@ impl Replay {
             }
             "Pod" => {
                 let wire = WirePod::decode(&text).unwrap();
-                let pod = Arc::new(Attempt::of(&wire, self.pods.remove(&wire.metadata.key()).as_deref()));
+                let pod = Arc::new(Attempt::of(
+                    &wire,
+                    self.pods.remove(&wire.metadata.key()).as_deref(),
+                    WallTime::UNIX_EPOCH,
+                ));
                 self.objects.insert(pod.pod.clone(), object.clone());
                 match is_gone {
                     true => self.former.entry(pod.job.clone()).or_default().remember(pod),

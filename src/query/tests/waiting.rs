@@ -40,7 +40,11 @@ fn first_of(cases: &[Case]) -> Subject {
 
 fn assessed(subject: &Subject) -> crate::health::Assessment {
     subject
-        .review(as_of("09:30"), &Evidence::default(), &Watch { since: at("08:00"), unfinished: Vec::new() })
+        .review(
+            as_of("09:30"),
+            &Evidence::default(),
+            &Watch { since: at("08:00"), unfinished: Vec::new(), outage_end: None },
+        )
         .assessment
 }
 
@@ -60,10 +64,9 @@ fn a_chain_is_followed_to_its_root_cause() {
     assert_eq!(run.unwrap().waits_for, ["clean", "extract"].map(Arc::from));
     assert!(advice.iter().any(|it| it.command.as_ref().is_some_and(|it| it.starts_with("trigger extract"))));
 
-    let (evidence, time) = (Evidence::default(), Some(at("09:30")));
+    let (evidence, time) = (Evidence::default(), at("09:30"));
     let assessment = assessed(&subject);
-    let (kind, to) = (NotificationKind::Stuck, None);
-    let stuck = Announcement { kind, at: at("09:00"), request: None, failures_in_a_row: 0, time, to };
+    let stuck = Announcement::new(NotificationKind::Stuck, crate::model::RunKey::scheduled(at("09:00")), 0, time);
     let notification = subject.notifications(as_of("09:30"), &evidence, &assessment)(&stuck);
     assert_eq!((notification.message, notification.cause.as_deref()), (Some(message), Some("OOMKilled")));
 }

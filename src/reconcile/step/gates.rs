@@ -47,7 +47,7 @@ impl Reconcile<'_> {
                 let error = never.to_string();
                 let message = (self.profile.words.never_fires)(&self.base.spec.schedule, &error);
                 self.emit(EventType::Warning, "InvalidSchedule", message);
-                self.on_bad_input(InvalidReason::Schedule, error);
+                self.on_bad_input(Validity::NeverDue, error);
             }
         }
     }
@@ -67,13 +67,13 @@ impl Reconcile<'_> {
             InvalidSchedule::Zone { name, source } => {
                 let (reason, message) = (self.profile.words.bad_zone)(&name, &source.to_string());
                 self.emit(EventType::Warning, reason, message);
-                self.on_bad_input(InvalidReason::TimeZone, source.to_string());
+                self.on_bad_input(Validity::Invalid(InvalidReason::TimeZone), source.to_string());
             }
             InvalidSchedule::Schedule { text, source } => {
                 self.report_zone_in_schedule();
                 let message = format!("unparseable schedule: {} : {source}", quote(&text));
                 self.emit(EventType::Warning, "UnparseableSchedule", message);
-                self.on_bad_input(InvalidReason::Schedule, source.to_string());
+                self.on_bad_input(Validity::Invalid(InvalidReason::Schedule), source.to_string());
             }
         }
     }
@@ -109,8 +109,8 @@ impl Reconcile<'_> {
     }
 
     /// No retry mends an unusable zone or schedule; only an edit does.
-    fn on_bad_input(&mut self, reason: InvalidReason, error: String) {
-        self.validity = Validity::Invalid(reason);
+    fn on_bad_input(&mut self, validity: Validity, error: String) {
+        self.validity = validity;
         if self.profile.bad_input_is_error {
             self.fail(StepError::new(error, Retry::NextEdit));
         } else {

@@ -165,7 +165,8 @@ impl Reconcile<'_> {
         let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
         let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
         let run = job.and_then(|job| FinishedRun::of(at, job)).unwrap_or_else(unfinished);
-        self.record_end(FinishedRun { request: id.request().cloned(), ..run }, job, true);
+        let name = id.request().and(job).map(|job| job.key.name.clone());
+        self.record_end(FinishedRun { request: id.request().cloned(), job: name, ..run }, job, true);
     }
 
     /// Records that the Job of a run is gone. If the watch showed it finish, that counts (rule `deleted-job-counts`).

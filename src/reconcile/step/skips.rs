@@ -113,11 +113,10 @@ impl Reconcile<'_> {
     /// Why the policy skips the pending run at `at`, if it does.
     pub(super) fn policy_reason(&self, timetable: &Agenda, at: WallTime) -> Option<Reason> {
         let paused = self.memory.runs.journal.history().paused.map(|_| Reason::Failures);
-        let is_late = || match self.obstacle(at) {
-            Some(cause) => cause.reason == Reason::Suspended,
-            None => Some(at) <= timetable.window(),
-        };
-        let late = || (self.base.policy().missed_runs == MissedRuns::Skip && is_late()).then_some(Reason::NoCatchUp);
+        // A run that is late for another reason does not start either, but it is missed.
+        let was_suspended = || self.obstacle(at).is_some_and(|cause| cause.reason == Reason::Suspended);
+        let skips_late_runs = self.base.policy().missed_runs == MissedRuns::Skip;
+        let late = || (skips_late_runs && was_suspended()).then_some(Reason::NoCatchUp);
         paused.or_else(|| timetable.exclusion(at)).or_else(late)
     }
 

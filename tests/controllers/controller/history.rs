@@ -42,7 +42,7 @@ async fn run_history() {
         assert!(
             (20..25).contains(&history["runs"][9]["duration"].as_i64().unwrap()) && history["runs"][9]["delay"] == 0
         );
-        assert!(history.to_string().len() - history["days"].to_string().len() <= 1280, "{history}");
+        assert!(history.to_string().len() - history["days"].to_string().len() <= 1320, "{history}");
         let patches = world.sandbox.requests().sum(|key| key.verb == Verb::Patch && key.resource == "cronjobs");
         assert_eq!(patches, 12 * if api.group == "batch" { 2 } else { 3 });
         assert_eq!((api.counted(&world, "succeeded", ""), api.counted(&world, "failed", "")), (12.0, 0.0));

@@ -2,12 +2,13 @@
 
 mod admission;
 mod notifications;
+mod outages;
 mod pods;
 mod reads;
 mod sources;
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use dashmap::DashMap;
 use tokio::time::Instant;
@@ -30,6 +31,8 @@ pub(super) struct Monitoring {
     permits: ReadPermits,
     /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
     awaited_admissions: DashMap<ObjectKey, Instant>,
+    /// When this replica last became the leader after a long time without one.
+    slow_failover: Mutex<Option<Instant>>,
     queues: OnceLock<Queues>,
 }
 
@@ -45,6 +48,7 @@ impl Monitoring {
             pods: Pods::new(&deps.caches, flavor),
             permits: deps.read_permits.clone(),
             awaited_admissions: DashMap::new(),
+            slow_failover: Mutex::default(),
             queues: OnceLock::new(),
         }
     }

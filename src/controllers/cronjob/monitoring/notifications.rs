@@ -8,7 +8,7 @@ use rustc_hash::FxBuildHasher;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::health::Assessment;
-use crate::model::{Announcement, Condition, Health, NotificationKind, ObjectKey, Route, WallTime};
+use crate::model::{Announcement, Condition, Health, NotificationKind, ObjectKey, Route, RunKey, WallTime};
 use crate::monitor::{Monitor, Sources, announcements};
 use crate::notify::Alert;
 use crate::plan::CronJobObject;
@@ -23,14 +23,14 @@ fn digest(
 ) -> Option<NonZeroU32> {
     let history = handle.history();
     let alerts =
-        assessment.alerts(history, now).map(|(it, concern)| (it.kinds, concern.health, concern.at, &concern.cause));
+        assessment.alerts(history, now).map(|(it, concern)| (it.kinds, concern.health, &concern.run, &concern.cause));
     let state = (Vec::from_iter(alerts), announcements(handle), assessment.suspended_run, history.consecutive_failures);
     let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
 }
 
 impl Shared {
-    /// Once a notification is settled, the CronJob is reconciled to remove it. `handed` is the digest of the last call
+    /// Once a receiver is done with a notification, the CronJob is reconciled to store that. `handed` is the digest of the last call
     /// that had anything to hand over.
     pub(in crate::controllers::cronjob) fn notify(
         self: &Arc<Self>,
@@ -63,29 +63,28 @@ impl Shared {
                 shared.monitoring.enqueue(&key);
             }
         });
-        for announcement in announcements(handle) {
-            let was_settled = notifier.is_settled(&announcement.key(&base.uid));
-            if !was_settled && notifier.submit(&route, &Arc::new(content(announcement)), enqueue.clone()) {
-                enqueue();
-            }
+        let unsettled = announcements(handle).iter().filter(|it| !notifier.is_settled(&it.key(&base.uid)));
+        let notifications: Vec<_> = unsettled.map(|announcement| Arc::new(content(announcement))).collect();
+        if notifier.submit(&route, &notifications, enqueue.clone()) {
+            enqueue();
         }
         // These are not stored, and the notifier chooses their receivers.
-        let state = |kind, at, request, time| {
-            let (failures_in_a_row, to) = (history.consecutive_failures, Some(Vec::new()));
-            Arc::new(content(&Announcement { kind, at, request, failures_in_a_row, time: Some(time), to }))
+        let state = |kind, run, time| {
+            let event = Announcement::new(kind, run, history.consecutive_failures, time);
+            Arc::new(content(&Announcement { to: Some(Vec::new()), ..event }))
         };
         if let Some((at, start)) = assessment.suspended_run {
-            notifier.keep_up(&route, &state(NotificationKind::Skipped, at, None, start));
+            notifier.keep_up(&route, &state(NotificationKind::Skipped, RunKey::scheduled(at), start));
         }
-        let alert = |condition: &Condition, health: Health, (at, request)| Alert {
-            notification: state(health.kind(), at, request, condition.since),
+        let alert = |condition: &Condition, health: Health, run| Alert {
+            notification: state(health.kind(), run, condition.since),
             kinds: condition.kinds,
             since: condition.since,
         };
         let firing = assessment.alerts(history, now).map(|(it, why)| alert(it, why.health, why.subject()));
         // The previous leader may have fired these.
         let inherited = stored.conditions().filter(|it| previous.is_none() && it.is_open(now));
-        let inherited = inherited.map(|it| alert(it, it.health, (it.at, it.request.clone())));
+        let inherited = inherited.map(|it| alert(it, it.health, it.run.clone()));
         notifier.set_alerts(
             &route,
             (self.settings.flavor, &base.key),

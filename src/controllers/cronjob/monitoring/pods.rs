@@ -151,6 +151,7 @@ impl Pods {
         let kind = |pod: &Attempt| Some((pod.kind(), pod.is_lingering())).filter(|_| pod.is_troubled());
         // A Pod that starts late may end an incident.
         let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
+        let is_ungated = old.as_ref().is_some_and(|old| old.stage == PodStage::Queued && new.stage != old.stage);
         let has_started = || {
             old.as_ref().is_some_and(|old| {
                 old.stage != new.stage && (old.stage == PodStage::Starting && is_late() || self.may_hold_up(&new.job))
@@ -158,7 +159,10 @@ impl Pods {
         };
         let was_terminating = old.as_ref().is_some_and(|old| old.grace_end.is_some());
         let is_terminating = new.grace_end.is_some() && !is_gone;
-        (old.as_deref().and_then(kind) != kind(&new) || has_started() || was_terminating != is_terminating)
+        (old.as_deref().and_then(kind) != kind(&new)
+            || is_ungated
+            || has_started()
+            || was_terminating != is_terminating)
             .then_some(new)
     }
 

@@ -1,5 +1,6 @@
 //! The caches and settings of a running controller, as the monitor reads them.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::controllers::cronjob::shared::Shared;
@@ -28,7 +29,12 @@ impl Sources for Shared {
     fn watch(&self, cronjob: &Uid) -> Option<Watch> {
         let mut unfinished = self.jobs.deleted_of(cronjob);
         unfinished.retain(|(job, _)| job.finish.is_none());
-        self.jobs.store.has_synced().then(|| Watch { since: self.jobs.watched_since(), unfinished })
+        let (since, outage_end) = (self.jobs.watched_since(), self.outage_end());
+        self.jobs.store.has_synced().then_some(Watch { since, unfinished, outage_end })
+    }
+
+    fn api_outage(&self) -> Option<RangeInclusive<WallTime>> {
+        self.last_api_outage()
     }
 
     fn cached_job(&self, key: &ObjectKey) -> Option<Arc<Job>> {
@@ -58,5 +64,9 @@ impl Sources for Shared {
 
     fn is_settled(&self, key: &str) -> bool {
         self.options.notifier.is_settled(key)
+    }
+
+    fn settled_receivers(&self, key: &str) -> Vec<Arc<str>> {
+        self.options.notifier.settled_receivers(key)
     }
 }

@@ -1,7 +1,5 @@
 //! What the receivers are told about causes that a single version of a Pod does not show.
 
-use std::time::Duration;
-
 use cronjob_controller::sandbox::faults::Action;
 
 use super::*;

@@ -123,8 +123,7 @@ async fn every_run_is_counted_once_across_restarts() {
         }
         scene.until("08:39:30").await;
         let days = scene.listed().await["last30Days"].take();
-        let counts = ["succeeded", "failed", "missed"].map(|it| days[it].as_u64().unwrap());
-        assert_eq!(counts, [35, 3, 2], "{mode:?} {}", api.history(&scene.world));
+        assert_eq!(scene.counts().await, [35, 3, 2], "{mode:?} {}", api.history(&scene.world));
         assert!((190..195).contains(&days["longestSeconds"].as_u64().unwrap()), "{days}");
         scene.end().await;
     }

@@ -55,11 +55,11 @@ async fn an_observed_run_is_stuck_beyond_max_duration_and_keeps_its_job() {
     scene.expect("08:10:00", "Blocked").await;
     assert_eq!((scene.chat(), scene.world.list(BATCH.jobs()).await.len()), (vec!["is stuck".into()], 1));
 
-    // Deleting the Job ends the alert, but is no recovery.
+    // Deleting the Job is no recovery.
     scene.world.delete(BATCH.jobs(), "default", &run_of("c", &today("08:00:00"))).await;
     scene.world.start_built_in();
-    scene.expect("08:11:00", "Unknown").await;
-    assert_eq!((scene.chat().len(), scene.pings()), (1, vec!["down"]));
+    scene.expect("08:11:00", "Failing").await;
+    assert_eq!((scene.chat().len(), scene.pings()), (1, vec!["down", "down"]));
     scene.run_by_hand("again", "complete").await;
     scene.expect("08:12:00", "Healthy").await;
     assert_eq!(scene.chat(), ["is stuck", "recovered"]);
@@ -202,7 +202,7 @@ async fn a_waiter_is_blocked_once_every_holder_of_its_pool_is_stuck() {
     create_pod(&scene.world, BATCH, "Pending", json!({})).await;
     scene.expect("08:03:00", "Waiting").await;
     crate::controller::causes::set_pod(&scene.world, "Pending", crate::controller::causes::no_image()).await;
-    scene.expect("08:03:05", "Blocked").await;
+    scene.expect("08:03:50", "Blocked").await;
     scene.end().await;
 }
 

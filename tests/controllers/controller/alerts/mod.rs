@@ -2,14 +2,20 @@
 
 mod behind;
 mod causes;
+mod clocks;
+mod delivery;
 mod evidence;
 mod false_green;
 mod false_red;
 mod floods;
 mod harmless;
+mod identity;
+mod intent;
 mod receivers;
 
+use std::cell::Cell;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use cronjob_controller::cli::Listing;
 use cronjob_controller::controllers::{CronJobScope, Observe};
@@ -19,6 +25,7 @@ use cronjob_controller::sandbox::faults::Fault;
 use futures::future::BoxFuture;
 use http::Method;
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 use crate::controller::apis::{APIS, Api, today};
 use crate::controller::world::World;
@@ -38,11 +45,21 @@ enum Mode {
 const MODES: [Mode; 2] = [Mode::Adopted, Mode::Observed];
 
 #[derive(Default)]
-struct Accepted(Mutex<Vec<Request>>);
+struct Accepted {
+    requests: Mutex<Vec<Request>>,
+    /// The receiver that is down, and how many requests it has rejected.
+    down: Mutex<Option<(&'static str, usize)>>,
+}
 
 impl Transport for Accepted {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
-        self.0.lock().unwrap().push(request);
+        if let Some((receiver, rejected)) = &mut *self.down.lock().unwrap()
+            && *receiver == request.receiver
+        {
+            *rejected += 1;
+            return Box::pin(async { Ok(Response::new(503, "")) });
+        }
+        self.requests.lock().unwrap().push(request);
         Box::pin(async { Ok(Response::new(200, "")) })
     }
 }
@@ -58,6 +75,8 @@ struct Scene {
     world: World,
     api: Api,
     accepted: Arc<Accepted>,
+    /// The test has expected silence, so its end has to show that an alarm would have arrived.
+    needs_control: Cell<bool>,
 }
 
 impl Scene {
@@ -68,7 +87,55 @@ impl Scene {
             (world.run_options.scope, world.run_options.observe) = (CronJobScope::None, Observe::All);
         }
         world.create(&cronjob).await;
-        Self { world, api, accepted: Arc::default() }
+        Self { world, api, accepted: Arc::default(), needs_control: Cell::new(false) }
+    }
+
+    /// An observed CronJob that can be adopted. The token stops the stand-in for the built-in controller.
+    async fn adoptable(api: Api, cronjob: Value) -> (Self, CancellationToken) {
+        let mut scene = Self::idle(Mode::Observed, api, cronjob).await;
+        scene.world.run_options.scope = CronJobScope::Marked;
+        scene.world.run_jobs_with_pods();
+        let built_in = scene.world.start_built_in();
+        scene.restart(config(&TYPES)).await;
+        (scene, built_in)
+    }
+
+    /// Unlike the built-in controller, its stand-in would go on running the CronJob.
+    async fn adopt(&self, time: &str, built_in: &CancellationToken) {
+        self.until(time).await;
+        built_in.cancel();
+        self.mark("true", json!(0)).await;
+    }
+
+    async fn release(&self, time: &str) -> CancellationToken {
+        self.until(time).await;
+        self.mark("false", Value::Null).await;
+        self.world.start_built_in()
+    }
+
+    async fn mark(&self, managed: &str, deadline: Value) {
+        let metadata = json!({"labels": {"cronjob-controller.dev/managed": managed}});
+        self.api.patch(&self.world, json!({"metadata": metadata, "spec": {"startingDeadlineSeconds": deadline}})).await;
+    }
+
+    async fn trigger(&self, time: &str, id: &str) {
+        self.until(time).await;
+        self.api.annotate(&self.world, json!({format!("cronjob-controller.dev/run.{id}"): "now"})).await;
+    }
+
+    fn take_down(&self, receiver: &'static str) {
+        *self.accepted.down.lock().unwrap() = Some((receiver, 0));
+    }
+
+    fn bring_up(&self) {
+        let (receiver, rejected) = self.accepted.down.lock().unwrap().take().unwrap();
+        assert!(rejected > 0, "{receiver} got no request while it was down");
+    }
+
+    /// The successes, failures and misses of the past 30 days.
+    async fn counts(&self) -> [u64; 3] {
+        let days = self.listed().await["last30Days"].take();
+        ["succeeded", "failed", "missed"].map(|field| days[field].as_u64().unwrap())
     }
 
     /// The test plays the Job controller and the kubelet.
@@ -116,11 +183,14 @@ impl Scene {
 
     /// As Argo CD does it: with an owner reference and without an annotation.
     async fn run_by_hand(&self, name: &str, outcome: &str) {
+        self.run_by_hand_for(name, outcome, "5s").await;
+    }
+
+    async fn run_by_hand_for(&self, name: &str, outcome: &str, duration: &str) {
         let cronjob = self.world.sandbox.get(self.api.cronjobs(), "default", "c").unwrap();
         let owner = json!({"apiVersion": cronjob["apiVersion"], "kind": "CronJob", "name": "c",
             "uid": cronjob["metadata"]["uid"], "controller": true});
-        let annotations =
-            json!({"sandbox.cronjob-controller.dev/duration": "5s", "sandbox.cronjob-controller.dev/outcome": outcome});
+        let annotations = json!({"sandbox.cronjob-controller.dev/duration": duration, "sandbox.cronjob-controller.dev/outcome": outcome});
         let job = json!({"apiVersion": cronjob["apiVersion"], "kind": "Job", "spec": cronjob["spec"]["jobTemplate"]["spec"],
             "metadata": {"name": name, "ownerReferences": [owner], "annotations": annotations}});
         self.world.create(&job).await;
@@ -144,7 +214,7 @@ impl Scene {
     }
 
     fn requests(&self, receiver: &str) -> Vec<Request> {
-        self.accepted.0.lock().unwrap().iter().filter(|it| it.receiver == receiver).cloned().collect()
+        self.accepted.requests.lock().unwrap().iter().filter(|it| it.receiver == receiver).cloned().collect()
     }
 
     fn bodies(&self, receiver: &str) -> Vec<Value> {
@@ -208,9 +278,35 @@ impl Scene {
     fn expect_no_alarm(&self) {
         assert_eq!((self.chat(), self.events(), self.bodies("alertmanager")), Default::default());
         assert!(!self.pings().contains(&"down"));
+        self.needs_control.set(true);
+    }
+
+    /// A Job that fails is announced.
+    async fn run_control(&self) {
+        self.world.sandbox.heal();
+        self.run_by_hand("z-control", "hang").await;
+        self.world.pass(Duration::from_secs(5)).await;
+        if self.api.group == BATCH.group {
+            self.set_job_status(json!({"active": 0, "ready": 0})).await;
+            let now = self.world.clock.wall().format("%FT%TZ").to_string();
+            let holds = |kind| json!({"type": kind, "status": "True", "lastTransitionTime": now});
+            let job = self.world.list(self.api.jobs()).await.pop().unwrap();
+            let started = job["status"]["startTime"].as_str().unwrap_or(&now);
+            self.set_job_status(json!({"startTime": started, "conditions": [holds("FailureTarget"), holds("Failed")]}))
+                .await;
+        } else {
+            let now = self.world.clock.wall().format("%FT%TZ").to_string();
+            self.set_job_status(json!({"state": {"phase": "Failed", "lastTransitionTime": now}})).await;
+        }
+        self.world.pass(Duration::from_secs(660)).await;
+        let is_control = |event: &Value| event["data"]["job"] == "z-control" && event["data"]["kind"] == "failed";
+        assert!(self.bodies("cloudevents").iter().any(is_control), "the control raised no alarm");
     }
 
     async fn end(self) {
+        if self.needs_control.get() {
+            self.run_control().await;
+        }
         self.world.end().await;
     }
 }

@@ -65,7 +65,7 @@ pub(crate) async fn exclude(stage: &Stage) -> anyhow::Result<()> {
 }
 
 pub(crate) async fn missed_runs_skip(stage: &Stage) -> anyhow::Result<()> {
-    all_skipped(stage, json!({"missed-runs": "skip"}), "NoCatchUp").await
+    all_skipped(stage, json!({"missed-runs": "skip"}), "Deadline").await
 }
 
 pub(crate) async fn calendar(stage: &Stage) -> anyhow::Result<()> {
