@@ -146,14 +146,14 @@ impl Deed {
     }
 }
 
-fn cronjobs(api: Api) -> &'static Resource {
+pub(crate) fn cronjobs(api: Api) -> &'static Resource {
     match api {
         Api::Kubernetes => find("batch", "v1", "cronjobs").unwrap(),
         Api::Volcano => find("batch.volcano.sh", "v1alpha1", "cronjobs").unwrap(),
     }
 }
 
-fn jobs(api: Api) -> &'static Resource {
+pub(crate) fn jobs(api: Api) -> &'static Resource {
     match api {
         Api::Kubernetes => find("batch", "v1", "jobs").unwrap(),
         Api::Volcano => find("batch.volcano.sh", "v1alpha1", "jobs").unwrap(),

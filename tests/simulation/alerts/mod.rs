@@ -1,6 +1,7 @@
 //! Days with adopted and observed CronJobs that fail, hang, overrun and flap. The oracle compares what receivers and
 //! `list` say with what happened to the Jobs.
 
+mod by_hand;
 mod oracle;
 mod receivers;
 mod truth;
@@ -13,10 +14,11 @@ use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::{Value, json};
 
+use self::by_hand::ByHand;
 use crate::CronJobs;
 use crate::deeds::{Api, Deed, Named};
 use crate::engine::{
-    Dice, Entry, HOUR, MINUTE, Ms, Plan, Recorder, SECOND, Setting, Subject, Tally, Violation, What, World, seeds,
+    Dice, Entry, HOUR, MINUTE, Ms, Plan, Recorder, SECOND, Setting, Subject, Tally, Violation, What, World, ms, seeds,
 };
 use crate::manifests::manifest;
 use crate::people::CronSpec;
@@ -33,7 +35,11 @@ struct Alerts;
 #[derive(Clone, Debug)]
 enum Action {
     User(Deed),
+    ByHand(ByHand),
     StartBuiltIn,
+    StopBuiltIn,
+    /// Kills the leader and starts it again. Its effects last for the given time.
+    Restart(Ms),
     List,
 }
 
@@ -48,6 +54,12 @@ enum Habit {
     Flaps,
     Overruns,
     Hangs,
+    /// It fails, and is suspended again and again in the meantime.
+    IsDownscaled,
+    /// It is always suspended, and only runs by hand.
+    IsTemplate,
+    /// Its schedule never comes. It runs by hand, and its Pods meet obstacles.
+    IsObstructed,
 }
 
 struct Cron {
@@ -73,6 +85,9 @@ fn crons(seed: u64) -> Vec<Cron> {
         ("replaced", 10, "Replace", 120, Habit::Overruns, None),
         ("hangs", 20, "Allow", 120, Habit::Hangs, None),
         ("late", 10, "Allow", 120, Habit::Flaps, Some(14)),
+        ("downscaled", 10, "Allow", 60, Habit::IsDownscaled, Some(40)),
+        ("template", 30, "Allow", 60, Habit::IsTemplate, None),
+        ("obstructed", 60, "Allow", 60, Habit::IsObstructed, None),
     ];
     let mut crons = Vec::new();
     for namespace in [ADOPTED, OBSERVED] {
@@ -102,8 +117,13 @@ fn fate(outcome: &str, duration: Ms) -> Value {
 impl Cron {
     fn manifest(&self) -> Value {
         let is_adopted = self.named.namespace == ADOPTED;
+        let schedule = match self.habit {
+            Habit::IsObstructed => "0 0 31 2 *".to_owned(),
+            _ => format!("*/{} * * * *", self.period / MINUTE),
+        };
         let spec = json!({
-            "schedule": format!("*/{} * * * *", self.period / MINUTE),
+            "schedule": schedule,
+            "suspend": self.habit == Habit::IsTemplate,
             "concurrencyPolicy": self.policy,
             "startingDeadlineSeconds": if is_adopted { Some(0) } else { self.deadline_s },
             "successfulJobsHistoryLimit": 3,
@@ -119,6 +139,39 @@ impl Cron {
         object
     }
 
+    fn is_scheduled(&self) -> bool {
+        !matches!(self.habit, Habit::IsTemplate | Habit::IsObstructed)
+    }
+
+    /// The edit of `adopt`, or else that of `release`.
+    fn handed_over(&self, is_adopted: bool) -> Deed {
+        let deadline = self.deadline_s.filter(|_| is_adopted).map(|seconds| seconds.to_string());
+        let patch = json!({
+            "metadata": {
+                "labels": {"cronjob-controller.dev/managed": is_adopted.to_string()},
+                "annotations": {"cronjob-controller.dev/starting-deadline-seconds": deadline},
+            },
+            "spec": {"startingDeadlineSeconds": if is_adopted { Some(0) } else { self.deadline_s }},
+        });
+        Deed::Edit { cron: self.named.clone(), patch }
+    }
+
+    /// The Jobs that its owner creates from `from` to `to`.
+    fn runs_by_hand(&self, dice: &mut Dice, from: Ms, to: Ms) -> Vec<(Ms, ByHand)> {
+        let mut steps = Vec::new();
+        // A suspension that the controller has never seen acknowledges everything.
+        let mut at = from.max(30 * MINUTE);
+        while !self.is_scheduled() && at + 12 * MINUTE < to {
+            if self.habit == Habit::IsObstructed && dice.percent(60) {
+                steps.extend(by_hand::obstructed(dice, &self.named, at));
+            } else {
+                steps.extend(by_hand::several(dice, &self.named, at));
+            }
+            at += dice.between(12 * MINUTE, 80 * MINUTE);
+        }
+        steps
+    }
+
     /// What its owner does from `from` to `to`.
     fn episode(&self, dice: &mut Dice, from: Ms, to: Ms) -> Vec<(Ms, Deed)> {
         let cron = || self.named.clone();
@@ -129,7 +182,12 @@ impl Cron {
         let suspension = |from, to| [edit(from, json!({"suspend": true})), edit(to, json!({"suspend": false}))];
         let mut deeds = vec![set(to, "complete", self.duration)];
         match self.habit {
-            Habit::None => {}
+            Habit::None | Habit::IsTemplate | Habit::IsObstructed => {}
+            Habit::IsDownscaled => {
+                deeds.push(set(from, "fail", self.duration));
+                let starts = (from..to.saturating_sub(8 * MINUTE)).step_by(25 * MINUTE as usize).skip(1);
+                deeds.extend(starts.flat_map(|at| suspension(at, at + 8 * MINUTE)));
+            }
             Habit::IsSuspended => deeds.extend(suspension(from, to)),
             Habit::Fails => {
                 deeds.push(set(from, "fail", self.duration));
@@ -152,6 +210,32 @@ impl Cron {
             }
         }
         deeds
+    }
+}
+
+/// From time to time, all observed CronJobs are adopted, one is triggered twice, and all are released.
+fn hand_overs(dice: &mut Dice, crons: &[Cron], until: Ms) -> Vec<(Ms, Action)> {
+    let observed = || crons.iter().filter(|cron| cron.named.namespace == OBSERVED);
+    // Its runs are long, so the second one goes on after the release.
+    let triggered = observed().find(|cron| cron.named.name == "overlaps").unwrap();
+    let mut actions = Vec::new();
+    // The stand-in for the built-in controller is idle at the end of a minute.
+    let mut adopted = dice.between(10, 80) * MINUTE + 45 * SECOND;
+    loop {
+        let released = adopted + dice.between(15, 100) * MINUTE;
+        if released >= until {
+            return actions;
+        }
+        actions.push((adopted, Action::StopBuiltIn));
+        actions.extend(observed().map(|cron| (adopted + SECOND, Action::User(cron.handed_over(true)))));
+        for at in [adopted + MINUTE, released - MINUTE] {
+            let annotations = json!({format!("cronjob-controller.dev/run.at{at}"): "now"});
+            let patch = json!({"metadata": {"annotations": annotations}});
+            actions.push((at, Action::User(Deed::Edit { cron: triggered.named.clone(), patch })));
+        }
+        actions.extend(observed().map(|cron| (released, Action::User(cron.handed_over(false)))));
+        actions.push((released, Action::StartBuiltIn));
+        adopted = released + dice.between(120, 400) * MINUTE;
     }
 }
 
@@ -193,9 +277,15 @@ impl Subject for Alerts {
             while from + MINUTE < plan.chaos {
                 let to = (from + dice.between(MINUTE, 150 * MINUTE)).min(plan.chaos - 2);
                 actions.extend(cron.episode(dice, from, to).into_iter().map(|(at, deed)| (at, Action::User(deed))));
+                actions
+                    .extend(cron.runs_by_hand(dice, from, to).into_iter().map(|(at, step)| (at, Action::ByHand(step))));
                 from = to + dice.between(10 * MINUTE, 5 * HOUR);
             }
         }
+        actions.extend(hand_overs(dice, &crons, plan.chaos));
+        let failover = plan.timing.map_or(0, |timing| ms(timing.lease_duration) * 2) + 10 * SECOND;
+        actions
+            .extend(receivers::event_outages(plan.chaos).map(|(_, end)| (end - 5 * MINUTE, Action::Restart(failover))));
         actions.extend((LIST_EVERY..plan.chaos).step_by(LIST_EVERY as usize).map(|at| (at, Action::List)));
         actions
     }
@@ -203,7 +293,17 @@ impl Subject for Alerts {
     async fn act(world: &mut World, action: Action) {
         match action {
             Action::User(deed) => deed.act(world).await,
+            Action::ByHand(step) => step.act(world).await,
             Action::StartBuiltIn => world.start_built_in(OBSERVED),
+            Action::StopBuiltIn => world.stop_built_in(),
+            Action::Restart(lasts) => {
+                let leader = world.leader();
+                if world.is_running(leader) {
+                    world.recorder.note(What::Unsettled { until: world.recorder.now() + lasts });
+                    world.kill(leader).await;
+                    world.start(leader);
+                }
+            }
             Action::List => {
                 let listing = Listing::read(world.client("users"), world.server_clock.wall()).await.unwrap();
                 for item in listing.items {
@@ -211,6 +311,9 @@ impl Subject for Alerts {
                         ["namespace", "name", "health"].map(|it| item[it].as_str().unwrap());
                     let what = format!("list {namespace}/{name} {health} {}", item["message"]);
                     world.recorder.note(What::Notified(what));
+                    let [succeeded, failed] =
+                        ["succeeded", "failed"].map(|it| item["last30Days"][it].as_u64().unwrap_or(0));
+                    world.recorder.note(What::Notified(format!("counts {namespace}/{name} {succeeded}/{failed}")));
                 }
             }
         }
@@ -221,7 +324,11 @@ impl Subject for Alerts {
     }
 
     fn about(action: &Action) -> Option<(&str, &str)> {
-        if let Action::User(deed) = action { CronJobs::about(deed) } else { None }
+        match action {
+            Action::User(deed) => CronJobs::about(deed),
+            Action::ByHand(step) => Some((&step.cron.namespace, &step.cron.name)),
+            _ => None,
+        }
     }
 
     fn root(name: &str) -> &str {

@@ -1,11 +1,12 @@
-//! Invariants 30 to 33: no alert is false or missing, `list` agrees with the receivers, and chat is not flooded.
+//! Invariants 30 to 34: no alert is false or missing, `list` agrees with the receivers, chat is not flooded, and each run
+//! is counted once.
 
 use std::collections::BTreeMap;
 
 use cronjob_controller::sandbox::store::Change;
 
 use super::truth::{End, Facts, Job, Moment, TICK};
-use super::{Alerts, Cron, crons, receivers};
+use super::{Alerts, Cron, Habit, crons, receivers};
 use crate::engine::{Changed, Entry, HOUR, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, What};
 
 /// How long a change may take to reach a receiver that is up, with a few of its requests failing.
@@ -56,7 +57,11 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
             What::Unsettled { until } => periods.push((entry.at, *until)),
             What::Notified(what) => {
                 let words: Vec<&str> = what.splitn(4, ' ').collect();
-                said.entry(words[1]).or_default().push((entry.at, words[0], words[2]));
+                if words[0] == "pod" {
+                    note_pod(facts.entry(words[1].to_owned()).or_default(), words[2], entry.at);
+                } else {
+                    said.entry(words[1]).or_default().push((entry.at, words[0], words[2]));
+                }
             }
             What::Breach(what) => {
                 violations.push(Violation { invariant: 12, at: entry.at, about: String::new(), what: what.clone() });
@@ -66,15 +71,24 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
     }
     let of_cluster = Faults::of(periods.clone());
     // The backoff of a receiver ends within a minute.
-    periods.extend(receivers::outages(plan.chaos).map(|(from, to)| (from, to + MINUTE)));
+    let outages: Vec<_> = receivers::outages(plan.chaos).map(|(from, to)| (from, to + MINUTE)).collect();
+    periods.extend(&outages);
+    let of_receivers = Faults::of(outages);
     let faults = Faults::of(periods);
     let mut tally = Tally { calm: clock.calm, length: end, ..Tally::default() };
     for cron in crons(plan.seed) {
         let about = format!("{}/{}", cron.named.namespace, cron.named.name);
-        let times: Vec<Ms> = (cron.period - start % cron.period..end).step_by(cron.period as usize).collect();
-        let timeline = facts[&about].timeline(&cron, &times, end, |at| of_cluster.first_within(at, at).is_none());
-        let judge = Judge { cron: &cron, timeline, faults: &faults, said: &said[&*about] };
-        let found = judge.messages().chain(judge.chat()).chain(judge.states(&mut tally));
+        let mut times: Vec<Ms> = (cron.period - start % cron.period..end).step_by(cron.period as usize).collect();
+        let mut facts = facts.remove(&about).unwrap();
+        if !cron.is_scheduled() {
+            // The suspension of a template is older than all its runs, so it acknowledges none.
+            times.clear();
+            facts.suspensions.clear();
+        }
+        let timeline = facts.timeline(&cron, &times, end, |at| of_cluster.first_within(at, at).is_none());
+        let said = &said[&*about];
+        let judge = Judge { cron: &cron, facts: &facts, timeline, faults: &faults, of_receivers: &of_receivers, said };
+        let found = judge.messages().chain(judge.chat()).chain(judge.counts()).chain(judge.states(&mut tally));
         violations.extend(found.map(|(invariant, at, what)| Violation { invariant, at, about: about.clone(), what }));
     }
     violations.sort_by_key(|it| it.at);
@@ -92,8 +106,11 @@ fn note(all: &mut BTreeMap<String, Facts>, changed: &Changed, now: Ms, start: Ms
         }
         return;
     }
-    let number: Ms = name.rsplit('-').next().unwrap().parse().unwrap();
-    let at = if name.contains("by-hand") { number } else { number * MINUTE - start };
+    let minute = name.rsplit('-').next().unwrap().parse::<Ms>().ok().filter(|_| !name.contains("by-hand"));
+    let at = match minute {
+        Some(minute) => minute * MINUTE - start,
+        None => *facts.manual.entry(name.to_owned()).or_insert(now),
+    };
     let job = facts.jobs.entry(at).or_insert(Job { created: now, end: None });
     let conditions = object["status"]["conditions"].as_array().into_iter().flatten().map(|it| &it["type"]);
     let end = conditions.chain([&object["status"]["state"]["phase"]]).find_map(|word| match word.as_str()? {
@@ -102,13 +119,24 @@ fn note(all: &mut BTreeMap<String, Facts>, changed: &Changed, now: Ms, start: Ms
         _ => None,
     });
     let is_deleted = matches!(changed.change, Change::Deleted) || object["metadata"]["deletionTimestamp"].is_string();
-    job.end = job.end.or(end.or(is_deleted.then_some(End::Replaced)).map(|end| (now, end)));
+    job.end = job.end.or(end.or(is_deleted.then_some(End::Deleted)).map(|end| (now, end)));
+}
+
+fn note_pod(facts: &mut Facts, word: &str, now: Ms) {
+    match (word, facts.obstacles.last_mut()) {
+        ("fails", Some([_, pulling, _])) => *pulling = now,
+        ("starts" | "gone", Some([_, _, end])) => *end = now,
+        _ => facts.obstacles.push([now, Ms::MAX, Ms::MAX]),
+    }
 }
 
 struct Judge<'a> {
     cron: &'a Cron,
+    facts: &'a Facts,
     timeline: Vec<Moment>,
+    /// Of the cluster and of the receivers.
     faults: &'a Faults,
+    of_receivers: &'a Faults,
     said: &'a Said<'a>,
 }
 
@@ -143,14 +171,15 @@ impl Judge<'_> {
         self.said.iter().filter_map(|&(at, channel, word)| {
             let mut moments = self.between(self.faults.said_since(at), at);
             let is_true = match (channel, word) {
-                ("list", _) => true,
-                // One of two alerts can end while the other fires.
-                (_, "resolved") if self.cron.succeed_within.is_some() => true,
-                (_, "resolved") => moments.any(|it| !it.must_alert || it.gets_suspended),
-                ("CronJobBehind", _) if self.cron.succeed_within.is_none() => false,
-                (_, "up" | "recovered") => moments.any(|it| !it.must_alert),
+                ("list" | "counts", _) => true,
+                // An event is about its own run, however late it arrives.
+                ("event", _) => !matches!(word, "failed/Running" | "failed/Succeeded"),
+                ("CronJobBehind", "resolved") => moments.any(|it| !it.must_be_behind || it.may_be_silent),
+                ("CronJobBehind", _) => moments.any(|it| it.may_be_behind && !it.is_suspended),
+                (_, "resolved") => moments.any(|it| !it.must_have_problem || it.may_be_silent),
+                (_, "up" | "recovered") => moments.any(|it| !it.must_alert()),
                 ("check", _) => moments.any(|it| it.may_alert),
-                _ => moments.any(|it| it.may_alert && !it.is_suspended),
+                _ => moments.any(|it| it.may_alert && !it.must_be_silent),
             };
             (!is_true).then(|| (30, at, format!("{channel} was told {word}, which is false")))
         })
@@ -169,13 +198,42 @@ impl Judge<'_> {
                 _ => problem.replace(at),
             };
             recovery.take_if(|_| word != "recovered");
-            // A failover repeats what was sent but not recorded, and an outage delays the earlier message.
-            let is_calm = |before: &Ms| self.faults.first_within(before.saturating_sub(DELIVERY), at).is_none();
+            // A failover repeats what was sent but not recorded yet. An outage of chat delays or replaces messages.
+            let is_calm = |before: &Ms| {
+                self.faults.first_within(before.saturating_sub(DELIVERY), before + DELIVERY).is_none()
+                    && self.of_receivers.first_within(*before, at).is_none()
+            };
             // The CronJob can catch up and fall behind again while its runs still fail.
             let is_surplus = |before: &Ms| word == "recovered" || at + DELIVERY < before + HOUR;
             let before = before.filter(is_calm).filter(is_surplus)?;
             Some((33, at, format!("chat was told {word} only {} s after the same", (at - before) / SECOND)))
         })
+    }
+
+    /// The past 30 days have no run twice, and every run that no fault has hidden.
+    fn counts(&self) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for &(at, _, word) in self.said.iter().filter(|it| it.1 == "counts") {
+            let (mut least, mut most) = ([0, 0], [0, 0]);
+            let is_calm = self.faults.first_within(at.saturating_sub(DELIVERY), at).is_none();
+            for job in self.facts.jobs.values() {
+                let Some((ended, end)) = job.end.filter(|(ended, _)| *ended <= at) else { continue };
+                let index = usize::from(end != End::Succeeded);
+                most[index] += 1;
+                let was_seen = self.faults.first_within(job.created, ended + DELIVERY).is_none();
+                least[index] += u64::from(is_calm && was_seen && ended + DELIVERY <= at);
+            }
+            let (succeeded, failed) = word.split_once('/').unwrap();
+            let counted = [succeeded, failed].map(|count| count.parse::<u64>().unwrap());
+            if (0..2).any(|index| !(least[index]..=most[index]).contains(&counted[index])) {
+                found.push((
+                    34,
+                    at,
+                    format!("the successes and failures are {counted:?}, not from {least:?} to {most:?}"),
+                ));
+            }
+        }
+        found
     }
 
     /// Compares the receivers with the truth and with `list`, at each `list` in a fault-free period.
@@ -194,17 +252,17 @@ impl Judge<'_> {
             let is_unhealthy = UNHEALTHY.contains(&health);
             let chat_is_open = self.last("chat", at).is_some_and(|(_, word)| word != "recovered");
             expect(32, soon(&|at| self.alerts(at) == is_unhealthy), "Alertmanager disagrees");
-            if always(|it| it.is_suspended) {
+            if always(|it| it.must_be_silent) {
                 expect(30, health == "Suspended" && !self.alerts(at), "a suspended CronJob is not silent");
                 let is_recent = |(ping, _): (Ms, &str)| ping + self.cron.period + DELIVERY > at;
                 let long_ago = at.saturating_sub(3 * self.cron.period);
                 let is_due = self.between(long_ago, at).all(|it| it.is_suspended && !it.may_alert)
                     && self.faults.first_within(long_ago, at).is_none();
                 expect(30, !is_due || self.last("check", at).is_none_or(is_recent), "its check is not kept up");
-            } else if !["Suspended", "Unknown"].contains(&health) {
+            } else if health != "Unknown" && (health != "Suspended" || self.cron.habit == Habit::IsTemplate) {
                 expect(32, soon(&|at| self.is_down(at) == is_unhealthy), "Healthchecks disagrees");
             }
-            if always(|it| it.must_alert && !it.is_suspended) {
+            if always(|it| it.must_alert() && !it.may_be_silent) {
                 (tally.due, tally.done) = (tally.due + 1, tally.done + 1);
                 expect(31, is_unhealthy && self.alerts(at), "no alert fires for a problem");
                 expect(31, self.is_down(at), "the check is up during a problem");
@@ -215,7 +273,7 @@ impl Judge<'_> {
                 expect(30, !self.is_down(at), "the check is down without a problem");
                 expect(31, !chat_is_open, "chat does not know that a problem has ended");
             }
-            if always(|it| it.must_be_behind && !it.is_suspended) {
+            if always(|it| it.must_be_behind && !it.may_be_silent) {
                 expect(31, health == "Behind" && self.fires("CronJobBehind", at), "CronJobBehind does not fire");
             }
         }

@@ -1,4 +1,4 @@
-//! Alertmanager, Healthchecks and Slack. Each records what it accepted as `CHANNEL NAMESPACE/NAME WORD`.
+//! Alertmanager, Healthchecks, Slack and a CloudEvents sink. Each records what it accepted as `CHANNEL NAMESPACE/NAME WORD`.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,9 +20,18 @@ pub(super) fn outages(until: Ms) -> impl Iterator<Item = (Ms, Ms)> {
     (1..).map(|count| (count * PERIOD - OUTAGE, count * PERIOD)).take_while(move |(from, _)| *from < until)
 }
 
+/// The sink alone is also down for the last minutes of each of these periods.
+const EVENT_PERIOD: Ms = 80 * MINUTE;
+const EVENT_OUTAGE: Ms = 40 * MINUTE;
+
+pub(super) fn event_outages(until: Ms) -> impl Iterator<Item = (Ms, Ms)> {
+    let ends = (1..).map(|count| count * EVENT_PERIOD).take_while(move |end| *end < until);
+    ends.step_by(3).map(|end| (end - EVENT_OUTAGE, end))
+}
+
 pub(super) fn notifier(seed: u64, chaos: Ms, clock: Clock, recorder: Recorder) -> Notifier {
     let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "unused", "default": true});
-    let config = json!({"receivers": (["alertmanager", "healthchecks", "slack"].map(receiver))});
+    let config = json!({"receivers": (["alertmanager", "healthchecks", "slack", "cloudevents"].map(receiver))});
     let dice = Mutex::new(Dice::new(seed ^ recorder.now(), "receivers"));
     let receivers = Receivers { dice, chaos, recorder, clock: clock.clone() };
     Notifier::with_transport(&serde_json::from_value(config).unwrap(), clock, seed, Arc::new(receivers))
@@ -51,6 +60,11 @@ impl Receivers {
                 let state = if request.suffix.ends_with("/fail") { "down" } else { "up" };
                 vec![format!("check {} {state}", cronjob.replace('_', "/"))]
             }
+            "cloudevents" => {
+                let event = json();
+                let [kind, outcome] = ["kind", "outcome"].map(|field| event["data"][field].as_str().unwrap());
+                vec![format!("event {} {kind}/{outcome}", event["subject"].as_str().unwrap())]
+            }
             _ => Vec::from_iter(json()["text"].as_str().unwrap().lines().filter_map(|line| {
                 let (cronjob, rest) = line.split_once("CronJob `")?.1.split_once("` *")?;
                 let (predicate, _) = rest.split_once('*')?;
@@ -66,7 +80,9 @@ impl Transport for Receivers {
         let fault = if now < self.chaos { self.dice.lock().unwrap().between(0, 59) } else { u64::MAX };
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(30)).await;
+            let is_sink_down = event_outages(self.chaos).any(|(from, to)| (from..to).contains(&now));
             match fault {
+                _ if is_sink_down && request.receiver == "cloudevents" => return Ok(Response::new(503, "")),
                 _ if now < self.chaos && now % PERIOD >= PERIOD - OUTAGE => return Ok(Response::new(503, "")),
                 0 => return Ok(Response::new(429, "")),
                 1 => std::future::pending().await,

@@ -32,7 +32,7 @@ use serde_json::Value;
 pub(crate) use self::dice::Dice;
 pub(crate) use self::history::{Asked, Changed, Entry, Recorder, Said, What, text_of};
 pub(crate) use self::pace::Pace;
-pub(crate) use self::plan::{Action, HOUR, MINUTE, Ms, Plan, SECOND};
+pub(crate) use self::plan::{Action, HOUR, MINUTE, Ms, Plan, SECOND, ms};
 pub(crate) use self::times::{Times, Wall};
 pub(crate) use self::troubles::Trouble;
 pub(crate) use self::versions::Versions;

@@ -51,6 +51,7 @@ pub(crate) struct World {
     pub(crate) blown: mpsc::UnboundedSender<(usize, u32)>,
     users: SandboxService,
     background: CancellationToken,
+    built_in: CancellationToken,
     tasks: TaskTracker,
     timing: Option<cronjob_controller::cluster::Timing>,
     seed: u64,
@@ -87,6 +88,7 @@ impl World {
             server_clock,
             recorder,
             blown,
+            built_in: background.child_token(),
             background,
             tasks,
             timing: plan.timing,
@@ -150,7 +152,7 @@ impl World {
     }
 
     /// Starts a controller without a history for one namespace, in place of the built-in one. No fault affects it.
-    pub(crate) fn start_built_in(&self, namespace: &str) {
+    pub(crate) fn start_built_in(&mut self, namespace: &str) {
         let client = self.client("built-in");
         let setup = Setup {
             clients: Clients {
@@ -172,7 +174,13 @@ impl World {
         run_options.namespaces = [namespace.into()].into();
         let options = Options { shards: 1, concurrent_syncs: 8, ..Options::default() };
         let manager = Manager::with_run_options(setup, options, run_options, &self.setting.controllers);
-        self.tasks.spawn(manager.run(self.background.child_token()));
+        self.built_in = self.background.child_token();
+        self.tasks.spawn(manager.run(self.built_in.clone()));
+    }
+
+    /// Unlike the built-in controller, its stand-in would go on running a CronJob that is adopted.
+    pub(crate) fn stop_built_in(&self) {
+        self.built_in.cancel();
     }
 
     /// Kills the process of a replica in the middle of whatever it does.
