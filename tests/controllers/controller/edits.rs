@@ -180,7 +180,10 @@ async fn what_an_edit_breaks_is_counted_at_once_and_runs_at_the_first_instant_af
 #[tokio::test(start_paused = true)]
 async fn what_cannot_run_stays_counted_while_steps_fail_before_they_come_to_that() {
     let mut world = World::new("2026-03-01T10:00:30Z");
-    world.create(&cronjob("k", "0 0 31 2 *", json!({}))).await;
+    world.create(&cronjob("k", "0 22 * * *", json!({}))).await;
+    let mut broken = world.sandbox.get(cronjobs(), "default", "k").unwrap();
+    broken["spec"]["schedule"] = "* * * *".into();
+    assert!(world.sandbox.store_unvalidated(cronjobs(), &broken));
     world.start();
     world.pass(Duration::from_secs(5)).await;
     // A Job made by hand, for which the CronJob is to be read.

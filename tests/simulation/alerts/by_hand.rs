@@ -37,7 +37,9 @@ pub(super) fn several(dice: &mut Dice, cron: &Named, from: Ms) -> Vec<(Ms, ByHan
     let mut steps = Vec::new();
     for index in 0..dice.between(1, 4) {
         let at = from + index * 10 * SECOND;
-        let (outcome, duration) = (*dice.pick(&["fail", "complete"]), dice.between(5, 90) * SECOND);
+        let outcome = *dice.pick(&["fail", "complete"]);
+        // The oracle looks every two seconds, so no two of them end closer together.
+        let duration = dice.between(1, 9) * 10 * SECOND + index * 2500;
         steps.push((at, step(cron, at, Step::Create { outcome, duration })));
     }
     steps

@@ -20,13 +20,20 @@ fn annotations(policy: &Value) -> Value {
 
 /// Creates the CronJob `c` with three pending runs, and returns their scheduled times.
 async fn overdue(stage: &Stage, spec: Value, policy: Value) -> anyhow::Result<[DateTime<Utc>; 3]> {
+    let due = suspended(stage, spec, policy).await?;
+    stage.resume("c").await?;
+    Ok(due)
+}
+
+/// The same, while it is still suspended.
+async fn suspended(stage: &Stage, spec: Value, policy: Value) -> anyhow::Result<[DateTime<Utc>; 3]> {
     let now = stage.this_minute();
     let due = [9, 6, 3].map(|back| now - minutes(back));
     let mut object = cronjob(stage.api, "c", &hourly(&due), &spec);
     object["spec"]["startingDeadlineSeconds"] = json!(0);
     object["metadata"]["labels"] = json!({"cronjob-controller.dev/managed": "true"});
     object["metadata"]["annotations"] = annotations(&policy);
-    stage.create_overdue(object, now - minutes(10)).await?;
+    stage.create_suspended(object, now - minutes(10)).await?;
     Ok(due)
 }
 
@@ -65,7 +72,14 @@ pub(crate) async fn exclude(stage: &Stage) -> anyhow::Result<()> {
 }
 
 pub(crate) async fn missed_runs_skip(stage: &Stage) -> anyhow::Result<()> {
-    all_skipped(stage, json!({"missed-runs": "skip"}), "Deadline").await
+    let due = suspended(stage, json!({}), json!({"missed-runs": "skip"})).await?;
+    // A suspension that the controller has not seen would leave the runs missed.
+    let is_held = async || Ok(history(stage).await?["blocked"]["at"] == rfc3339(due[0]));
+    stage.until_true("the suspension is recorded", is_held).await?;
+    stage.resume("c").await?;
+    expect_outcome(stage, due[0], "NoCatchUp").await?;
+    ensure!(history(stage).await?["runs"][0]["count"] == 3 && stage.jobs().await?.is_empty());
+    Ok(())
 }
 
 pub(crate) async fn calendar(stage: &Stage) -> anyhow::Result<()> {
