@@ -104,6 +104,7 @@ impl HistoryHandle<'_, '_> {
 
     /// Records a run that a user or another controller has started.
     pub(crate) fn record_end(&mut self, run: FinishedRun, job: &Job, is_news: bool) {
+        self.0.record_unstored_start(&run, job);
         self.0.record_end(run, Some(job), is_news);
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use chrono::SubsecRound;
 
 use super::{Reconcile, Task, cronjob_of, job_of};
-use crate::model::{Job, Policy, Progress, StoredHistory, WallTime};
+use crate::model::{FinishedRun, Job, Policy, Progress, StoredHistory, WallTime};
 use crate::plan::{Budget, PREFIX, Rejection, RunId, RunRequest};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
@@ -60,6 +60,25 @@ impl Reconcile<'_> {
         self.observe(at, Observation::RequestStarted { request, is_last });
         if job.finish.is_none() && !self.is_active(&job.uid) {
             self.list(job);
+        }
+    }
+
+    /// If the CronJob was released before the history had the start of `run`, this records it. Otherwise the Job would
+    /// keep its finalizer, and the next adoption would take the request up again.
+    pub(super) fn record_unstored_start(&mut self, run: &FinishedRun, job: &Job) {
+        let requests = &self.base.policy().requests;
+        let Some(request) = requests.iter().find(|request| Some(&request.id) == run.request.as_ref()).cloned() else {
+            return;
+        };
+        let id = match request.range {
+            Some(_) => RunId::Backfill(request.id.clone(), run.at),
+            None => RunId::Manual(request.id.clone()),
+        };
+        let is_its_job = id.names(&self.base).iter().any(|name| **name == *job.key.name);
+        let is_stored = self.progress_of(&id).is_some_and(|progress| progress.done || progress.through >= Some(run.at));
+        if is_its_job && !is_stored {
+            let is_last = request.range.is_none();
+            self.observe(run.at, Observation::RequestStarted { request, is_last });
         }
     }
 

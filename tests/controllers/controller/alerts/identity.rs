@@ -1,5 +1,7 @@
 //! A run is its Job, whoever has started or recorded it.
 
+use cronjob_controller::sandbox::call::Subresource;
+
 use super::*;
 use crate::controller::causes::{create_pod, no_image};
 use crate::controller::world::run_of;
@@ -67,6 +69,25 @@ async fn a_triggered_run_counts_once_across_adoption_and_release() {
         assert_eq!(scene.pings(), ["up"]);
         scene.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_triggered_run_whose_start_was_not_stored_is_settled_after_the_release() {
+    let (mut scene, built_in) = Scene::adoptable(BATCH, BATCH.cronjob(YEARLY, "90s", json!({}))).await;
+    scene.adopt("08:00:10", &built_in).await;
+    let no_status = Fault::refuse(503, None).on(Verb::Patch).resource("batch", "cronjobs");
+    scene.world.sandbox.faults().install(no_status.subresource(Subresource::Status));
+    scene.trigger("08:00:20", "one").await;
+    scene.world.kill().await;
+    scene.world.sandbox.heal();
+    scene.release("08:00:30").await;
+    scene.restart(config(&TYPES)).await;
+    let finalizers = async || scene.world.list(BATCH.jobs()).await.remove(0)["metadata"]["finalizers"].take();
+    assert_ne!(finalizers().await, Value::Null);
+    scene.expect("08:04:00", "Healthy").await;
+    assert_eq!(finalizers().await, Value::Null);
+    assert_eq!(scene.listed().await["openRequests"], json!([]));
+    scene.end().await;
 }
 
 #[tokio::test(start_paused = true)]
