@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::script::Deed::{Delete as DeletePod, Disrupt, Fail, Leave, Relabel, Run, Succeed};
-use super::script::Step::{self, Beside, Create, Delete, Gone, Has, Holds, Patch, PatchStatus, Pods, Rest};
+use super::script::Step::{self, Beside, Create, Delete, Gone, Has, Holds, Patch, PatchStatus, Pods, PodsCached, Rest};
 use super::script::Which::{Going, Index, Living};
 
 /// One Job with its steps.
@@ -21,6 +21,11 @@ pub(crate) fn selected() -> Vec<Case> {
     }
     cases.retain(|case| only.split(',').any(|name| case.name.starts_with(name)));
     cases
+}
+
+/// The steps of a Job that completes with its first Pod.
+pub(crate) fn shortest_run() -> [Step; 3] {
+    [Create(full(json!({}))), Pods(one(), Succeed), Holds("Complete")]
 }
 
 /// A case that begins with the Job's creation; `spec` is laid over a minimal one.
@@ -351,7 +356,7 @@ fn case_after<const N: usize>(name: &'static str, pods: [Value; N], mut spec: Va
     {
         spec[field] = value;
     }
-    let script = pods.map(Beside).into_iter().chain([Create(spec)]).collect();
+    let script = pods.map(Beside).into_iter().chain([PodsCached, Create(spec)]).collect();
     Case { name, script, expected: Vec::new() }
 }
 

@@ -16,6 +16,9 @@ pub(crate) enum Step {
     Delete(&'static str),
     /// A POST of a Pod with this metadata and spec, and then a PATCH of its status. `<uid>` is that of the Job.
     Beside(Value),
+    /// Until the controller's cache has every Pod that exists now. The watches of Jobs and Pods are independent, so a
+    /// controller that sees a Job before its Pod creates another.
+    PodsCached,
     /// Something happens to Pods, once they are there.
     Pods(Which, Deed),
     /// Until this condition holds.

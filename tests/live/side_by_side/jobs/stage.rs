@@ -7,7 +7,7 @@ use cronjob_controller::clock::Clock;
 use cronjob_controller::model::compare_versions;
 use serde_json::{Value, json};
 
-use super::cases::Case;
+use super::cases::{Case, shortest_run};
 use super::facts;
 use super::script::{Deed, Step, Which, ended};
 use crate::side_by_side::plane::{Plane, Seen, path};
@@ -66,6 +66,7 @@ impl Stage {
             Step::PatchStatus(patch) => self.write("PATCH", &format!("{job}/status"), patch).await,
             Step::Delete(policy) => self.write("DELETE", &job, &json!({ "propagationPolicy": policy })).await,
             Step::Beside(pod) => self.create_pod(pod).await,
+            Step::PodsCached => return self.run_marker_job(name).await,
             Step::Pods(which, deed) => {
                 let found = self.until(|| self.find(name, *which)).await;
                 for pod in found.iter().flatten() {
@@ -77,6 +78,17 @@ impl Stage {
             Step::Has(fields) => return self.until(|| has(&self.job(name)?["status"], fields)).await.is_some(),
             Step::Gone => return self.until(|| self.is_gone(name).then_some(())).await.is_some(),
             Step::Rest(seconds) => tokio::time::sleep(Duration::from_secs(*seconds)).await,
+        }
+        true
+    }
+
+    /// A watch delivers events in order: a controller that has counted this Job's Pod has seen all earlier Pods.
+    async fn run_marker_job(&self, case: &str) -> bool {
+        let name = format!("before-{case}");
+        for step in shortest_run() {
+            if !Box::pin(self.take(&name, &step)).await {
+                return false;
+            }
         }
         true
     }
