@@ -75,6 +75,15 @@ pub(crate) struct Link {
     pub(crate) url: String,
 }
 
+impl Link {
+    /// A template with any text as its port is accepted.
+    pub(crate) fn has_valid_port(&self) -> bool {
+        let authority = self.url.split(['/', '?']).nth(2).unwrap_or_default();
+        let after_address = authority.rsplit(']').next().unwrap_or_default();
+        after_address.split_once(':').is_none_or(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()))
+    }
+}
+
 /// The valid templates.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Links {
@@ -153,10 +162,13 @@ fn parse(template: &str, has_cluster: bool) -> Result<Vec<Part>, LinkProblem> {
     } else if !host.parse::<http::uri::Authority>().is_ok_and(|it| !it.host().is_empty()) {
         return Err(LinkProblem::InvalidOrigin);
     }
+    let origin = &template[..template.len() - path.len()];
+    // Go reads a fragment that follows the host as a part of the host.
+    let root = if path.starts_with('#') { "/" } else { "" };
+    let path = literal_path(path);
     let text = |text: &str| Part::Text(utf8_percent_encode(text, IN_TEMPLATE).to_string());
     let mut pieces = path.split("${");
-    let origin = Part::Text(template[..template.len() - path.len()].to_owned());
-    let mut parts = vec![origin, text(pieces.next().unwrap_or_default())];
+    let mut parts = vec![Part::Text(format!("{origin}{root}")), text(pieces.next().unwrap_or_default())];
     for piece in pieces {
         let (name, rest) = piece.split_once('}').ok_or(LinkProblem::UnclosedVariable)?;
         let variable = VARIABLES.into_iter().find(|known| *known == name);
@@ -166,6 +178,31 @@ fn parse(template: &str, has_cluster: bool) -> Result<Vec<Part>, LinkProblem> {
         }
     }
     Ok(parts)
+}
+
+/// Encodes each `%` that starts no escape, and each `+` that a server would read as a space.
+fn literal_path(path: &str) -> String {
+    let keeps_plus = is_encoded(path);
+    let query_start = path.find(['?', '#']).unwrap_or(path.len());
+    let mut literal = String::with_capacity(path.len());
+    for (index, character) in path.char_indices() {
+        match character {
+            '%' if !starts_with_escape(&path[index..]) => literal += "%25",
+            '+' if index > query_start && !keeps_plus => literal += "%2B",
+            _ => literal.push(character),
+        }
+    }
+    literal
+}
+
+/// Whether it was copied from a browser's address bar, where `+` does mean a space.
+fn is_encoded(path: &str) -> bool {
+    let has_escape = path.match_indices('%').any(|(index, _)| starts_with_escape(&path[index..]));
+    has_escape && !path.contains([' ', '"'])
+}
+
+fn starts_with_escape(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'%', high, low, ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit())
 }
 
 #[cfg(test)]

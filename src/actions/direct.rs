@@ -7,7 +7,7 @@ use super::request::Requested;
 use super::target::Target;
 use crate::api::{new_job_body, wire};
 use crate::client::{Client, DryRun};
-use crate::model::{NewJob, Policy, REQUEST_ANNOTATIONS};
+use crate::model::{KeepOutput, NewJob, Policy, REQUEST_ANNOTATIONS};
 use crate::plan::RunId;
 
 /// The Job is the only record of the run, so a shorter TTL is raised to this.
@@ -58,7 +58,7 @@ fn body(target: &Target<'_>, name: &str, requested: &Requested) -> anyhow::Resul
         request: Some(target.request_id().into()),
         exposes_time: true,
         env: requested.env.clone(),
-        keeps_output: cronjob.policy().keeps_output,
+        keeps_output: cronjob.policy().keep_output == KeepOutput::Yes,
         ..NewJob::plain(cronjob.cronjob.clone(), at, target.subject.zone(target.as_of).offset_s(at))
     };
     let mut body: Value = serde_json::from_slice(&new_job_body(cronjob.flavor, &job, None))?;

@@ -36,6 +36,11 @@ pub(crate) fn has_output_policy(template: &JobTemplate) -> bool {
     all
 }
 
+/// Whether a string or a field name anywhere in `spec_json` is exactly `value`.
+pub(crate) fn names_value(spec_json: &str, value: &str) -> bool {
+    spec_json.contains(&Value::from(value).to_string())
+}
+
 fn edit_containers(spec_json: &str, mut edit: impl FnMut(&mut Map<String, Value>)) -> Option<String> {
     let mut spec: Value = serde_json::from_str(spec_json).ok()?;
     let mut edit_template = |parent: &mut Value| {

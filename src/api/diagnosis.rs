@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Circumstance, Diagnosis, FailureKind, Member};
+use crate::model::{Circumstance, Diagnosis, FailureKind, Member, UnreadLog};
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -30,6 +30,8 @@ pub(crate) struct WireDiagnosis {
     message: Option<Box<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     termination_message: Option<Box<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unread_log: Option<Box<str>>,
 }
 
 impl WireDiagnosis {
@@ -48,6 +50,7 @@ impl WireDiagnosis {
             attempts: Some(it.attempts).filter(|count| *count > 0),
             message: it.message,
             termination_message: it.termination_message,
+            unread_log: it.unread_log.map(|why| why.as_str().into()),
         }
     }
 
@@ -65,6 +68,7 @@ impl WireDiagnosis {
             attempts: self.attempts.unwrap_or(0),
             message: self.message,
             termination_message: self.termination_message,
+            unread_log: self.unread_log.as_deref().and_then(UnreadLog::parse),
         }
     }
 }

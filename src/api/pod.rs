@@ -56,7 +56,7 @@ pub(crate) struct WirePod {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Spec {
-    node_name: Option<Box<str>>,
+    pub(crate) node_name: Option<Box<str>>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) restart_policy: Box<str>,
     #[serde(deserialize_with = "or_default")]

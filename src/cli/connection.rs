@@ -51,7 +51,7 @@ pub(super) struct LeaseArg {
     pub(super) lease: Option<ObjectKey>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Cluster")]
 pub(super) struct Connection {
     /// Namespaces, separated by commas. Default: that of the context.
@@ -117,6 +117,12 @@ fn parse_timeout(text: &str) -> Result<Duration, String> {
 }
 
 impl Connection {
+    /// Adds a namespace that another flag has named.
+    pub(super) fn in_namespace(mut self, namespace: Option<&str>) -> Self {
+        self.namespace.extend(namespace.map(str::to_owned));
+        self
+    }
+
     fn source(&self) -> ConfigSource<'_> {
         ConfigSource {
             kubeconfig: self.kubeconfig.as_deref(),

@@ -95,7 +95,7 @@ pub enum Command {
     /// Run an API server, the controllers and a simulated kubelet in one process, with an accelerated clock.
     #[cfg(feature = "sandbox")]
     Sandbox(Box<sandbox::SandboxArgs>),
-    /// List the next scheduled times of a schedule or of CronJob manifests, with daylight saving effects.
+    /// List the next scheduled times of a CronJob, a schedule or manifests, with daylight saving effects.
     Next(next::NextArgs),
     /// Print or validate a configuration file for `run`.
     Config(config::ConfigArgs),

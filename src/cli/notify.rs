@@ -9,8 +9,9 @@ use clap::Subcommand;
 use super::process::any_seed;
 use super::{INVALID_INPUT, config, terminal};
 use crate::clock::Clock;
-use crate::notify::{DeliveryError, Notifier};
+use crate::notify::{DeliveryError, Notifier, Sample};
 use crate::plan::PREFIX;
+use crate::schema::names;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NotifyCommand {
@@ -21,30 +22,50 @@ pub(super) enum NotifyCommand {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Action {
-    /// Send a test message to a receiver and print its response.
+    /// Report a failure of the CronJob cronjob-controller-test to a receiver, and print its response.
     #[command(after_help = "\
 Examples:
   cronjob-controller notify test team --config config.yaml
+  cronjob-controller notify test alerts --namespace shop --label team=shop
   kubectl -n cronjob-controller-system exec deploy/cronjob-controller -- /cronjob-controller notify test team
 
 Exit codes: 0 accepted, 1 not accepted or not sent, 2 unknown receiver or invalid configuration.")]
     Test {
         /// The receiver's name, or heartbeat.
         receiver: String,
+        /// The namespace of the test CronJob. Default: the receiver's first, else "default".
+        #[arg(short, long, value_parser = parse_namespace)]
+        namespace: Option<String>,
+        /// The value of a label in notifications.labels; may be repeated. Default: "test".
+        #[arg(long, value_name = "NAME=VALUE", value_parser = parse_label)]
+        label: Vec<(String, String)>,
         /// The controller's configuration file. The default is where the chart mounts it.
         #[arg(long, value_name = "FILE", env = "CRONJOB_CONTROLLER_CONFIG", default_value = config::IN_POD)]
         config: PathBuf,
     },
 }
 
+fn parse_namespace(text: &str) -> Result<String, String> {
+    if names::dns_label(text).is_empty() { Ok(text.to_owned()) } else { Err("not the name of a namespace".to_owned()) }
+}
+
+fn parse_label(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
 pub(super) async fn execute(command: NotifyCommand) -> anyhow::Result<ExitCode> {
-    let NotifyCommand::Notify(Action::Test { receiver, config: path }) = command;
+    let NotifyCommand::Notify(Action::Test { receiver, namespace, label: labels, config: path }) = command;
     let config = match config::notifications(&path) {
         Ok(config) => config,
         Err(error) => return Ok(error.tell()),
     };
-    let clock = Clock::system();
-    let sent = Notifier::new(&config, clock.clone(), any_seed()).send_test(&receiver, clock.wall()).await;
+    if let Some((name, _)) = labels.iter().find(|(name, _)| !config.labels.contains_key(name)) {
+        terminal::error(format!("--label {name}: notifications.labels in {} has no such label", path.display()));
+        return Ok(ExitCode::from(INVALID_INPUT));
+    }
+    let (clock, sample) = (Clock::system(), Sample { namespace, labels });
+    let sent = Notifier::new(&config, clock.clone(), any_seed()).send_sample(&receiver, &sample, clock.wall()).await;
     if let Err(error @ DeliveryError::UnknownReceiver(_)) = &sent {
         let names = config.receivers.iter().map(|it| &*it.name).chain(config.heartbeat.as_ref().map(|_| "heartbeat"));
         let names = names.collect::<Vec<_>>().join(", ");

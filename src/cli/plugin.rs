@@ -28,7 +28,7 @@ enum Plugin {
     Cron(Box<CronCommand>),
     #[command(flatten)]
     Migration(Box<MigrationCommand>),
-    /// List the next scheduled times of a schedule or of CronJob manifests, with daylight saving effects.
+    /// List the next scheduled times of a CronJob, a schedule or manifests, with daylight saving effects.
     Next(next::NextArgs),
     /// Write a completion script for `kubectl-cron` to standard output.
     #[command(

@@ -37,6 +37,12 @@ pub(crate) struct RunFlags {
     #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Runs")]
     diagnose: bool,
 
+    /// Read the end of each failed container's log, and send the lines that matter to every receiver. They may hold
+    /// secrets. Needs --diagnose, and get on pods/log.
+    #[arg(long, value_name = "BOOL", default_value = "false", default_missing_value = "true", num_args = 0..=1)]
+    #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Runs")]
+    read_logs: bool,
+
     /// Store the termination messages of failed containers in the run history. They may hold secrets, which anyone who
     /// can read the CronJob would see.
     #[arg(long, value_name = "BOOL", default_value = "false", default_missing_value = "true", num_args = 0..=1)]
@@ -120,7 +126,12 @@ impl RunFlags {
             ),
         ];
         let found = conflicts.into_iter().filter(|(applies, ..)| *applies && self.only_observes());
-        found.map(|(_, flags, message)| Contradiction::new(flags, message)).collect()
+        let mut found: Vec<_> = found.map(|(_, flags, message)| Contradiction::new(flags, message)).collect();
+        if self.read_logs && !self.diagnose {
+            let message = "no failed container is seen without the watch of Pods: turn --diagnose on";
+            found.push(Contradiction::new(&["read-logs", "diagnose"], message));
+        }
+        found
     }
 
     pub(super) fn options(&self, own_namespace: Option<&str>, notifier: Notifier) -> RunOptions {
@@ -138,6 +149,7 @@ impl RunFlags {
                 Observed::None => Observe::None,
             },
             diagnose: self.diagnose,
+            read_logs: self.read_logs,
             termination_messages: self.store_termination_messages,
             namespaces: self.namespaces.clone().map(|it| it.0).unwrap_or_default(),
             history: self.run_history,

@@ -134,6 +134,11 @@ impl ApiClient {
         self.turn_for(urgency, is_write, Terms::default()).await
     }
 
+    /// For reads that must not affect other requests. They pass no lane and no rate limit, and have no deadline.
+    pub(crate) fn unqueued(&self) -> &Client {
+        &self.inner.client
+    }
+
     /// Whether a webhook seems to hold up such writes in this namespace.
     pub(super) fn is_slow(&self, kind: WriteKind, namespace: &str) -> bool {
         self.inner.window.is_slow(kind, namespace)

@@ -130,6 +130,7 @@ impl Manager {
         let (watches, recorder, created_jobs) = (clients.watches, recorder.with_budget(), CreatedJobs::default());
         let needs = needs(controllers, &options, &run_options);
         let read_permits = super::cronjob::ReadPermits::default();
+        let log_rate = super::cronjob::LogRate::new(&clock);
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
             let (client, clock) = (watches.clone(), clock.clone());
             let source = Source { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
@@ -148,6 +149,7 @@ impl Manager {
                 leadership: leadership.clone(),
                 tables: tables.clone(),
                 read_permits: read_permits.clone(),
+                log_rate: log_rate.clone(),
             }
         };
         let scopes: Vec<_> = instances(&run_options.namespaces, seed).into_iter().map(scope).collect();

@@ -66,6 +66,7 @@ struct Deps {
     leadership: Option<Leadership>,
     tables: cronjob::Tables,
     read_permits: cronjob::ReadPermits,
+    log_rate: cronjob::LogRate,
 }
 
 /// The metrics that controllers report to.

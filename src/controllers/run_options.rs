@@ -29,6 +29,8 @@ pub struct RunOptions {
     pub diagnose: bool,
     /// Whether the history stores the termination messages of containers (`--store-termination-messages`).
     pub termination_messages: bool,
+    /// Whether the end of a failed container's log is read, and sent to every receiver (`--read-logs`).
+    pub read_logs: bool,
     /// Sends notifications and the heartbeat. The default has no receivers.
     pub notifier: Notifier,
     /// The namespace of the controller's Pod. Deleting it stops the controller, so objects there get no finalizer.
@@ -48,6 +50,7 @@ impl Default for RunOptions {
             observe: Observe::Labelled,
             diagnose: true,
             termination_messages: false,
+            read_logs: false,
             notifier: Notifier::default(),
             own_namespace: None,
         }

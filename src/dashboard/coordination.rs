@@ -68,7 +68,7 @@ impl Coordination {
         let node = |it: &Subject| {
             let summary = it.clone().among(snapshot).summary(as_of, &Evidence::default());
             let (state, tone) = match summary.last_run.filter(|_| summary.health == Health::Healthy) {
-                Some(run) if run.outcome != Outcome::Waiting => (run.outcome.to_string(), run.outcome.tone()),
+                Some(run) if run.outcome != Outcome::Waiting => (run.outcome_text(), run.outcome.tone()),
                 _ => (summary.health.to_string(), summary.health.tone()),
             };
             let path = (it.cronjob.uid != subject.cronjob.uid).then(|| path(it.cronjob.flavor, &summary.name));

@@ -80,7 +80,10 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice
         explanation.run = explanation.last_problem.take();
     }
     match &*app.cache.links() {
-        Ok(links) => explanation.links = subject.links(links, explanation.run.as_ref(), as_of.now),
+        Ok(links) => {
+            explanation.links =
+                subject.links(links, explanation.active.as_ref().or(explanation.run.as_ref()), as_of.now)
+        }
         Err(error) => explanation.notes.push(error.clone()),
     }
     let (run, past) = (explanation.run.as_ref(), explanation.cron_job.last_30_days.as_ref());

@@ -51,7 +51,12 @@ impl EvidenceCache {
 
     pub(super) fn of_cronjob(&self, options: &Options, subject: &Subject) -> Arc<Read<Evidence>> {
         let (client, own, cronjob) = (options.client.clone(), subject.clone(), &subject.cronjob);
-        let read = async move { Evidence::read(&client, &own).await };
+        let now = options.now();
+        let read = async move {
+            let mut evidence = Evidence::read(&client, &own).await;
+            evidence.find_outdated_jobs(&client, &own, now).await;
+            evidence
+        };
         self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, read)
     }
 

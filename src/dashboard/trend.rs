@@ -40,7 +40,7 @@ pub(super) fn caption(run: &Run, times: &Times) -> String {
     let count = if run.count > 1 { format!(" ×{}", run.count) } else { String::new() };
     let took = run.duration_seconds.map(|it| format!(", {}", text::duration(it.into()))).unwrap_or_default();
     let why = run.message.as_ref().map(|it| format!("\n{it}")).unwrap_or_default();
-    format!("{}: {}{count}{took}{why}", times.short(&run.scheduled_time), run.outcome)
+    format!("{}: {}{count}{took}{why}", times.short(&run.scheduled_time), run.outcome_text())
 }
 
 pub(super) struct Figure {

@@ -8,7 +8,7 @@ use super::event::{CONTAINER_REASONS, SCHEDULING_REASONS, SETUP_REASONS};
 use super::probe::Probe;
 use super::sidecar::Lingering;
 use super::status::Status;
-use super::{Event, text};
+use super::{Event, Instance, text};
 use crate::api::DecodeError;
 use crate::api::pod::WirePod;
 use crate::model::{COMPLETION_INDEX, Diagnosis, FailureKind, JobObject, Member, ObjectKey, Uid, WallTime};
@@ -32,6 +32,8 @@ pub(crate) struct Attempt {
     pub(crate) deleted: Option<WallTime>,
     /// The end of its grace period, while it is being deleted and has neither ended nor gone.
     pub(crate) grace_end: Option<WallTime>,
+    /// Only while it has a `grace_end`.
+    pub(crate) node: Option<Box<str>>,
     pub(crate) created: Option<WallTime>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
@@ -60,6 +62,8 @@ pub(super) struct Problem {
     pub(super) is_failure: bool,
     /// What may have made the kubelet stop the container that exited.
     pub(super) probes: Vec<Probe>,
+    /// The log that may say more.
+    pub(super) log: Option<Instance>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,6 +94,7 @@ impl Attempt {
         let forgotten = || earlier?.problem.clone().filter(|problem| status.has_forgotten(problem));
         let problem = status.problem().map(Box::new).or_else(forgotten);
         let setback = problem.as_ref().map(|problem| &problem.diagnosis).filter(|it| it.is_setback());
+        let grace_end = metadata.deletion_time().filter(|_| stage < PodStage::Succeeded);
         let attempt = Self {
             setback: earlier.and_then(|earlier| earlier.setback.clone()).or_else(|| setback.cloned().map(Box::new)),
             pod: metadata.key(),
@@ -104,7 +109,8 @@ impl Attempt {
             stage,
             is_set_up: status.is_set_up(),
             deleted: status.deleted,
-            grace_end: metadata.deletion_time().filter(|_| stage < PodStage::Succeeded),
+            grace_end,
+            node: grace_end.and_then(|_| pod.spec.node_name.clone()),
             created: metadata.creation_time(),
             started: earlier.and_then(|earlier| earlier.started).or(status.started()),
             ended: last_end.filter(|_| stage >= PodStage::Succeeded),
@@ -170,7 +176,7 @@ impl Attempt {
         self.problem.is_some() || self.is_lingering()
     }
 
-    pub(super) fn failed_at(&self) -> Option<WallTime> {
+    pub(crate) fn failed_at(&self) -> Option<WallTime> {
         self.problem.as_ref().filter(|problem| problem.is_failure).map(|problem| problem.at)
     }
 
@@ -217,7 +223,20 @@ impl Attempt {
             let is_waiting = self.started.is_none() && !self.is_set_up;
             is_waiting.then(|| Event::setup_failure(self, events, self.deleted.unwrap_or(now))).flatten()
         };
-        own.cloned().or_else(lingering).or_else(setup)
+        own.map(|cause| self.with_pull_error(cause, events)).or_else(lingering).or_else(setup)
+    }
+
+    /// While an older kubelet backs off, only an event says why the pull has failed.
+    fn with_pull_error(&self, cause: &Diagnosis, events: &[Arc<Event>]) -> Diagnosis {
+        let mut cause = cause.clone();
+        if cause.kind == FailureKind::ImagePull
+            && cause.message.is_none()
+            && let Some(image) = &cause.object
+            && let Some(event) = events.iter().find(|event| event.object == self.uid && event.is_failed_pull_of(image))
+        {
+            cause.message = text::pull_error(&event.message, image);
+        }
+        cause
     }
 
     /// When its [obstacle](Self::obstacle) began. Without a watch, only the Warnings show that.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::probe::Probe;
 use super::{Attempt, text};
 use crate::model::{Circumstance, Diagnosis, Event, FailureKind, WallTime};
 
@@ -20,6 +19,19 @@ pub(super) const SETUP_REASONS: [&str; 7] = [
     "FailedPrepareDynamicResources",
     "NetworkNotReady",
 ];
+const JOB_STATE_REASONS: [&str; 6] = [
+    "BackoffLimitExceeded",
+    "DeadlineExceeded",
+    "PodFailurePolicy",
+    "FailedIndexes",
+    "MaxFailedIndexesExceeded",
+    "ExecuteAction",
+];
+const CONTAINER_OUTPUT_REASONS: [&str; 4] = ["Unhealthy", "ProbeWarning", "FailedPostStartHook", "FailedPreStopHook"];
+/// The attach-detach controller reports a volume that is attached to another node only once.
+const ATTACH_REASON: &str = "FailedAttachVolume";
+/// An older kubelet adds this to whatever keeps a volume from being ready.
+const MOUNT_TIMEOUT: &str = "Unable to attach or mount volumes";
 /// The bounds of how long a Warning counts without being repeated.
 const SHORTEST_LIFE: TimeDelta = TimeDelta::seconds(30);
 const LONGEST_LIFE: TimeDelta = TimeDelta::minutes(11);
@@ -34,10 +46,28 @@ impl Event {
     /// Whether a diagnosis, or the inference of a skipped run, can rest on this Warning.
     pub(crate) fn can_explain(&self) -> bool {
         match &*self.object_kind {
-            "Pod" => SETUP_REASONS.contains(&&*self.reason) || Probe::is_reported_by(self),
-            "Job" | "CronJob" => matches!(&*self.reason, "FailedCreate" | "MissSchedule" | "PVCError"),
+            "Pod" | "Job" => !self.repeats_job_state(),
+            "CronJob" => matches!(&*self.reason, "FailedCreate" | "MissSchedule"),
             _ => false,
         }
+    }
+
+    /// Whether it only says that its Job has failed, or what the Job's controller does about that.
+    pub(super) fn repeats_job_state(&self) -> bool {
+        &*self.object_kind == "Job" && JOB_STATE_REASONS.contains(&&*self.reason)
+    }
+
+    /// A sentence without its full stop. The output of an exec probe or a hook is the container's, and may hold secrets.
+    pub(super) fn quoted(&self) -> Box<str> {
+        let reason = text::head(&self.reason);
+        if CONTAINER_OUTPUT_REASONS.contains(&&*self.reason) {
+            return format!("Last Warning: {reason}").into();
+        }
+        format!("Last Warning: {reason}: {}", text::head(&self.message)).into()
+    }
+
+    pub(super) fn is_failed_pull_of(&self, image: &str) -> bool {
+        self.reason == "Failed" && self.message.starts_with("Failed to pull image ") && self.message.contains(image)
     }
 
     /// No Warning is withdrawn. Its source doubles the delay between attempts, from when the object was `created`, so one
@@ -48,15 +78,26 @@ impl Event {
         self.last.checked_add_signed(life).unwrap_or(self.last)
     }
 
-    /// Why the kubelet cannot set up `pod`. A single failure is common and passes, unless an object is missing.
+    /// Why the kubelet cannot set up `pod`. A single failure of the kubelet is common and passes, unless an object is
+    /// missing.
     pub(super) fn setup_failure(pod: &Attempt, events: &[Arc<Self>], now: WallTime) -> Option<Diagnosis> {
-        let all = || events.iter().filter(|it| it.object == pod.uid && SETUP_REASONS.contains(&&*it.reason));
-        let count = all().map(|it| it.count).fold(0, u32::saturating_add);
-        let mut current = all().filter(|it| now < it.expiry(pod.created, count));
-        current.clone().find_map(|it| text::missing_object(&it.message)).or_else(|| {
-            let newest = current.next().filter(|_| count > 1)?;
-            Some(Diagnosis { message: Some(text::tail(&newest.message)), ..FailureKind::PodSetup.into() })
-        })
+        let mut warnings: Vec<&Self> = events.iter().map(|event| &**event).collect();
+        warnings.retain(|event| event.object == pod.uid && SETUP_REASONS.contains(&&*event.reason));
+        let count = warnings.iter().map(|event| event.count).fold(0, u32::saturating_add);
+        warnings.retain(|event| event.is_never_repeated() || now < event.expiry(pod.created, count));
+        if let Some(missing) = warnings.iter().find_map(|event| text::missing_object(&event.message)) {
+            return Some(missing);
+        }
+        let specific = warnings.iter().find(|event| !event.message.starts_with(MOUNT_TIMEOUT));
+        let newest = specific.or(warnings.first())?;
+        if count == 1 && !newest.is_never_repeated() {
+            return None;
+        }
+        Some(Diagnosis { message: Some(text::tail(&newest.message)), ..FailureKind::PodSetup.into() })
+    }
+
+    fn is_never_repeated(&self) -> bool {
+        self.reason == ATTACH_REASON && self.message.starts_with("Multi-Attach error")
     }
 
     /// Why the Job's controller cannot create a Pod.

@@ -5,6 +5,8 @@ mod attempt;
 mod culprit;
 mod event;
 mod former;
+mod log;
+mod output;
 mod probe;
 mod sidecar;
 mod status;
@@ -14,6 +16,7 @@ use std::sync::Arc;
 
 pub(crate) use self::attempt::{Attempt, PodStage};
 pub(crate) use self::former::FormerPods;
+pub(crate) use self::log::{FailedContainer, Instance, LogEnd};
 pub(crate) use self::sidecar::{DEFAULT_CONTAINER, is_known_sidecar};
 pub(crate) use crate::model::Event;
 use crate::model::{Circumstance, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime};
@@ -31,16 +34,21 @@ pub(crate) struct Findings {
     pub(crate) expiry: Option<WallTime>,
     /// An OOM kill, a disruption or a probe. Even a Job that succeeds after one may have left work undone.
     pub(crate) setback: Option<Diagnosis>,
+    /// For an unfinished Job without a cause: the last Warning about it or one of its current Pods.
+    pub(crate) warning: Option<Box<str>>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
 }
 
 /// `pods` are those of `job`, oldest first, and may include deleted ones. `events` are newest first.
 pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Event>], now: WallTime) -> Findings {
-    let found = job.progress.as_deref().and_then(|progress| Case { job, progress, pods, events, now }.cause());
+    let case = job.progress.as_deref().map(|progress| Case { job, progress, pods, events, now });
+    let found = case.as_ref().and_then(Case::cause);
+    let needs_warning = found.is_none() && job.finish.is_none();
     let setback = pods.iter().rev().find_map(|pod| Some(about(pod, pod.setback(events)?)));
     Findings {
         setback: setback.and_then(|it| it.cause),
+        warning: case.filter(|_| needs_warning).and_then(|case| case.last_warning()),
         started: pods.iter().filter_map(|pod| pod.started).min(),
         ..found.unwrap_or_default()
     }
@@ -76,11 +84,11 @@ impl Case<'_> {
             }
             (JobState::Failed, Some((reason, message))) => {
                 let found = own.or_else(|| self.obstacle(was_stopped)).or(failure);
-                (&**reason, found.unwrap_or_else(|| own_reason(message)))
+                (&**reason, found.unwrap_or_else(|| self.own_reason(message)))
             }
             (JobState::Aborted, Some((_, message))) => {
                 let found = own.or_else(|| self.obstacle(was_stopped));
-                (Diagnosis::ABORTED, found.unwrap_or_else(|| own_reason(message)))
+                (Diagnosis::ABORTED, found.unwrap_or_else(|| self.own_reason(message)))
             }
             // Suspending a Job deletes its Pods.
             (JobState::Held, Some(_)) => return None,
@@ -93,6 +101,30 @@ impl Case<'_> {
         };
         let cause = found.cause.map(|cause| Diagnosis { job_reason: Some(reason.into()), ..cause });
         Some(Findings { cause, held_since: None, ..found })
+    }
+
+    /// No Pod shows a cause.
+    fn own_reason(&self, message: &str) -> Findings {
+        let mut message = text::head(message);
+        if let Some(warning) = self.last_warning() {
+            message = format!("{message}. {warning}").into();
+        }
+        of_job(Diagnosis { message: Some(message), ..FailureKind::JobFailed.into() })
+    }
+
+    /// Quotes the newest Warning that no progress has followed.
+    fn last_warning(&self) -> Option<Box<str>> {
+        let newest_pod = self.pods.iter().filter_map(|pod| pod.created).max();
+        let is_current = |event: &Event| {
+            if event.object == self.job.uid {
+                return Some(event.last) > newest_pod && !event.repeats_job_state();
+            }
+            let Some(pod) = self.pods.iter().find(|pod| pod.uid == event.object) else { return false };
+            let running_since = pod.running.as_ref().and_then(|(_, since)| *since);
+            pod.stage < PodStage::Succeeded && Some(event.last) >= pod.since && Some(event.last) > running_since
+        };
+        let event = self.events.iter().find(|event| event.is_warning && is_current(event))?;
+        Some(event.quoted())
     }
 
     fn failure(&self, pod: &Arc<Attempt>) -> Option<Findings> {
@@ -148,10 +180,6 @@ impl Case<'_> {
 
 fn waits_for_gang(cause: &Diagnosis) -> bool {
     cause.circumstance == Some(Circumstance::Gang)
-}
-
-fn own_reason(message: &str) -> Findings {
-    of_job(Diagnosis { message: Some(text::head(message)), ..FailureKind::JobFailed.into() })
 }
 
 #[cfg(test)]

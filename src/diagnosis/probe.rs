@@ -61,10 +61,6 @@ impl Probe {
         probes.collect()
     }
 
-    pub(super) fn is_reported_by(event: &Event) -> bool {
-        [Kind::Liveness, Kind::Startup, Kind::PostStart].iter().any(|kind| kind.result(event).is_some())
-    }
-
     /// The cause, if a probe failed just before the container of `problem` exited. Unless a signal ended the container, the
     /// probe must also have reached its threshold: a startup probe fails in most starts.
     pub(super) fn kill(pod: &Uid, problem: &Problem, events: &[Arc<Event>]) -> Option<Diagnosis> {

@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use super::attempt::{PodStage, Problem};
 use super::probe::Probe;
-use super::text;
+use super::{Instance, output, text};
 use crate::api::pod::{Condition, Container, ContainerStatus, Detail, Resources, WirePod};
 use crate::model::{Circumstance, Diagnosis, FailureKind, WallTime};
 
@@ -18,6 +18,9 @@ const RESTARTING_ALL: &str = "RestartingAllContainers";
 const NOT_FOUND: &str = "ContainerStatusUnknown";
 const OOM_KILLED: &str = "OOMKilled";
 const BY_KUBELET: &str = "TerminationByKubelet";
+/// The kubelet copies up to 80 lines and 2,048 bytes of a log. A smaller message is the whole log, or the container's own.
+const COPIED_LINES: usize = 80;
+const COPIED_BYTES: usize = 2000;
 
 pub(super) struct Status<'a> {
     pub(super) pod: &'a WirePod,
@@ -124,7 +127,7 @@ impl<'a> Status<'a> {
     fn with_last_output(&self, mut problem: Problem) -> Problem {
         let ends = self.workers().filter_map(|it| it.state.terminated.as_ref());
         let mut stopped = ends.filter(|end| matches!(&*end.reason, "Error" | OOM_KILLED));
-        problem.diagnosis.termination_message = stopped.find_map(|end| text::output(&end.message));
+        problem.diagnosis.termination_message = stopped.find_map(|end| output::of(&end.message));
         problem
     }
 
@@ -173,7 +176,8 @@ impl<'a> Status<'a> {
 
     fn problem_at(&self, at: Option<WallTime>, diagnosis: Diagnosis) -> Problem {
         let at = at.filter(|at| at.timestamp() > 0).or(self.last_end().max(self.pod.metadata.creation_time()));
-        Problem { at: at.unwrap_or_default(), is_failure: !diagnosis.kind.is_obstacle(), diagnosis, probes: Vec::new() }
+        let is_failure = !diagnosis.kind.is_obstacle();
+        Problem { at: at.unwrap_or_default(), is_failure, diagnosis, probes: Vec::new(), log: Some(Instance::Current) }
     }
 
     /// What stopped the whole Pod. The exit codes of its containers are only the effect.
@@ -236,6 +240,7 @@ impl<'a> Status<'a> {
             | "RegistryUnavailable"
             | "SignatureValidationFailed" => {
                 let object = self.container(&status.name).and_then(|it| it.image.as_deref()).map(text::head);
+                let message = object.as_ref().map_or(message, |image| text::pull_error(&waiting.message, image));
                 Diagnosis { object, message, ..FailureKind::ImagePull.into() }
             }
             "CreateContainerConfigError" | "CreateContainerError" | "PreCreateHookError" => {
@@ -296,20 +301,35 @@ impl<'a> Status<'a> {
                 Diagnosis {
                     circumstance: (own.is_none() && shared.is_some()).then_some(Circumstance::PodMemoryLimit),
                     memory_limit: own.or(shared),
-                    termination_message: text::output(&end.message),
+                    termination_message: output::of(&end.message),
                     ..exited(FailureKind::OomKilled)
                 }
             }
             ("Unknown", 255) | (NOT_FOUND, _) => {
                 with_message(FailureKind::PodFailed, &format!("the node lost container {name}, as after a reboot"))
             }
-            _ => Diagnosis { termination_message: text::output(&end.message), ..exited(FailureKind::Exit) },
+            _ => Diagnosis { termination_message: output::of(&end.message), ..exited(FailureKind::Exit) },
         };
         let probed = container.filter(|_| diagnosis.kind == FailureKind::Exit);
         Problem {
+            log: self.log_of(status, end),
             probes: probed.map(|container| Probe::all(self.pod, container)).unwrap_or_default(),
             ..self.problem_at(end.finished_at, Diagnosis { container: Some(name.clone()), ..diagnosis })
         }
+    }
+
+    /// Which start of the container came to `end`; `None` if its log says no more than its termination message.
+    fn log_of(&self, status: &ContainerStatus, end: &Detail) -> Option<Instance> {
+        let message = &end.message;
+        if !message.trim().is_empty() && message.len() < COPIED_BYTES && message.lines().count() < COPIED_LINES {
+            return None;
+        }
+        let is_current = status.state.terminated.as_ref().is_some_and(|current| std::ptr::eq(current, end));
+        if !is_current {
+            return Some(Instance::Previous);
+        }
+        let restarts_at_once = &*self.pod.spec.restart_policy == "OnFailure" && status.restart_count == 0;
+        Some(if restarts_at_once { Instance::First } else { Instance::Current })
     }
 
     /// A native sidecar matters only while it keeps the main containers from starting.

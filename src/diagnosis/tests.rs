@@ -1,4 +1,5 @@
 mod first;
+mod warnings;
 
 use serde_json::{Value, json};
 

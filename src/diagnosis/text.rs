@@ -1,6 +1,6 @@
-//! Messages of the kubelet, the schedulers and containers: what they mean, and a part that can be stored.
+//! Messages of the kubelet and the schedulers: what they mean, and a part that can be stored.
 
-use crate::model::{Circumstance, Diagnosis, FailureKind, OutputLimits, last_lines, shortened};
+use crate::model::{Circumstance, Diagnosis, FailureKind, shortened};
 
 const LONGEST_BYTES: usize = 200;
 
@@ -24,13 +24,20 @@ pub(super) fn tail(text: &str) -> Box<str> {
     format!("...{}", rest.split_once(' ').filter(|(cut, _)| cut.len() < 40).map_or(rest, |(_, words)| words)).into()
 }
 
-/// The last lines of a termination message, without escape sequences and control characters. A sequence that does not
-/// end takes only the rest of its line with it.
-pub(super) fn output(text: &str) -> Option<Box<str>> {
-    let plain =
-        |line| anstream::adapter::strip_str(line).to_string().replace(|c: char| c.is_control() && c != '\t', "");
-    let lines = text.lines().flat_map(|line| line.split('\r')).map(|line| plain(line).trim_end().to_owned());
-    last_lines(Vec::from_iter(lines).join("\n").trim_matches('\n'), OutputLimits::WHOLE_BYTES)
+/// Why `image` cannot be pulled. The kubelet and the runtime wrap that in phrases that each name the image.
+pub(super) fn pull_error(message: &str, image: &str) -> Option<Box<str>> {
+    let mut parts = Vec::new();
+    for part in message.split(": ") {
+        let part = match part.split_once(" desc = ") {
+            Some((code, description)) if code.starts_with("code = ") => description,
+            _ => part,
+        };
+        let only_names_image = part.contains(image) && (part.ends_with('"') || !part.contains(' '));
+        if !only_names_image && !matches!(part, "" | "ErrImagePull" | "rpc error") {
+            parts.push(part);
+        }
+    }
+    (!parts.is_empty()).then(|| tail(&parts.join(": ")))
 }
 
 /// Kubernetes reports a missing object only as the text of its `NotFound` error. Volcano has its own words for a claim.

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::failure;
-use crate::diagnosis::Findings;
+use crate::diagnosis::{FailedContainer, Findings};
 use crate::model::{
     CronJobSelector, Flavor, Job, JobObject, NotificationKind, ObjectKey, OutputLimits, Recipient, Route, Uid, WallTime,
 };
@@ -94,12 +94,16 @@ impl Sources for FixedSources {
         Evidence::default().findings(job, self.now)
     }
 
+    fn failed_containers(&self, _cronjob: &CronJobObject, _now: WallTime) -> Vec<FailedContainer> {
+        Vec::new()
+    }
+
     fn awaits_evidence(&self, _cronjob: &CronJobObject) -> bool {
         false
     }
 
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {
-        OutputLimits::new(cronjob.policy().keeps_output, false)
+        OutputLimits::new(cronjob.policy().keep_output, false)
     }
 
     fn route(&self, _cronjob: &CronJobObject) -> Route {

@@ -71,6 +71,9 @@ pub(crate) struct Run {
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_cause")]
     pub(crate) cause: Option<Diagnosis>,
     pub(crate) source: Source,
+    /// Its outcome is `Running`, but no container has started.
+    #[serde(skip)]
+    pub(crate) is_pending: bool,
 }
 
 fn serialize_cause<S: serde::Serializer>(cause: &Option<Diagnosis>, serializer: S) -> Result<S::Ok, S::Error> {
@@ -102,7 +105,13 @@ impl Run {
             start_seconds: None,
             cause: None,
             source,
+            is_pending: false,
         }
+    }
+
+    /// Its outcome for people. JSON keeps `Running` for a Job whose Pods have not started.
+    pub(crate) fn outcome_text(&self) -> String {
+        if self.is_pending { "Pending".to_owned() } else { self.outcome.to_string() }
     }
 
     pub(crate) fn last_time(&self) -> WallTime {
@@ -145,7 +154,7 @@ impl Run {
         self.cause.as_ref().filter(|cause| cause.is_specific()).map(|cause| cause.kind.as_str())
     }
 
-    /// The termination message of its failure. It may hold secrets.
+    /// The termination message of its failure, or an excerpt of the log. It may hold secrets.
     pub(crate) fn output(&self) -> Option<&str> {
         self.cause.as_ref()?.termination_message.as_deref()
     }

@@ -67,7 +67,14 @@ impl Facts<'_> {
         if self.only_overruns(run.job.as_deref()?) {
             return Some("That Job is running, and overruns the interval of the schedule".to_owned());
         }
-        run.cause.as_ref().map(ToString::to_string)
+        if let Some(cause) = &run.cause {
+            return Some(cause.to_string());
+        }
+        let age = format!("That Job was created {}", text::relative(run.created(), self.now));
+        Some(match &run.message {
+            Some(state) => format!("{age}. {state}"),
+            None => age,
+        })
     }
 
     /// The first scheduled time after the last run with a Job or a deliberate skip, and since when it could have started.

@@ -36,6 +36,18 @@ fn every_variable_is_filled_and_encoded() {
 }
 
 #[test]
+fn a_server_reads_a_template_as_it_was_written() {
+    for (template, expected) in [
+        ("https://h#${cronJob}", "https://h/#a.b"),
+        (r#"https://h/a+b?q={pod=~"${cronJob}.+"}"#, "https://h/a+b?q=%7Bpod=~%22a.b.%2B%22%7D"),
+        ("https://h/?q=job%3A${cronJob}+error", "https://h/?q=job%3Aa.b+error"),
+        ("https://h/100%?q=${cronJob}%", "https://h/100%25?q=a.b%25"),
+    ] {
+        assert_eq!(urls(&[template], None), [expected]);
+    }
+}
+
+#[test]
 fn a_run_without_a_valid_job_has_only_the_links_that_need_none() {
     for job in [None, Some(("..", None)), Some(("x\" OR *", None)), Some(("", None))] {
         let templates = ["https://h/${job}", "https://h/${fromMs}", "https://h/${cronJob}"];

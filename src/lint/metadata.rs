@@ -8,7 +8,7 @@ use super::structure::pod_templates;
 use super::{Finding, Rule, Severity};
 use crate::api::OUTPUT_POLICY;
 use crate::manifest::has_placeholder;
-use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL};
+use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, KeepOutput, MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL};
 use crate::plan::{CronJobObject, PREFIX, Problem, ProblemKind, is_policy_key};
 
 const LABELS: [&str; 3] = [MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL];
@@ -110,15 +110,16 @@ pub(super) fn check_adoption(check: &mut Check<'_>, cronjob: &CronJobObject) {
 
 /// Only the Jobs that this controller creates get the policy from the annotation.
 pub(super) fn check_output(check: &mut Check<'_>, flavor: Flavor, cronjob: &CronJobObject) {
-    if !cronjob.policy().keeps_output || cronjob.adoption == Adoption::Marked {
+    if cronjob.policy().keep_output != KeepOutput::Yes || cronjob.adoption == Adoption::Marked {
         return;
     }
     let (field, value) = OUTPUT_POLICY;
     for template in pod_templates(check, flavor) {
         for container in containers(check, &format!("{template}.spec")) {
             if check.text(&format!("{container}.{field}")) != Some(value) {
-                let message = "keep-output gets no log of this container while another controller creates the Jobs";
-                check.report(Rule::OutputNotKept, &container, message, format!("add `{field}: {value}` to it"));
+                let message = "keep-output gets no log of this container unless the controller reads logs";
+                let fix = format!("install it with the chart value readLogs=true, or add `{field}: {value}` here");
+                check.report(Rule::OutputNotKept, &container, message, fix);
             }
         }
     }

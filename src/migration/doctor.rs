@@ -9,6 +9,7 @@ use super::adopt::policy_errors;
 use super::creators::{Finding, compare_creators};
 use super::installation::{UPGRADE, user_name};
 use super::jobs::JobEntry;
+use super::logs::check_logs;
 use super::owners::warn_of_rivals;
 use super::permissions::Needs;
 use super::receivers::check_receivers;
@@ -60,6 +61,7 @@ pub(crate) async fn check_installation(
     let needs = Needs::of(scope, installation, &cronjobs, &jobs, only_observes);
     needs.check(client, scope, &installation.service_account, report).await;
     check_receivers(&cronjobs, receivers, report);
+    check_logs(&cronjobs, report);
     check_active_lists(&cronjobs, &jobs, read_at, report);
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
         pod.report(client, installation, report);

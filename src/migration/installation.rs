@@ -37,6 +37,8 @@ pub(super) const CALENDAR_RULE: Rule = ("", "configmaps", &["list", "watch"]);
 
 pub(super) const DIAGNOSIS_RULES: [Rule; 2] = [("", "pods", &["list", "watch"]), ("", "events", &["list", "watch"])];
 
+pub(super) const LOG_RULE: Rule = ("", "pods/log", &["get"]);
+
 pub(super) const JOB_CONTROLLER_RULES: [Rule; 3] = [
     ("batch", "jobs/status", &["patch"]),
     ("batch", "jobs/finalizers", &["update"]),

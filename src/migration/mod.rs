@@ -12,6 +12,7 @@ mod hand_back;
 mod held_pods;
 mod installation;
 mod jobs;
+mod logs;
 mod owners;
 mod permissions;
 mod receivers;

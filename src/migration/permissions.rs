@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::installation::{
-    CALENDAR_RULE, DIAGNOSIS_RULES, EVENT_RULE, JOB_CONTROLLER_RULES, Rule, cronjob_rules, history_rules,
+    CALENDAR_RULE, DIAGNOSIS_RULES, EVENT_RULE, JOB_CONTROLLER_RULES, LOG_RULE, Rule, cronjob_rules, history_rules,
     missing_permissions, observer_rules,
 };
 use super::jobs::JobEntry;
@@ -27,7 +27,10 @@ impl Needs {
         let mut flavors: BTreeSet<Flavor> = cronjobs.iter().map(|entry| entry.flavor).collect();
         flavors.insert(scope.api.unwrap_or(Flavor::Kubernetes));
         let flavors = flavors.iter().copied();
-        let mut optional = vec![(DIAGNOSIS_RULES.to_vec(), "the causes of failures are less exact")];
+        let mut optional = vec![
+            (DIAGNOSIS_RULES.to_vec(), "the causes of failures are less exact"),
+            (vec![LOG_RULE], "notifications have no line from the log; see the chart value readLogs"),
+        ];
         if only_observes {
             optional.push((flavors.clone().flat_map(history_rules).collect(), "those CronJobs get no run history"));
             optional.push((vec![EVENT_RULE], "no events are recorded"));

@@ -45,12 +45,19 @@ pub(crate) async fn release(
     unfinished: UnfinishedJobs,
     report: &dyn Report,
 ) -> anyhow::Result<()> {
-    let this = Release { client, scope, installation, report };
+    let this = Release { client, scope, selection, installation, report };
     let mut entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
     if entries.is_empty() && !matches!(selection, Selection::Names(_)) {
         report.warning("no CronJobs found".to_owned());
     }
     let selected: BTreeSet<Uid> = entries.iter().map(|entry| entry.uid.clone()).collect();
+    entries.iter().for_each(|entry| this.warn_of_policies(entry));
+    if !entries.is_empty()
+        && !matches!(selection, Selection::Names(_))
+        && !entries.iter().any(|entry| entry.marks().is_parked())
+    {
+        report.info("none of these CronJobs is adopted".to_owned());
+    }
     if matches!(unfinished, UnfinishedJobs::HandBack) {
         entries = this.hand_back(entries).await?;
     }
@@ -97,6 +104,7 @@ pub(crate) async fn release(
 pub(super) struct Release<'a> {
     pub(super) client: &'a Client,
     pub(super) scope: &'a Scope,
+    selection: &'a Selection,
     pub(super) installation: &'a Installation,
     pub(super) report: &'a dyn Report,
 }
@@ -113,7 +121,7 @@ impl Release<'_> {
 
     /// Returns the CronJobs that can be released.
     async fn hand_back(&self, entries: Vec<CronJobRecord>) -> anyhow::Result<Vec<CronJobRecord>> {
-        let Self { client, scope, installation, report } = *self;
+        let Self { client, scope, installation, report, .. } = *self;
         let leader = match installation.leader(client).await.context("cannot check that the controller is down")? {
             Leader::NoLease => {
                 find_leader(client, scope, None, installation.clock.wall()).await.unwrap_or(Leader::NoLease)
@@ -154,7 +162,10 @@ impl Release<'_> {
         while let Some(((result, entry), count)) = results.next().await {
             match result {
                 Ok(outcome) => {
-                    self.report.info(format!("[{count}/{total}] {entry} {outcome}{}", self.client.suffix()));
+                    let is_named = matches!(self.selection, Selection::Names(_));
+                    if let Some(outcome) = outcome.or(is_named.then_some("unchanged")) {
+                        self.report.info(format!("[{count}/{total}] {entry} {outcome}{}", self.client.suffix()));
+                    }
                     self.warn_of_consequences(&entry);
                     released.push(entry);
                 }
@@ -164,7 +175,8 @@ impl Release<'_> {
         Ok(released)
     }
 
-    async fn unmark(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<&'static str> {
+    /// Returns what it has changed, if anything.
+    async fn unmark(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<Option<&'static str>> {
         let recorded = self.record(entry, jobs).await?;
         if entry.marks().adoption() == Adoption::Marked {
             entry.release_warnings().into_iter().for_each(|warning| self.report.warning(warning));
@@ -176,9 +188,9 @@ impl Release<'_> {
             "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
         );
         Ok(match (unmarked, recorded) {
-            (true, _) => "released",
-            (false, true) => "runs recorded",
-            (false, false) => "unchanged",
+            (true, _) => Some("released"),
+            (false, true) => Some("runs recorded"),
+            (false, false) => None,
         })
     }
 
@@ -193,11 +205,16 @@ impl Release<'_> {
         entry.update(self.client, "/status", plan).await.context("cannot record its runs")
     }
 
+    /// Call it before anything is changed.
+    fn warn_of_policies(&self, entry: &CronJobRecord) {
+        if let Some(policies) = entry.policy_keys() {
+            let text = format!("the built-in controller ignores {policies}, and may start a skipped run at once");
+            self.report.warning(format!("{entry}: {text}"));
+        }
+    }
+
     fn warn_of_consequences(&self, entry: &CronJobRecord) {
         let warn = |text: &str| self.report.warning(format!("{entry}: {text}"));
-        if let Some(policies) = entry.policy_keys() {
-            warn(&format!("the built-in controller ignores {policies}, and may start a skipped run at once"));
-        }
         if matches!(entry.marks().deadline_s(), Ok(Some(0))) {
             warn("the built-in controller will not run it, because spec.startingDeadlineSeconds is 0");
         }

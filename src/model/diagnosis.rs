@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::UnreadLog;
 use super::run::named;
 
 named! {
@@ -126,8 +127,11 @@ pub(crate) struct Diagnosis {
     pub(crate) attempts: u32,
     /// From the kubelet, the scheduler or the Job controller.
     pub(crate) message: Option<Box<str>>,
-    /// Written by the container. It may hold secrets, so it is no part of the sentence.
+    /// The container's termination message, or an excerpt of its log. It may hold secrets, so it is no part of the
+    /// sentence.
     pub(crate) termination_message: Option<Box<str>>,
+    /// Why the controller has got nothing from the container's log, if it has tried.
+    pub(crate) unread_log: Option<UnreadLog>,
 }
 
 impl From<FailureKind> for Diagnosis {
@@ -144,6 +148,7 @@ impl From<FailureKind> for Diagnosis {
             attempts: 0,
             message: None,
             termination_message: None,
+            unread_log: None,
         }
     }
 }

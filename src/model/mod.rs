@@ -12,6 +12,7 @@ mod cronjob;
 mod days;
 mod diagnosis;
 mod event;
+mod excerpt;
 mod failure;
 mod history;
 mod incident;
@@ -38,6 +39,7 @@ pub(crate) use days::{Counts, Day, Days};
 pub(crate) use diagnosis::{Circumstance, Diagnosis, FailureKind, Member};
 pub(crate) use event::Event;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
+pub(crate) use excerpt::excerpt;
 pub use failure::ApiFailure;
 pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory, TrimmedEnds};
 pub(crate) use incident::{Condition, Health, Incident, Stuck, SuccessClock, Suspension};
@@ -54,7 +56,7 @@ pub(crate) use object::{
     METRICS_LABEL, NewJob, OBSERVED_LABEL, POOL_LABEL, PREVIOUS_MANAGERS_ANNOTATION, REQUEST_ANNOTATIONS,
     RUN_FINALIZER,
 };
-pub(crate) use output::{OutputLimits, last_lines};
+pub(crate) use output::{KeepOutput, OutputLimits, UnreadLog};
 pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,
     PodCondition, PodPhase, TRACKING_FINALIZER, Termination,

@@ -208,8 +208,12 @@ pub(crate) struct Notification {
     /// The id of a manual run or a backfill.
     pub(crate) request: Option<Arc<str>>,
     pub(crate) job: Option<JobSpan>,
-    /// As in `kubectl cron history`: `Failed`, `TimedOut`, `Skipped`, `Running` and so on.
+    /// The active Job that keeps a run without a Job from starting. The links lead to its logs.
+    pub(crate) blocker: Option<JobSpan>,
+    /// As in `kubectl cron history -o json`: `Failed`, `TimedOut`, `Skipped`, `Running` and so on.
     pub(crate) outcome: String,
+    /// Its outcome is `Running`, but no container has started.
+    pub(crate) is_pending: bool,
     /// One word, such as `OOMKilled` or `Forbid`.
     pub(crate) cause: Option<String>,
     /// The cause as a sentence. It contains text of users.
@@ -217,6 +221,8 @@ pub(crate) struct Notification {
     pub(crate) exit_code: Option<i32>,
     /// May hold secrets, so it goes only to receivers that ask for it.
     pub(crate) termination_message: Option<String>,
+    /// `--read-logs` asks for that on behalf of every receiver.
+    pub(crate) shares_output: bool,
     pub(crate) duration_s: Option<u32>,
     pub(crate) failures_in_a_row: u32,
     /// What to run next.

@@ -7,6 +7,7 @@
 mod confirmation;
 mod gauges;
 mod incident;
+mod logs;
 mod outcomes;
 mod state;
 
@@ -18,8 +19,9 @@ use chrono::TimeDelta;
 use self::confirmation::Trust;
 pub(crate) use self::confirmation::{Confirmation, Reading};
 pub(crate) use self::incident::announcements;
+pub(crate) use self::logs::LogRead;
 pub(crate) use self::state::MonitorState;
-use crate::diagnosis::Findings;
+use crate::diagnosis::{FailedContainer, Findings};
 use crate::health::Assessment;
 use crate::model::{
     CronJobGauges, EventContent, Job, JobObject, ObjectKey, OutputLimits, Route, RunRecord, Uid, WallTime,
@@ -51,6 +53,9 @@ pub(crate) trait Sources: Sync {
     /// What the Pods and events of `job` show.
     fn findings(&self, job: &JobObject) -> Findings;
 
+    /// The recent failures whose logs are wanted, one for each Job at most, oldest first.
+    fn failed_containers(&self, cronjob: &CronJobObject, now: WallTime) -> Vec<FailedContainer>;
+
     /// Whether a Job of `cronjob` may need a cause, and the evidence for it is still being read.
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool;
 
@@ -76,6 +81,8 @@ pub(crate) enum Effect {
     },
     /// Read the objects, [store](Confirmation::store) the responses and reconcile again.
     Confirm(Arc<Confirmation>),
+    /// Read the log, [store](LogRead::store) its output and reconcile again.
+    ReadLog(Arc<LogRead>),
 }
 
 /// What the monitor has found in one reconcile.
@@ -102,6 +109,28 @@ pub(crate) struct Monitor<'a> {
 impl<'a> Monitor<'a> {
     pub(crate) fn begin(sources: &'a dyn Sources, state: &'a mut MonitorState, cronjob: &CronJobObject) -> Self {
         Self { sources, state, awaits_evidence: sources.awaits_evidence(cronjob), assessment: None, revisit_at: None }
+    }
+
+    /// Asks for the logs of new failures. Call it before the reconcile advances.
+    pub(crate) fn request_logs(&mut self, cronjob: &CronJobObject, now: WallTime) -> Vec<Effect> {
+        let containers = self.sources.failed_containers(cronjob, now);
+        if containers.is_empty() && self.state.logs().is_none() {
+            return Vec::new();
+        }
+        let mut logs = self.state.take_logs();
+        let reads = logs.follow(&containers, cronjob.history.get(), now);
+        self.awaits_evidence |= logs.are_awaited(now);
+        self.state.set_logs(logs);
+        reads.into_iter().map(Effect::ReadLog).collect()
+    }
+
+    /// Like [`Sources::subject`], with the logs that were read.
+    pub(crate) fn subject(&self, handle: &HistoryHandle<'_, '_>) -> (Subject, Evidence) {
+        let (subject, mut evidence) = self.sources.subject(handle.current(), handle.calendar());
+        if let Some(logs) = self.state.logs() {
+            evidence.logs = logs.ends(handle.time());
+        }
+        (subject, evidence)
     }
 
     /// Records the runs of others, assesses the health and advances the incident. Call it at
@@ -149,7 +178,7 @@ impl<'a> Monitor<'a> {
     /// `None` while the Jobs are unknown.
     fn review(&self, handle: &HistoryHandle<'_, '_>, now: WallTime) -> Option<Review> {
         let watch = self.sources.watch(&handle.stored().uid)?;
-        let (subject, evidence) = self.sources.subject(handle.current(), handle.calendar());
+        let (subject, evidence) = self.subject(handle);
         let mut review = subject.review(self.sources.as_of(now), &evidence, &watch);
         if let Some(stuck) = &mut review.assessment.stuck
             && let Some(run) = &mut stuck.job

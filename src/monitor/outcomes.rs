@@ -53,6 +53,7 @@ impl Monitor<'_> {
     fn explain(&mut self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
         let known = self.sources.find_job(job);
         let run = with_stuck(handle.history(), self.with_cause(run, job, known.as_deref()), job);
+        let run = self.with_output(handle, run, job);
         handle.edit_lazily().amend(&run);
         if let Some(job) = known
             && self.awaits_evidence
@@ -66,7 +67,10 @@ impl Monitor<'_> {
     fn explain_again(&self, handle: &mut HistoryHandle<'_, '_>, unexplained: Unexplained) -> Option<Effect> {
         let Unexplained { mut run, job, is_news } = unexplained;
         let explained = self.with_cause(run.clone(), &job, Some(&job));
-        if has_specific_cause(&explained) && explained.cause != run.cause {
+        // The Pods of a deleted Job are forgotten once its outcome is stored.
+        let explained = if has_specific_cause(&explained) { explained } else { run.clone() };
+        let explained = self.with_output(handle, explained, &job);
+        if explained.cause != run.cause {
             handle.edit_and_flush().amend(&explained);
             run = explained;
         }
@@ -131,8 +135,21 @@ impl Monitor<'_> {
         }
         let run = self.with_cause(run, job, self.sources.find_job(job).as_deref());
         if has_specific_cause(&run) {
+            let run = self.with_output(handle, run, job);
             handle.edit_and_flush().amend(&run);
         }
+    }
+
+    /// `run` with what the log of its `job` gave, and with no more output than may be stored.
+    fn with_output(&self, handle: &HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) -> FinishedRun {
+        let Some(mut cause) = run.cause.as_deref().cloned() else { return run };
+        if let Some(logs) = self.state.logs().filter(|_| run.result != JobResult::Succeeded) {
+            for log in logs.ends(handle.time()) {
+                log.add_to(&job.key.name, &mut cause);
+            }
+        }
+        let limit = self.sources.output_limits(handle.stored()).last;
+        FinishedRun { cause: Some(Arc::new(cause.with_output_within(limit))), ..run }
     }
 
     /// `run` with the cause and the start time that the Pods of its `job` show. `known` is that Job in the cache.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::confirmation::Confirmation;
+use super::logs::Logs;
 use crate::model::{FinishedRun, JobObject};
 
 /// It is nearly always empty, and then takes one word.
@@ -13,6 +14,7 @@ pub(crate) struct MonitorState(Option<Box<Pending>>);
 struct Pending {
     unexplained: Vec<Unexplained>,
     confirmation: Option<Arc<Confirmation>>,
+    logs: Logs,
 }
 
 /// A run that did not succeed, and that was recorded while its evidence was still being read.
@@ -44,10 +46,25 @@ impl MonitorState {
         self.take(|pending| &mut pending.confirmation)
     }
 
+    /// `None` if there are none.
+    pub(super) fn logs(&self) -> Option<&Logs> {
+        Some(&self.0.as_ref()?.logs).filter(|logs| !logs.is_empty())
+    }
+
+    pub(super) fn set_logs(&mut self, logs: Logs) {
+        if !logs.is_empty() {
+            self.0.get_or_insert_default().logs = logs;
+        }
+    }
+
+    pub(super) fn take_logs(&mut self) -> Logs {
+        self.take(|pending| &mut pending.logs)
+    }
+
     fn take<T: Default>(&mut self, field: impl FnOnce(&mut Pending) -> &mut T) -> T {
         let Some(pending) = &mut self.0 else { return T::default() };
         let taken = std::mem::take(field(pending));
-        if pending.unexplained.is_empty() && pending.confirmation.is_none() {
+        if pending.unexplained.is_empty() && pending.confirmation.is_none() && pending.logs.is_empty() {
             self.0 = None;
         }
         taken

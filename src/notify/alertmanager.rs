@@ -152,43 +152,51 @@ impl Alerts {
 }
 
 pub(super) fn alerts(updates: &[Update], now: WallTime, audience: Audience) -> Request {
-    let alert = |update: &Update| {
-        let notification = &*update.alert.notification;
-        let mut labels = json!({
-            "alertname": if notification.kind == NotificationKind::Behind { "CronJobBehind" } else { "CronJobUnhealthy" },
-            "severity": "warning",
-            "namespace": notification.cronjob.namespace,
-            "cronjob": notification.cronjob.name,
-            "api_version": text::api_version(notification.flavor),
-        });
-        notification.labels.iter().for_each(|(name, value)| labels[&**name] = (**value).into());
-        let mut annotations = json!({
-            "summary": text::summary(notification),
-            "description": text::description(notification, audience),
-            "kind": notification.kind.as_str(),
-            "scheduled_time": timestamp(notification.scheduled_time),
-            "outcome": notification.outcome,
-            "failures_in_a_row": notification.failures_in_a_row.to_string(),
-            "command": notification.command,
-            "id": notification.id,
-        });
-        if let Some(cause) = &notification.cause {
-            annotations["cause"] = cause.as_str().into();
-        }
-        let ends = update.ended.map_or(after(now, LIFETIME), |ended| ended.min(now));
-        let links = audience.links(notification);
-        links.iter().for_each(|link| annotations[link.name.replace('-', "_") + "_url"] = link.url.as_str().into());
-        let mut alert = alert(labels, annotations, update.alert.since.min(now).min(ends), ends, audience);
-        links.first().inspect(|link| alert["generatorURL"] = link.url.as_str().into());
-        alert
-    };
-    request(updates.iter().map(alert).collect(), audience)
+    request(updates.iter().map(|update| alert_of(update, now, audience)).collect(), audience)
 }
 
-pub(super) fn test(now: WallTime, audience: Audience) -> Request {
+fn alert_of(update: &Update, now: WallTime, audience: Audience) -> Value {
+    let notification = &*update.alert.notification;
+    let mut labels = json!({
+        "alertname": if notification.kind == NotificationKind::Behind { "CronJobBehind" } else { "CronJobUnhealthy" },
+        "severity": "warning",
+        "namespace": notification.cronjob.namespace,
+        "cronjob": notification.cronjob.name,
+        "api_version": text::api_version(notification.flavor),
+    });
+    notification.labels.iter().for_each(|(name, value)| labels[&**name] = (**value).into());
+    let mut annotations = json!({
+        "summary": text::summary(notification),
+        "description": text::description(notification, audience),
+        "kind": notification.kind.as_str(),
+        "scheduled_time": timestamp(notification.scheduled_time),
+        "outcome": notification.outcome,
+        "failures_in_a_row": notification.failures_in_a_row.to_string(),
+        "command": notification.command,
+        "id": notification.id,
+    });
+    if let Some(cause) = &notification.cause {
+        annotations["cause"] = cause.as_str().into();
+    }
+    let ends = update.ended.map_or(after(now, LIFETIME), |ended| ended.min(now));
+    let links = audience.links(notification);
+    links.iter().for_each(|link| annotations[link.name.replace('-', "_") + "_url"] = link.url.as_str().into());
+    let mut alert = alert(labels, annotations, update.alert.since.min(now).min(ends), ends, audience);
+    // Alertmanager rejects the whole request for one URL that it cannot parse.
+    if let Some(link) = links.first().filter(|link| link.has_valid_port()) {
+        alert["generatorURL"] = link.url.as_str().into();
+    }
+    alert
+}
+
+/// `sample` takes the route of a real alert. The other alert has a name that a program can look for.
+pub(super) fn test(sample: Notification, audience: Audience) -> Request {
+    let now = sample.time;
     let labels = json!({"alertname": "CronJobControllerTest", "severity": "info"});
     let annotations = json!({"summary": text::TEST_MESSAGE});
-    request(json!([alert(labels, annotations, now, after(now, LIFETIME), audience)]), audience)
+    let named = alert(labels, annotations, now, after(now, LIFETIME), audience);
+    let alert = Alert { kinds: sample.open_problems, since: now, notification: Arc::new(sample) };
+    request(json!([named, alert_of(&Update { alert, ended: None, is_change: true }, now, audience)]), audience)
 }
 
 fn after(now: WallTime, delay: TimeDelta) -> WallTime {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::Request;
 use super::text::{self, Audience, api_version, timestamp};
-use crate::model::{Notification, WallTime};
+use crate::model::Notification;
 
 pub(super) fn event(notification: &Notification, audience: Audience) -> Request {
     let (key, api_version) = (&notification.cronjob, api_version(notification.flavor));
@@ -17,9 +17,14 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "subject": key.to_string(),
         "time": timestamp(notification.time),
     });
+    request(event, data(notification, audience), audience)
+}
+
+fn data(notification: &Notification, audience: Audience) -> Value {
+    let (key, api_version) = (&notification.cronjob, api_version(notification.flavor));
     let labels: BTreeMap<_, _> = notification.labels.iter().map(|(name, value)| (name, value)).collect();
     let links: BTreeMap<_, _> = audience.links(notification).into_iter().map(|link| (link.name, link.url)).collect();
-    let data = json!({
+    json!({
         "kind": notification.kind.as_str(),
         "apiVersion": api_version,
         "namespace": key.namespace,
@@ -38,18 +43,19 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "command": notification.command,
         "labels": (!labels.is_empty()).then_some(labels),
         "links": (!links.is_empty()).then_some(links),
-    });
-    request(event, data, audience)
+    })
 }
 
-pub(super) fn test(now: WallTime, audience: Audience) -> Request {
+/// It has a type of its own, so that no program acts on a failure that did not happen.
+pub(super) fn test(sample: &Notification, audience: Audience) -> Request {
     let event = json!({
-        "id": format!("test-{}", now.timestamp_micros()),
+        "id": sample.id,
         "source": "/cronjob-controller",
         "type": "dev.cronjob-controller.test",
-        "time": timestamp(now),
+        "subject": sample.cronjob.to_string(),
+        "time": timestamp(sample.time),
     });
-    request(event, json!({"message": text::TEST_MESSAGE}), audience)
+    request(event, data(sample, audience), audience)
 }
 
 fn request(mut event: Value, mut data: Value, audience: Audience) -> Request {

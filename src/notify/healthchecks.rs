@@ -50,14 +50,18 @@ pub(super) fn is_outdated(notification: &Notification, later: Kinds) -> bool {
 
 pub(super) fn check_in(notification: &Notification, audience: Audience) -> Request {
     let signal = if notification.kind.is_problem() { "/fail" } else { "" };
-    let body = format!("{}\n{}", text::summary(notification), text::description(notification, audience));
+    let body = body(notification, audience);
     Request::new(&audience.receiver.name, &format!("/{}{signal}", slug(notification)), text::PLAIN, body)
 }
 
+fn body(notification: &Notification, audience: Audience) -> String {
+    format!("{}\n{}", text::summary(notification), text::description(notification, audience))
+}
+
 /// A log entry changes no check's state, and `create` lets it succeed with any valid ping key.
-pub(super) fn test(audience: Audience) -> Request {
+pub(super) fn test(sample: &Notification, audience: Audience) -> Request {
     let suffix = "/cronjob-controller-test/log?create=1";
-    Request::new(&audience.receiver.name, suffix, text::PLAIN, text::TEST_MESSAGE.to_owned())
+    Request::new(&audience.receiver.name, suffix, text::PLAIN, body(sample, audience))
 }
 
 /// At most 50 characters. The hash keeps a tenant from choosing a name that gives another CronJob's slug.

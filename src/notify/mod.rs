@@ -15,6 +15,7 @@ mod healthchecks;
 mod metrics;
 mod notifier;
 mod queue;
+mod sample;
 mod slack;
 mod state;
 #[cfg(test)]
@@ -28,6 +29,7 @@ pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig
 pub(crate) use directory::Directory;
 pub use files::FileError;
 pub use notifier::Notifier;
+pub(crate) use sample::Sample;
 pub use transport::{DeliveryError, HEARTBEAT, Request, Response, Transport};
 
 pub use crate::links::{LinkConfig, LinkProblem};

@@ -14,7 +14,7 @@ use super::metrics::Metrics;
 use super::state::{Callback, Outbox, State};
 use super::text::Audience;
 use super::worker::{self, Worker};
-use super::{Alert, DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Transport};
+use super::{Alert, DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Sample, Transport};
 use super::{alertmanager, cloudevents, healthchecks, slack};
 use crate::bucket::Bucket;
 use crate::clock::Clock;
@@ -197,16 +197,30 @@ impl Notifier {
     /// # Errors
     /// There is no such receiver, one of its files cannot be used, or it did not respond.
     pub async fn send_test(&self, receiver: &str, now: WallTime) -> Result<Response, DeliveryError> {
+        self.send_sample(receiver, &Sample::default(), now).await
+    }
+
+    /// Like [`Self::send_test`], with the namespace and the labels of `sample`.
+    pub(crate) async fn send_sample(
+        &self,
+        receiver: &str,
+        sample: &Sample,
+        now: WallTime,
+    ) -> Result<Response, DeliveryError> {
         let unknown = || DeliveryError::UnknownReceiver(receiver.to_owned());
         let shared = self.shared.as_ref().ok_or_else(unknown)?;
         let index = shared.config.receivers.iter().position(|config| config.name == receiver);
         let request = match index.map(|index| shared.audience(index)) {
-            Some(audience) => match audience.receiver.kind {
-                ReceiverType::Slack => slack::test(audience),
-                ReceiverType::Alertmanager => alertmanager::test(now, audience),
-                ReceiverType::Healthchecks => healthchecks::test(audience),
-                ReceiverType::CloudEvents => cloudevents::test(now, audience),
-            },
+            Some(audience) => {
+                let namespaces = audience.receiver.namespaces.as_deref();
+                let sample = sample.notification(namespaces, shared.config.labels.keys(), now);
+                match audience.receiver.kind {
+                    ReceiverType::Slack => slack::test(&sample, audience),
+                    ReceiverType::Alertmanager => alertmanager::test(sample, audience),
+                    ReceiverType::Healthchecks => healthchecks::test(&sample, audience),
+                    ReceiverType::CloudEvents => cloudevents::test(&sample, audience),
+                }
+            }
             None if receiver == "heartbeat" && shared.config.heartbeat.is_some() => worker::ping(),
             None => return Err(unknown()),
         };

@@ -11,13 +11,14 @@ use super::Request;
 use super::text::{self, Audience};
 use crate::escape;
 use crate::lru::Lru;
-use crate::model::{Kinds, Notification, NotificationKind, Uid, WallTime, last_lines};
+use crate::model::{Kinds, Notification, NotificationKind, Uid, WallTime, excerpt};
 
 const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
 /// A digest and a few retries take less, so a receiver that is up hears of every change.
 const OUTDATED_AFTER: TimeDelta = TimeDelta::minutes(2);
 /// With the cluster's name and the heading, a message stays within the 2,000 characters that Discord accepts.
 const MAX_DETAIL_BYTES: usize = 1400;
+const MAX_OUTPUT_BYTES: usize = 300;
 const MAX_COUNTS_BYTES: usize = 350;
 /// Up to this many notifications that do not fit wait for the next message. More are only counted.
 const MAX_POSTPONED: usize = 20;
@@ -75,8 +76,8 @@ pub(super) fn digest(waiting: &[Arc<Notification>], audience: Audience) -> (Requ
     (request(&parts.join("\n\n"), audience), covered)
 }
 
-pub(super) fn test(audience: Audience) -> Request {
-    request(text::TEST_MESSAGE, audience)
+pub(super) fn test(sample: &Notification, audience: Audience) -> Request {
+    request(&entry(sample, audience), audience)
 }
 
 fn request(text: &str, audience: Audience) -> Request {
@@ -86,7 +87,8 @@ fn request(text: &str, audience: Audience) -> Request {
 }
 
 fn entry(notification: &Notification, audience: Audience) -> String {
-    let Notification { flavor, cronjob, kind, cause, message, outcome, .. } = notification;
+    let Notification { flavor, cronjob, kind, cause, message, .. } = notification;
+    let outcome = text::outcome(notification);
     let name = code(&cronjob.to_string(), 120);
     let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
     let failures = text::failures(notification).map(|it| format!(" Failures in a row: {it}.")).unwrap_or_default();
@@ -95,9 +97,8 @@ fn entry(notification: &Notification, audience: Audience) -> String {
         format!("Scheduled time: {}. Outcome: {outcome}.{failures}", text::timestamp(notification.scheduled_time)),
     ];
     lines.extend(message.as_ref().map(|message| code(message, 450)));
-    if let Some(log) = audience.termination_message(notification) {
-        let log = last_lines(&literal(&escape::lines(log.trim_end())), 300);
-        lines.extend(log.map(|log| format!("```\n{log}\n```")));
+    if let Some(output) = audience.termination_message(notification) {
+        lines.extend(code_block(&output));
     }
     lines.push(format!("Next: {}", code(&notification.command, 200)));
     let (mut text, mut separator) = (lines.join("\n"), "\n");
@@ -131,6 +132,11 @@ fn counts(rest: &[Arc<Notification>]) -> String {
     }
     let filter = if rest.iter().any(|it| it.kind.is_problem()) { " --unhealthy" } else { "" };
     format!("{text}\nNext: `kubectl cron list --all-namespaces{filter}`")
+}
+
+fn code_block(output: &str) -> Option<String> {
+    let text = excerpt(&literal(&escape::lines(output.trim_end())), MAX_OUTPUT_BYTES)?;
+    Some(format!("```\n{text}\n```"))
 }
 
 fn code(text: &str, max_bytes: usize) -> String {

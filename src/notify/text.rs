@@ -6,7 +6,7 @@ use chrono::SecondsFormat;
 
 use super::ReceiverConfig;
 use crate::links::{Link, Links};
-use crate::model::{Flavor, Notification, NotificationKind, WallTime};
+use crate::model::{Flavor, Notification, NotificationKind, WallTime, excerpt};
 
 pub(super) const TEST_MESSAGE: &str = "This is a test message from cronjob-controller.";
 pub(super) const JSON: &str = "application/json";
@@ -25,13 +25,15 @@ pub(super) struct Audience<'a> {
 
 impl Audience<'_> {
     pub(super) fn links(&self, notification: &Notification) -> Vec<Link> {
-        self.links.of(&notification.cronjob, notification.job.as_ref(), self.now)
+        self.links.of(&notification.cronjob, notification.job.as_ref().or(notification.blocker.as_ref()), self.now)
     }
 
-    /// Keeps the end, where a log has the error.
     pub(super) fn termination_message<'n>(&self, notification: &'n Notification) -> Option<Cow<'n, str>> {
-        let message = notification.termination_message.as_deref().filter(|_| self.receiver.termination_messages);
-        message.map(|message| end(message, MAX_TEXT_BYTES))
+        if !self.receiver.termination_messages && !notification.shares_output {
+            return None;
+        }
+        let text = excerpt(notification.termination_message.as_deref()?, MAX_TEXT_BYTES)?;
+        Some(String::from(text).into())
     }
 }
 
@@ -39,9 +41,14 @@ pub(super) fn message(notification: &Notification) -> Option<Cow<'_, str>> {
     notification.message.as_deref().map(|message| start(message, MAX_TEXT_BYTES))
 }
 
-/// The failures in a row, if there are any. Manual and replaced runs do not count.
+/// The failures in a row, if it is about a problem and there are any. Manual and replaced runs do not count.
 pub(super) fn failures(notification: &Notification) -> Option<String> {
-    (notification.failures_in_a_row > 0).then(|| notification.failures_in_a_row.to_string())
+    let count = notification.failures_in_a_row;
+    (notification.kind.is_problem() && count > 0).then(|| count.to_string())
+}
+
+pub(super) fn outcome(notification: &Notification) -> &str {
+    if notification.is_pending { "Pending" } else { &notification.outcome }
 }
 
 pub(super) fn timestamp(at: WallTime) -> String {
@@ -86,7 +93,7 @@ pub(super) fn description(notification: &Notification, audience: Audience) -> St
     let lines = [
         ("Cluster", audience.cluster.map(Cow::from)),
         ("Scheduled time", Some(timestamp(notification.scheduled_time).into())),
-        ("Outcome", Some(notification.outcome.as_str().into())),
+        ("Outcome", Some(outcome(notification).into())),
         ("Cause", message(notification).or(notification.cause.as_deref().map(Cow::from))),
         ("Job", notification.job.as_ref().map(|job| Cow::from(&*job.name))),
         ("Failures in a row", failures(notification).map(Cow::from)),
@@ -103,12 +110,4 @@ pub(super) fn start(text: &str, max_bytes: usize) -> Cow<'_, str> {
     }
     let cut = (0..=max_bytes).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
     format!("{}…", &text[..cut]).into()
-}
-
-pub(super) fn end(text: &str, max_bytes: usize) -> Cow<'_, str> {
-    if text.len() <= max_bytes {
-        return text.into();
-    }
-    let cut = (text.len() - max_bytes..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
-    format!("…{}", &text[cut..]).into()
 }

@@ -11,7 +11,8 @@ use super::{
     duration, stable_hash, subscription, upstream,
 };
 use crate::model::{
-    CronJob, HISTORY_ANNOTATION, JobController, Kinds, NotificationKind, PREVIOUS_MANAGERS_ANNOTATION, Policy,
+    CronJob, HISTORY_ANNOTATION, JobController, KeepOutput, Kinds, NotificationKind, PREVIOUS_MANAGERS_ANNOTATION,
+    Policy,
 };
 use crate::schedule::Zone;
 
@@ -120,12 +121,15 @@ impl RunPolicy {
         match key {
             "ping" => self.ping = Some(stable_hash([value])),
             // These decide no run, so a mistake holds none.
-            "keep-output" => match word.to_ascii_lowercase().parse() {
-                Ok(is_on) => self.keeps_output = is_on,
-                Err(_) => self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || {
-                    Mistake::expected(value, "true or false")
-                }),
-            },
+            "keep-output" => {
+                let is_on = word.to_ascii_lowercase().parse::<bool>();
+                self.keep_output = if is_on == Ok(true) { KeepOutput::Yes } else { KeepOutput::No };
+                if is_on.is_err() {
+                    self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || {
+                        Mistake::expected(value, "true or false")
+                    });
+                }
+            }
             "succeed-within" if word.eq_ignore_ascii_case("none") => {}
             "succeed-within" => match length(value, "a duration such as 30m or 2h, or none", |it| it.num_seconds() > 0)
             {

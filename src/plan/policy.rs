@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{Exclusions, Expressions, Moment, Pool, Problem, RunRequest};
-use crate::model::{JobController, Subscription};
+use crate::model::{JobController, KeepOutput, Subscription};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunPolicy {
@@ -34,7 +34,7 @@ pub(crate) struct RunPolicy {
     pub(crate) requests: Vec<RunRequest>,
     pub(crate) subscription: Subscription,
     pub(crate) succeed_within: Option<TimeDelta>,
-    pub(crate) keeps_output: bool,
+    pub(crate) keep_output: KeepOutput,
     /// Whether there is any policy besides the starting deadline, the Job controller and requests.
     pub(crate) is_set: bool,
     /// Invalid values. They hold all runs.

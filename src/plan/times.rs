@@ -77,6 +77,14 @@ impl Times {
         if let Timing::Every { delay_s } = schedule.timing() { Some(delay_s) } else { None }
     }
 
+    /// Whether every hour has the same times. An `@every` counts as such.
+    pub(crate) fn repeats_hourly(&self) -> bool {
+        match self {
+            Self::Upstream(schedule) => Pattern::of(schedule).is_none_or(|pattern| pattern.matches_every_hour()),
+            Self::Matching { expressions, .. } => expressions.patterns().all(Pattern::matches_every_hour),
+        }
+    }
+
     /// Whether `dst: once` keeps a frequent expression from running while an hour repeats. `dst: auto` does not.
     pub(crate) fn pauses_in_repeated_hour(&self) -> bool {
         let Self::Matching { expressions, zone, dst: Dst::Once } = self else { return false };

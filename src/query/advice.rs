@@ -1,31 +1,29 @@
 //! What to do about a run.
 
+use std::collections::BTreeSet;
+
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::{Advice, Controller, Explanation, Health, Outcome, Run, remedy, text};
-use crate::api::{OUTPUT_POLICY, has_output_policy, wire};
+use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
+use crate::api::{has_output_policy, names_value, wire};
 use crate::client::Invocation;
-use crate::model::{Adoption, Diagnosis, FailureKind, Flavor, JobState, POOL_LABEL, Reason, job_name};
+use crate::model::{Adoption, FailureKind, Flavor, JobState, KeepOutput, POOL_LABEL, Reason, job_name};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
 const SLOW_REQUESTS: &str =
     "Check the admission webhooks of this namespace, --kube-api-qps and the load of the API server.";
 
-fn say(text: impl Into<String>) -> Advice {
+pub(super) fn say(text: impl Into<String>) -> Advice {
     Advice { text: text.into(), command: None, is_own: false }
 }
 
-fn suggest(text: impl Into<String>, arguments: String) -> Advice {
+pub(super) fn suggest(text: impl Into<String>, arguments: String) -> Advice {
     Advice { command: Some(arguments), is_own: true, ..say(text) }
 }
 
-fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
+pub(super) fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
     Advice { command: Some(arguments), ..say(text) }
-}
-
-fn remedy(cause: &Diagnosis, flavor: Flavor) -> Option<Advice> {
-    remedy::of(cause, flavor).map(say)
 }
 
 fn has_no_logs(run: &Run) -> bool {
@@ -58,23 +56,40 @@ impl Analysis<'_> {
         let mut advice = Vec::from_iter(self.for_state(health, run));
         if let Some(run) = run.filter(|_| health != Health::Invalid) {
             advice.extend(self.for_cause(run, health));
-            advice.extend(run.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor)));
-            advice.extend(self.for_job(run));
+            advice.extend(self.remedy(run));
+            advice.extend(self.for_job(run).filter(|_| self.way_out(run).is_none()));
             advice.extend(self.for_lost_output(run));
             advice.extend(self.for_aborted_job(run));
             advice.extend(run.is_problem().then(|| self.repeat(run)));
         }
-        if let Some((Run { job: Some(job), .. }, ..)) = self.facts(None).pile().filter(|(.., limit)| *limit <= self.now)
-            && let Some(job) = self.subject.job(job)
-        {
-            advice.push(suggest(
-                "Find out why the oldest Job does not end",
-                format!("{} --job {}", self.command("logs"), job.key.name),
-            ));
+        advice.extend(self.for_pile());
+        advice.extend(self.for_stuck_job(run).into_iter().flatten());
+        // Several Jobs can be stuck for one reason.
+        let mut seen = BTreeSet::new();
+        advice.retain(|advice| seen.insert((advice.text.clone(), advice.command.clone())));
+        advice
+    }
+
+    fn for_pile(&self) -> Vec<Advice> {
+        let facts = self.facts(None);
+        let Some((oldest, _, limit)) = facts.pile() else { return Vec::new() };
+        let Some(job) = oldest.job.as_deref().and_then(|name| self.subject.job(name)) else { return Vec::new() };
+        if self.now < limit || self.way_out(oldest).is_some() {
+            return Vec::new();
+        }
+        let logs = format!("{} --job {}", self.command("logs"), job.key.name);
+        let mut advice = vec![suggest("Find out why the oldest Job does not end", logs)];
+        if !self.has_time_limit() {
             advice.push(say("Limit the runs with concurrencyPolicy Forbid or with activeDeadlineSeconds."));
         }
-        advice.extend(self.for_stuck_job(run).into_iter().flatten());
         advice
+    }
+
+    fn has_time_limit(&self) -> bool {
+        let template = self.cronjob.spec.template.spec_json.as_deref().unwrap_or_default();
+        let has_max_duration =
+            self.cronjob.policy().max_duration.is_some() && self.subject.cronjob.controller == Controller::Ours;
+        has_max_duration || names_value(template, "activeDeadlineSeconds")
     }
 
     /// A stuck Job keeps the CronJob unhealthy, whatever became of the `explained` run.
@@ -85,13 +100,10 @@ impl Analysis<'_> {
         if self.facts(None).only_overruns(name) {
             return None;
         }
-        let text = format!("Job {name} is stuck. If its run is no longer needed");
-        let delete = suggest_kubectl(text, self.kubectl("delete job", name));
-        let remedy = stuck.cause.as_ref().and_then(|it| remedy(it, self.subject.cronjob.flavor));
-        Some(remedy.into_iter().chain([self.for_aborted_job(&stuck).unwrap_or(delete)]).collect())
+        Some(self.for_hung_job(&stuck))
     }
 
-    fn for_aborted_job(&self, run: &Run) -> Option<Advice> {
+    pub(super) fn for_aborted_job(&self, run: &Run) -> Option<Advice> {
         let job = self.subject.job(run.job.as_deref()?).filter(|job| job.state() == Some(JobState::Aborted))?;
         let (name, namespace) = (&job.key.name, &job.key.namespace);
         let text = format!(
@@ -219,16 +231,16 @@ impl Analysis<'_> {
                     "Job {name} has been running for {age}. If runs need that long, lengthen the interval or let them overlap."
                 ))];
             }
-            let blocker = self.recorded.iter().find(|it| it.job == run.blocked_by);
-            let message = blocker.and_then(|it| it.message.as_ref());
-            advice.extend(message.map(|message| say(format!("The active Job: {message}"))));
-            advice.extend(
-                blocker.and_then(|it| it.cause.as_ref()).and_then(|it| remedy(it, self.subject.cronjob.flavor)),
-            );
-            advice.push(suggest_kubectl(
-                format!("If that Job is stuck (active for {age})"),
-                self.kubectl("delete job", &job.key.name),
-            ));
+            if let Some(blocker) = self.blocker_of(run) {
+                advice.extend(blocker.message.as_ref().map(|message| say(format!("The active Job: {message}"))));
+                advice.extend(self.for_hung_job(blocker));
+                if self.way_out(blocker).is_some() {
+                    return advice;
+                }
+            }
+        }
+        if self.has_time_limit() {
+            return advice;
         }
         advice.push(match self.subject.cronjob.flavor {
             Flavor::Kubernetes => {
@@ -278,28 +290,30 @@ impl Analysis<'_> {
         if !is_gone || !has_failed || has_no_logs(run) || run.was_deleted_stuck() || run.output().is_some() {
             return Vec::new();
         }
-        let (is_ours, (field, value)) = (cronjob.controller == Controller::Ours, OUTPUT_POLICY);
-        let annotate =
-            format!("{} {PREFIX}keep-output=true --overwrite", self.kubectl("annotate cronjob", &cronjob.key.name));
-        let annotate = match is_ours || subject.is_observed() {
-            true => suggest_kubectl("To keep the end of the log next time, for all who may read the CronJob", annotate),
-            false => suggest_kubectl(
-                "To keep the end of the log next time, let cronjob-controller observe it, and",
-                annotate,
-            ),
-        };
-        let policy = say(format!("To keep the end of the log, each container needs the line `{field}: {value}`."));
-        let missing = [!cronjob.policy().keeps_output, !is_ours && !has_output_policy(&cronjob.spec.template)];
-        if missing == [false; 2] {
-            return vec![say(
-                "No output is kept. Only the last failure has any, and only if its container wrote some and failed.",
-            )];
+        if let Some(why) = run.cause.as_ref().and_then(|cause| cause.unread_log) {
+            return vec![say(format!("The controller got no output from the log, because {}.", why.why()))];
         }
-        [annotate, policy]
-            .into_iter()
-            .zip(missing)
-            .filter_map(|(advice, is_missing)| is_missing.then_some(advice))
-            .collect()
+        let is_ours = cronjob.controller == Controller::Ours;
+        let mut advice = Vec::new();
+        if cronjob.policy().keep_output == KeepOutput::Unset {
+            let text = match is_ours || subject.is_observed() {
+                true => "To keep the end of the log next time, for all who may read the CronJob",
+                false => "To keep the end of the log next time, let cronjob-controller observe it, and",
+            };
+            let annotate = self.kubectl("annotate cronjob", &cronjob.key.name);
+            advice.push(suggest_kubectl(text, format!("{annotate} {PREFIX}keep-output=true --overwrite")));
+        } else if cronjob.policy().keep_output == KeepOutput::No {
+            return advice;
+        }
+        if !is_ours && !has_output_policy(&cronjob.spec.template) {
+            advice.push(say("To keep the end of the log, the controller needs the chart value readLogs=true."));
+        }
+        if advice.is_empty() {
+            advice.push(say(
+                "No output is kept. Only the last failure has any, and only if its container wrote some and failed.",
+            ));
+        }
+        advice
     }
 
     fn repeat(&self, run: &Run) -> Advice {
@@ -328,11 +342,11 @@ impl Analysis<'_> {
         suggest("To make up for these runs", format!("{} --from {from} --to {to}", self.command("backfill")))
     }
 
-    fn command(&self, verb: &str) -> String {
+    pub(super) fn command(&self, verb: &str) -> String {
         format!("{verb} {}", self.subject.cronjob.arguments())
     }
 
-    fn kubectl(&self, verb_and_kind: &str, name: &str) -> String {
+    pub(super) fn kubectl(&self, verb_and_kind: &str, name: &str) -> String {
         let group = wire(self.subject.cronjob.flavor).group;
         format!("{verb_and_kind}.{group} {name} -n {}", self.cronjob.key.namespace)
     }

@@ -10,9 +10,10 @@ use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
+use super::details::OutdatedJobs;
 use super::{AsOf, Controller, CronJobRecord, Subject, pods};
 use crate::client::{Client, collection};
-use crate::diagnosis::{Attempt, Event, Findings, diagnose};
+use crate::diagnosis::{Attempt, Event, Findings, LogEnd, diagnose};
 use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid, WallTime};
 
 /// The newest Jobs of one CronJob whose Pods are read.
@@ -33,6 +34,9 @@ pub(crate) struct Evidence {
     events: FxHashMap<Uid, Vec<Arc<Event>>>,
     /// By Job, oldest first. A Job has an entry if its Pods could be read.
     pods: FxHashMap<Uid, Vec<Arc<Attempt>>>,
+    /// At most one for each Job.
+    pub(crate) logs: Vec<LogEnd>,
+    pub(super) outdated_jobs: Option<OutdatedJobs>,
     /// What could not be read.
     pub(crate) failures: Vec<String>,
 }

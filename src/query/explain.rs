@@ -42,9 +42,10 @@ impl Subject {
                 Outcome::Running => run.cause.is_none() && cron_job.health == Health::Failing,
                 _ => run.is_deliberate() && has_failed(&cron_job.last_run),
             });
-        let (advice, links) = Default::default();
-        let it = Explanation { cron_job, run, last_problem, is_about_last_problem, advice, links, notes };
-        Explanation { advice: analysis.advice(it.cron_job.health, it.subject()), ..it }
+        let (advice, links, active) = Default::default();
+        let it = Explanation { cron_job, run, last_problem, is_about_last_problem, active, advice, links, notes };
+        let active = analysis.other_active_run(it.subject(), period.is_none());
+        Explanation { advice: analysis.advice(it.cron_job.health, it.subject()), active, ..it }
     }
 
     /// What statements about this CronJob assume, and what could not be read.
@@ -77,7 +78,7 @@ impl Subject {
                 "The controller's Lease could not be read, so an outage shows only once a run is overdue.".into(),
             );
         }
-        if cronjob.spec.time_zone.is_none() && !cronjob.spec.schedule.contains("TZ") {
+        if cronjob.spec.time_zone.is_none() && !cronjob.spec.schedule.contains("TZ") && self.depends_on_zone(as_of) {
             let zone = as_of.local.name();
             notes.push(format!("spec.timeZone is not set; {zone} is assumed (--default-time-zone)."));
         }
@@ -103,6 +104,25 @@ impl Subject {
 }
 
 impl Analysis<'_> {
+    /// The run that blocks the `explained` one. For a question about the present, also one that is stuck beside it.
+    fn other_active_run(&self, explained: Option<&Run>, is_about_present: bool) -> Option<Run> {
+        let explained = explained?;
+        if let Some(blocker) = self.blocker_of(explained) {
+            return Some(blocker.clone());
+        }
+        if !is_about_present || explained.outcome.is_failure() {
+            return None;
+        }
+        let stuck = self.assess().stuck?.job?;
+        (stuck.outcome == Outcome::Running && stuck.job != explained.job).then_some(*stuck)
+    }
+
+    /// The active run that keeps `run` from starting.
+    pub(super) fn blocker_of(&self, run: &Run) -> Option<&Run> {
+        let name = run.blocked_by.as_ref()?;
+        self.recorded.iter().find(|other| other.outcome == Outcome::Running && other.job.as_ref() == Some(name))
+    }
+
     fn within(&self, runs: &[Run], (from, to): (WallTime, WallTime)) -> Option<Run> {
         let listed = runs.iter().filter_map(|run| match run.through {
             None => (run.covers(from) || (from..=to).contains(&run.scheduled_time)).then(|| run.clone()),

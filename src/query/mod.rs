@@ -1,16 +1,19 @@
 //! What happened to a CronJob's runs, why, and what comes next. The commands, the dashboard and the controller use it.
 //!
-//! Only `read`, `evidence`, `links` and `logs` send requests. The rest is a function of a [`Subject`] and a time, and uses the
-//! controller's own `Plan`. Every [`Run`] names its [`Source`], because most of this also works without a run history.
+//! Only `read`, `evidence`, `details`, `links`, `logs` and `log_end` send requests. The rest is a function of a [`Subject`]
+//! and a time, and uses the controller's own `Plan`. Every [`Run`] names its [`Source`], because most of this also works
+//! without a run history.
 
 mod advice;
 mod analysis;
+mod details;
 mod evidence;
 mod explain;
 pub(crate) mod follow;
 mod forecast;
 mod inferred;
 mod links;
+mod log_end;
 pub(crate) mod logs;
 mod neighbours;
 mod notification;
@@ -21,6 +24,7 @@ mod record;
 mod recorded;
 mod remedy;
 mod review;
+mod stuck;
 mod summary;
 mod view;
 mod waiting;
@@ -30,6 +34,7 @@ pub(crate) use analysis::{AsOf, Subject};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
 pub(crate) use links::read_links;
+pub(crate) use log_end::read_log_end;
 pub(crate) use neighbours::{Holder, Neighbours, PoolState, Snapshot};
 pub(crate) use past::{DayResults, PastDays, Results};
 pub(crate) use read::{add_leader, read_subjects};

@@ -5,7 +5,7 @@ use chrono::SecondsFormat;
 use super::analysis::Analysis;
 use super::{AsOf, Evidence, Outcome, Run, Source, Subject};
 use crate::health::Assessment;
-use crate::model::{Announcement, Health, Notification, NotificationKind, Reason};
+use crate::model::{Announcement, Health, KeepOutput, Notification, NotificationKind, Reason};
 
 impl Subject {
     /// Returns a function that words an announcement. If its run has left the history, the notification has no cause.
@@ -43,8 +43,7 @@ impl Analysis<'_> {
         let is_state = to.is_some() || kind == NotificationKind::Stuck;
         let concern =
             assessment.concerns().find(|it| is_state && it.health.kind() == kind && it.subject().is_same(&key));
-        let is_blocker = |it: &&Run| it.outcome == Outcome::Running && it.job.is_some() && it.job == run.blocked_by;
-        let blocker = self.recorded.iter().find(is_blocker);
+        let blocker = self.blocker_of(&run);
         let cause = match kind {
             NotificationKind::Stuck | NotificationKind::Behind => concern
                 .and_then(|it| it.cause.as_deref())
@@ -70,6 +69,8 @@ impl Analysis<'_> {
             NotificationKind::Stuck | NotificationKind::Behind => format!("explain {}", cronjob.arguments()),
             _ => format!("history {}", cronjob.arguments()),
         };
+        let output = run.output().or(blocker.and_then(Run::output));
+        let may_send_output = kind.is_problem() && cronjob.policy().keep_output != KeepOutput::No;
         Notification {
             id: announcement.id(&cronjob.uid).into(),
             key: announcement.key(&cronjob.uid).into(),
@@ -86,11 +87,14 @@ impl Analysis<'_> {
             time: run.ended().filter(|_| is_result).or(time).unwrap_or(self.now),
             request: key.request,
             job: self.subject.job_span(&run),
+            blocker: blocker.and_then(|blocker| self.subject.job_span(blocker)),
             outcome: run.outcome.to_string(),
+            is_pending: run.is_pending,
             cause: cause.map(str::to_owned),
             message: concern.map(|it| it.message.clone()).or(own),
             exit_code: run.cause.as_ref().and_then(|cause| cause.exit_code),
-            termination_message: run.output().map(str::to_owned),
+            termination_message: output.filter(|_| may_send_output).map(str::to_owned),
+            shares_output: false,
             duration_s: run.duration_seconds.filter(|_| run.outcome != Outcome::Running),
             failures_in_a_row,
             command: format!("kubectl cron {command}"),

@@ -47,6 +47,13 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
     let skips = history.skipped().chain(history.last_miss.as_deref().filter(|runs| !has_started(runs)));
     let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|it| of_skips(history, it))).collect();
     runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
+    for log in &evidence.logs {
+        if let Some(run) = runs.iter_mut().find(|run| run.job.as_ref() == Some(&log.container.job))
+            && let Some(cause) = &mut run.cause
+        {
+            log.add_to(&log.container.job, cause);
+        }
+    }
     runs
 }
 
@@ -101,9 +108,16 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
     let note = note.map(|event| (event.reason.clone(), event.message.clone()));
     let (reason, state) = state_of(job, evidence).unzip();
     let (noted_reason, note) = note.unzip();
+    let note = note.or(findings.warning.filter(|_| cause.is_none()).map(String::from));
     let message = cause.as_ref().map(ToString::to_string).or(state).or(setback).into_iter().chain(note);
     let (reason, message) = (reason.or(noted_reason), message.reduce(|first, second| format!("{first}. {second}")));
+    let has_no_container = match &cause {
+        Some(cause) => cause.kind.prevents_start(),
+        None => evidence.knows_pods_of(job) || job.state() == Some(JobState::NoPod) || job.is_queued(),
+    };
+    let has_had_pods = job.progress.as_ref().is_some_and(|it| it.state == JobState::Running || it.failed_pods > 0);
     Run {
+        is_pending: outcome == Outcome::Running && has_no_container && !has_had_pods && findings.started.is_none(),
         start_seconds: entry.and_then(|run| run.start_s).or(seconds_between(job.creation_time, findings.started)),
         cause,
         job: Some(job.key.name.clone()),

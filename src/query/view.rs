@@ -54,6 +54,9 @@ pub(crate) struct Explanation {
     /// Whether the advice and the links belong to `last_problem`, because `run` has only just begun or was not wanted.
     #[serde(skip)]
     pub(crate) is_about_last_problem: bool,
+    /// Another run, whose Job blocks `run` or is stuck. The links lead to it.
+    #[serde(skip)]
+    pub(crate) active: Option<Run>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) links: Vec<Link>,
     /// What is assumed or unknown.

@@ -3,12 +3,23 @@
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::{Controller, Run};
+use super::{AsOf, Controller, Run, Subject};
 use crate::model::WallTime;
 use crate::plan::{source, stable_hash};
 
 /// No two zones differ by more.
 const LARGEST_DIFFERENCE: TimeDelta = TimeDelta::hours(26);
+
+impl Subject {
+    /// Whether its runs would be others in a zone that differs by whole hours.
+    pub(super) fn depends_on_zone(&self, as_of: AsOf) -> bool {
+        let policy = self.cronjob.policy();
+        let has_local_times = policy.calendar.is_some()
+            || policy.exclude != Default::default()
+            || [policy.pause_until, policy.not_before, policy.not_after].iter().any(Option::is_some);
+        has_local_times || self.plan(as_of).timetable().is_ok_and(|agenda| !agenda.times().repeats_hourly())
+    }
+}
 
 impl Analysis<'_> {
     /// The value of [`History::wrong_zone`](crate::model::History::wrong_zone) for the current schedule and zone.

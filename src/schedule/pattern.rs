@@ -70,6 +70,12 @@ impl Pattern {
         self.is_frequent
     }
 
+    pub(crate) fn matches_every_hour(&self) -> bool {
+        let mut months = (28..).zip(&self.days);
+        let has_every_day = months.all(|(length, days)| days.iter().all(|days| days.count_ones() == length));
+        has_every_day && self.fields.hour.count_ones() == 24 && self.fields.month.count_ones() == 12
+    }
+
     /// Whether it has an hour that `zone` repeats under the rule that it keeps from now on.
     pub(crate) fn has_repeated_hour(&self, zone: Zone) -> bool {
         let table = zone.table();

@@ -5,6 +5,7 @@ mod binary;
 mod dashboard;
 mod deployment;
 mod doctor;
+mod explain;
 mod kubectl;
 mod load;
 mod manifests;

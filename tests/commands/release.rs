@@ -60,10 +60,23 @@ async fn without_wait_the_waiting_runs_are_named_first() {
     let cluster = busy().await;
     let output = release(&cluster, &["--all"]).output().unwrap();
     let warnings = text(&output.stderr);
-    let first: Vec<_> = warnings.lines().take(2).collect();
+    let first: Vec<_> = warnings.lines().filter(|line| !line.contains("ignores")).take(2).collect();
     assert!(first[0].contains("bulk/load") && first[0].contains("waits for its upstream"), "{warnings}");
     assert!(first[1].contains("bulk/second") && first[1].contains("pool db") && first[1].contains("--wait"));
     assert_eq!((output.status.code(), adopted(&cluster)), (Some(0), vec![]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_policies_are_named_before_the_release_and_only_what_changes_is_listed() {
+    let cluster = busy().await;
+    cluster.add("bulk", "bystander", json!({})).await;
+    let output = release(&cluster, &["--all", "--wait", "1s"]).output().unwrap();
+    let warnings = text(&output.stderr);
+    assert_eq!(adopted(&cluster).len(), 4);
+    assert!(warnings.contains("bulk/extract: the built-in controller ignores"), "{warnings}");
+
+    let output = text(&release(&cluster, &["--all"]).output().unwrap().stdout);
+    assert!(output.contains("bulk/first released") && !output.contains("bystander"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

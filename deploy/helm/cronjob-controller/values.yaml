@@ -11,6 +11,9 @@ cronJobs: all
 observe: labelled
 # Watch Pods and Warning events for the causes of failures, as far as rbac.diagnosis permits.
 diagnose: true
+# Read the end of each failed container's log, and send the lines that matter to every receiver. They may hold secrets.
+# It grants get on pods/log, which covers every Pod in the watched namespaces.
+readLogs: false
 # Store termination messages in the run history. They may hold secrets.
 storeTerminationMessages: false
 

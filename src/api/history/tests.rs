@@ -141,7 +141,8 @@ fn the_output_of_the_last_failure_and_the_days_take_no_room_from_other_entries()
         history.add_finished(FinishedRun { at, cause: Some(cause.into()), ..first.clone() });
     }
     let stored = |keeps_output, stores_all| {
-        let limits = crate::model::OutputLimits::new(keeps_output, stores_all);
+        let keep_output = if keeps_output { crate::model::KeepOutput::Yes } else { crate::model::KeepOutput::Unset };
+        let limits = crate::model::OutputLimits::new(keep_output, stores_all);
         let mut history = history.with_output_within(limits).unwrap();
         history.trim(History::KEPT);
         history.fit(|it| history_size(it, &uid));

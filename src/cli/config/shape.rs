@@ -87,6 +87,8 @@ struct Controllers {
     observe: Option<String>,
     #[schemars(extend("x-flag" = "diagnose"))]
     diagnose: Option<bool>,
+    #[schemars(extend("x-flag" = "read-logs"))]
+    read_logs: Option<bool>,
     #[schemars(extend("x-flag" = "store-termination-messages"))]
     store_termination_messages: Option<bool>,
     #[schemars(extend("x-flag" = "queue-rate-limiter"))]

@@ -33,16 +33,22 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let session = args.common.connect(None).await?;
     let mut subject = session.subject(args.name).await?;
     session.check_leader(&args.lease, std::slice::from_mut(&mut subject)).await?;
-    let (evidence, zone, now) =
-        (Evidence::read(&session.client, &subject).await, session.zone(&subject), session.as_of.now);
+    let (client, zone, now) = (&session.client, session.zone(&subject), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
-    let mut explanation =
-        subject.explain_within(session.as_of, period, &evidence).with_invocation(&session.client.invocation);
-    explanation.links = session.links(&args.lease, &subject, explanation.subject()).await;
+    let mut evidence = Evidence::read(client, &subject).await;
+    evidence.find_outdated_jobs(client, &subject, now).await;
+    // The first explanation shows which logs are needed.
+    let first = subject.explain_within(session.as_of, period, &evidence);
+    let runs: Vec<&Run> = [&first.run, &first.active, &first.last_problem].into_iter().flatten().collect();
+    evidence.read_logs(client, &subject, &runs, now).await;
+    let mut explanation = subject.explain_within(session.as_of, period, &evidence).with_invocation(&client.invocation);
+    let linked = explanation.active.as_ref().or(explanation.subject());
+    explanation.links = session.links(&args.lease, &subject, linked).await;
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }
-    let Explanation { cron_job: summary, run, last_problem, is_about_last_problem, advice, links, notes } = explanation;
+    let Explanation { cron_job: summary, run, last_problem, is_about_last_problem, active, advice, links, notes } =
+        explanation;
     let time = |at| format!("{} ({})", text::time(at, zone), text::relative(at, now));
     let times = |run: &Run| match run.through {
         Some(last) => {
@@ -61,6 +67,10 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     fields.add("", [""]);
     fields.add("Run", [run.as_ref().map_or_else(|| "none so far".to_owned(), times)]);
     run.iter().for_each(|run| fields.add_run(run));
+    if let Some(active) = active.filter(|active| active.output().is_some()) {
+        fields.add("Active Job", &active.job);
+        fields.add_output(&active);
+    }
     let line =
         |Advice { text, command, .. }| command.into_iter().fold(text, |text, command| format!("{text}: {command}"));
     let add_problem = |fields: &mut Fields, run: &Run| {

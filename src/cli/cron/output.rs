@@ -73,7 +73,7 @@ pub(super) fn outcome(run: &Run) -> TableCell {
         outcome if outcome.is_failure() => AnsiColor::Red,
         _ => AnsiColor::Yellow,
     };
-    (run.outcome.to_string(), Some(color))
+    (run.outcome_text(), Some(color))
 }
 
 /// With a mark if it is inferred; see [`print_legend`].

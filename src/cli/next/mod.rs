@@ -1,5 +1,6 @@
-//! `next`: when a schedule, or the CronJobs in a file, start next. It asks the same code as the controllers do.
+//! `next`: when a schedule, or CronJobs in files or in a cluster, start next. It asks the same code as the controllers do.
 
+mod cluster;
 mod forecast;
 mod table;
 
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 use clap::{ArgGroup, Args, ValueEnum};
 
+use super::connection::Connection;
 use super::terminal;
 use crate::clock::Clock;
 use crate::manifest::Manifests;
@@ -17,17 +19,21 @@ use crate::plan::{Moment, Plan, load_zone};
 use crate::schedule::Zone;
 use forecast::Forecast;
 
+const MOST_TIMES: i64 = 1000;
+
 /// Arguments of `next`.
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("what").args(["schedule", "filename"]).required(true)))]
+#[command(group(ArgGroup::new("what").args(["name", "schedule", "filename"]).required(true)))]
+// Here -n and -s had a meaning before the command could read a cluster.
+#[command(mut_arg("namespace", |flag| flag.short(None)), mut_arg("server", |flag| flag.short(None)))]
 #[command(after_help = "\
 Examples:
   What does half past two mean where the clocks change?
     cronjob-controller next --schedule '30 2 * * *' --time-zone America/New_York --from 2026-03-07
   Every CronJob in a file (both APIs, several documents, lists), as data:
     cronjob-controller next -f cronjobs.yaml -o json
-  From a cluster:
-    kubectl get cronjobs -A -o yaml | cronjob-controller next -f -
+  A CronJob in the cluster:
+    cronjob-controller next backup -n shop --count 10
 
 The times are those that the controllers use. They match robfig/cron, its handling of clock
 changes included. For @every the count starts at the last run or the creation of the CronJob
@@ -36,12 +42,16 @@ where the file has them, else at --from.
 Exits with code 2 if a schedule, a zone or a file is not valid; the message is that of the
 controllers' events.")]
 pub struct NextArgs {
+    /// Name of a CronJob in the cluster.
+    #[arg(conflicts_with_all = ["all_namespaces", "recursive"])]
+    name: Option<String>,
+
     /// Schedule: five fields (minute, hour, day of month, month, day of week), or @hourly, @daily, @weekly, @monthly, @yearly,
     /// "@every 90m".
     #[arg(long, short = 's', value_name = "SCHEDULE")]
     schedule: Option<String>,
 
-    /// IANA zone of --schedule. With -f, the controller's zone for CronJobs without spec.timeZone. Default: UTC.
+    /// IANA zone of --schedule. With NAME or -f, the controller's zone for CronJobs without spec.timeZone. Default: UTC.
     #[arg(long, short = 'z', value_name = "ZONE", visible_alias = "default-time-zone")]
     time_zone: Option<String>,
 
@@ -59,12 +69,19 @@ pub struct NextArgs {
     from: Option<Moment>,
 
     /// Number of scheduled times to list.
-    #[arg(long, short = 'n', value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=MOST_TIMES))]
     count: u16,
+
+    /// With NAME, short for --namespace. Otherwise short for --count.
+    #[arg(short = 'n', value_name = "NAMESPACE|N")]
+    namespace_or_count: Option<String>,
 
     /// Output format. json and yaml print a list with one entry per schedule.
     #[arg(long, short = 'o', value_name = "FORM", value_enum, default_value_t = Form::Table)]
     output: Form,
+
+    #[command(flatten)]
+    connection: Box<Connection>,
 }
 
 /// Value of `--output`.
@@ -79,6 +96,23 @@ enum Form {
 }
 
 impl NextArgs {
+    /// How many times to list.
+    fn count(&self) -> Result<usize, String> {
+        let Some(text) = self.namespace_or_count.as_ref().filter(|_| self.name.is_none()) else {
+            return Ok(self.count.into());
+        };
+        match text.parse::<u16>() {
+            Ok(count) if (1..=MOST_TIMES).contains(&count.into()) => Ok(count.into()),
+            _ => Err(format!("-n: without NAME, it is a number of times from 1 to {MOST_TIMES}, not {text:?}")),
+        }
+    }
+
+    /// The zone of CronJobs without `spec.timeZone`.
+    fn default_zone(&self) -> Result<Zone, String> {
+        let zone = load_zone(self.time_zone.as_deref(), Zone::UTC).map_err(|invalid| forecast::explain(&invalid))?;
+        Ok(zone.unwrap_or(Zone::UTC))
+    }
+
     /// What `--from` says.
     fn after(&self) -> Option<WallTime> {
         // What is wrong with the zone is told with the schedule.
@@ -90,7 +124,15 @@ impl NextArgs {
 /// Prints the forecasts to standard output and what is not valid to standard error.
 pub fn execute(args: &NextArgs) -> ExitCode {
     let from = args.after().unwrap_or_else(|| Clock::system().wall());
-    let (text, report) = answer(args, from);
+    match &args.name {
+        Some(name) => {
+            super::on_runtime(async { Ok(print(render(args, cluster::report(args, name, from).await?, from))) })
+        }
+        None => print(answer(args, from)),
+    }
+}
+
+fn print((text, report): (String, Report)) -> ExitCode {
     if let Err(error) = terminal::print(text.as_bytes()) {
         return super::failed(&error.into());
     }
@@ -109,13 +151,18 @@ struct Report {
 /// The text for standard output, and the report that it was rendered from.
 fn answer(args: &NextArgs, from: WallTime) -> (String, Report) {
     let report = match &args.schedule {
-        Some(schedule) => {
-            let plan = Plan::of(forecast::bare(schedule, args.time_zone.as_deref()).into(), None, Zone::UTC, from);
-            let forecast = Forecast::of(&plan, None, from, args.count.into());
-            forecast.map(|forecast| Report { forecasts: vec![forecast], ..Report::default() })
-        }
+        Some(schedule) => report_on_schedule(args, schedule, from),
         None => report_on_files(args, from),
     };
+    render(args, report, from)
+}
+
+fn report_on_schedule(args: &NextArgs, schedule: &str, from: WallTime) -> Result<Report, String> {
+    let plan = Plan::of(forecast::bare(schedule, args.time_zone.as_deref()).into(), None, Zone::UTC, from);
+    Ok(Report { forecasts: vec![Forecast::of(&plan, None, from, args.count()?)?], ..Report::default() })
+}
+
+fn render(args: &NextArgs, report: Result<Report, String>, from: WallTime) -> (String, Report) {
     let mut report = report.unwrap_or_else(|error| Report { errors: vec![error], ..Report::default() });
     let forecasts = &report.forecasts;
     let text = match args.output {
@@ -129,9 +176,9 @@ fn answer(args: &NextArgs, from: WallTime) -> (String, Report) {
     (text.map_err(|error| report.errors.push(error)).unwrap_or_default(), report)
 }
 
-/// Forecasts every CronJob of `--filename`. Fails only if `--time-zone` is invalid.
+/// Forecasts every CronJob of `--filename`. Fails only if a flag is invalid.
 fn report_on_files(args: &NextArgs, from: WallTime) -> Result<Report, String> {
-    let zone = load_zone(args.time_zone.as_deref(), Zone::UTC).map_err(|invalid| forecast::explain(&invalid))?;
+    let (zone, count) = (args.default_zone()?, args.count()?);
     let Manifests { objects, mut errors, mut warnings } = Manifests::read(&args.filename, args.recursive);
     let mut forecasts = Vec::new();
     let calendars: Vec<_> = objects.iter().filter_map(|object| object.calendar()).map(Arc::new).collect();
@@ -151,11 +198,11 @@ fn report_on_files(args: &NextArgs, from: WallTime) -> Result<Report, String> {
             warnings
                 .push(object.problem(format!("its calendar is not applied; add the labelled ConfigMap {key} with -f")));
         }
-        let plan = Plan::of(decoded.cronjob.into(), calendar.cloned(), zone.unwrap_or(Zone::UTC), from);
+        let plan = Plan::of(decoded.cronjob.into(), calendar.cloned(), zone, from);
         warnings.extend(plan.warnings().map(|warning| object.problem(warning)));
         errors.extend(plan.errors().map(|error| object.problem(error)));
         if plan.errors().next().is_none() {
-            let forecast = Forecast::of(&plan, Some(decoded.flavor), from, args.count.into());
+            let forecast = Forecast::of(&plan, Some(decoded.flavor), from, count);
             forecasts.extend(forecast.map_err(|error| errors.push(object.problem(error))));
         }
     }

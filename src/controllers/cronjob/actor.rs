@@ -277,6 +277,7 @@ impl Reconciler for CronJobs {
         let mut reconcile =
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
         let mut monitor = Monitor::begin(shared, &mut actor.reported.monitor, reconcile.base());
+        shared.apply(&cronjob, monitor.request_logs(&cronjob, step.now));
         self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, step).await;
         let report = reconcile.finish();
         let summary = shared.export(&monitor, &mut reconcile.history_handle());

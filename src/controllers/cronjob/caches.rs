@@ -38,6 +38,7 @@ impl Feed {
             }
             Change::Applied { old, new, initial } => {
                 self.shared.calendars.prepare(&new);
+                jobs.forget_recorded(&new);
                 if self.shared.options.diagnose && self.shared.role(&new) != Role::Ignores {
                     self.shared.monitoring.pods.prepare();
                 }

@@ -30,6 +30,11 @@ impl Calls {
         Self { api, clock, flavor, managed_by }
     }
 
+    /// See [`ApiClient::unqueued`].
+    pub(super) fn unqueued(&self) -> &kube::Client {
+        self.api.unqueued()
+    }
+
     pub(super) fn cronjobs(&self, lane: Lane) -> Objects<'_> {
         self.api.objects(Resource::CronJobs(self.flavor), lane)
     }

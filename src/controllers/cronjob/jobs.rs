@@ -56,12 +56,7 @@ impl Jobs {
 
     /// Keeps a deleted Job that this controller did not create, until the history of its `owner` has the run.
     pub(super) fn on_observed_deleted(&self, job: &Arc<JobObject>, owner: &CronJobObject, now: WallTime) {
-        let is_recorded = |job: &JobObject| {
-            owner.history.get().finished().any(|run| match &run.job {
-                Some(name) => *name == job.key.name && run.end() >= job.creation_time,
-                None => run.request.is_none() && Some(run.at) == job.scheduled_time,
-            })
-        };
+        let is_recorded = |job: &JobObject| has_entry(owner, job);
         if is_recorded(job) {
             return;
         }
@@ -70,6 +65,17 @@ impl Jobs {
         jobs.retain(|(job, _)| !is_recorded(job));
         jobs.drain(..(jobs.len() + 1).saturating_sub(History::KEPT));
         jobs.push((job.clone(), now));
+    }
+
+    /// Forgets the unfinished Jobs that the stored history of `owner` has. Each replica dates a deletion by its own clock
+    /// and watch, so once the entry is trimmed, another leader would take it for a later run.
+    pub(super) fn forget_recorded(&self, owner: &CronJobObject) {
+        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(mut jobs) = observed.remove(&owner.uid) else { return };
+        jobs.retain(|(job, _)| job.finish.is_some() || !has_entry(owner, job));
+        if !jobs.is_empty() {
+            observed.get_or_put(owner.uid.clone(), || jobs);
+        }
     }
 
     pub(super) fn deleted_of(&self, observed: &Uid) -> Vec<Deleted> {
@@ -93,6 +99,13 @@ impl Jobs {
     pub(super) fn watched_since(&self) -> WallTime {
         *self.listed.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn has_entry(owner: &CronJobObject, job: &JobObject) -> bool {
+    owner.history.get().finished().any(|run| match &run.job {
+        Some(name) => *name == job.key.name && run.end() >= job.creation_time,
+        None => run.request.is_none() && Some(run.at) == job.scheduled_time,
+    })
 }
 
 impl JobCache for Jobs {

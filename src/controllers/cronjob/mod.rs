@@ -35,7 +35,7 @@ use self::failover::FailoverState;
 use self::finalizers::Finalizers;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
-pub(super) use self::monitoring::ReadPermits;
+pub(super) use self::monitoring::{LogRate, ReadPermits};
 use self::monitoring::{Monitoring, Reads};
 use self::permissions::Permissions;
 use self::reporter::Reporter;

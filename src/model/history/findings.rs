@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::History;
 use crate::model::{
-    Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, OutputLimits, RunRecord, SkippedRuns, Stuck,
-    WallTime,
+    Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, KeepOutput, OutputLimits, RunRecord, SkippedRuns,
+    Stuck, WallTime,
 };
 
 /// Without the days and the output that `keep-output` adds.
@@ -62,9 +62,18 @@ impl History {
             let bytes = if last.is_some_and(|last| last.is_same(run)) { limits.last } else { limits.others };
             run.cause.as_ref().filter(|it| it.output_bytes() > bytes).map(|it| Arc::new(it.with_output_within(bytes)))
         };
-        self.finished().chain(&self.last_failure).find_map(reduced)?;
+        let stuck_cause = self.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_ref());
+        let long_stuck_cause = stuck_cause.filter(|cause| cause.output_bytes() > limits.last);
+        if long_stuck_cause.is_none() {
+            self.finished().chain(&self.last_failure).find_map(reduced)?;
+        }
         let mut copy = self.clone();
         copy.finished_mut().for_each(|run| run.cause = reduced(run).or(run.cause.take()));
+        if let Some(cause) = long_stuck_cause
+            && let Some(stuck) = copy.incident.as_mut().and_then(|incident| incident.stuck.as_mut())
+        {
+            stuck.cause = Some(Arc::new(cause.with_output_within(limits.last)));
+        }
         Some(copy)
     }
 
@@ -113,10 +122,8 @@ impl History {
 
     /// What [`LONGEST_BYTES`] applies to.
     fn limited_part(&self) -> Self {
-        let mut part = self.with_output_within(OutputLimits::new(false, true)).unwrap_or_else(|| self.clone());
-        if let Some(stuck) = part.incident.as_mut().and_then(|incident| incident.stuck.as_mut()) {
-            stuck.cause = stuck.cause.take().map(|it| it.with_output_within(OutputLimits::SHORT_BYTES).into());
-        }
+        let short = OutputLimits::new(KeepOutput::Unset, true);
+        let part = self.with_output_within(short).unwrap_or_else(|| self.clone());
         Self { days: Days::NONE, ..part }
     }
 

@@ -15,13 +15,18 @@ const PROGRAM: &str = "prometheus-alertmanager";
 /// If set to 1, the test fails instead of being skipped.
 const REQUIRE: &str = "CRONJOB_REQUIRE_ALERTMANAGER";
 
-/// The alert with this name and status, if Alertmanager has forwarded it.
+/// Go's parser rejects each of them as it is written.
+const ODD_LINKS: [&str; 3] =
+    ["https://wiki.example#${cronJob}", "https://wiki.example/100%", "https://wiki.example:x/"];
+
+/// The alert with this name and status, if Alertmanager has forwarded it. That of the test CronJob is left out.
 fn forwarded(webhook: &Server, name: &str, status: &str) -> Option<Value> {
     let alerts = |request: String| {
         let body: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
         body["alerts"].as_array().unwrap().clone()
     };
-    let mut alerts = webhook.requests().into_iter().flat_map(alerts);
+    let alerts = webhook.requests().into_iter().flat_map(alerts);
+    let mut alerts = alerts.filter(|alert| alert["labels"]["cronjob"] != "cronjob-controller-test");
     alerts.find(|alert| alert["labels"]["alertname"] == name && alert["status"] == status)
 }
 
@@ -54,6 +59,11 @@ async fn an_alert_fires_with_its_cause_and_the_next_leader_resolves_it() {
     let leader = folder.rig("alertmanager", &["url"]);
     assert_eq!(leader.notifier.send_test("team", leader.clock.wall()).await.unwrap().status, 200);
     eventually("the test alert fires", async || forwarded(&webhook, "CronJobControllerTest", "firing").is_some()).await;
+    for url in ODD_LINKS {
+        let receiver = json!({"name": "team", "type": "alertmanager", "urlFile": folder.path("url")});
+        let rig = Rig::over_http(json!({"receivers": [receiver], "links": [{"name": "runbook", "url": url}]}));
+        assert_eq!(rig.notifier.send_test("team", rig.clock.wall()).await.unwrap().status, 200, "{url}");
+    }
 
     leader.set_alert("shop/report", Some(Failed));
     eventually("the alert fires", async || forwarded(&webhook, "CronJobUnhealthy", "firing").is_some()).await;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::{Reconcile, Task, is_child, job_of};
 use crate::model::{
-    ApiFailure, Cause, EventType, Job, JobResult, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult,
-    WallTime,
+    ApiFailure, Cause, EventType, Job, JobResult, KeepOutput, NewJob, ObjectKey, ObjectReference, Policy, Reason,
+    RunResult, WallTime,
 };
 use crate::plan::{RunId, load_zone};
 use crate::reconcile::call::{Retry, StepError};
@@ -67,7 +67,7 @@ impl Reconcile<'_> {
             job_controller: self.base.job_controller,
             signed: self.is_beside_built_in(),
             exposes_time: self.base.policy().is_set,
-            keeps_output: self.base.policy().keeps_output,
+            keeps_output: self.base.policy().keep_output == KeepOutput::Yes,
             pool: self.base.policy().pool.as_ref().map(|pool| pool.name.clone()),
             ..NewJob::plain(self.base.cronjob.clone(), at, zone.map_or(0, |zone| zone.offset_s(at)))
         };

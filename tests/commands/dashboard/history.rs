@@ -46,7 +46,7 @@ impl Cluster {
         self.add_invoices_with(Some(format!("connecting\n{MARKUP}\n{ERROR}"))).await
     }
 
-    fn store(&self, cronjob: &Value) {
+    pub(crate) fn store(&self, cronjob: &Value) {
         assert!(self.sandbox.store_unvalidated(resources::find("batch", "v1", "cronjobs").unwrap(), cronjob));
     }
 
@@ -59,7 +59,7 @@ impl Cluster {
     }
 
     /// The standard output and error of a command that exits with `code`.
-    fn run(&self, line: &str, code: i32) -> (String, String) {
+    pub(crate) fn run(&self, line: &str, code: i32) -> (String, String) {
         let mut command = binary();
         let output = command.args(line.split(' ')).args(["-n", "shop", "--kubeconfig"]).arg(self.kubeconfig.path());
         let output = output.output().unwrap();
@@ -121,7 +121,7 @@ async fn explain_and_logs_have_the_output_and_the_links() {
 async fn without_the_output_the_advice_says_what_is_missing() {
     let cluster = Cluster::start().await;
     let mut cronjob = cluster.add_invoices_with(None).await;
-    let (annotation, line) = ("invoices -n shop cronjob-controller.dev/keep-output=true", "FallbackToLogsOnError");
+    let (annotation, line) = ("invoices -n shop cronjob-controller.dev/keep-output=true", "readLogs=true");
     let advised = || [annotation, line].map(|it| cluster.run("explain invoices", 0).0.contains(it));
     assert_eq!(advised(), [true, false]);
     let stored = &mut cronjob["metadata"]["annotations"]["cronjob-controller.dev/history"];

@@ -79,6 +79,7 @@ fn the_chart_makes_what_the_optional_components_hold() {
         "adoptionPolicy.create=true",
         "rbac.calendars=true",
         "rbac.jobs=true",
+        "readLogs=true",
         "metrics.serviceMonitor.create=true",
         "metrics.prometheusRule.create=true",
         "networkPolicy.create=true",

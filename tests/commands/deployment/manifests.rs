@@ -16,12 +16,13 @@ use crate::support::binaries::find;
 
 const OVERLAYS: [&str; 6] = ["default", "managed", "observe", "observe-volcano", "ha", "demo"];
 /// The labels last, so that they reach what the others add.
-const COMPONENTS: [&str; 11] = [
+const COMPONENTS: [&str; 12] = [
     "adoption",
     "apf",
     "calendars",
     "diagnosis",
     "jobs",
+    "logs",
     "networkpolicy",
     "pdb",
     "priority",

@@ -71,3 +71,15 @@ fn the_values_become_flags_and_diagnosis_can_be_denied() {
     takes_its_flags(&objects);
     assert!(!rights(&objects).iter().any(|it| it.2 == "pods" || it.2 == "events" && it.3 == "list"));
 }
+
+#[test]
+fn only_read_logs_grants_the_logs_of_pods() {
+    let test = "only_read_logs_grants_the_logs_of_pods";
+    for values in [&[][..], &["readLogs=true"], &["readLogs=true", r#"namespaces=["shop"]"#]] {
+        let Some(objects) = charted_preset(test, values) else { return };
+        let may_read = rights(&objects).iter().any(|right| right.2 == "pods/log" && right.3 == "get");
+        let reads = texts(&template(&objects)["spec"]["containers"][0]["args"]).iter().any(|arg| *arg == "--read-logs");
+        assert_eq!([may_read, reads], [!values.is_empty(); 2]);
+        takes_its_flags(&objects);
+    }
+}

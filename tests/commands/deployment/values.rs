@@ -56,6 +56,7 @@ fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
         ("logging-format", "text", "logging.format"),
         ("observe", "all", "set observe"),
         ("diagnose", "false", "set diagnose"),
+        ("read-logs", "true", "set readLogs"),
         ("store-termination-messages", "true", "set storeTerminationMessages"),
     ];
     let mut cases: Vec<(String, String, String)> = Vec::new();
@@ -73,6 +74,7 @@ fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
         (r#"config={"metrics":{"bindAddress":":9443"}}"#, "config.metrics.bindAddress", "metrics.port"),
         (r#"config={"health":{"bindAddress":"0"}}"#, "config.health.bindAddress", "port 8081"),
         (r#"config={"controllers":{"diagnose":false}}"#, "config.controllers.diagnose", "set diagnose"),
+        ("readLogs=true,diagnose=false", "readLogs=true", "set diagnose"),
         (r#"cronJobs="none",rbac.jobs=true"#, "rbac.jobs=true", "cronJobs=marked"),
         (r#"cronJobs="none",adoptionPolicy.create=true"#, "adoptionPolicy.create=true", "cronJobs=marked"),
         (r#"cronJobs="none",observe="none""#, "nothing is left to do", "labelled or all"),

@@ -4,6 +4,8 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::thread::JoinHandle;
 
+use serde_json::{Value, json};
+
 use crate::notifications::{Directory, RECEIVERS, check};
 
 /// Writes the URL to `file` and responds to one request, which it returns.
@@ -41,6 +43,27 @@ fn a_rejected_message_fails_and_prints_the_response_as_text() {
     let expected = ["HTTP 404", "channel_not_found", "team did not accept"];
     assert!(!directory.check("notify test team --config config.yaml", 1, &expected).contains("secret"));
     assert!(request.join().unwrap().contains("\"text\""));
+}
+
+#[test]
+fn the_test_alert_has_the_labels_and_the_links_that_route_a_real_one() {
+    let directory = Directory::new(
+        "  receivers: [{name: am, type: alertmanager, urlFile: am.url, namespaces: [shop, ml]}]
+  labels: {team: example.com/team, tier: example.com/tier}
+  links: [{name: logs, url: 'https://logs.example/${namespace}/${cronJob}'}]
+",
+    );
+    for (flags, namespace, team) in [("", "shop", "test"), (" -n ml --label team=data", "ml", "data")] {
+        let request = receiver(&directory, "am.url", 200, "");
+        directory.check(&format!("notify test am --config config.yaml{flags}"), 0, &["HTTP 200"]);
+        let alerts: Value = request.join().unwrap().split_once("\r\n\r\n").unwrap().1.parse().unwrap();
+        let labels = json!({"alertname": "CronJobUnhealthy", "severity": "warning", "namespace": namespace,
+            "cronjob": "cronjob-controller-test", "api_version": "batch/v1", "team": team, "tier": "test"});
+        assert_eq!(alerts[0]["labels"]["alertname"], "CronJobControllerTest");
+        assert_eq!(alerts[1]["labels"], labels);
+        assert_eq!(alerts[1]["generatorURL"], format!("https://logs.example/{namespace}/cronjob-controller-test"));
+    }
+    directory.check("notify test am --config config.yaml --label taem=data", 2, &["--label taem", "no such label"]);
 }
 
 #[test]

@@ -3,10 +3,13 @@
 //! The node has no Docker and no registry, so the test imports the images under the names that the README uses. The
 //! binaries are those of this build; the `package` stage runs `cargo install`.
 
-use crate::node::client::{Node, has_condition};
+use serde_json::json;
+
+use crate::node::client::{Node, has_condition, name};
 use crate::node::installation::{self, JOB_CONTROLLER, NAME, NAMESPACE};
 use crate::node::manual::{blocks, commands, run};
 use crate::node::receiver::Receiver;
+use crate::node::workload::{cronjob, pod_spec};
 
 const PAGE: &str = "README.md";
 const FIRST_ALERT: &str = "Get the first alert";
@@ -44,8 +47,35 @@ pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
     run(node, &setup, &release);
     // The incident has lasted through the upgrade, the adoption and the release.
     assert_eq!(receiver.messages(), [alert]);
+    unchanged_cronjobs_bring_their_error_lines(&node.in_namespace("readme"), &receiver);
 
     node.in_namespace(NAMESPACE).kubectl(&["delete", "secret", "team"]);
     installation::uninstall(node);
     node.kubectl(&["delete", "namespace", "readme", "--wait=false"]);
+}
+
+fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) {
+    let shell = cronjob("shell", "echo copying; cp /bin/sh /dev/full");
+    let frames = r"for i in $(seq 200); do printf '\tat App.step(App.java:%s)\n' $i; done";
+    let trace = cronjob("trace", &format!("echo java.lang.IllegalStateException: no rows; {frames}; exit 1"));
+    let mut restarted = cronjob("restarted", "echo connection refused; exit 1");
+    pod_spec(&mut restarted)["restartPolicy"] = json!("OnFailure");
+    restarted["spec"]["jobTemplate"]["spec"]["backoffLimit"] = json!(1);
+    let mut deleted = cronjob("deleted", "echo token expired; exit 1");
+    deleted["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = json!(0);
+    let cases = [
+        (shell, "No space left on device"),
+        (trace, "java.lang.IllegalStateException: no rows"),
+        (restarted, "connection refused"),
+        (deleted, "token expired"),
+    ];
+    for (cronjob, _) in &cases {
+        node.create(cronjob);
+    }
+    for (cronjob, line) in &cases {
+        let name = format!("`readme/{}`", name(cronjob));
+        let message = node.wait_for(&name, || receiver.messages().into_iter().find(|text| text.contains(&name)));
+        assert!(message.contains(line), "{message}");
+    }
+    node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
 }

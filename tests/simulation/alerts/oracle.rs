@@ -109,7 +109,11 @@ fn note(all: &mut BTreeMap<String, Facts>, changed: &Changed, now: Ms, start: Ms
     let minute = name.rsplit('-').next().unwrap().parse::<Ms>().ok().filter(|_| !name.contains("by-hand"));
     let at = match minute {
         Some(minute) => minute * MINUTE - start,
-        None => *facts.manual.entry(name.to_owned()).or_insert(now),
+        None => {
+            // After a freeze, several are created in the same millisecond.
+            let free = (now..).find(|at| !facts.jobs.contains_key(at)).unwrap();
+            *facts.manual.entry(name.to_owned()).or_insert(free)
+        }
     };
     let job = facts.jobs.entry(at).or_insert(Job { created: now, end: None });
     let conditions = object["status"]["conditions"].as_array().into_iter().flatten().map(|it| &it["type"]);

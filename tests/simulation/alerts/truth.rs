@@ -109,7 +109,8 @@ impl Facts {
 
     /// One moment for each [`TICK`] up to `until`. `times` are the scheduled times.
     pub(super) fn timeline(&self, cron: &Cron, times: &[Ms], until: Ms, is_calm: impl Fn(Ms) -> bool) -> Vec<Moment> {
-        let mut coming = self.outcomes(cron, times).into_iter().peekable();
+        let outcomes = self.outcomes(cron, times);
+        let mut coming = outcomes.iter().copied().peekable();
         let (mut known, mut incident) = (BTreeMap::<Ms, Outcome>::new(), Incident::default());
         let mut last_slow = None;
         let (mut last_problem, mut last_fault, mut may_be_behind) = (0, 0, false);
@@ -171,6 +172,9 @@ impl Facts {
             });
             let must_flap = incident.must_flap && cron.policy == "Allow";
 
+            // A leader whose clock is ahead sees a deadline pass early.
+            let may_see_miss = coming.clone().take_while(|it| it.known <= now + SKEW).any(|it| it.end == End::Missed);
+
             let suspension = self.suspensions.iter().find(|(from, to)| *from < now + TICK && now < *to);
             let is_news = |(from, _): &(Ms, Ms)| {
                 bad.is_some_and(|it| it.end == End::Failed && it.known > from + SKEW) && last_fault + SKEW < *from
@@ -180,7 +184,7 @@ impl Facts {
                 must_be_silent: is_suspended && suspension.is_some_and(|(from, _)| last_problem + SKEW < *from),
                 may_be_silent: suspension.is_some_and(|it| !is_news(it)),
                 must_have_problem: is_seen || is_hung || must_flap || must_be_stuck,
-                may_alert: incident.is_open,
+                may_alert: incident.is_open || may_see_miss,
                 must_be_behind: !is_suspended && deadlines.is_some_and(|(_, latest)| latest + SKEW < now),
                 may_be_behind,
             }

@@ -114,6 +114,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
   "cronjob-controller" "set cronJobs"
   "observe" "set observe"
   "diagnose" "set diagnose"
+  "read-logs" "set readLogs, which the roles follow"
   "store-termination-messages" "set storeTerminationMessages"
   "namespaces" "set namespaces, which the Roles and the Lease follow"
   "logging-format" "set logging.format" -}}
@@ -122,13 +123,16 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- fail (printf "%s: --%s cannot be set here: %s" . $flag $instead) -}}
 {{- end -}}
 {{- end -}}
-{{- range $field := list (list "metrics" "bindAddress" "metrics-bind-address") (list "health" "bindAddress" "health-probe-bind-address") (list "logging" "format" "logging-format") (list "controllers" "namespaces" "namespaces") (list "controllers" "cronJobController" "cronjob-controller") (list "controllers" "observe" "observe") (list "controllers" "diagnose" "diagnose") (list "controllers" "storeTerminationMessages" "store-termination-messages") -}}
+{{- range $field := list (list "metrics" "bindAddress" "metrics-bind-address") (list "health" "bindAddress" "health-probe-bind-address") (list "logging" "format" "logging-format") (list "controllers" "namespaces" "namespaces") (list "controllers" "cronJobController" "cronjob-controller") (list "controllers" "observe" "observe") (list "controllers" "diagnose" "diagnose") (list "controllers" "readLogs" "read-logs") (list "controllers" "storeTerminationMessages" "store-termination-messages") -}}
 {{- if include "cc.setting" (list $ (index $field 0) (index $field 1)) -}}
 {{- fail (printf "config.%s.%s cannot be set here: %s" (index $field 0) (index $field 1) (get $owned (index $field 2))) -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.metrics.tls.secretName (eq (include "cc.metricsScheme" .) "http") -}}
 {{- fail "config.metrics.secure=false: a certificate is of no use on a plain port, leave metrics.tls.secretName out" -}}
+{{- end -}}
+{{- if and .Values.readLogs (or (eq (toString .Values.diagnose) "false") (and .Values.rbac.create (not (or .Values.rbac.diagnosis .Values.rbac.jobs)))) -}}
+{{- fail "readLogs=true: no failed container is seen without the watch of Pods, set diagnose and rbac.diagnosis to true" -}}
 {{- end -}}
 {{- if not (or .Values.rbac.kubernetes .Values.rbac.volcano) -}}
 {{- fail "rbac.kubernetes=false and rbac.volcano=false: no controller is left, set one to true" -}}

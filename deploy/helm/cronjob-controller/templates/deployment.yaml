@@ -79,6 +79,9 @@ spec:
             {{- if eq (toString .Values.diagnose) "false" }}
             - --diagnose=false
             {{- end }}
+            {{- if .Values.readLogs }}
+            - --read-logs
+            {{- end }}
             {{- if .Values.storeTerminationMessages }}
             - --store-termination-messages
             {{- end }}

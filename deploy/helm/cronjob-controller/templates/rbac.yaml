@@ -23,6 +23,9 @@
 {{- if .Values.rbac.diagnosis }}
 {{- $_ := set $roles (printf "%s-diagnosis" $name) (include "cc.diagnosisRule" .) }}
 {{- end }}
+{{- if .Values.readLogs }}
+{{- $_ := set $roles (printf "%s-logs" $name) (include "cc.logRule" .) }}
+{{- end }}
 {{- range $role, $rules := $roles }}
 {{- range $namespace := $.Values.namespaces | default (list "") }}
 {{- $binding := dict "root" $ "role" $role }}
@@ -165,6 +168,12 @@ subjects:
 - apiGroups: [""]
   resources: ["pods", "events"]
   verbs: ["list", "watch"]
+{{- end -}}
+
+{{- define "cc.logRule" -}}
+- apiGroups: [""]
+  resources: ["pods/log"]
+  verbs: ["get"]
 {{- end -}}
 
 {{- /* Read access to one API group. .patch names the resource that stores the run history, if any. */ -}}

@@ -1,6 +1,7 @@
 //! Connects the [`Monitor`] of each CronJob to the caches, the notifier, the log and the metrics.
 
 mod admission;
+mod logs;
 mod notifications;
 mod outages;
 mod pods;
@@ -13,6 +14,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use dashmap::DashMap;
 use tokio::time::Instant;
 
+pub(in crate::controllers) use self::logs::LogRate;
 use self::pods::Pods;
 use self::reads::Read;
 pub(in crate::controllers) use self::reads::ReadPermits;
@@ -29,6 +31,7 @@ use crate::reconcile::HistoryHandle;
 pub(super) struct Monitoring {
     pub(super) pods: Pods,
     permits: ReadPermits,
+    log_rate: LogRate,
     /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
     awaited_admissions: DashMap<ObjectKey, Instant>,
     /// When this replica last became the leader after a long time without one.
@@ -47,6 +50,7 @@ impl Monitoring {
         Self {
             pods: Pods::new(&deps.caches, flavor),
             permits: deps.read_permits.clone(),
+            log_rate: deps.log_rate.clone(),
             awaited_admissions: DashMap::new(),
             slow_failover: Mutex::default(),
             queues: OnceLock::new(),
@@ -100,6 +104,7 @@ impl Shared {
                 Effect::Confirm(confirmation) => {
                     self.monitoring.read(&cronjob.key, Read::Confirmation(Arc::downgrade(&confirmation)));
                 }
+                Effect::ReadLog(read) => self.monitoring.read(&cronjob.key, Read::Log(Arc::downgrade(&read))),
             }
         }
     }

@@ -8,7 +8,9 @@ use rustc_hash::FxBuildHasher;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::health::Assessment;
-use crate::model::{Announcement, Condition, Health, NotificationKind, ObjectKey, Route, RunKey, WallTime};
+use crate::model::{
+    Announcement, Condition, Health, Notification, NotificationKind, ObjectKey, Route, RunKey, WallTime,
+};
 use crate::monitor::{Monitor, Sources, announcements};
 use crate::notify::Alert;
 use crate::plan::CronJobObject;
@@ -55,8 +57,12 @@ impl Shared {
         if previous == digest {
             return;
         }
-        let (subject, evidence) = self.subject(cronjob, handle.calendar());
+        let (subject, evidence) = monitor.subject(handle);
         let content = subject.notifications(self.as_of(now), &evidence, assessment);
+        let content = |announcement: &Announcement| Notification {
+            shares_output: self.options.read_logs,
+            ..content(announcement)
+        };
         let (shared, key) = (Arc::downgrade(self), base.key.clone());
         let enqueue = Arc::new(move || {
             if let Some(shared) = shared.upgrade() {

@@ -85,7 +85,7 @@ impl Pods {
     }
 
     /// Whether something may hold up `job`. It is much cheaper than a diagnosis.
-    fn may_hold_up(&self, job: &Uid) -> bool {
+    pub(super) fn may_hold_up(&self, job: &Uid) -> bool {
         self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_trouble)
     }
 
@@ -148,7 +148,8 @@ impl Pods {
         } else if new.is_deleting() {
             self.remember(new.clone());
         }
-        let kind = |pod: &Attempt| Some((pod.kind(), pod.is_lingering())).filter(|_| pod.is_troubled());
+        let kind =
+            |pod: &Attempt| Some((pod.kind(), pod.failed_at(), pod.is_lingering())).filter(|_| pod.is_troubled());
         // A Pod that starts late may end an incident.
         let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
         let is_ungated = old.as_ref().is_some_and(|old| old.stage == PodStage::Queued && new.stage != old.stage);

@@ -3,14 +3,14 @@
 
 use std::sync::{Arc, Weak};
 
-use futures::future::join;
+use futures::future::join3;
 use tokio::sync::Semaphore;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::controllers::term::Renewable;
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{JobObject, ObjectKey, WallTime};
-use crate::monitor::{Confirmation, Reading};
+use crate::monitor::{Confirmation, LogRead, Reading};
 
 /// Of the whole process. Reads that hang must leave the client's request slots to the runs, even at its lowest limit.
 const MOST_IN_FLIGHT: usize = 4;
@@ -44,13 +44,15 @@ pub(in crate::controllers::cronjob) enum Read {
     Confirmation(Weak<Confirmation>),
     /// The events that say why these Volcano Jobs are not admitted.
     Admissions(Vec<Arc<JobObject>>),
+    Log(Weak<LogRead>),
 }
 
-/// The latest read of each kind for one CronJob.
+/// The reads for one CronJob: the latest of each kind, and every log.
 #[derive(Clone, Default)]
 pub(in crate::controllers::cronjob) struct Wanted {
     confirmation: Weak<Confirmation>,
     admissions: Vec<Arc<JobObject>>,
+    logs: Vec<Weak<LogRead>>,
 }
 
 impl Reads {
@@ -92,6 +94,10 @@ impl Reconciler for Reads {
         match read {
             Read::Confirmation(confirmation) => wanted.confirmation = confirmation,
             Read::Admissions(jobs) => wanted.admissions = jobs,
+            Read::Log(read) => {
+                wanted.logs.retain(|read| read.strong_count() > 0);
+                wanted.logs.push(read);
+            }
         }
         Wake::Now
     }
@@ -107,7 +113,8 @@ impl Reconciler for Reads {
     fn new_state(&self, _key: &ObjectKey) {}
 
     async fn step(&self, key: &ObjectKey, _state: &mut (), wanted: Wanted, _step: &StepContext) -> Next {
-        join(self.0.read_admissions(key, &wanted.admissions), self.confirm(key, &wanted.confirmation)).await;
+        let admissions = self.0.read_admissions(key, &wanted.admissions);
+        join3(admissions, self.confirm(key, &wanted.confirmation), self.0.read_logs(key, &wanted.logs)).await;
         Next::gone()
     }
 }

@@ -4,11 +4,21 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::controllers::cronjob::shared::Shared;
-use crate::diagnosis::Findings;
+use crate::diagnosis::{FailedContainer, Findings};
 use crate::model::{Job, JobObject, ObjectKey, OutputLimits, Route, Uid, WallTime};
 use crate::monitor::Sources;
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobRecord, Evidence, Subject, Watch};
+
+impl Shared {
+    /// The Jobs of `cronjob`, and the recently deleted ones that had finished.
+    pub(super) fn jobs_of(&self, cronjob: &CronJobObject) -> Vec<Arc<JobObject>> {
+        let mut jobs = self.jobs.store.children(&cronjob.uid);
+        let deleted = self.jobs.deleted_of(&cronjob.uid).into_iter().map(|(job, _)| job);
+        jobs.extend(deleted.filter(|job| job.finish.is_some()));
+        jobs
+    }
+}
 
 impl Sources for Shared {
     fn as_of(&self, now: WallTime) -> AsOf {
@@ -16,9 +26,7 @@ impl Sources for Shared {
     }
 
     fn subject(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (Subject, Evidence) {
-        let mut jobs = self.jobs.store.children(&cronjob.uid);
-        let deleted = self.jobs.deleted_of(&cronjob.uid).into_iter().map(|(job, _)| job);
-        jobs.extend(deleted.filter(|job| job.finish.is_some()));
+        let jobs = self.jobs_of(&cronjob);
         let unsuccessful = jobs.iter().filter(|job| !job.succeeded).map(|job| &**job);
         let evidence = self.monitoring.pods.evidence(Some(&cronjob.uid), unsuccessful);
         let (controller, neighbours) = (self.role(&cronjob).into(), self.neighbours(&cronjob));
@@ -49,13 +57,17 @@ impl Sources for Shared {
         self.monitoring.pods.evidence(None, [job]).findings(job, self.clock.wall())
     }
 
+    fn failed_containers(&self, cronjob: &CronJobObject, now: WallTime) -> Vec<FailedContainer> {
+        self.containers_to_read(cronjob, now)
+    }
+
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool {
         let may_need_cause = || self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded);
         self.awaits_admissions(&cronjob.key) || self.monitoring.pods.are_expected() && may_need_cause()
     }
 
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {
-        OutputLimits::new(cronjob.policy().keeps_output, self.options.termination_messages)
+        OutputLimits::new(cronjob.policy().keep_output, self.options.termination_messages)
     }
 
     fn route(&self, cronjob: &CronJobObject) -> Route {

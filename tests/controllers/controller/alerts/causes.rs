@@ -127,6 +127,25 @@ async fn a_volcano_job_that_waits_in_its_queue_after_a_rejection_is_no_longer_st
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stuck_job_without_a_known_cause_quotes_its_last_warning() {
+    for mode in MODES {
+        let scene = Scene::without_jobs(mode, BATCH, BATCH.cronjob(DAILY, "1h", json!({}))).await;
+        scene.until("08:00:05").await;
+        create_pod(&scene.world, BATCH, "Pending", json!({"waiting": {"reason": "ContainerCreating"}})).await;
+        let pods = scene.world.request(Method::GET, PODS, &Value::Null).await.unwrap();
+        let pod =
+            json!({"kind": "Pod", "namespace": "default", "name": "p", "uid": pods["items"][0]["metadata"]["uid"]});
+        scene.emit(pod, "Warning", "NoDeviceLeft", "all 8 devices of the node are in use").await;
+        scene.expect("08:06:00", "Blocked").await;
+        let message = scene.last_cause().1;
+        assert!(message.contains("Last Warning: NoDeviceLeft: all 8 devices of the node are in use"), "{message}");
+        let chat = scene.bodies("slack")[0]["text"].to_string();
+        assert!(chat.contains("Outcome: Pending."), "{chat}");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_queued_job_has_its_cause_when_it_is_observed_and_after_a_restart() {
     let cronjob = |spec| APIS[1].cronjob("*/10 * * * *", "1h", spec);
     let scene = Scene::queued(Mode::Observed, annotated(cronjob(json!({})), "max-duration", "7m")).await;

@@ -18,7 +18,7 @@ fn ended(code: i32, time: &str, message: &str) -> Value {
 }
 
 impl Scene {
-    async fn delete_pod(&self) {
+    pub(super) async fn delete_pod(&self) {
         let path = "/api/v1/namespaces/default/pods/p";
         self.world.request(Method::DELETE, path, &json!({"gracePeriodSeconds": 0})).await.unwrap();
     }
@@ -28,6 +28,10 @@ impl Scene {
         self.until(time).await;
         create_pod(&self.world, self.api, "Failed", ended(1, time, output)).await;
         self.delete_pod().await;
+        self.fail_job(time).await;
+    }
+
+    pub(super) async fn fail_job(&self, time: &str) {
         match self.api.group {
             "batch" => self.world.finish("default", &self.newest_job_name().await, "Failed").await,
             _ => self.set_job_status(json!({"state": {"phase": "Failed", "lastTransitionTime": today(time)}})).await,
@@ -38,7 +42,7 @@ impl Scene {
         self.world.list(self.api.jobs()).await.pop().unwrap()["metadata"]["name"].as_str().unwrap().to_owned()
     }
 
-    fn stored_output(&self) -> Vec<String> {
+    pub(super) fn stored_output(&self) -> Vec<String> {
         let causes = self.api.history(&self.world)["causes"].take();
         causes.as_array().unwrap().iter().filter_map(|it| Some(it["terminationMessage"].as_str()?.to_owned())).collect()
     }

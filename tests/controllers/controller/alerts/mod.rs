@@ -11,6 +11,7 @@ mod floods;
 mod harmless;
 mod identity;
 mod intent;
+mod logs;
 mod receivers;
 
 use std::cell::Cell;

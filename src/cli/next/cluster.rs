@@ -1,0 +1,38 @@
+//! `next NAME`: the forecast for a CronJob in the cluster.
+
+use anyhow::Context;
+
+use super::forecast::Forecast;
+use super::{NextArgs, Report};
+use crate::cli::connection::Connection;
+use crate::cli::terminal::Terminal;
+use crate::client::Selection;
+use crate::model::WallTime;
+use crate::query::{AsOf, Controller, Subject, read_subjects};
+
+/// The outer error is one of the cluster, and the inner one is about the input.
+pub(super) async fn report(args: &NextArgs, name: &str, from: WallTime) -> anyhow::Result<Result<Report, String>> {
+    let connection = Connection::clone(&args.connection).in_namespace(args.namespace_or_count.as_deref());
+    let (client, scope) = connection.connect(None).await?;
+    let selection = Selection::Names(vec![name.to_owned()]);
+    let mut subjects = read_subjects(&client, &scope, &selection, &Terminal::default()).await?;
+    Ok(report_on(args, &subjects.pop().context("CronJob not found")?, from))
+}
+
+fn report_on(args: &NextArgs, subject: &Subject, from: WallTime) -> Result<Report, String> {
+    let cronjob = &subject.cronjob;
+    let plan = subject.plan(AsOf { now: from, local: args.default_zone()? });
+    let mut report = Report::default();
+    if cronjob.policy().is_set && cronjob.controller == Controller::Other {
+        report.warnings.push(format!("{cronjob}: its scheduling policies are not applied until it is adopted"));
+    } else if let Some(key) = cronjob.calendar().filter(|_| subject.calendar.is_none()) {
+        report.warnings.push(format!("{cronjob}: its calendar {key} could not be read, and is not applied"));
+    }
+    report.warnings.extend(plan.warnings().map(|warning| format!("{cronjob}: {warning}")));
+    report.errors.extend(plan.errors().map(|error| format!("{cronjob}: {error}")));
+    if report.errors.is_empty() {
+        let forecast = Forecast::of(&plan, Some(cronjob.flavor), from, args.count()?);
+        report.forecasts.push(forecast.map_err(|error| format!("{cronjob}: {error}"))?);
+    }
+    Ok(report)
+}

@@ -1,0 +1,78 @@
+//! What to do about the cause of a run. The state of its Job can make the usual remedy useless.
+
+use super::advice::{say, suggest, suggest_kubectl};
+use super::analysis::Analysis;
+use super::{Advice, Attempt, Outcome, Run, remedy, text};
+use crate::api::names_value;
+use crate::model::{Diagnosis, JobObject};
+
+impl Analysis<'_> {
+    /// What to change because of the cause of `run`.
+    pub(super) fn remedy(&self, run: &Run) -> Option<Advice> {
+        if let Some(advice) = self.way_out(run) {
+            return Some(advice);
+        }
+        let cause = run.cause.as_ref()?;
+        if self.is_retried_already(cause) {
+            return None;
+        }
+        remedy::of(cause, self.subject.cronjob.flavor).map(say)
+    }
+
+    /// The one step that ends the wait of `run`, if no change of the CronJob can.
+    pub(super) fn way_out(&self, run: &Run) -> Option<Advice> {
+        let job = self.subject.job(run.job.as_deref()?).filter(|job| job.finish.is_none())?;
+        self.for_lost_pod(job).or_else(|| self.for_old_template(job))
+    }
+
+    /// Only the kubelet confirms that a deleted Pod has stopped.
+    fn for_lost_pod(&self, job: &JobObject) -> Option<Advice> {
+        let is_lost = |pod: &Attempt| pod.grace_end.is_some_and(|end| end < self.now);
+        let pods: Vec<&Attempt> =
+            self.evidence.attempts(job).iter().map(|pod| &**pod).filter(|pod| is_lost(pod)).collect();
+        let node = pods.first()?.node.as_deref()?;
+        let names: Vec<&str> =
+            pods.iter().filter(|pod| pod.node.as_deref() == Some(node)).map(|pod| &*pod.pod.name).collect();
+        Some(suggest_kubectl(
+            format!("Node {node} has not stopped the Pod. If it is down for good, remove it, or force the deletion"),
+            format!("delete pod {} -n {} --force --grace-period=0", names.join(" "), job.key.namespace),
+        ))
+    }
+
+    fn for_old_template(&self, job: &JobObject) -> Option<Advice> {
+        let outdated = self.evidence.outdated_jobs.as_ref().filter(|outdated| outdated.jobs.contains(&job.key.name))?;
+        Some(suggest_kubectl(
+            format!("The CronJob no longer names {}, but its Jobs keep the old template. Delete them", outdated.object),
+            self.kubectl("delete job", &outdated.jobs.join(" ")),
+        ))
+    }
+
+    /// Whether the Job template has the policy that the remedy for a disruption asks for.
+    fn is_retried_already(&self, cause: &Diagnosis) -> bool {
+        let template = self.cronjob.spec.template.spec_json.as_deref().unwrap_or_default();
+        cause.is_disruption() && (names_value(template, "DisruptionTarget") || names_value(template, "PodEvicted"))
+    }
+
+    /// For an active Job that blocks other runs or does not end.
+    pub(super) fn for_hung_job(&self, run: &Run) -> Vec<Advice> {
+        let Some(job) = run.job.as_deref().and_then(|name| self.subject.job(name)) else { return Vec::new() };
+        if let Some(advice) = self.way_out(run) {
+            return vec![advice];
+        }
+        let mut advice = Vec::from_iter(self.remedy(run));
+        let name = &job.key.name;
+        if run.outcome == Outcome::Running && self.evidence.attempts(job).iter().any(|pod| pod.started.is_some()) {
+            advice.push(suggest(
+                format!("Read the logs of Job {name}"),
+                format!("{} --job {name}", self.command("logs")),
+            ));
+        }
+        let age = text::duration((self.now - run.created()).num_seconds());
+        let delete = suggest_kubectl(
+            format!("Job {name} has been active for {age}. If its run is no longer needed"),
+            self.kubectl("delete job", name),
+        );
+        advice.push(self.for_aborted_job(run).unwrap_or(delete));
+        advice
+    }
+}

@@ -1,0 +1,147 @@
+//! What `explain`, `next` and `doctor` read from a cluster about one CronJob.
+
+use chrono::TimeDelta;
+use cronjob_controller::model::WallTime;
+use cronjob_controller::sandbox::call::Subresource;
+use cronjob_controller::sandbox::faults::Fault;
+use cronjob_controller::sandbox::resources::find;
+use serde_json::{Value, json};
+
+use crate::dashboard::cluster::Cluster;
+use crate::dashboard::pods::{ended, running, status, waiting};
+use crate::dashboard::served::assert_shows;
+use crate::support::process::{binary, text};
+
+/// The CronJob `shop/task`, which has started its last run.
+async fn task(cluster: &Cluster, spec: Value) -> Value {
+    let metadata = json!({"creationTimestamp": cluster.due - TimeDelta::hours(25)});
+    cluster
+        .add("shop", "task", json!({"metadata": metadata, "spec": spec, "status": {"lastScheduleTime": cluster.due}}))
+        .await
+}
+
+/// An unfinished Job whose one Pod has `pod_status`. Returns the Job's name and the Pod.
+async fn active_job(cluster: &Cluster, cronjob: &Value, at: WallTime, pod_status: Value) -> (String, Value) {
+    let mut job = cluster.add_job(cronjob, at, json!({"type": "Suspended", "status": "False"}), 0).await;
+    let name = job["metadata"]["name"].as_str().unwrap().to_owned();
+    job["status"]["active"] = 1.into();
+    job["status"]["ready"] = u8::from(pod_status["phase"] == "Running").into();
+    job["spec"]["template"]["spec"]["containers"][0]["image"] = "i".into();
+    assert!(cluster.sandbox.store_unvalidated(find("batch", "v1", "jobs").unwrap(), &job));
+    let mut pod = cluster.put_pod(&job, &format!("{name}-a"), pod_status).await;
+    pod["metadata"]["creationTimestamp"] = json!(at);
+    store_pod(cluster, &pod);
+    (name, pod)
+}
+
+fn store_pod(cluster: &Cluster, pod: &Value) {
+    assert!(cluster.sandbox.store_unvalidated(find("", "v1", "pods").unwrap(), pod));
+}
+
+fn explain(cluster: &Cluster) -> String {
+    cluster.run("explain task", 0).0
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_exception_in_the_log_is_printed_if_the_user_may_read_it() {
+    let cluster = Cluster::start().await;
+    let cronjob = task(&cluster, json!({})).await;
+    let job =
+        cluster.add_job(&cronjob, cluster.due, json!({"type": "Failed", "reason": "BackoffLimitExceeded"}), 3).await;
+    cluster.put_pod(&job, "a", status("Failed", ended(0, "Completed"), ended(1, "Error"))).await;
+    cluster.sandbox.set_log("shop", "a", "work", include_str!("../fixtures/logs/python.log"));
+    assert_shows(&explain(&cluster), &["exited with code 1", "OSError: [Errno 28] No space left on device"]);
+
+    cluster.sandbox.faults().install(Fault::refuse(403, None).subresource(Subresource::Log));
+    let (output, notes) = cluster.run("explain task", 0);
+    assert!(!output.contains("OSError"), "{output}");
+    assert_shows(&(output + &notes), &["exited with code 1", "the permission to get pods/log is missing"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_the_image_is_corrected_every_job_with_the_old_template_is_named() {
+    let cluster = Cluster::start().await;
+    let mut cronjob = task(&cluster, json!({})).await;
+    let no_image = || status("Pending", ended(0, "Completed"), waiting("ImagePullBackOff"));
+    let (older, _) = active_job(&cluster, &cronjob, cluster.due - TimeDelta::days(1), no_image()).await;
+    let (newer, _) = active_job(&cluster, &cronjob, cluster.due, no_image()).await;
+    let output = explain(&cluster);
+    assert_shows(&output, &["keep the old template", &format!("delete job.batch {older} {newer} -n shop"), "Pending"]);
+    assert!(!output.contains("Running"), "{output}");
+
+    cronjob["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0]["image"] = "i".into();
+    cluster.store(&cronjob);
+    let output = explain(&cluster);
+    assert!(output.contains("cannot be pulled") && !output.contains("old template"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_on_a_dead_node_needs_a_forced_deletion_and_no_policy() {
+    let cluster = Cluster::start().await;
+    let cronjob = task(&cluster, json!({"concurrencyPolicy": "Forbid"})).await;
+    let mut evicted = status("Running", ended(0, "Completed"), running());
+    evicted["conditions"] = json!([{"type": "DisruptionTarget", "status": "True", "reason": "DeletionByTaintManager",
+        "lastTransitionTime": cluster.due}]);
+    let (job, mut pod) = active_job(&cluster, &cronjob, cluster.due - TimeDelta::days(1), evicted).await;
+    pod["spec"]["nodeName"] = "node-7".into();
+    pod["metadata"]["deletionTimestamp"] = json!(cluster.due);
+    pod["metadata"]["deletionGracePeriodSeconds"] = 30.into();
+    store_pod(&cluster, &pod);
+    set_last_run(&cluster, cronjob, &job);
+    let output = explain(&cluster);
+    assert_shows(&output, &["Node node-7 has not stopped the Pod", &format!("delete pod {job}-a -n shop --force")]);
+    assert!(!output.contains("podFailurePolicy"), "{output}");
+}
+
+/// The Job `job` of yesterday is the last that has started.
+fn set_last_run(cluster: &Cluster, mut cronjob: Value, job: &str) {
+    let active = json!([{"namespace": "shop", "name": job}]);
+    cronjob["status"] = json!({"lastScheduleTime": cluster.due - TimeDelta::days(1), "active": active});
+    cluster.store(&cronjob);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hung_job_is_given_with_its_age_and_the_link_to_its_logs() {
+    let cluster = Cluster::start().await;
+    cluster.add_invoices().await;
+    let cronjob = task(&cluster, json!({"concurrencyPolicy": "Forbid"})).await;
+    let pod_status = status("Running", ended(0, "Completed"), running());
+    let (job, _) = active_job(&cluster, &cronjob, cluster.due - TimeDelta::days(1), pod_status).await;
+    set_last_run(&cluster, cronjob, &job);
+    assert_shows(&explain(&cluster), &["for 26h", &format!("https://logs.example/?job={job}&")]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_zone_is_mentioned_only_if_it_changes_the_runs() {
+    let cluster = Cluster::start().await;
+    for (name, schedule, matters) in [("often", "*/5 * * * *", false), ("daily", "0 2 * * *", true)] {
+        cluster.add("shop", name, json!({"spec": {"schedule": schedule}})).await;
+        let (output, notes) = cluster.run(&format!("explain {name}"), 0);
+        assert_eq!((output + &notes).contains("spec.timeZone is not set"), matters, "{schedule}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn next_reads_a_cronjob_by_its_name() {
+    let cluster = Cluster::start().await;
+    task(&cluster, json!({"schedule": "30 2 * * *", "timeZone": "Europe/Berlin"})).await;
+    let output = cluster.run("next task --from 2030-01-01 --count 2 -o json", 0).0;
+    assert_shows(&output, &["2030-01-01T01:30:00Z", "2030-01-02T01:30:00Z"]);
+    assert!(!output.contains("2030-01-03"), "{output}");
+    assert_shows(&cluster.run("next tsak", 1).1, &["tsak"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_says_why_the_last_failure_has_no_output() {
+    let cluster = Cluster::start().await;
+    let mut cronjob = task(&cluster, json!({})).await;
+    let history = json!({"v": 1, "uid": cronjob["metadata"]["uid"], "failures": 1,
+        "causes": [{"kind": "Error", "container": "work", "exitCode": 1, "unreadLog": "Forbidden"}],
+        "runs": [{"at": cluster.due, "result": "failed", "cause": 0}]});
+    cronjob["metadata"]["annotations"] = json!({"cronjob-controller.dev/history": history.to_string()});
+    cluster.store(&cronjob);
+    let mut doctor = binary();
+    doctor.args(["doctor", "-n", "shop", "--kubeconfig"]).arg(cluster.kubeconfig.path());
+    let findings = text(&doctor.output().unwrap().stderr);
+    assert_shows(&findings, &["shop/task has no output, because the permission to get pods/log is missing"]);
+}
