@@ -39,6 +39,8 @@ controllers:
   observe: "labelled"
   # Backoff after a failed CronJob reconcile: up to 30 s with "default", up to 1000 s with "peers" (as upstream)
   queueRateLimiter: "default"
+  # Read the end of each failed container's log, and send the lines that matter to every receiver. They may hold secrets. Needs --diagnose, and get on pods/log
+  readLogs: false
   # Store the recent outcomes of each CronJob in its annotation cronjob-controller.dev/history
   runHistory: true
   # Store the termination messages of failed containers in the run history. They may hold secrets, which anyone who can read the CronJob would see

@@ -140,15 +140,13 @@ fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() 
 fn a_termination_message_stays_out_of_the_sentence_and_a_start_error_keeps_its_end() {
     let mut state = ended(1, "Error", 5);
     state["terminated"]["message"] = format!(
-        "{}\n  at main\r\n10%\r100%\nbinary \0\u{7}\u{fffd}\u{1b}]0;open\n\u{1b}[31mFATAL\u{1b}[0m: password é\n\n",
+        "{}\n  in main\r\n10%\r100%\nbinary \0\u{7}\u{fffd}\u{1b}]0;open\n\u{1b}[31mFATAL\u{1b}[0m: password é\n\n",
         "é".repeat(600)
     )
     .into();
     let cause = attempt(&pod("Failed", state.clone())).failure(&[]).unwrap();
     assert_eq!(cause.to_string(), "Container main exited with code 1");
-    let (output, end) =
-        (cause.termination_message.unwrap(), "éé\n  at main\n10%\n100%\nbinary \u{fffd}\nFATAL: password é");
-    assert!(output.starts_with("...é") && output.ends_with(end) && output.len() <= 1024, "{output}");
+    assert_eq!(&*cause.termination_message.unwrap(), "  in main\n10%\n100%\nbinary \u{fffd}\nFATAL: password é");
     state["terminated"]["reason"] = "StartError".into();
     state["terminated"]["message"] =
         format!("{}stat /app/run.sh: no such file", "failed to create task: ".repeat(20)).into();

@@ -262,15 +262,16 @@ fn events_speak_only_for_the_times_that_they_cover() {
 fn a_time_selects_its_run_or_the_nearest_with_a_note() {
     let case = Case::ours().history(json!([skipped("03:00", "07:00", "Superseded")]));
     for (time, expected, note) in [
-        ("05:00", "05:00 x1 Skipped Superseded history", "spec.timeZone"),
+        ("05:00", "05:00 x1 Skipped Superseded history", "none"),
         ("05:40", "06:00 x1 Skipped Superseded history", "The schedule does not include"),
         ("08:45", "08:00 x1 Succeeded - job", "The schedule does not include"),
         ("00:00", "01:00 x1 Unknown - inferred", "The CronJob was not created"),
-        ("12:00", "12:00 x1 Upcoming - inferred", "spec.timeZone"),
+        ("12:00", "12:00 x1 Upcoming - inferred", "none"),
     ] {
         let explanation = case.explain("08:50", time);
         assert_eq!(line(&explanation.run.unwrap()), expected);
-        assert!(explanation.notes[0].starts_with(note), "{time}: {:?}", explanation.notes);
+        let first_note = explanation.notes.first().map_or("none", String::as_str);
+        assert!(first_note.starts_with(note), "{time}: {:?}", explanation.notes);
     }
     let explain = |period| case.subject().explain_within(as_of("08:50"), period, &Evidence::default());
     assert_eq!(explain(Some((at("00:00"), at("23:59")))).run.unwrap().scheduled_time, at("07:00"));

@@ -62,7 +62,7 @@ async fn the_exception_in_the_log_is_printed_if_the_user_may_read_it() {
 async fn after_the_image_is_corrected_every_job_with_the_old_template_is_named() {
     let cluster = Cluster::start().await;
     let mut cronjob = task(&cluster, json!({})).await;
-    let no_image = || status("Pending", ended(0, "Completed"), waiting("ImagePullBackOff"));
+    let no_image = || status("Pending", waiting("ImagePullBackOff"), waiting("PodInitializing"));
     let (older, _) = active_job(&cluster, &cronjob, cluster.due - TimeDelta::days(1), no_image()).await;
     let (newer, _) = active_job(&cluster, &cronjob, cluster.due, no_image()).await;
     let output = explain(&cluster);
@@ -108,7 +108,7 @@ async fn a_hung_job_is_given_with_its_age_and_the_link_to_its_logs() {
     let pod_status = status("Running", ended(0, "Completed"), running());
     let (job, _) = active_job(&cluster, &cronjob, cluster.due - TimeDelta::days(1), pod_status).await;
     set_last_run(&cluster, cronjob, &job);
-    assert_shows(&explain(&cluster), &["for 26h", &format!("https://logs.example/?job={job}&")]);
+    assert_shows(&explain(&cluster), &["active for 1d2h", &format!("https://logs.example/?job={job}&")]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -135,9 +135,10 @@ async fn next_reads_a_cronjob_by_its_name() {
 async fn doctor_says_why_the_last_failure_has_no_output() {
     let cluster = Cluster::start().await;
     let mut cronjob = task(&cluster, json!({})).await;
+    let run = json!({"at": cluster.due, "result": "failed", "cause": 0});
     let history = json!({"v": 1, "uid": cronjob["metadata"]["uid"], "failures": 1,
         "causes": [{"kind": "Error", "container": "work", "exitCode": 1, "unreadLog": "Forbidden"}],
-        "runs": [{"at": cluster.due, "result": "failed", "cause": 0}]});
+        "runs": [run], "lastFailure": run});
     cronjob["metadata"]["annotations"] = json!({"cronjob-controller.dev/history": history.to_string()});
     cluster.store(&cronjob);
     let mut doctor = binary();

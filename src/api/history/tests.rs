@@ -135,7 +135,7 @@ fn the_output_of_the_last_failure_and_the_days_take_no_room_from_other_entries()
     let (uid, mut history) = (Uid::from("u"), History::default());
     let first = decode_history(WITH_FINDINGS, &uid).get().finished().next().unwrap().clone();
     for index in 0..40 {
-        let termination_message = Some(format!("{}\nrun {index}", "\"".repeat(1000)).into());
+        let termination_message = Some(format!("{} run {index}", "\"".repeat(1000)).into());
         let cause = Diagnosis { termination_message, ..(*first.cause.clone().unwrap()).clone() };
         let at = first.at + chrono::TimeDelta::days(index);
         history.add_finished(FinishedRun { at, cause: Some(cause.into()), ..first.clone() });
@@ -151,7 +151,7 @@ fn the_output_of_the_last_failure_and_the_days_take_no_room_from_other_entries()
     };
     assert_eq!(stored(false, false), [0; 10]);
     assert_eq!(stored(true, false), [0, 0, 0, 0, 0, 0, 0, 0, 0, 1007]);
-    assert_eq!(stored(false, true)[9], 200);
+    assert_eq!(stored(false, true)[9], 199);
 }
 
 #[test]

@@ -98,6 +98,7 @@ fn every_flag_is_reached_from_the_file_and_from_its_variable() {
         ("controllers: {runHistory: false}", "run-history", "false"),
         ("controllers: {observe: all}", "observe", "all"),
         ("controllers: {diagnose: false}", "diagnose", "false"),
+        ("controllers: {readLogs: true}", "read-logs", "true"),
         ("controllers: {storeTerminationMessages: true}", "store-termination-messages", "true"),
         ("controllers: {holdJobsBelowTtl: 5m}", "hold-jobs-below-ttl", "5m"),
         ("metrics: {perCronJob: labelled}", "per-cronjob-metrics", "labelled"),

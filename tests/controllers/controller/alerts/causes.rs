@@ -132,6 +132,7 @@ async fn a_stuck_job_without_a_known_cause_quotes_its_last_warning() {
         let scene = Scene::without_jobs(mode, BATCH, BATCH.cronjob(DAILY, "1h", json!({}))).await;
         scene.until("08:00:05").await;
         create_pod(&scene.world, BATCH, "Pending", json!({"waiting": {"reason": "ContainerCreating"}})).await;
+        scene.set_job_status(json!({"startTime": today("08:00:00"), "active": 1, "ready": 0})).await;
         let pods = scene.world.request(Method::GET, PODS, &Value::Null).await.unwrap();
         let pod =
             json!({"kind": "Pod", "namespace": "default", "name": "p", "uid": pods["items"][0]["metadata"]["uid"]});

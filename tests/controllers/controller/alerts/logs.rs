@@ -21,7 +21,7 @@ fn on_log_reads(fault: Fault) -> Fault {
 impl Scene {
     /// The Pod of the run of 08:00 is running, and has written `LOG`.
     async fn reading_logs(mode: Mode, api: Api, keep_output: Option<&str>) -> Self {
-        let mut cronjob = api.cronjob(DAILY, "1h", json!({}));
+        let mut cronjob = api.cronjob("*/30 * * * *", "1h", json!({"concurrencyPolicy": "Forbid"}));
         if let Some(value) = keep_output {
             cronjob = annotated(cronjob, "keep-output", value);
         }
@@ -143,8 +143,9 @@ async fn removing_keep_output_removes_the_line_from_a_stuck_run() {
         for (restarts, time) in (1..).zip(["08:00:10", "08:01:00", "08:03:00", "08:06:00"]) {
             scene.crash(time, restarts).await;
         }
-        scene.expect("08:12:00", "Blocked").await;
-        assert!(scene.stores(LINE) && scene.receivers_of(LINE).contains(&"slack"));
+        scene.expect("08:32:00", "Blocked").await;
+        assert!(scene.receivers_of(LINE).contains(&"slack"));
+        assert!(scene.stores(LINE), "{mode:?} {}", BATCH.history(&scene.world));
         BATCH.annotate(&scene.world, json!({"cronjob-controller.dev/keep-output": null})).await;
         assert!(!scene.stores(LINE), "{}", BATCH.history(&scene.world));
         scene.end().await;
