@@ -93,7 +93,7 @@ rules! {
     MisplacedMetadata "misplaced-metadata" Warning "an annotation or label is in the wrong place",
     UnknownId "unknown-rule" Warning "lint-ignore has an unknown id",
     NoCronJobs "no-cronjobs" Warning "no CronJob was checked",
-    OutputNotKept "output-not-kept" Note "with keep-output, a CronJob that is only observed needs readLogs or a field in its containers",
+    OutputNotKept "output-not-kept" Note "with keep-output, an observed CronJob needs readLogs or a field in its containers",
     NotChecked "not-checked" Note "a template, a placeholder or a calendar could not be checked",
 }
 
