@@ -166,7 +166,8 @@ impl Facts {
             may_be_behind = incident.is_open && (may_be_behind || signs[3]);
             // Only a failed Job stays to be seen after a fault.
             let is_seen = bad.is_some_and(|it| match it.end {
-                End::Failed => true,
+                // Creation times have whole seconds, so a Job of the same second may be the newer one.
+                End::Failed => successes().next().is_none_or(|success| success.at + SECOND <= it.at),
                 _ if cron.is_scheduled() => incident.calm_since + cron.period < it.at,
                 _ => incident.calm_since < it.at,
             });
