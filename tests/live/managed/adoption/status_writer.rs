@@ -1,5 +1,7 @@
 //! A user who may patch only `cronjobs/status` cannot request a run or set a policy.
 
+use std::time::Duration;
+
 use serde_json::json;
 
 use super::installed::{PREFIX, adopted, install, task};
@@ -24,6 +26,8 @@ async fn status_annotations_ignored() {
     // The API server merges the oldest updaters into one entry without a subresource.
     (0..12).for_each(|number| write(&format!("writer-{number:02}"), &format!("filler-{number}"), ""));
     assert_has(&plane.ctl("get cronjob/task --show-managed-fields -o json"), "ancient-changes");
+    // Entries are ordered by whole seconds, so one from the same second as those could be merged before them.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     write("writer", &format!("{PREFIX}jitter"), "a value that would hold all runs");
 
     plane.cron(0, "trigger task --wait");
