@@ -5,20 +5,23 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
 
+#[path = "../tests/support/setup.rs"]
+mod setup;
+
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
+use cronjob_controller::controllers::{Manager, Options, Registration};
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Health, Registry};
 use http::Request;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+
+use crate::setup::default_setup;
 
 const JOB: Duration = Duration::from_secs(10);
 const ROUNDS: usize = 5;
@@ -66,9 +69,7 @@ async fn measure(case: &Case) -> anyhow::Result<(f64, f64)> {
             Request::post("/apis/batch/v1/namespaces/default/cronjobs").header("content-type", "application/json");
         client.request_text(request.body(serde_json::to_vec(&cronjob)?)?).await?;
     }
-    let clients = Clients { requests: client.clone(), watches: client.clone(), leases: client, host: "sandbox".into() };
-    let (client_options, registry, health) = (ApiClientOptions::default(), Registry::new(), Health::default());
-    let setup = Setup { clients, client_options, clock, seed: 1, registry, health, observer: None, election: None };
+    let setup = default_setup(client, clock, 1);
     tokio::spawn(Manager::new(setup, Options::default(), &Registration::by_default()).run(stop.clone()));
     let (server, cancel) = (sandbox.clone(), stop.clone());
     let runner = RunnerOptions { duration: JOB, ..RunnerOptions::default() };

@@ -6,20 +6,23 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
 
+#[path = "../tests/support/setup.rs"]
+mod setup;
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
+use cronjob_controller::controllers::{Manager, Options, Registration};
 use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::sandbox::resources::find;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Health, Registry};
 use http::{Method, Request};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
+
+use crate::setup::default_setup;
 
 const CRONJOB: &str = "/apis/batch/v1/namespaces/default/cronjobs";
 const STEP: Duration = Duration::from_millis(10);
@@ -97,10 +100,7 @@ async fn measure(case: &Case) -> anyhow::Result<[Duration; 2]> {
     let status = json!({"status": {"lastScheduleTime": "2020-01-01T00:00:00Z"}});
     send(&client, Method::PATCH, &format!("{CRONJOB}/c/status"), &status).await?;
 
-    let clients =
-        Clients { requests: client.clone(), watches: client.clone(), leases: client.clone(), host: "sandbox".into() };
-    let (client_options, registry, health) = (ApiClientOptions::default(), Registry::new(), Health::default());
-    let setup = Setup { clients, client_options, clock, seed: 1, registry, health, observer: None, election: None };
+    let setup = default_setup(client.clone(), clock, 1);
     tokio::spawn(Manager::new(setup, Options::default(), &Registration::by_default()).run(stop.clone()));
     let (server, cancel) = (sandbox.clone(), stop.clone());
     tokio::spawn(async move { server.run_jobs(RunnerOptions::default(), 1, cancel).await });

@@ -5,22 +5,26 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
 
-use std::sync::Arc;
+#[path = "../tests/support/setup.rs"]
+mod setup;
+#[path = "../tests/support/transport.rs"]
+mod transport;
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Manager, Options, Registration, RunOptions, Setup};
-use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
+use cronjob_controller::controllers::{Manager, Options, Registration, RunOptions};
+use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::find;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Health, Registry};
-use futures::future::BoxFuture;
 use serde_json::json;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+
+use crate::setup::default_setup;
+use crate::transport::status_transport;
 
 const CRONJOBS: usize = 2000;
 const ROUNDS: usize = 9;
@@ -31,15 +35,6 @@ enum Receiver {
     None,
     Healthy,
     Hanging,
-}
-
-impl Transport for Receiver {
-    fn send(&self, _request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
-        match self {
-            Self::Hanging => Box::pin(std::future::pending()),
-            _ => Box::pin(async { Ok(Response::new(200, "")) }),
-        }
-    }
 }
 
 async fn measure(receiver: Receiver) -> anyhow::Result<Duration> {
@@ -59,21 +54,11 @@ async fn measure(receiver: Receiver) -> anyhow::Result<Duration> {
     if receiver != Receiver::None {
         let config =
             json!({"receivers": [{"name": "team", "type": "cloudevents", "urlFile": "unused", "default": true}]});
-        run_options.notifier =
-            Notifier::with_transport(&serde_json::from_value(config)?, clock.clone(), 1, Arc::new(receiver));
+        let status = if receiver == Receiver::Hanging { None } else { Some(200) };
+        let transport = status_transport(move |_request| status);
+        run_options.notifier = Notifier::with_transport(&serde_json::from_value(config)?, clock.clone(), 1, transport);
     }
-    let clients = Clients { requests: client.clone(), watches: client.clone(), leases: client, host: "sandbox".into() };
-    let (client_options, registry, health) = (ApiClientOptions::default(), Registry::new(), Health::default());
-    let setup = Setup {
-        clients,
-        client_options,
-        clock: clock.clone(),
-        seed: 1,
-        registry,
-        health,
-        observer: None,
-        election: None,
-    };
+    let setup = default_setup(client, clock.clone(), 1);
     let manager = Manager::with_run_options(setup, Options::default(), run_options, &Registration::by_default());
     tokio::spawn(manager.run(stop.clone()));
     let (server, cancel) = (sandbox.clone(), stop.clone());

@@ -1,11 +1,13 @@
-//! The two clocks: wall time, on which schedules are decided, and monotonic time, on which timers run.
+//! The two clocks: wall time, which schedules refer to, and monotonic time, on which timers run.
 //!
-//! Invariants
-//! - Nobody else in the crate reads a clock (`clippy.toml` bans it), so a test that owns the [`Clock`] and tokio's paused
-//!   time owns all of time.
-//! - Monotonic time is tokio's: a test can pause it. It never runs back and may stand still while the machine sleeps.
-//! - Wall time can be stepped at any moment. [`Clock::drift`] shows such a step; whoever arms timers from due instants
-//!   watches it and arms them anew.
+//! # Invariants
+//!
+//! - No other code in the crate reads a clock (`clippy.toml` bans it). A test that controls the [`Clock`] and pauses
+//!   tokio's time therefore controls all time.
+//! - Monotonic time is tokio's, so a test can pause it. It never runs backwards, and may stand still while the machine
+//!   is suspended.
+//! - The wall clock can jump at any moment, which the method names call a *step*. [`Clock::drift`] shows such jumps.
+//!   Code that sets timers for wall times must watch it and reset them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +18,10 @@ use tokio::time::{Instant, sleep};
 use crate::latest::Latest;
 use crate::model::WallTime;
 
-/// How often the machine's clocks are compared: a step, or a sleep of the machine, is noticed within this time.
-const COMPARE_EVERY: Duration = Duration::from_millis(500);
+/// How often the system's two clocks are compared. A jump, or a suspension of the machine, is noticed within this time.
+const JUMP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Both clocks. Cheap to clone; clones read the same time.
+/// The wall clock and the monotonic clock. It is cheap to clone, and clones read the same time.
 #[derive(Clone, Debug)]
 pub struct Clock {
     source: Arc<Source>,
@@ -28,7 +30,7 @@ pub struct Clock {
 #[derive(Debug)]
 struct Source {
     kind: Kind,
-    /// Wall time when this clock was made; the zero of `drift`.
+    /// The wall time when this clock was created. `drift` is measured from here.
     start_wall: WallTime,
     /// Monotonic time at the same moment.
     start_mono: Instant,
@@ -38,11 +40,11 @@ struct Source {
 enum Kind {
     /// The machine's own wall clock.
     System,
-    /// Wall time derived from monotonic time: `start_wall + speed * elapsed + step`.
+    /// Wall time derived from monotonic time: `start_wall + speed * elapsed + offset`.
     Derived {
         speed: u32,
-        /// Sum of all steps so far; written by [`Clock::step`].
-        step: Latest<TimeDelta>,
+        /// The sum of all jumps that [`Clock::step`] has made.
+        offset: Latest<TimeDelta>,
     },
 }
 
@@ -52,18 +54,19 @@ impl Clock {
         Self::new(Kind::System, system_wall())
     }
 
-    /// From the present on, wall time that runs `speed` times as fast as monotonic time (0 counts as 1).
+    /// A clock whose wall time starts at the current time and runs `speed` times as fast as monotonic time. A speed of
+    /// 0 counts as 1.
     pub fn scaled(speed: u32) -> Self {
         Self::derived(system_wall(), speed)
     }
 
-    /// Wall time that starts at `start` and follows tokio's monotonic time: the clock of tests and simulations.
+    /// A clock for tests and simulations, whose wall time starts at `start` and follows tokio's monotonic time.
     pub fn starting_at(start: WallTime) -> Self {
         Self::derived(start, 1)
     }
 
     fn derived(start: WallTime, speed: u32) -> Self {
-        Self::new(Kind::Derived { speed: speed.max(1), step: Latest::new(TimeDelta::zero()) }, start)
+        Self::new(Kind::Derived { speed: speed.max(1), offset: Latest::new(TimeDelta::zero()) }, start)
     }
 
     fn new(kind: Kind, start_wall: WallTime) -> Self {
@@ -74,7 +77,7 @@ impl Clock {
     pub fn wall(&self) -> WallTime {
         match &self.source.kind {
             Kind::System => system_wall(),
-            Kind::Derived { step, .. } => saturating_add(self.undisturbed_wall(), step.get()),
+            Kind::Derived { offset, .. } => saturating_add(self.wall_without_jumps(), offset.get()),
         }
     }
 
@@ -83,59 +86,60 @@ impl Clock {
         mono_now()
     }
 
-    /// How long to wait on the monotonic clock until wall time reaches `at`, if nobody steps the wall clock; zero when it has.
+    /// How long to wait on the monotonic clock until the wall time is `at`, provided that the wall clock does not jump.
+    /// Zero if `at` has passed.
     pub fn until(&self, at: WallTime) -> Duration {
         self.lasting(at.signed_duration_since(self.wall()).to_std().unwrap_or(Duration::ZERO))
     }
 
-    /// How long to wait on the monotonic clock while `wall` of wall time passes.
+    /// Converts a duration of wall time to monotonic time. They differ only for a [scaled](Self::scaled) clock.
     pub fn lasting(&self, wall: Duration) -> Duration {
         let shorter = wall / self.speed();
-        // Rounded up to the nanosecond, so that a timer never fires before its instant.
+        // Round up to the nanosecond, so that a timer never fires early.
         if shorter * self.speed() < wall { shorter + Duration::from_nanos(1) } else { shorter }
     }
 
-    /// How far the wall clock has been stepped (forward is positive) against the monotonic one since this clock was made. A
-    /// machine that was suspended shows as a step forward.
+    /// How far the wall clock has jumped relative to the monotonic clock since this clock was created. Forward is
+    /// positive. A suspension of the machine shows as a forward jump.
     pub fn drift(&self) -> TimeDelta {
         match &self.source.kind {
             Kind::System => self.measured_drift(),
-            // Time passes between two readings, and on a fast clock that would look like a step.
-            Kind::Derived { step, .. } => step.get(),
+            // Measuring would not work here: on a fast clock, the time between two readings would look like a jump.
+            Kind::Derived { offset, .. } => offset.get(),
         }
     }
 
-    /// The machine's clocks are read one after the other, and whoever is held up in between would see a step: of a few readings that counts in
-    /// which the least time passed.
+    /// Measures the drift of the system's clocks. They are read one after the other, and a thread that is preempted in
+    /// between would see a jump. So this measures three times and uses the measurement that took the least time.
     fn measured_drift(&self) -> TimeDelta {
         let reading = |_| {
-            let before = self.undisturbed_wall();
+            let before = self.wall_without_jumps();
             let drift = self.wall().signed_duration_since(before);
-            (self.undisturbed_wall().signed_duration_since(before), drift)
+            (self.wall_without_jumps().signed_duration_since(before), drift)
         };
         (0..3).map(reading).min().map_or(TimeDelta::zero(), |(_, drift)| drift)
     }
 
-    /// Steps a derived wall clock by `by`, as an operator or NTP would; the system's clock is left alone.
+    /// Makes the wall clock jump by `by`, as an operator or NTP would. It has no effect on [`Clock::system`].
     pub fn step(&self, by: TimeDelta) {
-        if let Kind::Derived { step, .. } = &self.source.kind {
-            step.update(|step| *step = step.checked_add(&by).unwrap_or(*step));
+        if let Kind::Derived { offset, .. } = &self.source.kind {
+            offset.update(|offset| *offset = offset.checked_add(&by).unwrap_or(*offset));
         }
     }
 
-    /// Calls `compare` whenever the wall clock may have been stepped, for ever, and at first, as it may have been before. A derived
-    /// clock says when it was; the machine's has to be asked again and again.
+    /// Calls `compare` once at the start, and then whenever the wall clock may have jumped. It never returns. The
+    /// system's clock is polled every 500 ms; any other clock signals its jumps.
     pub async fn watch_steps(&self, mut compare: impl FnMut()) {
         match &self.source.kind {
             Kind::System => loop {
                 compare();
-                sleep(COMPARE_EVERY).await;
+                sleep(JUMP_CHECK_INTERVAL).await;
             },
-            Kind::Derived { step, .. } => {
-                let mut steps = step.follow();
+            Kind::Derived { offset, .. } => {
+                let mut jumps = offset.follow();
                 compare();
                 loop {
-                    steps.changed().await;
+                    jumps.changed().await;
                     compare();
                 }
             }
@@ -150,8 +154,8 @@ impl Clock {
         }
     }
 
-    /// Wall time as it would be had nobody stepped it.
-    fn undisturbed_wall(&self) -> WallTime {
+    /// The wall time as it would be without any jumps.
+    fn wall_without_jumps(&self) -> WallTime {
         let elapsed = mono_now().saturating_duration_since(self.source.start_mono);
         let scaled = elapsed.checked_mul(self.speed()).unwrap_or(Duration::MAX);
         saturating_add(self.source.start_wall, TimeDelta::from_std(scaled).unwrap_or(TimeDelta::MAX))
@@ -192,10 +196,10 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_scaled_clock_shortens_waits_and_never_wakes_early() {
+    async fn a_scaled_clock_shortens_waits_and_they_never_end_early() {
         let clock = Clock {
             source: Arc::new(Source {
-                kind: Kind::Derived { speed: 7, step: Latest::new(TimeDelta::zero()) },
+                kind: Kind::Derived { speed: 7, offset: Latest::new(TimeDelta::zero()) },
                 start_wall: noon(),
                 start_mono: mono_now(),
             }),
@@ -206,13 +210,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_fast_clock_that_nobody_steps_shows_no_drift() {
+    async fn a_fast_clock_without_jumps_shows_no_drift() {
         let clock = Clock::scaled(1_000_000);
         assert!((0..1000).all(|_| clock.drift() == TimeDelta::zero()));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_step_shows_as_drift_and_elapsed_time_does_not() {
+    async fn a_jump_shows_as_drift_and_elapsed_time_does_not() {
         let clock = Clock::starting_at(noon());
         tokio::time::advance(Duration::from_secs(3600)).await;
         assert_eq!(clock.drift(), TimeDelta::zero());

@@ -1,19 +1,20 @@
-//! Reading files that somebody else names, so that no such name can hold the process up or fill its memory.
+//! Reads files whose paths a user supplies, so that no path can block the process or exhaust its memory.
 
 use std::fs::OpenOptions;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Most bytes of a file: far more than any configuration or chain of certificates has.
+/// The size limit for a file. It is far more than any configuration or certificate chain needs.
 pub const MOST_BYTES: u64 = 1024 * 1024;
 
-/// What a regular file holds; links to one are followed.
+/// Reads a regular file. Symbolic links are followed.
 ///
 /// # Errors
-/// It cannot be read, is no regular file (a pipe, a device, a folder), or holds more than [`MOST_BYTES`].
+/// The file cannot be read, is not a regular file (but a pipe, a device or a directory), or is larger than
+/// [`MOST_BYTES`].
 pub fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
     let mut options = OpenOptions::new();
-    // Else the opening of a pipe waits for somebody who writes; reading regular files is the same with it.
+    // Without `O_NONBLOCK`, opening a pipe blocks until it has a writer. The flag has no effect on regular files.
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, libc::O_NONBLOCK);
     let file = options.read(true).open(path)?;
@@ -38,18 +39,18 @@ mod tests {
     fn only_regular_files_of_bounded_size_are_read() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
-        let told = |path: &Path| read_regular(path).unwrap_err().to_string();
+        let error_of = |path: &Path| read_regular(path).unwrap_err().to_string();
         std::fs::write(path("file"), "text").unwrap();
         std::os::unix::fs::symlink(path("file"), path("link")).unwrap();
         assert_eq!(read_regular(&path("link")).unwrap(), b"text");
         assert!(Command::new("mkfifo").arg(path("pipe")).status().unwrap().success());
         for odd in [&path("pipe"), folder.path(), Path::new("/dev/zero")] {
-            assert_eq!(told(odd), "it is not a regular file", "{}", odd.display());
+            assert_eq!(error_of(odd), "it is not a regular file", "{}", odd.display());
         }
         std::fs::write(path("file"), vec![b' '; 1024 * 1024]).unwrap();
         assert_eq!(read_regular(&path("file")).unwrap().len(), 1024 * 1024);
         std::fs::write(path("file"), vec![b' '; 1024 * 1024 + 1]).unwrap();
-        assert_eq!(told(&path("file")), "it holds more than 1024 KiB");
-        assert!(told(&path("none")).contains("No such file"));
+        assert_eq!(error_of(&path("file")), "it holds more than 1024 KiB");
+        assert!(error_of(&path("none")).contains("No such file"));
     }
 }

@@ -1,15 +1,19 @@
-//! The latest value of something, and whoever waits for the next one.
+//! A shared value whose changes tasks can wait for: a deterministic replacement for `tokio::sync::watch`.
 //!
-//! Invariants
-//! - Those who wait are woken in the order in which they began to wait. `tokio::sync::watch` spreads them at random over eight
-//!   lists and wakes list after list, so a run that depends on their order would not repeat; `clippy.toml` bans it.
-//! - No change is missed by who waits, but several may be seen as one: only the latest value is kept.
+//! # Invariants
+//!
+//! - Waiting tasks are notified in the order in which they began to wait. `tokio::sync::watch` spreads them at random
+//!   over eight lists and notifies one list after the other, so a simulation would not be repeatable. `clippy.toml`
+//!   bans it.
+//! - A waiting task misses no change, but it may see several as one, because only the latest value is kept.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use tokio::sync::Notify;
 
-/// A value that is replaced now and then. Clones share it.
+use crate::util::lock::RwLock;
+
+/// A value that can be replaced and waited for. Clones share it.
 #[derive(Debug)]
 pub struct Latest<T> {
     shared: Arc<Shared<T>>,
@@ -24,7 +28,7 @@ struct Shared<T> {
 #[derive(Debug)]
 struct State<T> {
     value: T,
-    /// How often it was changed.
+    /// Incremented by every change.
     version: u64,
 }
 
@@ -35,43 +39,43 @@ impl<T> Clone for Latest<T> {
 }
 
 impl<T> Latest<T> {
-    /// Begins with `value`.
+    /// Creates it with an initial value.
     pub fn new(value: T) -> Self {
         let state = RwLock::new(State { value, version: 0 });
         Self { shared: Arc::new(Shared { state, changed: Notify::new() }) }
     }
 
-    /// Replaces the value and wakes everybody, also if it is the same.
+    /// Replaces the value and notifies all waiters, even if the new value equals the old one.
     pub fn set(&self, value: T) {
         self.update(|old| *old = value);
     }
 
-    /// Changes the value in its place and wakes everybody, also if it stays the same.
+    /// Changes the value in place and notifies all waiters, even if it stays the same.
     pub fn update(&self, change: impl FnOnce(&mut T)) {
-        let mut state = self.shared.state.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.shared.state.write();
         change(&mut state.value);
         state.version += 1;
         drop(state);
         self.shared.changed.notify_waiters();
     }
 
-    /// Looks at the value; `look` must be short and must not come back here.
-    fn with<R>(&self, look: impl FnOnce(&State<T>) -> R) -> R {
-        look(&self.shared.state.read().unwrap_or_else(PoisonError::into_inner))
+    /// Calls `read` under the read lock. It must be short and must not use this `Latest`.
+    fn with<R>(&self, read: impl FnOnce(&State<T>) -> R) -> R {
+        read(&self.shared.state.read())
     }
 
-    /// Somebody who has seen what there is now, and waits for changes.
+    /// Returns a [`Follower`] that waits for changes made after this call.
     pub fn follow(&self) -> Follower<T> {
         Follower { latest: self.clone(), seen: self.with(|state| state.version) }
     }
 
-    /// Waits until `answer` has one, and returns it.
-    async fn until<R>(&self, mut answer: impl FnMut(&State<T>) -> Option<R>) -> R {
+    /// Waits until `check` returns `Some`, and returns that value.
+    async fn until<R>(&self, mut check: impl FnMut(&State<T>) -> Option<R>) -> R {
         loop {
-            // Made before the look: a change in between wakes it.
+            // Created before the check, so that a change between the check and the await is not missed.
             let changed = self.shared.changed.notified();
-            if let Some(answer) = self.with(&mut answer) {
-                return answer;
+            if let Some(result) = self.with(&mut check) {
+                return result;
             }
             changed.await;
         }
@@ -79,18 +83,18 @@ impl<T> Latest<T> {
 }
 
 impl<T: Copy> Latest<T> {
-    /// The value now.
+    /// The current value.
     pub fn get(&self) -> T {
         self.with(|state| state.value)
     }
 
-    /// Waits until the value is one that is `wanted`, and returns it. May be dropped at any point.
+    /// Waits until `wanted` returns true for the value, and returns that value. This is cancel safe.
     pub async fn wait_for(&self, wanted: impl Fn(&T) -> bool) -> T {
         self.until(|state| wanted(&state.value).then_some(state.value)).await
     }
 }
 
-/// Who remembers which change it has seen.
+/// Waits for changes of a [`Latest`], and remembers which of them it has seen.
 #[derive(Debug)]
 pub struct Follower<T> {
     latest: Latest<T>,
@@ -98,12 +102,13 @@ pub struct Follower<T> {
 }
 
 impl<T> Follower<T> {
-    /// What there is now counts as seen.
+    /// Marks all changes so far as seen.
     pub fn mark_seen(&mut self) {
         self.seen = self.latest.with(|state| state.version);
     }
 
-    /// Waits for a change that has not been seen, which then has. May be dropped at any point without missing one.
+    /// Waits for a change that has not been seen yet, and marks it as seen. This is cancel safe: dropping the future
+    /// loses no change.
     pub async fn changed(&mut self) {
         let seen = self.seen;
         self.seen = self.latest.until(|state| (state.version != seen).then_some(state.version)).await;
@@ -120,36 +125,36 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn those_who_wait_are_woken_in_the_order_in_which_they_began() {
-        let (latest, woken) = (Latest::new(0), Arc::new(Mutex::new(Vec::new())));
+    async fn waiters_are_notified_in_the_order_in_which_they_began_to_wait() {
+        let (latest, notified) = (Latest::new(0), Arc::new(Mutex::new(Vec::new())));
         let tasks = TaskTracker::new();
         for number in 0..100 {
-            let (latest, woken) = (latest.clone(), woken.clone());
+            let (latest, notified) = (latest.clone(), notified.clone());
             tasks.spawn(async move {
                 latest.wait_for(|value| *value == 1).await;
-                woken.lock().unwrap().push(number);
+                notified.lock().unwrap().push(number);
             });
         }
         tasks.close();
-        // The runtime comes back here before it has begun all of them.
+        // One yield is not enough, because the runtime returns here before it has polled all tasks.
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }
         latest.set(1);
         tasks.wait().await;
-        assert_eq!(*woken.lock().unwrap(), (0..100).collect::<Vec<_>>());
+        assert_eq!(*notified.lock().unwrap(), (0..100).collect::<Vec<_>>());
     }
 
     #[tokio::test]
-    async fn a_wished_value_is_waited_for_and_others_are_passed_over() {
+    async fn wait_for_returns_only_a_value_that_matches() {
         let latest = Latest::new(1);
         assert_eq!(latest.wait_for(|value| *value == 1).now_or_never(), Some(1));
-        let mut waits = Box::pin(latest.wait_for(|value| *value > 2));
-        assert_eq!(waits.as_mut().now_or_never(), None);
+        let mut wait = Box::pin(latest.wait_for(|value| *value > 2));
+        assert_eq!(wait.as_mut().now_or_never(), None);
         latest.set(2);
-        assert_eq!(waits.as_mut().now_or_never(), None);
+        assert_eq!(wait.as_mut().now_or_never(), None);
         latest.update(|value| *value += 1);
-        assert_eq!((waits.as_mut().now_or_never(), latest.get()), (Some(3), 3));
+        assert_eq!((wait.as_mut().now_or_never(), latest.get()), (Some(3), 3));
     }
 
     #[tokio::test]
@@ -167,13 +172,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_change_after_a_wait_was_given_up_is_seen() {
+    async fn a_change_is_not_lost_when_a_wait_is_cancelled() {
         let latest = Latest::new(0);
         let mut follower = latest.follow();
-        let mut given_up = Box::pin(follower.changed());
-        assert_eq!(given_up.as_mut().now_or_never(), None);
+        let mut cancelled = Box::pin(follower.changed());
+        assert_eq!(cancelled.as_mut().now_or_never(), None);
         latest.set(1);
-        drop(given_up);
+        drop(cancelled);
         assert_eq!(follower.changed().now_or_never(), Some(()));
     }
 }

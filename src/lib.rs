@@ -1,13 +1,17 @@
-//! `cronjob-controller`: a drop-in replacement for the controllers that start scheduled work in Kubernetes clusters.
+//! A replacement for the CronJob controllers of Kubernetes and Volcano, and for the Job controller of Kubernetes.
 //!
-//! `docs/ARCHITECTURE.md` says what each room is for; imports run only downwards in the order of its table (`tests/repository/architecture.rs`).
+//! The *upstream* controllers are the ones that it replaces. A CronJob that it runs is *adopted*; one that it only
+//! reports on is *observed*.
 //!
-//! *The peers* are the controllers that this program replaces: kube-controller-manager's for CronJobs, Jobs and expired Jobs, and
-//! Volcano's for CronJobs. Never other replicas.
+//! Begin with `docs/ARCHITECTURE.md`, which follows a run through the modules and lists which may import which. Then:
+//!
+//! - [`reconcile`] and [`jobs`] decide what to do about a CronJob and a Job. They do no I/O.
+//! - [`controllers`] runs those decisions on the actors of [`engine`], with the watches and requests of [`cluster`].
+//! - [`cli`] has the commands of both binaries.
+//! - [`schedule`], [`workqueue`] and [`engine`] can be used without Kubernetes.
 
 mod actions;
 pub mod api;
-mod bucket;
 mod cache;
 pub mod cli;
 mod client;
@@ -17,7 +21,6 @@ pub mod controllers;
 mod dashboard;
 mod diagnosis;
 pub mod engine;
-mod escape;
 pub mod file;
 #[cfg(all(feature = "sandbox", any(test, fuzzing)))]
 pub mod harness;
@@ -26,7 +29,6 @@ pub mod jobs;
 pub mod latest;
 mod links;
 mod lint;
-mod lru;
 mod manifest;
 mod migration;
 pub mod model;
@@ -40,4 +42,5 @@ pub mod sandbox;
 pub mod schedule;
 mod schema;
 pub mod telemetry;
+mod util;
 pub mod workqueue;

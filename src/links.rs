@@ -1,22 +1,27 @@
-//! Links from a run to a log store or a runbook. Only the administrator's templates decide where they lead, and
-//! nothing requests them.
+//! URL templates that link a run to a log store or a runbook.
+//!
+//! `Links::new` validates the templates in `notifications.links`, and `Links::of` fills in their variables for one run.
+//! Only the administrator's template decides which host a link leads to, and the controller never requests a link.
 
 use chrono::{SecondsFormat, TimeDelta};
-use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{JobSpan, ObjectKey, WallTime};
 use crate::schema::names;
+use crate::util::percent;
 
-const MOST_LINKS: usize = 5;
-const LONGEST_TEMPLATE_BYTES: usize = 2000;
+const MAX_LINKS: usize = 5;
+const MAX_TEMPLATE_BYTES: usize = 2000;
 const VARIABLES: [&str; 9] = ["cluster", "namespace", "cronJob", "job", "podPrefix", "from", "fromMs", "to", "toMs"];
-/// For the clock of the node, and for the grace period of a Pod.
-const MARGINS: [TimeDelta; 2] = [TimeDelta::minutes(1), TimeDelta::minutes(5)];
-const IN_VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-/// What would end a URL in a message, a page or a terminal. So a query can be written as the log store shows it.
-const IN_TEMPLATE: &AsciiSet = &CONTROLS
+/// `${from}` is this long before the Job was created, to allow for clock skew on the node.
+const MARGIN_BEFORE: TimeDelta = TimeDelta::minutes(1);
+/// `${to}` is this long after the Job ended, to allow for the termination grace period of its Pods.
+const MARGIN_AFTER: TimeDelta = TimeDelta::minutes(5);
+/// The characters that would end a URL in a message, a web page or a terminal. They are percent-encoded, so that a
+/// template can contain a query as the log store shows it.
+const ENCODED_IN_TEMPLATE: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')
     .add(b'<')
@@ -46,13 +51,13 @@ pub struct LinkConfig {
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum LinkProblem {
-    #[error("must have at most {MOST_LINKS} entries")]
+    #[error("must have at most {MAX_LINKS} entries")]
     TooMany,
     #[error("must be at most 63 lower-case letters, digits or '-', start with a letter and not end with '-'")]
     InvalidName,
     #[error("another link has the same name")]
     DuplicateName,
-    #[error("must be one line of at most {LONGEST_TEMPLATE_BYTES} bytes")]
+    #[error("must be one line of at most {MAX_TEMPLATE_BYTES} bytes")]
     TooLong,
     #[error("must start with http:// or https:// and a valid host")]
     InvalidOrigin,
@@ -68,6 +73,7 @@ pub enum LinkProblem {
     NoClusterName,
 }
 
+/// A template with its variables filled in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Link {
     pub(crate) name: String,
@@ -76,7 +82,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// A template with any text as its port is accepted.
+    /// Whether the URL has no port or a numeric one. Validation of a template accepts any text as its port.
     pub(crate) fn has_valid_port(&self) -> bool {
         let authority = self.url.split(['/', '?']).nth(2).unwrap_or_default();
         let after_address = authority.rsplit(']').next().unwrap_or_default();
@@ -84,7 +90,7 @@ impl Link {
     }
 }
 
-/// The valid templates.
+/// The valid templates, each with its name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Links {
     cluster: Option<String>,
@@ -98,33 +104,38 @@ enum Part {
 }
 
 impl Links {
-    /// Also returns the mistakes, each with its field within `notifications`.
+    /// Parses the templates and leaves out the invalid ones. Also returns their problems, each with the path of its
+    /// field within `notifications`.
     pub(crate) fn new(links: &[LinkConfig], cluster: Option<&str>) -> (Self, Vec<(String, LinkProblem)>) {
         let mut this = Self { cluster: cluster.map(str::to_owned), templates: Vec::new() };
-        let mut mistakes =
-            Vec::from_iter((links.len() > MOST_LINKS).then(|| ("links".to_owned(), LinkProblem::TooMany)));
-        for (index, LinkConfig { name, url }) in links.iter().enumerate().take(MOST_LINKS) {
+        let mut problems =
+            Vec::from_iter((links.len() > MAX_LINKS).then(|| ("links".to_owned(), LinkProblem::TooMany)));
+        for (index, LinkConfig { name, url }) in links.iter().enumerate().take(MAX_LINKS) {
             let is_name = names::dns_label(name).is_empty() && name.starts_with(|c: char| c.is_ascii_lowercase());
             let is_taken = links[..index].iter().any(|other| other.name == *name);
-            let of_name =
+            let name_problem =
                 (!is_name).then_some(LinkProblem::InvalidName).or(is_taken.then_some(LinkProblem::DuplicateName));
-            match (of_name, parse(url.trim(), cluster.is_some())) {
+            match (name_problem, parse(url.trim(), cluster.is_some())) {
                 (None, Ok(parts)) => this.templates.push((name.clone(), parts)),
-                (of_name, parts) => {
-                    let problems = [("name", of_name), ("url", parts.err())].into_iter();
-                    mistakes.extend(problems.filter_map(|(field, it)| Some((format!("links[{index}].{field}"), it?))));
+                (name_problem, parts) => {
+                    for (field, problem) in [("name", name_problem), ("url", parts.err())] {
+                        if let Some(problem) = problem {
+                            problems.push((format!("links[{index}].{field}"), problem));
+                        }
+                    }
                 }
             }
         }
-        (this, mistakes)
+        (this, problems)
     }
 
-    /// The links whose variables all have a value. A run history can be forged, so only a valid name is one.
+    /// The links for one run, without those that use a variable that has no value. A run history can be forged, so a
+    /// name that is not a valid Kubernetes name counts as no value.
     pub(crate) fn of(&self, cronjob: &ObjectKey, job: Option<&JobSpan>, now: WallTime) -> Vec<Link> {
         let name = |name: &str| names::dns_subdomain(name).is_empty().then(|| name.to_owned());
         let job = job.filter(|job| name(&job.name).is_some());
-        let from = job.and_then(|job| job.created.checked_sub_signed(MARGINS[0]));
-        let to = job.and_then(|job| job.ended.unwrap_or(now).checked_add_signed(MARGINS[1]));
+        let from = job.and_then(|job| job.created.checked_sub_signed(MARGIN_BEFORE));
+        let to = job.and_then(|job| job.ended.unwrap_or(now).checked_add_signed(MARGIN_AFTER));
         let value = |variable| match variable {
             "cluster" => self.cluster.clone(),
             "namespace" => name(&cronjob.namespace),
@@ -139,7 +150,7 @@ impl Links {
         };
         let fill = |part: &Part| match part {
             Part::Text(text) => Some(text.clone()),
-            Part::Variable(name) => Some(utf8_percent_encode(&value(*name)?, IN_VALUE).to_string()),
+            Part::Variable(name) => Some(percent::encode(&value(*name)?).to_string()),
         };
         let link = |(name, parts): &(String, Vec<Part>)| {
             Some(Link { name: name.clone(), url: parts.iter().map(fill).collect::<Option<_>>()? })
@@ -149,7 +160,7 @@ impl Links {
 }
 
 fn parse(template: &str, has_cluster: bool) -> Result<Vec<Part>, LinkProblem> {
-    if template.len() > LONGEST_TEMPLATE_BYTES || template.contains(char::is_control) {
+    if template.len() > MAX_TEMPLATE_BYTES || template.contains(char::is_control) {
         return Err(LinkProblem::TooLong);
     }
     let after_scheme = ["https://", "http://"].into_iter().find_map(|scheme| template.strip_prefix(scheme));
@@ -159,14 +170,14 @@ fn parse(template: &str, has_cluster: bool) -> Result<Vec<Part>, LinkProblem> {
         return Err(LinkProblem::VariableInHost);
     } else if host.contains('@') {
         return Err(LinkProblem::UserInformation);
-    } else if !host.parse::<http::uri::Authority>().is_ok_and(|it| !it.host().is_empty()) {
+    } else if !host.parse::<http::uri::Authority>().is_ok_and(|authority| !authority.host().is_empty()) {
         return Err(LinkProblem::InvalidOrigin);
     }
     let origin = &template[..template.len() - path.len()];
-    // Go reads a fragment that follows the host as a part of the host.
+    // Go's URL parser, which Alertmanager uses, reads a fragment directly after the host as part of the host.
     let root = if path.starts_with('#') { "/" } else { "" };
     let path = literal_path(path);
-    let text = |text: &str| Part::Text(utf8_percent_encode(text, IN_TEMPLATE).to_string());
+    let text = |text: &str| Part::Text(utf8_percent_encode(text, ENCODED_IN_TEMPLATE).to_string());
     let mut pieces = path.split("${");
     let mut parts = vec![Part::Text(format!("{origin}{root}")), text(pieces.next().unwrap_or_default())];
     for piece in pieces {
@@ -195,7 +206,8 @@ fn literal_path(path: &str) -> String {
     literal
 }
 
-/// Whether it was copied from a browser's address bar, where `+` does mean a space.
+/// Whether the path looks percent-encoded already, as when it is copied from a browser's address bar. Then `+` does
+/// mean a space.
 fn is_encoded(path: &str) -> bool {
     let has_escape = path.match_indices('%').any(|(index, _)| starts_with_escape(&path[index..]));
     has_escape && !path.contains([' ', '"'])

@@ -1,4 +1,4 @@
-//! The binary: hands the command line to [`cronjob_controller::cli`].
+//! The binary `cronjob-controller`. All of its work is done by [`cronjob_controller::cli`].
 
 use std::process::ExitCode;
 

@@ -3,13 +3,11 @@
 use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::str::FromStr;
 
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
 
-use super::jobs::Sizes;
 use super::sustained;
 
 /// What to measure.
@@ -19,20 +17,8 @@ pub(crate) enum Scenario {
     Herd,
     /// The same with the Job controller, until each Pod exists.
     Pods,
-    /// One CronJob due at a time, on an idle server; with --beside, while a herd runs in another namespace.
-    Alone,
-    /// CronJobs spread over the minutes of an hour, for hours of virtual time, in this process.
-    Steady,
-    /// From the start of the process to its first decision.
-    ColdStart,
-    /// `list -A` beside kubectl, and the pages of the dashboard.
-    Query,
     /// Resident memory: base, steady, at the start and while everything is listed anew.
     Memory,
-    /// CPU while nothing is due.
-    Idle,
-    /// Jobs whose Pods end at once: the Job controller.
-    Jobs,
     /// Every-minute CronJobs for many minutes on a real control plane, with the garbage collector and other CronJobs beside.
     Sustained,
     /// On that control plane, many CronJobs due at once in one namespace, beside a quiet namespace.
@@ -47,27 +33,15 @@ pub(crate) enum Scenario {
 const ON_CONTROL_PLANE: [&str; 3] = ["sustained", "burst", "completion"];
 
 /// Which API server.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Choice {
+    /// The binary's sandbox, in a process of its own.
     Sandbox,
+    /// etcd and kube-apiserver, started by the benchmark.
     Real,
-    Url(String),
 }
 
-impl FromStr for Choice {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "sandbox" => Ok(Self::Sandbox),
-            "real" => Ok(Self::Real),
-            url if url.starts_with("http://") || url.starts_with("https://") => Ok(Self::Url(url.to_owned())),
-            _ => Err("must be sandbox, real or a URL".to_owned()),
-        }
-    }
-}
-
-/// Load benchmark of the controller, side by side with the floor (plain POSTs) and kube-controller-manager.
+/// Load benchmark of the controller, side by side with a bare client, another build or kube-controller-manager.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "herd")]
 pub(crate) struct Args {
@@ -75,8 +49,7 @@ pub(crate) struct Args {
     #[arg(value_enum, default_value_t = Scenario::Herd)]
     pub(crate) scenario: Scenario,
 
-    /// CronJobs (of the herd; in `alone`: those that are due one at a time). Default: 5000 in `herd`, 60 in `alone`, 20000 in
-    /// `cold-start`, 100000 in `memory` and `idle`, 1000 in `steady`, 2000 in `pods`, 8000 in `burst`.
+    /// CronJobs. Default: 5000 in `herd`, 100000 in `memory`, 2000 in `pods`, 8000 in `burst`.
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) cronjobs: Option<usize>,
 
@@ -85,48 +58,29 @@ pub(crate) struct Args {
     #[arg(default_value_if("scenario", "sustained", "10"))]
     pub(crate) namespaces: usize,
 
-    /// Finished Jobs that each CronJob has at the beginning. Default: none in `herd` and `alone`, else 4.
+    /// Finished Jobs that each CronJob has at the beginning. Default: none in `herd`, 4 in `memory`.
     #[arg(long, value_name = "H")]
     pub(crate) history: Option<usize>,
 
-    /// In `herd`: CronJobs besides that are not due.
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    pub(crate) others: usize,
-
-    /// `sandbox` (the binary's own, in a process of its own), `real` (etcd and kube-apiserver, started here) or the URL of one
-    /// for tests, whose own CronJob controller is off. What the benchmark left there it removes, at the latest in its next run.
+    /// The API server.
     #[arg(long, value_name = "SERVER", default_value = "sandbox")]
     #[arg(default_value_ifs(ON_CONTROL_PLANE.map(|name| ("scenario", name, "real"))))]
     pub(crate) server: Choice,
 
-    /// Kubeconfig for --server URL. Default: no credentials.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) kubeconfig: Option<PathBuf>,
-
-    /// In `herd`, `pods` and `jobs`: kube-controller-manager to measure beside us, with nothing but the controller in question; needs a
-    /// real server.
-    #[arg(long, value_name = "PATH", value_parser = program)]
+    /// In `pods --marked`: kube-controller-manager, to run beside this controller and to measure alone; needs a real server.
+    #[arg(long, value_name = "PATH", value_parser = program, requires = "marked")]
     pub(crate) peer: Option<PathBuf>,
-
-    /// Workers of the peer (its `--concurrent-cron-job-syncs` or `--concurrent-job-syncs`).
-    #[arg(long, value_name = "N", default_value_t = 64, value_parser = at_least_one, requires = "peer")]
-    pub(crate) peer_workers: usize,
 
     /// Our binary. Default: the one built with the benchmark, which has the sandbox as well; `deploy/static-build` builds the one in the image.
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) binary: Option<PathBuf>,
 
-    /// In `herd`: compare with another build of this controller instead of the bare client.
-    #[arg(long, value_name = "PATH", value_parser = program, conflicts_with_all = ["peer", "jitter"])]
+    /// In `herd`: compare with another build of this controller.
+    #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) against: Option<PathBuf>,
 
-    /// In `herd`: give each CronJob this jitter, and measure from its offset time.
-    #[arg(long, value_name = "SECONDS", conflicts_with_all = ["peer", "every"])]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=600))]
-    pub(crate) jitter: Option<u32>,
-
     /// In `pods`: run in marked mode beside kube-controller-manager, which keeps its default limits.
-    #[arg(long, requires = "peer", conflicts_with = "peer_workers")]
+    #[arg(long, requires = "peer")]
     pub(crate) marked: bool,
 
     /// In `memory`: give each CronJob a full run history annotation.
@@ -141,39 +95,23 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) job_controller: bool,
 
-    /// Processes of ours; of several one leads and the others stand by. In `sustained`, `burst` and `completion` 2, as in the install.
-    #[arg(default_value_ifs(ON_CONTROL_PLANE.map(|name| ("scenario", name, "2"))))]
-    #[arg(long, value_name = "R", default_value_t = 1, value_parser = at_least_one)]
+    /// In `sustained`, `burst` and `completion`: replicas of this controller. One leads and the others stand by.
+    #[arg(long, value_name = "R", default_value_t = 2, value_parser = at_least_one)]
     pub(crate) replicas: usize,
 
-    /// Act as a service account with the rights of deploy/install.yaml, under the server's fairness, instead of as an
-    /// administrator whom it exempts; needs --server real. The rights are those of our CronJob controller: not for the peer, nor
-    /// for `jobs`.
-    #[arg(long, conflicts_with = "peer")]
-    pub(crate) service_account: bool,
-
-    /// In `herd`, `pods`, `cold-start` and `jobs`: how often everything is measured; figures are medians.
+    /// In `herd` and `pods`: how often everything is measured; figures are medians.
     #[arg(long, value_name = "P", default_value_t = 5, value_parser = at_least_one)]
     pub(crate) pairs: usize,
 
-    /// Due instants to wait for in `alone` (default: 500); hours in `steady` (24); seconds in `idle` and `memory` (60);
-    /// Jobs in `completion` (20); Pods of the narrower Job in `wide-job` (2000).
+    /// Idle seconds in `memory` (default: 60); Jobs in `completion` (20); Pods of the narrower Job in `wide-job` (2000).
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) length: Option<usize>,
-
-    /// In `alone`: CronJobs of a herd in another namespace, due in the middle of it.
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    pub(crate) beside: usize,
-
-    #[command(flatten)]
-    pub(crate) sizes: Sizes,
 
     #[command(flatten)]
     pub(crate) sustained: sustained::Options,
 
-    /// Let each CronJob be due every so many seconds from its creation on, instead of all at one minute (herd) or each once a
-    /// minute (alone): for a quick try, without waiting for rest before. Jobs are named after their minute, so of more runs in
-    /// one minute the first starts and a Warning tells of the others.
+    /// In `herd`: make each CronJob due every so many seconds from its creation, instead of all at once. This is for a quick try,
+    /// and does not wait until the controller is idle. Jobs are named after their minute, so only the first run of a minute starts.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) every: Option<u32>,
 
@@ -181,7 +119,7 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// In `herd`, `pods` and `alone`: where to draw the arrivals over time, as SVG. In `sustained`: stored Jobs and lateness.
+    /// In `pods`: where to draw the arrivals over time, as SVG. In `sustained`: stored Jobs and lateness.
     #[arg(long, value_name = "FILE")]
     pub(crate) plot: Option<PathBuf>,
 
@@ -195,37 +133,24 @@ pub(crate) struct Args {
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 32] = {
-    use Scenario::{
-        Alone, Burst, ColdStart, Completion, Herd, Idle, Jobs, Memory, Pods, Query, Steady, Sustained, WideJob,
-    };
-    const WITH_SERVER: &[Scenario] = &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query];
+const HEEDED: [(&str, &[Scenario]); 22] = {
+    use Scenario::{Burst, Completion, Herd, Memory, Pods, Sustained, WideJob};
     [
-        ("cronjobs", &[Burst, Herd, Pods, Alone, ColdStart, Memory, Idle, Steady, Query]),
-        ("namespaces", &[Sustained, Herd, Pods, ColdStart, Memory, Idle, Query]),
-        ("history", &[Herd, Alone, ColdStart, Memory, Idle, Query]),
+        ("cronjobs", &[Burst, Herd, Pods, Memory]),
+        ("namespaces", &[Sustained, Herd, Pods, Memory]),
+        ("history", &[Herd, Memory]),
         ("against", &[Herd]),
-        ("jitter", &[Herd, Query]),
         ("marked", &[Pods]),
-        ("run_history", &[Memory, Query]),
+        ("run_history", &[Memory]),
         ("running_pods", &[Memory]),
         ("job_controller", &[Memory]),
-        ("others", &[Herd]),
-        ("server", WITH_SERVER),
-        ("kubeconfig", WITH_SERVER),
-        ("peer", &[Herd, Pods, Jobs]),
-        ("binary", &[Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods, Query, Sustained, Burst, Completion, WideJob]),
-        ("replicas", &[Sustained, Burst, Completion, Herd, Alone, ColdStart, Memory, Idle, Jobs, Pods]),
-        ("service_account", &[Herd, Alone, ColdStart, Memory, Idle]),
-        ("pairs", &[Herd, Pods, ColdStart, Jobs, Query]),
-        ("length", &[Alone, Memory, Idle, Steady, Completion, WideJob]),
-        ("beside", &[Alone]),
-        ("jobs", &[Jobs]),
-        ("pods", &[Jobs]),
-        ("completions", &[Jobs]),
-        ("parallelism", &[Jobs]),
-        ("every", &[Herd, Alone]),
-        ("plot", &[Herd, Pods, Alone, Sustained]),
+        ("server", &[Herd, Memory, Pods]),
+        ("peer", &[Pods]),
+        ("replicas", &[Sustained, Burst, Completion]),
+        ("pairs", &[Herd, Pods]),
+        ("length", &[Memory, Completion, WideJob]),
+        ("every", &[Herd]),
+        ("plot", &[Pods, Sustained]),
         ("subjects", &[Sustained, Burst, Completion]),
         ("rates", &[Sustained]),
         ("minutes", &[Sustained, Burst]),
@@ -255,17 +180,9 @@ impl Args {
 
     /// Why the options do not fit together, before minutes are spent on them.
     fn contradiction(&self) -> Option<&'static str> {
-        let (given, history) = (matches!(self.server, Choice::Url(_)), self.history());
         let contradictions = [
-            (self.peer.is_some() && self.server == Choice::Sandbox, "--peer needs --server real or a URL"),
-            (self.service_account && self.server != Choice::Real, "--service-account needs --server real"),
-            (self.kubeconfig.is_some() && !given, "--kubeconfig needs the URL of a server"),
-            (
-                self.scenario == Scenario::Alone && self.cronjobs() > self.every.unwrap_or(60) as usize,
-                "`alone` can have one CronJob for each second of its period: their instants are whole seconds",
-            ),
-            (self.scenario == Scenario::Memory && history == 0, "`memory` needs a --history of at least 1"),
-            (self.scenario == Scenario::Jobs && self.sizes.are_none(), "--jobs 0 --completions 0 leaves nothing to do"),
+            (self.peer.is_some() && self.server == Choice::Sandbox, "--peer needs --server real"),
+            (self.scenario == Scenario::Memory && self.history() == 0, "`memory` needs a --history of at least 1"),
         ];
         contradictions.into_iter().find_map(|(wrong, why)| wrong.then_some(why))
     }
@@ -274,25 +191,19 @@ impl Args {
         self.cronjobs.unwrap_or(match self.scenario {
             Scenario::Herd => 5_000,
             Scenario::Pods => 2_000,
-            Scenario::Alone => 60,
-            Scenario::ColdStart | Scenario::Query => 20_000,
-            Scenario::Memory | Scenario::Idle => 100_000,
-            Scenario::Steady => 1_000,
+            Scenario::Memory => 100_000,
             Scenario::Burst => 8_000,
             Scenario::WideJob => 1,
-            Scenario::Jobs | Scenario::Sustained | Scenario::Completion => 0,
+            Scenario::Sustained | Scenario::Completion => 0,
         })
     }
 
     pub(crate) fn history(&self) -> usize {
-        let finished = matches!(self.scenario, Scenario::ColdStart | Scenario::Memory | Scenario::Idle);
-        self.history.unwrap_or(if finished { 4 } else { 0 })
+        self.history.unwrap_or(if self.scenario == Scenario::Memory { 4 } else { 0 })
     }
 
     pub(crate) fn length(&self) -> usize {
         self.length.unwrap_or(match self.scenario {
-            Scenario::Alone => 500,
-            Scenario::Steady => 24,
             Scenario::Completion => 20,
             Scenario::WideJob => 2_000,
             _ => 60,

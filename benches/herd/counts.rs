@@ -48,31 +48,10 @@ impl Counts {
         Self(added.filter(|(_, count)| *count > 0).map(|(row, count)| (row.clone(), count)).collect())
     }
 
-    /// Without the rows that begin so.
-    pub(crate) fn without(mut self, beginnings: &[&str]) -> Self {
-        self.0.retain(|row, _| !beginnings.iter().any(|beginning| row.starts_with(beginning)));
-        self
-    }
-
     /// Sum of the rows that begin so.
     pub(crate) fn sum(&self, beginnings: &[&str]) -> u64 {
         let fits = |row: &String| beginnings.iter().any(|beginning| row.starts_with(beginning));
         self.0.iter().filter(|(row, _)| fits(row)).map(|(_, count)| count).sum()
-    }
-
-    /// All requests.
-    pub(crate) fn all(&self) -> u64 {
-        self.0.values().sum()
-    }
-
-    /// Requests that change something.
-    pub(crate) fn writes(&self) -> u64 {
-        self.sum(&["POST", "PUT", "PATCH", "DELETE"])
-    }
-
-    /// Writes refused since the object had changed.
-    pub(crate) fn conflicts(&self) -> u64 {
-        self.0.iter().filter(|(row, _)| row.ends_with(" 409")).map(|(_, count)| count).sum()
     }
 }
 

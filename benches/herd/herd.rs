@@ -1,5 +1,6 @@
-//! `herd`: many CronJobs due at one instant. Floor, we and the peer in turns, each on a server of its own.
+//! `herd`: many CronJobs due at one instant. This build and the one of --against take turns, each on a server of its own.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -9,20 +10,18 @@ use kube::Client;
 
 use super::args::{Args, Choice};
 use super::counts::Counts;
-use super::figures::{median, quantile, sorted};
-use super::floor;
+use super::figures::{median, quantile, ratio, sorted};
 use super::observer::Observer;
 use super::process::Usage;
 use super::progress::{bar, spinner, tell};
-use super::report::{Curve, Report, Table, strings};
+use super::report::{Curve, Report, Table, strings, title};
 use super::server::Server;
 use super::subject::Subject;
-use super::turns::herd_report;
-use super::variants::offset;
+use super::target::{Bound, Target, with_spread};
 use super::world::{Extras, Schedule, World};
 
-/// Both controllers wait so long after an instant before they look whether it is due.
-pub(crate) const DELTA_S: f64 = 0.1;
+/// The controller waits this long after a scheduled time before it starts the run.
+const DELTA: TimeDelta = TimeDelta::milliseconds(100);
 
 /// How long before the instant counting begins. Ready must be a little sooner.
 pub(crate) const BEFORE: TimeDelta = TimeDelta::seconds(2);
@@ -38,13 +37,13 @@ const ATTEMPTS: i32 = 4;
 pub(crate) struct Run {
     /// Seconds from the instant (and the delta) until each Job was seen, sorted.
     pub(crate) lags_s: Vec<f64>,
-    /// Until the last was seen; of the floor, until the last was answered.
+    /// Until the last was seen.
     pub(crate) span_s: f64,
     /// Requests, from just before the instant until nothing happened any more.
     pub(crate) requests: Counts,
-    /// Those of them that were answered when the last Job was seen.
+    /// In `pods`: the requests that had a response when the last Pod was seen.
     pub(crate) requests_by_then: Counts,
-    /// Of the subject in the same time; of the floor nothing.
+    /// Of the subject in the same time.
     pub(crate) cpu_s: f64,
     /// Of the server in the same time.
     pub(crate) server_cpu_s: f64,
@@ -96,18 +95,52 @@ impl Row {
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
-    let floors = floor::IN_FLIGHT.map(|n| format!("floor, {n} in flight"));
-    let names = floors.iter().map(String::as_str).chain(["ours"]).chain(args.peer.as_ref().map(|_| "peer"));
-    let measure = async |name: &str| match floors.iter().position(|floor| floor == name) {
-        Some(at) => floor::run(args, floor::IN_FLIGHT[at]).await,
-        None => herd(args, name).await,
+    let names: Vec<_> = ["ours"].into_iter().chain(args.against.as_ref().map(|_| "other")).collect();
+    let other = Args { binary: args.against.clone(), ..args.clone() };
+    let measure = async |name: &str| herd(if name == "ours" { args } else { &other }, name).await;
+    let rows = alternate(args, &names, measure).await?;
+    let what = format!("herd: {} CronJobs; namespaces: {}; median of {}", args.cronjobs(), args.namespaces, args.pairs);
+    let lags = Row::lag_table("Job seen after scheduled time + 100 ms", &rows);
+    Ok(Report {
+        title: title(args, &what),
+        tables: vec![lags, cost_table(&rows), request_table(&rows)],
+        targets: with_spread(&rows, targets),
+        curves: Vec::new(),
+    })
+}
+
+fn targets(rows: &[Row]) -> Vec<Target> {
+    let [ours, other] = rows else { return Vec::new() };
+    vec![Target::new("p99 / the other build's", ratio(ours.lag(0.99), other.lag(0.99)), Bound::AtMost(1.1))]
+}
+
+fn cost_table(rows: &[Row]) -> Table {
+    let cells = |row: &Row| {
+        vec![
+            Some(row.median(|run| run.cpu_s)),
+            Some(row.median(|run| run.server_cpu_s)),
+            Some(row.median(|run| run.steady_mib)),
+            Some(row.median(|run| run.peak_mib)),
+        ]
     };
-    let rows = alternate(args, &names.collect::<Vec<_>>(), measure).await?;
-    let floors = floor::IN_FLIGHT.len();
-    let best = (0..floors).min_by(|a, b| rows[*a].median(|r| r.span_s).total_cmp(&rows[*b].median(|r| r.span_s)));
-    let best = best.context("there are floors")?;
-    let curves = [&rows[best]].into_iter().chain(&rows[floors..]).map(Row::curve).collect();
-    Ok(Report { curves, ..herd_report(args, &rows, best) })
+    Table {
+        title: "cost until the requests end",
+        columns: strings(&["CPU s", "server s", "MiB", "peak MiB"]),
+        rows: rows.iter().map(|row| (row.name.clone(), cells(row))).collect(),
+    }
+}
+
+/// The requests of each build's last run, by verb, resource and status code.
+fn request_table(rows: &[Row]) -> Table {
+    let last_runs: Vec<&Run> = rows.iter().filter_map(|row| row.runs.last()).collect();
+    let kinds: BTreeSet<&String> = last_runs.iter().flat_map(|run| run.requests.0.keys()).collect();
+    let columns = rows.iter().map(|row| row.name.clone()).collect();
+    let mut table = Table { title: "requests, counted by the server", columns, rows: Vec::new() };
+    for kind in kinds {
+        let counts = last_runs.iter().map(|run| run.requests.0.get(kind).copied().unwrap_or_default());
+        table.rows.push((kind.clone(), counts.map(|count| Some(count as f64)).collect()));
+    }
+    table
 }
 
 /// Measures each of `names` once per pair, rotating the order.
@@ -128,32 +161,22 @@ pub(crate) async fn alternate(
     Ok(rows)
 }
 
-/// Fills the server with the CronJobs of the herd, which it returns, and the others.
-pub(crate) async fn fill(
-    args: &Args,
-    server: &Server,
-    client: &Client,
-    schedule: Schedule,
-    what: &str,
-) -> anyhow::Result<World> {
+/// Fills the server with the CronJobs of the herd, which it returns.
+pub(crate) async fn fill(args: &Args, client: &Client, schedule: Schedule, what: &str) -> anyhow::Result<World> {
     let world = World {
-        name: server.own_name("herd"),
+        name: "herd".to_owned(),
         cronjobs: args.cronjobs(),
         namespaces: args.namespaces,
         history: args.history(),
         schedule: args.every.map_or(schedule, Schedule::EverySeconds),
         extras: Extras::of(args),
     };
-    if args.others > 0 {
-        let (name, far) = (server.own_name("others"), Schedule::Far(Clock::system().wall()));
-        World { name, cronjobs: args.others, schedule: far, ..world.clone() }.create(client, what).await?;
-    }
     world.create(client, what).await?;
     Ok(world)
 }
 
-/// One herd of us, or of the peer.
-pub(crate) async fn herd(args: &Args, name: &str) -> anyhow::Result<Run> {
+/// One herd of the build that `args` names.
+async fn herd(args: &Args, name: &str) -> anyhow::Result<Run> {
     with_enough_lead(args, async |lead_s| try_herd(args, name, lead_s).await).await
 }
 
@@ -175,7 +198,7 @@ pub(crate) async fn with_enough_lead(
 /// Guess of the time to fill the server and to start the subject: 10 s, and a second for every 4,000 requests to the sandbox or 400 to a
 /// real server.
 fn lead_s(args: &Args) -> i64 {
-    let requests = args.cronjobs() * (2 + 2 * args.history()) + args.others;
+    let requests = args.cronjobs() * (2 + 2 * args.history());
     let per_s = if args.server == Choice::Sandbox { 4000 } else { 400 };
     10 + (requests / per_s) as i64
 }
@@ -186,8 +209,8 @@ async fn try_herd(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Option
     let admin = server.admin_clients().await?;
     let clock = Clock::system();
     let due = clock.wall().trunc_subsecs(0) + TimeDelta::seconds(lead_s);
-    let world = fill(args, &server, &admin.requests, Schedule::Hourly(due), name).await?;
-    let mut subject = Subject::start(args, name, &server)?;
+    let world = fill(args, &admin.requests, Schedule::Hourly(due), name).await?;
+    let mut subject = Subject::ours(args, server.kubeconfig())?;
     if args.every.is_none() {
         let waiting = spinner(&format!("{name}: caches fill"));
         subject.settled().await?;
@@ -210,13 +233,12 @@ async fn try_herd(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Option
     arrivals.truncate(world.cronjobs);
     subject.check()?;
     subject.keep_logs(args)?;
-    let delta = |arrival| args.jitter.map_or(TimeDelta::milliseconds(100), |jitter_s| offset(arrival, jitter_s));
-    let lags_s = arrivals.iter().map(|arrival| arrival.after(arrival.due + delta(arrival)));
+    let lags_s = arrivals.iter().map(|arrival| arrival.after(arrival.due + DELTA));
     tally.end(&server, &admin.requests, lags_s).await.map(Some)
 }
 
 /// The counts before something is measured.
-pub(crate) struct Tally {
+struct Tally {
     pids: Vec<u32>,
     requests: Counts,
     subject: Usage,
@@ -225,19 +247,13 @@ pub(crate) struct Tally {
 
 impl Tally {
     /// From here on it counts.
-    pub(crate) async fn begin(server: &Server, pids: &[u32], client: &Client) -> anyhow::Result<Self> {
+    async fn begin(server: &Server, pids: &[u32], client: &Client) -> anyhow::Result<Self> {
         let requests = Counts::of(client).await?;
         Ok(Self { pids: pids.to_vec(), requests, subject: super::process::usage(pids)?, server: server.usage()? })
     }
 
     /// Waits until nothing happens any more, and says what happened. `lags_s` is how long each took.
-    pub(crate) async fn end(
-        self,
-        server: &Server,
-        client: &Client,
-        lags_s: impl Iterator<Item = f64>,
-    ) -> anyhow::Result<Run> {
-        let by_then = Counts::of(client).await?;
+    async fn end(self, server: &Server, client: &Client, lags_s: impl Iterator<Item = f64>) -> anyhow::Result<Run> {
         let requests = server.quiet(client, Duration::from_secs(600)).await?;
         let (subject, served) = (super::process::usage(&self.pids)?, server.usage()?);
         let lags_s = sorted(lags_s);
@@ -245,12 +261,11 @@ impl Tally {
             span_s: lags_s.last().copied().unwrap_or_default(),
             lags_s,
             requests: requests.since(&self.requests),
-            requests_by_then: by_then.since(&self.requests),
             cpu_s: subject.cpu_s - self.subject.cpu_s,
             server_cpu_s: served.cpu_s - self.server.cpu_s,
             peak_mib: subject.peak_mib,
             steady_mib: self.subject.resident_mib,
-            false_warnings: 0,
+            ..Run::default()
         })
     }
 }

@@ -30,8 +30,6 @@ const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 /// A Job as it was seen first.
 #[derive(Clone, Debug)]
 pub(crate) struct Arrival {
-    pub(crate) namespace: String,
-    pub(crate) name: String,
     /// The due instant that it says it is for.
     pub(crate) due: WallTime,
     pub(crate) seen: WallTime,
@@ -53,7 +51,7 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    /// Watches Jobs that come after now in namespaces whose names begin with one of `own`: a server that was given may have others.
+    /// Watches Jobs that come after now in namespaces whose names begin with one of `own`.
     pub(crate) async fn start(client: &Client, own: &[String]) -> anyhow::Result<Self> {
         Self::of_new(client, JOBS, own).await
     }
@@ -150,7 +148,6 @@ struct Object {
 #[derive(Deserialize)]
 struct Metadata {
     name: String,
-    namespace: String,
     #[serde(default)]
     annotations: std::collections::BTreeMap<String, String>,
 }
@@ -159,5 +156,5 @@ fn read(seen: WallTime, line: &[u8]) -> anyhow::Result<Arrival> {
     let Frame { object: Object { metadata } } = serde_json::from_slice(line)?;
     let due = metadata.annotations.get(SCHEDULED).context("a Job without the instant it is for")?;
     let due = chrono::DateTime::parse_from_rfc3339(due)?.to_utc();
-    Ok(Arrival { namespace: metadata.namespace, name: metadata.name, due, seen })
+    Ok(Arrival { due, seen })
 }

@@ -54,9 +54,9 @@ async fn bare_client(args: &Args, lead_s: i64) -> anyhow::Result<Option<Run>> {
     let admin = server.admin_clients().await?.requests;
     let clock = Clock::system();
     let due = clock.wall().trunc_subsecs(0) + TimeDelta::seconds(lead_s);
-    let world = fill(args, &server, &admin, Schedule::Hourly(due), BARE).await?;
+    let world = fill(args, &admin, Schedule::Hourly(due), BARE).await?;
     let jobs: Arc<[_]> = world.stored(&admin).await?.iter().map(|cronjob| start(cronjob, due)).collect();
-    let client = server.clients().await?.requests;
+    let client = server.admin_clients().await?.requests;
     let Some(mut burst) = Burst::begin(&server, &world, Vec::new(), due).await? else { return Ok(None) };
     tokio::time::sleep(clock.until(due)).await;
     each(jobs.len(), IN_FLIGHT, |number| create_job_and_pod(client.clone(), jobs[number].clone()).map_ok(drop)).await?;
@@ -87,13 +87,13 @@ async fn controllers(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Opt
     let (clock, is_ours) = (Clock::system(), name == OURS);
     let due = clock.wall().trunc_subsecs(0) + TimeDelta::seconds(lead_s);
     let setup = Args { marked: args.marked && is_ours, ..args.clone() };
-    let world = fill(&setup, &server, &admin, Schedule::Hourly(due), name).await?;
+    let world = fill(&setup, &admin, Schedule::Hourly(due), name).await?;
     let mut subjects = Vec::new();
     if is_ours {
         subjects.push(Subject::ours(args, server.kubeconfig())?);
     }
-    if args.marked || !is_ours {
-        subjects.push(Subject::start(args, "peer", &server)?);
+    if let Some(program) = &args.peer {
+        subjects.push(Subject::peer(program, &server)?);
     }
     for subject in &mut subjects {
         subject.settled().await?;
@@ -190,13 +190,12 @@ fn report(args: &Args, rows: &[Row]) -> Report {
 
 fn targets(args: &Args, rows: &[Row]) -> Vec<Target> {
     let [bare, ours, built_in @ ..] = rows else { return Vec::new() };
-    let (size, overhead, speedup) =
-        if args.marked { (500, Bound::Open, 20.0) } else { (2_000, Bound::AtMost(1.3), 1.7) };
+    let (size, overhead) = if args.marked { (500, Bound::Open) } else { (2_000, Bound::AtMost(1.3)) };
     let target = |what, a: &Row, b: &Row, bound: Bound| {
         Target::new(what, ratio(a.lag(0.99), b.lag(0.99)), bound.only_if(args.cronjobs() == size))
     };
     let mut targets = vec![target("p99 / the bare client's", ours, bare, overhead)];
-    targets.extend(built_in.iter().map(|row| target("speedup at p99", row, ours, Bound::AtLeast(speedup))));
+    targets.extend(built_in.iter().map(|row| target("speedup at p99", row, ours, Bound::AtLeast(20.0))));
     if args.marked {
         let per_100 = ours.median(|run| 100.0 * run.false_warnings as f64 / run.lags_s.len() as f64);
         targets.push(Target::new("UnexpectedJob warnings per 100 runs", per_100, Bound::Open));

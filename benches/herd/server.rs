@@ -1,4 +1,4 @@
-//! The API server of one measurement, in processes of its own (or somebody else's, by its URL).
+//! The API server of one measurement, in processes of its own.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -6,11 +6,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{Clients, Protocol, Timing, clients, load_config};
-use http::Method;
 use kube::Client;
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::TempDir;
 
 use super::args::{Args, Choice, Scenario};
@@ -18,7 +16,6 @@ use super::counts::Counts;
 use super::process::{Process, Usage, usage};
 use super::support::controlplane::{ControlPlane, Options};
 use super::support::guardian::Guardian;
-use super::world::{JSON, MARK, send};
 
 /// The binary under test, of the profile of this benchmark.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_cronjob-controller");
@@ -26,9 +23,6 @@ pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_cronjob-controller");
 /// The account of deploy/install.yaml, and its namespace.
 pub(crate) const ACCOUNT: &str = "cronjob-controller";
 pub(crate) const SYSTEM: &str = "cronjob-controller-system";
-
-/// How long a server that was given may take for its first answer.
-const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Changes that the sandbox remembers where it is to forget them.
 pub(crate) const WATCH_HISTORY: usize = 1_000;
@@ -38,10 +32,6 @@ pub(crate) struct Server {
     folder: TempDir,
     /// Of an administrator.
     admin: PathBuf,
-    /// Of whom subjects and floor act as.
-    actor: PathBuf,
-    /// Ends the names of namespaces where those of an earlier measurement may still be there.
-    tag: String,
     /// The folder holds credentials, which must not stay when we are killed.
     _guardian: Guardian,
 }
@@ -49,15 +39,14 @@ pub(crate) struct Server {
 enum Kind {
     Sandbox(Process),
     Real(Box<ControlPlane>),
-    Given,
 }
 
 impl Server {
-    /// A fresh one; that of a URL without what was measured before.
+    /// Starts an empty one.
     pub(crate) async fn start(args: &Args) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("herd-").tempdir()?;
         let guardian = Guardian::new(folder.path());
-        let (kind, admin) = match &args.server {
+        let (kind, admin) = match args.server {
             Choice::Sandbox => {
                 let kubeconfig = folder.path().join("kubeconfig");
                 let mut command = Command::new(BINARY);
@@ -75,39 +64,26 @@ impl Server {
                 let kubeconfig = plane.admin_kubeconfig();
                 (Kind::Real(Box::new(plane)), kubeconfig)
             }
-            Choice::Url(url) => (Kind::Given, given(folder.path(), url, args.kubeconfig.as_deref())?),
         };
-        let actor = match (&kind, args.service_account) {
-            (_, false) => admin.clone(),
-            (Kind::Real(plane), true) => account(plane),
-            _ => bail!("--service-account needs --server real"),
-        };
-        let given = matches!(kind, Kind::Given);
-        let tag = if given { format!("-{:x}", Clock::system().wall().timestamp_millis()) } else { String::new() };
-        let server = Self { kind, folder, admin, actor, tag, _guardian: guardian };
-        if let Choice::Url(url) = &args.server {
-            let client = server.admin_clients().await?.requests;
-            let answer = tokio::time::timeout(PATIENCE, send(&client, Method::GET, "/version", JSON, "")).await;
-            let answer = answer.with_context(|| format!("{url} does not answer within {PATIENCE:?}"))?;
-            answer.with_context(|| format!("{url} is of no use"))?;
-            clear(&server.admin_clients().await?.requests).await?;
-        }
-        Ok(server)
-    }
-
-    /// A name that nothing else on this server has.
-    pub(crate) fn own_name(&self, name: &str) -> String {
-        format!("{name}{}", self.tag)
+        Ok(Self { kind, folder, admin, _guardian: guardian })
     }
 
     /// The kubeconfig of subjects.
     pub(crate) fn kubeconfig(&self) -> &Path {
-        &self.actor
+        &self.admin
     }
 
     /// A kubeconfig for the same server by way of a port on loopback; plain HTTP only.
-    pub(crate) async fn kubeconfig_through(&self, port: u16) -> anyhow::Result<PathBuf> {
-        given(self.folder.path(), &format!("http://127.0.0.1:{port}"), None)
+    pub(crate) fn kubeconfig_through(&self, port: u16) -> anyhow::Result<PathBuf> {
+        let config = json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "it",
+            "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
+            "clusters": [{"name": "it", "cluster": {"server": format!("http://127.0.0.1:{port}")}}],
+            "users": [{"name": "it", "user": {}}],
+        });
+        let path = self.folder.path().join(format!("through-{port}.kubeconfig"));
+        std::fs::write(&path, config.to_string())?;
+        Ok(path)
     }
 
     /// Host and port.
@@ -120,17 +96,11 @@ impl Server {
         Ok(clients(load_config(Some(&self.admin)).await?, Protocol::default(), Timing::default())?)
     }
 
-    /// The same, of whom subjects act as.
-    pub(crate) async fn clients(&self) -> anyhow::Result<Clients> {
-        Ok(clients(load_config(Some(&self.actor)).await?, Protocol::default(), Timing::default())?)
-    }
-
-    /// Its processes; none where it is somebody else's.
+    /// Its processes.
     pub(crate) fn pids(&self) -> Vec<u32> {
         match &self.kind {
             Kind::Sandbox(process) => vec![process.pid()],
             Kind::Real(plane) => plane.pids(),
-            Kind::Given => Vec::new(),
         }
     }
 
@@ -152,56 +122,6 @@ impl Server {
         }
         bail!("requests did not end within {patience:?}")
     }
-}
-
-/// Removes from a server that is not ours what was measured last.
-pub(crate) async fn leave(args: &Args) -> anyhow::Result<()> {
-    match args.server {
-        Choice::Url(_) => Server::start(args).await.map(drop),
-        _ => Ok(()),
-    }
-}
-
-/// Empties the namespaces of the benchmark and has them deleted, which may end later.
-async fn clear(client: &Client) -> anyhow::Result<()> {
-    let marked = format!("/api/v1/namespaces?labelSelector={MARK}");
-    let list: Value = serde_json::from_slice(&send(client, Method::GET, &marked, JSON, "").await?)?;
-    let metadata = list["items"].as_array().into_iter().flatten().map(|item| &item["metadata"]);
-    let names =
-        metadata.filter(|metadata| metadata["deletionTimestamp"].is_null()).filter_map(|it| it["name"].as_str());
-    for name in names {
-        for part in ["apis/batch/v1/*/cronjobs", "apis/batch/v1/*/jobs", "api/v1/*/pods", "api/v1/*"] {
-            let path = format!("/{}?propagationPolicy=Background", part.replace('*', &format!("namespaces/{name}")));
-            send(client, Method::DELETE, &path, JSON, "").await?;
-        }
-    }
-    Ok(())
-}
-
-/// Installs the rights of deploy/install.yaml, and a kubeconfig with a token of the account that has them.
-fn account(plane: &ControlPlane) -> PathBuf {
-    let install = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/install.yaml");
-    plane.kubectl_ok(&["apply", "-f", &install.display().to_string()]);
-    plane.service_account_kubeconfig("account", SYSTEM, ACCOUNT)
-}
-
-/// A kubeconfig for `url`: that at `like`, with another server, or one without credentials.
-fn given(folder: &Path, url: &str, like: Option<&Path>) -> anyhow::Result<PathBuf> {
-    let mut config = match like {
-        Some(path) => serde_saphyr::from_str::<Value>(&std::fs::read_to_string(path)?)?,
-        None => json!({
-            "apiVersion": "v1", "kind": "Config", "current-context": "it",
-            "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-            "clusters": [{"name": "it", "cluster": {}}], "users": [{"name": "it", "user": {}}],
-        }),
-    };
-    for cluster in config["clusters"].as_array_mut().into_iter().flatten() {
-        cluster["cluster"]["server"] = url.into();
-    }
-    let port = url.rsplit(':').next().unwrap_or_default().trim_end_matches('/');
-    let path = folder.join(format!("given-{}.kubeconfig", port.replace('/', "-")));
-    std::fs::write(&path, config.to_string())?;
-    Ok(path)
 }
 
 /// A port that nobody listens on.

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use cronjob_controller::clock::Clock;
 
 use super::args::{Args, Scenario};
@@ -17,9 +17,9 @@ use super::support::web::get_plain;
 const PATIENCE: Duration = Duration::from_secs(600);
 
 pub(crate) struct Subject {
-    processes: Vec<Process>,
-    /// Of the probes of each process; the peer has none.
-    probes: Vec<u16>,
+    process: Process,
+    /// The port of its health probes; the peer has none.
+    probes: Option<u16>,
 }
 
 /// Selects our controllers for the scenario.
@@ -30,70 +30,48 @@ fn our_flags(args: &Args) -> &'static [&'static str] {
             &[BOTH, "--cronjob-controller=marked", "--job-managed-by=cronjob-controller.dev/job-controller"]
         }
         Scenario::Pods => &[BOTH, "--job-controller=all"],
-        Scenario::Jobs => &["--controllers=kubernetes-job", "--job-controller=all"],
         _ if args.job_controller => &[BOTH, "--job-controller=all"],
         _ => &["--controllers=kubernetes-cronjob"],
     }
 }
 
 impl Subject {
-    /// Starts us, or the `peer`.
-    pub(crate) fn start(args: &Args, name: &str, server: &Server) -> anyhow::Result<Self> {
-        match (&args.peer, name) {
-            (Some(program), "peer") => Self::peer(args, program, server),
-            _ => Self::ours(args, server.kubeconfig()),
-        }
-    }
-
-    /// Starts our `run`, as many processes as were asked for.
+    /// Starts our `run`.
     pub(crate) fn ours(args: &Args, kubeconfig: &Path) -> anyhow::Result<Self> {
-        let (mut processes, mut probes) = (Vec::new(), Vec::new());
-        for _ in 0..args.replicas {
-            let port = free_port()?;
-            let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
-            command.args(["run", "--metrics-bind-address=0", "--log-level=info"]);
-            command.args(our_flags(args));
-            command.arg(format!("--leader-elect={}", args.replicas > 1));
-            command.arg(format!("--health-probe-bind-address=127.0.0.1:{port}"));
-            command.arg("--kubeconfig").arg(kubeconfig).stdout(Stdio::null());
-            processes.push(Process::start("ours", &mut command)?);
-            probes.push(port);
-        }
-        Ok(Self { processes, probes })
+        let port = free_port()?;
+        let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
+        command.args(["run", "--metrics-bind-address=0", "--log-level=info"]);
+        command.args(our_flags(args));
+        command.arg("--leader-elect=false");
+        command.arg(format!("--health-probe-bind-address=127.0.0.1:{port}"));
+        command.arg("--kubeconfig").arg(kubeconfig).stdout(Stdio::null());
+        Ok(Self { process: Process::start("ours", &mut command)?, probes: Some(port) })
     }
 
-    /// Starts the peer without a rate limit, or with its default limits for --marked.
-    fn peer(args: &Args, program: &Path, server: &Server) -> anyhow::Result<Self> {
+    /// Starts the CronJob and Job controllers of kube-controller-manager, with their default limits.
+    pub(crate) fn peer(program: &Path, server: &Server) -> anyhow::Result<Self> {
         let kubeconfig = server.kubeconfig().display();
         let mut command = Command::new(program);
-        command.arg(match args.scenario {
-            Scenario::Pods => "--controllers=cronjob-controller,job-controller",
-            Scenario::Jobs => "--controllers=job-controller",
-            _ => "--controllers=cronjob-controller",
-        });
-        if !args.marked {
-            command.args(["cron-job", "job"].map(|kind| format!("--concurrent-{kind}-syncs={}", args.peer_workers)));
-            command.args(["--kube-api-qps=1000000", "--kube-api-burst=1000000"]);
-        }
+        command.arg("--controllers=cronjob-controller,job-controller");
         command.args(["--secure-port=0", "--leader-elect=false"]);
         command.args(["--use-service-account-credentials=false".to_owned(), format!("--kubeconfig={kubeconfig}")]);
         command.arg(format!("--authentication-kubeconfig={kubeconfig}"));
         command.arg(format!("--authorization-kubeconfig={kubeconfig}"));
-        Ok(Self { processes: vec![Process::start("peer", command.stdout(Stdio::null()))?], probes: Vec::new() })
+        Ok(Self { process: Process::start("peer", command.stdout(Stdio::null()))?, probes: None })
     }
 
     pub(crate) fn pids(&self) -> Vec<u32> {
-        self.processes.iter().map(Process::pid).collect()
+        vec![self.process.pid()]
     }
 
-    /// CPU and memory of all processes together.
+    /// CPU and memory of the process.
     pub(crate) fn usage(&self) -> anyhow::Result<Usage> {
         usage(&self.pids())
     }
 
-    /// The first of its processes.
-    pub(crate) fn process(&self) -> anyhow::Result<&Process> {
-        self.processes.first().context("a subject is a process")
+    /// Resets the kernel's record of its peak resident memory.
+    pub(crate) fn forget_peak(&self) -> anyhow::Result<()> {
+        self.process.forget_peak()
     }
 
     /// Waits until the caches are filled: its readiness says so, and it has nothing to do any more.
@@ -110,26 +88,25 @@ impl Subject {
         Ok(())
     }
 
-    /// Waits until every process says that it is ready; the peer does not say.
+    /// Waits until `/readyz` succeeds. Returns at once for the peer.
     pub(crate) async fn ready(&mut self) -> anyhow::Result<()> {
+        let Some(port) = self.probes else { return Ok(()) };
         let clock = Clock::system();
         let until = clock.mono() + PATIENCE;
-        for port in self.probes.clone() {
-            while !matches!(get_plain(port, "/readyz").await, Ok((200, _))) {
-                self.check()?;
-                ensure!(clock.mono() < until, "not ready after {PATIENCE:?}");
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
+        while !matches!(get_plain(port, "/readyz").await, Ok((200, _))) {
+            self.check()?;
+            ensure!(clock.mono() < until, "not ready after {PATIENCE:?}");
+            tokio::time::sleep(Duration::from_millis(5)).await;
         }
         Ok(())
     }
 
-    /// Fails when a process has ended.
+    /// Fails when the process has ended.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
-        self.processes.iter_mut().try_for_each(Process::check)
+        self.process.check()
     }
 
-    /// The end of `work`, which waits for what the processes do: if one of them ends, so does the wait.
+    /// The end of `work`, which waits for what the process does: if that ends, so does the wait.
     pub(crate) async fn while_alive<T>(&mut self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
         let mut work = pin!(work);
         loop {
@@ -140,9 +117,9 @@ impl Subject {
         }
     }
 
-    /// Keeps the log of each process if that was asked for.
+    /// Keeps the log of the process if that was asked for.
     pub(crate) fn keep_logs(&self, args: &Args) -> anyhow::Result<()> {
         let Some(folder) = &args.logs else { return Ok(()) };
-        self.processes.iter().try_for_each(|process| process.keep_log(folder))
+        self.process.keep_log(folder)
     }
 }

@@ -54,7 +54,7 @@ impl Target {
     }
 
     /// Takes note of the value in one pair.
-    pub(crate) fn saw(&mut self, value: f64) {
+    fn saw(&mut self, value: f64) {
         let (least, most) = self.spread.unwrap_or((value, value));
         self.spread = Some((least.min(value), most.max(value)));
     }

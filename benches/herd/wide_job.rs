@@ -46,7 +46,7 @@ async fn cpu_s(args: &Args, owner: Owner, pods: usize) -> anyhow::Result<f64> {
     let (client, clock) = (server.admin_clients().await?.requests, Clock::system());
     // Pods are watched only while there is a CronJob.
     let world = World {
-        name: server.own_name("wide"),
+        name: "wide".to_owned(),
         cronjobs: 1,
         namespaces: 1,
         history: 0,

@@ -39,11 +39,10 @@ pub(crate) struct World {
 }
 
 /// What some scenarios add to a plain CronJob.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Extras {
     realistic_template: bool,
     marked: bool,
-    jitter_s: Option<u32>,
     run_history: bool,
     finished_pods: bool,
 }
@@ -54,7 +53,6 @@ impl Extras {
         Self {
             realistic_template,
             marked: args.marked,
-            jitter_s: args.jitter,
             run_history: args.run_history,
             finished_pods: args.job_controller,
         }
@@ -72,10 +70,6 @@ pub(crate) enum Schedule {
     EveryMinute,
     /// Each so many seconds after its creation, and so on.
     EverySeconds(u32),
-    /// CronJob number n at minute n modulo 60 of each hour, last recorded three hours ago.
-    Overdue,
-    /// A quarter each: every 1 to 15 minutes, hourly, daily and on weekdays, at different minutes.
-    Varied,
     /// In half a year.
     Far(WallTime),
 }
@@ -98,7 +92,7 @@ impl World {
         Ok(())
     }
 
-    pub(crate) async fn create_namespaces(&self, client: &Client) -> anyhow::Result<()> {
+    async fn create_namespaces(&self, client: &Client) -> anyhow::Result<()> {
         for number in 0..self.namespaces {
             create_namespace(client, &self.namespace(number)).await?;
         }
@@ -123,20 +117,6 @@ impl World {
         Ok(cronjobs)
     }
 
-    /// The first of its CronJobs as the server would store it.
-    pub(crate) async fn try_one(&self, client: &Client) -> anyhow::Result<CronJob> {
-        let path = format!("{}?dryRun=All", self.cronjobs_path(0));
-        let shown = send(client, Method::POST, &path, JSON, self.cronjob(0).to_string()).await?;
-        Ok(api::decode_cronjob(std::str::from_utf8(&shown)?)?)
-    }
-
-    pub(crate) async fn remove_cronjobs(&self, client: &Client) -> anyhow::Result<()> {
-        for number in 0..self.namespaces {
-            send(client, Method::DELETE, &self.cronjobs_path(number), JSON, "").await?;
-        }
-        Ok(())
-    }
-
     fn cronjobs_path(&self, number: usize) -> String {
         format!("/apis/batch/v1/namespaces/{}/cronjobs", self.namespace(number))
     }
@@ -148,13 +128,6 @@ impl World {
             Schedule::EverySeconds(seconds) => format!("@every {seconds}s"),
             Schedule::EveryMinute => "* * * * *".to_owned(),
             Schedule::Hourly(_) => "@every 1h".to_owned(),
-            Schedule::Varied => match (number % 4, number / 4 % 60, number / 240 % 24) {
-                (0, minute, _) => format!("*/{} * * * *", minute % 15 + 1),
-                (1, minute, _) => format!("{minute} * * * *"),
-                (2, minute, hour) => format!("{minute} {hour} * * *"),
-                (_, minute, hour) => format!("{minute} {hour} * * 1-5"),
-            },
-            Schedule::Overdue => format!("{} * * * *", number % 60),
         };
         let name = self.cronjob_name(number);
         let labels = json!({"app.kubernetes.io/name": "report", "app.kubernetes.io/instance": name});
@@ -183,9 +156,6 @@ impl World {
             cronjob["metadata"]["labels"]["cronjob-controller.dev/managed"] = "true".into();
             cronjob["spec"]["startingDeadlineSeconds"] = 0.into();
         }
-        if let Some(jitter_s) = self.extras.jitter_s {
-            cronjob["metadata"]["annotations"]["cronjob-controller.dev/jitter"] = format!("{jitter_s}s").into();
-        }
         cronjob
     }
 
@@ -200,10 +170,10 @@ impl World {
         send(client, Method::POST, &self.cronjobs_path(0), JSON, cronjob.to_string()).await.map(drop)
     }
 
-    pub(crate) async fn create_one(&self, client: &Client, number: usize) -> anyhow::Result<()> {
+    async fn create_one(&self, client: &Client, number: usize) -> anyhow::Result<()> {
         let path = self.cronjobs_path(number);
         let created = send(client, Method::POST, &path, JSON, self.cronjob(number).to_string()).await?;
-        let has_run = matches!(self.schedule, Schedule::Overdue | Schedule::Hourly(_));
+        let has_run = matches!(self.schedule, Schedule::Hourly(_));
         if self.history == 0 && !has_run {
             return Ok(());
         }
@@ -272,11 +242,8 @@ fn full_history(cronjob: &CronJob, last: WallTime) -> String {
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const MERGE: &str = "application/merge-patch+json";
 
-/// Label of every namespace of the benchmark.
-pub(crate) const MARK: &str = "cronjob-controller-benchmark";
-
 pub(crate) async fn create_namespace(client: &Client, name: &str) -> anyhow::Result<()> {
-    let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {MARK: ""}}});
+    let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
     send(client, Method::POST, "/api/v1/namespaces", JSON, body.to_string()).await.map(drop)
 }
 

@@ -1,6 +1,11 @@
-//! What a user does to a CronJob: pause it, resume it, and request runs.
+//! The logic of the commands that change a CronJob: `trigger`, `backfill`, `pause` and `resume`.
 //!
-//! An annotation that needs our controller is written only after the controller has confirmed a ping.
+//! Each action works on a [`Target`], which holds one CronJob and the client that patches it. Begin reading in
+//! `target.rs`, then go on to `pause.rs` or `trigger.rs`. [`RunParameters`] holds the flags of a requested run.
+//!
+//! Most actions write an annotation that only this project's controller ("our controller") acts on. The built-in
+//! CronJob controller would silently ignore it, so an action first checks that our controller is reconciling the
+//! CronJob (`ping.rs`).
 
 mod direct;
 mod pause;
@@ -13,7 +18,7 @@ mod wait;
 
 pub(crate) use pause::{pause_until, resume, suspend};
 pub(crate) use progress::progress;
-pub(crate) use request::{Requested, backfill};
+pub(crate) use request::{RunParameters, backfill};
 pub(crate) use target::Target;
 pub(crate) use trigger::trigger;
 pub(crate) use wait::wait;

@@ -1,6 +1,9 @@
-//! Asks whether our controller reconciles a CronJob.
+//! Checks whether this project's controller ("our controller") is reconciling a CronJob.
 //!
-//! The Lease can only rule it out: most users may not read it, and it does not say which CronJobs its holder selects.
+//! The command writes a unique value to the CronJob's `ping` annotation, and the controller confirms it by storing a
+//! hash of the value in the run history annotation. The leader election Lease cannot replace this check: most users may
+//! not read it, and it does not say which CronJobs its holder selects. A missing Lease can only rule the controller
+//! out.
 
 use std::time::Duration;
 
@@ -10,13 +13,17 @@ use super::target::{Target, annotation};
 use crate::client::list_leases;
 use crate::query::Controller;
 
-/// For a CronJob that shows signs of our controller. It covers a failover.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
-const SHORT_PATIENCE: Duration = Duration::from_secs(3);
+/// How long to wait for a response if the CronJob appears to be run by our controller. It is long enough for a leader
+/// failover.
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long to wait for a response for any other CronJob.
+const SHORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Target<'_> {
-    /// Sets the annotation `ping`, waits for the run history to confirm it, and removes it. A dry run cannot do that,
-    /// and goes by what the CronJob shows.
+    /// Returns whether our controller is reconciling the CronJob.
+    ///
+    /// It sets the `ping` annotation, waits for the run history to confirm it, and removes the annotation. A dry run
+    /// cannot write, so it infers the result from the CronJob instead.
     pub(super) async fn ping(&mut self) -> anyhow::Result<bool> {
         let before = self.cronjob();
         if self.is_dry_run() {
@@ -29,15 +36,15 @@ impl Target<'_> {
             return Ok(false);
         }
         self.patch(annotation("ping", Some(self.token))).await?;
-        let patience = if before.controller == Controller::Ours { PATIENCE } else { SHORT_PATIENCE };
+        let timeout = if before.controller == Controller::Ours { RESPONSE_TIMEOUT } else { SHORT_RESPONSE_TIMEOUT };
         // Any new value will do, since another command may have overwritten the annotation.
         let old = before.history.get().ping;
-        let confirmed = self.poll(patience, |live| live.history.get().ping.is_some_and(|new| Some(new) != old)).await;
+        let confirmed = self.poll(timeout, |live| live.history.get().ping.is_some_and(|new| Some(new) != old)).await;
         self.patch(annotation("ping", None)).await?;
         confirmed
     }
 
-    /// Whether reading alone shows that our controller is not at work.
+    /// Whether read-only requests already show that our controller is not reconciling the CronJob.
     async fn is_ruled_out(&mut self) -> anyhow::Result<bool> {
         let before = self.cronjob();
         let has_no_lease = async || list_leases(self.client, None).await.is_ok_and(|leases| leases.is_empty());
@@ -47,20 +54,22 @@ impl Target<'_> {
         if before.controller == Controller::Ours || self.startable_run().is_none() {
             return Ok(false);
         }
-        // Ours starts or records a due run at once. The built-in one can leave it, after an edit of the schedule, until
-        // the next write. That must not be the ping.
-        Ok(!self.poll(SHORT_PATIENCE, |live| live.controller == Controller::Ours).await?)
+        // A run is due. Our controller would start or record it at once. After an edit of the schedule, the built-in
+        // controller can leave it unstarted until the next write to the CronJob. The ping must not be the write that
+        // starts it, so this only polls.
+        Ok(!self.poll(SHORT_RESPONSE_TIMEOUT, |live| live.controller == Controller::Ours).await?)
     }
 
-    /// Fails unless the controller confirms a ping. `alternative` says what works without it.
+    /// Fails unless the controller confirms a ping. The error ends with `alternative`, which describes what works
+    /// without the controller.
     pub(super) async fn require_controller(&mut self, alternative: &str) -> anyhow::Result<()> {
         if self.ping().await? {
             return Ok(());
         }
-        if self.subject.is_observed() {
+        if self.snapshot.is_observed() {
             bail!("this needs an adopted CronJob, and this one is only observed. Nothing was changed. {alternative}")
         }
-        let why = match self.subject.cronjob.controller {
+        let why = match self.snapshot.cronjob.controller {
             Controller::Ours => "it is down or overloaded, has been removed, or cannot store the run history",
             _ => "it is not installed, not running, or has not adopted the CronJob",
         };

@@ -1,4 +1,5 @@
-//! Reports what a Job waits for and how its attempts end.
+//! Reports the progress of a Job for `trigger --wait`: what its Pods are waiting for, when they start and why they
+//! fail.
 
 use std::collections::HashSet;
 
@@ -7,13 +8,16 @@ use crate::model::{Diagnosis, FailureKind, JobObject, JobState, WallTime};
 use crate::query::follow::is_transient;
 use crate::query::{Evidence, PodStage};
 
-/// After this many polls, Pods and events are read only at every [`SLOW`]th one, and when the Job changes.
+/// For this many polls, the Pods and events are read every time. After that they are read once in [`SLOW_POLL_EVERY`]
+/// polls, and whenever the Job has changed.
 const FAST_POLLS: u64 = 30;
-const SLOW: u64 = 5;
+const SLOW_POLL_EVERY: u64 = 5;
 
-/// Passes each new fact to `report`, until the Job is over or cannot be read. `wait` reports its outcome.
+/// Polls the Job `name` and passes each new progress message to `report`, until the Job has ended or cannot be read.
+/// The Job's outcome is left to `wait` to report.
 ///
-/// Returns the last cause, since a Job that fails under `OnFailure` or by its deadline deletes its Pods.
+/// Returns the last failure cause that was seen. It may be impossible to find later, because a Job that fails under
+/// `restartPolicy: OnFailure` or by `activeDeadlineSeconds` deletes its Pods.
 pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&str)) -> Option<Diagnosis> {
     let (cronjob, mut reported, mut version) = (target.cronjob(), HashSet::new(), None);
     let (mut cause, mut now) = (None, target.as_of.now);
@@ -22,14 +26,15 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
         match JobObject::read(target.client, &cronjob, name).await {
             Ok(Some(job)) => {
                 let is_changed = version.replace(job.resource_version.clone()).as_ref() != Some(&job.resource_version);
-                if is_changed || poll < FAST_POLLS || poll.is_multiple_of(SLOW) {
+                if is_changed || poll < FAST_POLLS || poll.is_multiple_of(SLOW_POLL_EVERY) {
                     let evidence = Evidence::read_job(target.client, &cronjob, &job, now).await;
                     let found = evidence.findings(&job, now).cause;
-                    cause = found.filter(|it| it.is_specific() && it.kind != FailureKind::PodDeleted).or(cause);
-                    facts(&evidence, &job, now)
+                    cause =
+                        found.filter(|cause| cause.is_specific() && cause.kind != FailureKind::PodDeleted).or(cause);
+                    describe_state(&evidence, &job, now)
                         .into_iter()
-                        .filter(|it| reported.insert(it.clone()))
-                        .for_each(|it| report(&it));
+                        .filter(|message| reported.insert(message.clone()))
+                        .for_each(|message| report(&message));
                 }
                 if job.is_over() {
                     break;
@@ -47,24 +52,25 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
     cause
 }
 
-fn facts(evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<String> {
-    let (events, mut facts) = (evidence.events_of(job), Vec::new());
+/// Describes the current state of the Job and of each of its Pods, in one message per observation.
+fn describe_state(evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<String> {
+    let (events, mut messages) = (evidence.events_of(job), Vec::new());
     for attempt in evidence.attempts(job) {
         let pod = &attempt.pod.name;
-        facts.extend((attempt.stage == PodStage::Queued).then(|| format!("Pod {pod} is held by a scheduling gate")));
-        facts.extend(attempt.started.map(|_| format!("Pod {pod} started")));
+        messages.extend((attempt.stage == PodStage::Queued).then(|| format!("Pod {pod} is held by a scheduling gate")));
+        messages.extend(attempt.started.map(|_| format!("Pod {pod} started")));
         if attempt.kind() == Some(FailureKind::PodDeleted) {
-            facts.push(format!("Pod {pod} was deleted"));
+            messages.push(format!("Pod {pod} was deleted"));
         } else if let Some(cause) = attempt.failure(&events).filter(|_| !attempt.has_succeeded()) {
             let times = if attempt.failures > 1 { format!(" {} times", attempt.failures) } else { String::new() };
-            facts.push(format!("Pod {pod} failed{times}: {cause}"));
+            messages.push(format!("Pod {pod} failed{times}: {cause}"));
         }
-        facts.extend(attempt.obstacle(job, &events, now).map(|cause| format!("Pod {pod} is waiting: {cause}")));
+        messages.extend(attempt.obstacle(job, &events, now).map(|cause| format!("Pod {pod} is waiting: {cause}")));
     }
     let findings = evidence.findings(job, now);
-    let own = findings.cause.filter(|cause| cause.kind.is_obstacle() && findings.pod.is_none());
-    let is_held = own.is_none() && job.state() == Some(JobState::Held);
-    facts.extend(own.map(|cause| cause.to_string()));
-    facts.extend(is_held.then(|| "The Job is suspended or queued".to_owned()));
-    facts
+    let job_cause = findings.cause.filter(|cause| cause.kind.is_obstacle() && findings.pod.is_none());
+    let is_held = job_cause.is_none() && job.state() == Some(JobState::Held);
+    messages.extend(job_cause.map(|cause| cause.to_string()));
+    messages.extend(is_held.then(|| "The Job is suspended or queued".to_owned()));
+    messages
 }

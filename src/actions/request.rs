@@ -1,4 +1,8 @@
-//! Requests to the controller: the annotations `run.ID`.
+//! Run requests and the `backfill` command.
+//!
+//! A run request is an annotation `cronjob-controller.dev/run.ID` on a CronJob. It asks this project's controller to
+//! start one run now, or one run for each scheduled time in a range. The controller records the progress of each
+//! request in the run history.
 
 use anyhow::{anyhow, bail, ensure};
 use serde_json::Value;
@@ -6,20 +10,23 @@ use serde_json::Value;
 use super::target::{Target, annotation};
 use crate::api::rfc3339;
 use crate::model::{Environment, Policy, WallTime};
-use crate::plan::{Budget, MOST_REQUESTS, Moment, PREFIX, RunRequest};
+use crate::plan::{Budget, MAX_REQUESTS, PREFIX, RunRequest, UserTime};
 use crate::query::text;
 
-/// Marks the requests that a later command may remove once they are done.
+/// The prefix of the request IDs that commands generate. A later command may remove such a request once it is done.
 const ID_PREFIX: &str = "cli-";
 
-/// What `trigger` and `backfill` have in common.
-pub(crate) struct Requested {
+/// The flags that `trigger` and `backfill` have in common.
+pub(crate) struct RunParameters {
+    /// `--force`: start the run regardless of the concurrency limit.
     pub(crate) force: bool,
+    /// `--env`: environment variables to set in the Job's containers.
     pub(crate) env: Environment,
 }
 
-impl Requested {
-    /// The value of the annotation, checked by the controller's parser.
+impl RunParameters {
+    /// Builds the value of the request annotation, and validates it with the controller's parser. `when` is `now` or a
+    /// range `FIRST..LAST`.
     pub(super) fn value(&self, when: &str) -> anyhow::Result<String> {
         let env = if self.env.is_empty() { String::new() } else { format!(" {}", serde_json::to_string(&self.env)?) };
         let value = format!("{when}{}{env}", if self.force { " force" } else { "" });
@@ -33,15 +40,18 @@ impl Target<'_> {
         format!("{ID_PREFIX}{}", self.token)
     }
 
+    /// Adds this command's request annotation with `value`. The same patch removes the completed requests of earlier
+    /// commands.
     pub(super) async fn submit(&mut self, value: &str) -> anyhow::Result<()> {
-        if let Some(error) = self.subject.plan(self.as_of).errors().next() {
+        if let Some(error) = self.snapshot.plan(self.as_of).errors().next() {
             bail!("no run starts until this is fixed: {error}");
         }
         let cronjob = self.cronjob();
-        let is_done = |request: &RunRequest| cronjob.history.get().progress(&request.id).is_some_and(|it| it.done);
+        let is_done =
+            |request: &RunRequest| cronjob.history.get().progress(&request.id).is_some_and(|progress| progress.done);
         let (done, kept): (Vec<_>, Vec<_>) =
-            cronjob.policy().requests.iter().partition(|it| it.id.starts_with(ID_PREFIX) && is_done(it));
-        ensure!(kept.len() < MOST_REQUESTS, "it has {MOST_REQUESTS} annotations {PREFIX}run.ID; remove one first");
+            cronjob.policy().requests.iter().partition(|request| request.id.starts_with(ID_PREFIX) && is_done(request));
+        ensure!(kept.len() < MAX_REQUESTS, "it has {MAX_REQUESTS} annotations {PREFIX}run.ID; remove one first");
         let mut patch = annotation(&format!("run.{}", self.request_id()), Some(value));
         for request in done {
             patch["metadata"]["annotations"][format!("{PREFIX}run.{}", request.id)] = Value::Null;
@@ -58,16 +68,17 @@ impl Target<'_> {
 pub(crate) async fn backfill(
     target: &mut Target<'_>,
     (from, to): (WallTime, WallTime),
-    requested: &Requested,
+    parameters: &RunParameters,
 ) -> anyhow::Result<()> {
     target.require_controller("trigger starts a single run with any controller").await?;
-    let agenda = target.subject.plan(target.as_of).agenda().map_err(|invalid| anyhow!(invalid.in_field()))?;
-    let (time, to) = (|at| text::time(at, agenda.zone()), to.min(target.as_of.now));
-    let times = agenda.backfill_times((Moment::Exact(from), Moment::Exact(to)), None, &mut Budget::full());
+    let pending_runs =
+        target.snapshot.plan(target.as_of).stored_pending_runs().map_err(|invalid| anyhow!(invalid.in_field()))?;
+    let (time, to) = (|at| text::time(at, pending_runs.zone()), to.min(target.as_of.now));
+    let times = pending_runs.backfill_times((UserTime::Exact(from), UserTime::Exact(to)), None, &mut Budget::full());
     let times = times.map_err(|why| anyhow!("cannot backfill from {} to {}: {why}", time(from), time(to)))?;
     let (first, last) = (times[0], times[times.len() - 1]);
     let replacing =
-        target.subject.starts(target.as_of).next().filter(|_| target.cronjob().spec.policy == Policy::Replace);
+        target.snapshot.starts(target.as_of).next().filter(|_| target.cronjob().spec.policy == Policy::Replace);
     if let Some(at) = replacing {
         target.warn(&format!(
             "concurrencyPolicy Replace: the scheduled run at {} deletes any Job of the backfill that is still active, and \
@@ -75,7 +86,7 @@ pub(crate) async fn backfill(
             time(at)
         ));
     }
-    target.submit(&requested.value(&format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0)))?).await?;
+    target.submit(&parameters.value(&format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0)))?).await?;
     let runs = match times.len() {
         1 => format!("1 run, {}", time(first)),
         count => format!("{count} runs, {} to {}", time(first), time(last)),
@@ -86,7 +97,7 @@ pub(crate) async fn backfill(
         return Ok(());
     }
     target.report.info(format!("To stop it: {}", target.stop_command(&target.request_id())));
-    if let Some(job) = super::trigger::blocker(target, true).filter(|_| !requested.force) {
+    if let Some(job) = super::trigger::blocker(target, true).filter(|_| !parameters.force) {
         target.warn(&format!("the backfill waits while Job {job} is active"));
     }
     Ok(())

@@ -1,4 +1,5 @@
-//! The CronJob that an action reads and patches.
+//! [`Target`]: the CronJob that `trigger`, `backfill`, `pause` or `resume` acts on, with helpers that read and patch it
+//! and print messages about it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,88 +8,99 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use crate::api::wire;
-use crate::client::{Client, DryRun, Field, Report};
+use crate::client::{Client, CommandReporter, DryRun, FieldPath};
 use crate::plan::PREFIX;
-use crate::query::{AsOf, CronJobRecord, Evidence, Outcome, Subject, text};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunOutcome, text};
 
 const FIRST_POLL: Duration = Duration::from_millis(50);
 pub(super) const POLL: Duration = Duration::from_secs(1);
 
+/// One CronJob, and the context of the command that changes it.
 pub(crate) struct Target<'a> {
     pub(crate) client: &'a Client,
-    pub(crate) report: &'a dyn Report,
-    pub(crate) subject: Subject,
+    pub(crate) report: &'a dyn CommandReporter,
+    /// The CronJob and its Jobs. The CronJob is replaced whenever it is reread or patched.
+    pub(crate) snapshot: CronJobSnapshot,
     /// When the command began.
     pub(crate) as_of: AsOf,
-    /// Unique to the command. It names its request and is the value of its ping.
+    /// A random string that is unique to this command. It is part of the ID of the command's run request, and is the
+    /// value that it writes to the `ping` and `resume` annotations.
     pub(crate) token: &'a str,
-    /// Looked up once for all CronJobs of the command.
+    /// Whether the cluster has no Lease of this project's controller. It is looked up once for all CronJobs of the
+    /// command.
     pub(crate) has_no_lease: &'a OnceCell<bool>,
 }
 
-/// A merge patch that sets or removes one of our annotations.
+/// A merge patch that sets the annotation `cronjob-controller.dev/KEY`, or removes it if `value` is `None`.
 pub(super) fn annotation(key: &str, value: Option<&str>) -> Value {
     json!({"metadata": {"annotations": {format!("{PREFIX}{key}"): value}}})
 }
 
 impl Target<'_> {
     pub(super) fn cronjob(&self) -> Arc<CronJobRecord> {
-        self.subject.cronjob.clone()
+        self.snapshot.cronjob.clone()
     }
 
     pub(crate) fn is_dry_run(&self) -> bool {
         self.client.dry_run != DryRun::None
     }
 
+    /// Prints a result line: the CronJob's name, `text`, and the dry run suffix if there is one.
     pub(super) fn announce(&self, text: &str) {
-        self.report.info(format!("{} {text}{}", self.subject.cronjob, self.client.suffix()));
+        self.report.info(format!("{} {text}{}", self.snapshot.cronjob, self.client.suffix()));
     }
 
     pub(super) fn warn(&self, text: &str) {
-        self.report.warning(format!("{}: {text}", self.subject.cronjob));
+        self.report.warning(format!("{}: {text}", self.snapshot.cronjob));
     }
 
     /// The scheduled time of the oldest run that is due and that nothing blocks, as text.
     pub(super) fn startable_run(&self) -> Option<String> {
-        let runs = self.subject.runs(self.as_of, &Evidence::default());
-        let run = runs.iter().rfind(|run| run.outcome == Outcome::Waiting && run.reason.is_none())?;
-        Some(text::time(run.scheduled_time, self.subject.zone(self.as_of)))
+        let runs = self.snapshot.runs(self.as_of, &Evidence::default());
+        let run = runs.iter().rfind(|run| run.outcome == RunOutcome::Waiting && run.reason.is_none())?;
+        Some(text::time(run.scheduled_time, self.snapshot.zone(self.as_of)))
     }
 
-    /// The command that stops a request.
+    /// The kubectl command that cancels the run request `id` by removing its annotation.
     pub(super) fn stop_command(&self, id: &str) -> String {
-        let (group, key) = (wire(self.subject.cronjob.flavor).group, &self.subject.cronjob.key);
+        let (group, key) = (wire(self.snapshot.cronjob.flavor).group, &self.snapshot.cronjob.key);
         let arguments = format!("annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-", key.name, key.namespace);
         self.client.invocation.kubectl(&arguments)
     }
 
-    /// Returns the live object.
+    /// Rereads the CronJob from the API server and returns its JSON.
     pub(super) async fn refresh(&mut self) -> anyhow::Result<Value> {
-        Arc::make_mut(&mut self.subject.cronjob).refresh(self.client).await.map(|()| self.subject.cronjob.json())
+        Arc::make_mut(&mut self.snapshot.cronjob).refresh(self.client).await.map(|()| self.snapshot.cronjob.json())
     }
 
     pub(super) async fn patch(&mut self, patch: Value) -> anyhow::Result<()> {
         self.update(|_| patch.clone()).await
     }
 
-    /// Sends the merge patch that `plan` makes, and plans again after a conflict.
-    pub(super) async fn update(&mut self, plan: impl Fn(&CronJobRecord) -> Value) -> anyhow::Result<()> {
-        Arc::make_mut(&mut self.subject.cronjob).update(self.client, "", |live| Ok(Some(plan(live)))).await.map(drop)
+    /// Sends the merge patch that `make_patch` builds from the CronJob. After a 409 Conflict, it rereads the CronJob
+    /// and builds the patch again.
+    pub(super) async fn update(&mut self, make_patch: impl Fn(&CronJobRecord) -> Value) -> anyhow::Result<()> {
+        Arc::make_mut(&mut self.snapshot.cronjob)
+            .update(self.client, "", |live| Ok(Some(make_patch(live))))
+            .await
+            .map(drop)
     }
 
-    pub(super) async fn give_back(&mut self, fields: &[Field]) -> anyhow::Result<()> {
-        Arc::make_mut(&mut self.subject.cronjob).give_back(self.client, fields).await
+    /// Returns the ownership of `fields` to the field managers that had it before a command changed them.
+    pub(super) async fn restore_managers(&mut self, fields: &[FieldPath]) -> anyhow::Result<()> {
+        Arc::make_mut(&mut self.snapshot.cronjob).restore_managers(self.client, fields).await
     }
 
-    /// Rereads the CronJob until `is_done`, or returns false after `patience`. This needs no `watch` permission.
+    /// Rereads the CronJob until `is_done` accepts it, or returns false after `timeout`. Polling needs no `watch`
+    /// permission.
     pub(super) async fn poll(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         is_done: impl Fn(&CronJobRecord) -> bool,
     ) -> anyhow::Result<bool> {
         let mut waited = Duration::ZERO;
-        while !is_done(&self.subject.cronjob) {
-            if waited >= patience {
+        while !is_done(&self.snapshot.cronjob) {
+            if waited >= timeout {
                 return Ok(false);
             }
             let delay = waited.clamp(FIRST_POLL, POLL);

@@ -1,4 +1,5 @@
-//! Waits for the runs of a request and reports their outcomes.
+//! `--wait` of `trigger` and `backfill`: polls the CronJob until the runs that the command requested have ended, and
+//! prints the outcome of each.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,10 +11,17 @@ use crate::api::wire;
 use crate::model::{Diagnosis, Flavor, JobObject, JobResult, JobState};
 use crate::plan::RunId;
 use crate::query::follow::is_transient;
-use crate::query::{Evidence, Outcome, Run, text};
+use crate::query::{Evidence, Run, RunOutcome, text};
 
-/// Fails unless all runs succeed. `job` names the Job of a manual run, and `seen` is its last known cause.
-pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Option<Diagnosis>) -> anyhow::Result<()> {
+/// Waits for the requested runs, and fails unless all of them succeed.
+///
+/// For `trigger`, `job` is the name of the run's Job, and `last_cause` is the last failure cause that was seen while it
+/// ran. For `backfill`, both are `None`.
+pub(crate) async fn wait(
+    target: &mut Target<'_>,
+    job: Option<&str>,
+    last_cause: Option<Diagnosis>,
+) -> anyhow::Result<()> {
     if target.is_dry_run() {
         return Ok(());
     }
@@ -29,44 +37,50 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Optio
         }
         let cronjob = target.cronjob();
         let progress = cronjob.history.get().progress(&id);
-        // Of a backfill, only the Jobs that have failed show more than the history does.
+        // The run history has the outcomes of a backfill. Only its failed Jobs are read, because they add a cause.
         let history = cronjob.history.get();
         let failed =
             history.finished().filter(|run| run.request.as_deref() == Some(&id) && run.result == JobResult::Failed);
         let failed = failed.map(|run| RunId::of_finished(run, history).job_name(&cronjob));
-        // An aborted Volcano Job has no outcome.
+        // An aborted Volcano Job never gets an outcome in the history, so the unfinished Volcano Jobs are read too.
         let open = RunId::open_in(history).filter(|_| job.is_none() && cronjob.flavor == Flavor::Volcano);
-        let open =
-            open.filter(|(run, _)| run.request().is_some_and(|it| **it == id)).map(|(run, _)| run.job_name(&cronjob));
+        let open = open
+            .filter(|(run, _)| run.request().is_some_and(|request_id| **request_id == id))
+            .map(|(run, _)| run.job_name(&cronjob));
         let unreported = failed.filter(|name| !reported.contains(&Some(Arc::from(&**name))));
         let names: BTreeSet<_> = unreported.chain(open).chain(job.map(str::to_owned)).collect();
-        target.subject.jobs = match read_jobs(target, &names).await {
-            // The run history has the outcome too.
+        target.snapshot.jobs = match read_jobs(target, &names).await {
+            // The Jobs are not essential if the controller tracks the request: the run history has the outcome too.
             Err(_) if progress.is_some() => None,
             jobs => Some(jobs?).filter(|jobs| !jobs.is_empty()),
         };
-        let jobs = || target.subject.jobs.iter().flatten();
+        let jobs = || target.snapshot.jobs.iter().flatten();
         let aborted = jobs().find(|job| job.state() == Some(JobState::Aborted)).map(|job| job.key.name.clone());
         let has_failed = aborted.is_some() || jobs().any(|job| job.finish.is_some() && !job.succeeded);
         let evidence =
-            if has_failed { Evidence::read(target.client, &target.subject).await } else { Evidence::default() };
-        let mut runs = target.subject.runs(target.as_of, &evidence);
+            if has_failed { Evidence::read(target.client, &target.snapshot).await } else { Evidence::default() };
+        let mut runs = target.snapshot.runs(target.as_of, &evidence);
         runs.retain(|run| run.request.as_deref() == Some(&id));
-        for run in runs.iter().rev().filter(|run| run.outcome != Outcome::Running && reported.insert(run.job.clone())) {
-            unsuccessful += usize::from(run.outcome != Outcome::Succeeded);
-            report(target, run, seen.as_ref());
+        for run in
+            runs.iter().rev().filter(|run| run.outcome != RunOutcome::Running && reported.insert(run.job.clone()))
+        {
+            unsuccessful += usize::from(run.outcome != RunOutcome::Succeeded);
+            report(target, run, last_cause.as_ref());
         }
         if let Some(name) = aborted {
             let cause = runs.iter().find(|run| run.job.as_ref() == Some(&name)).and_then(|run| run.cause.as_ref());
-            let cause = cause.filter(|it| it.is_specific()).or(seen.as_ref());
-            let why = cause.map(|it| format!(". {}", Diagnosis { job_reason: None, ..it.clone() })).unwrap_or_default();
+            let cause = cause.filter(|cause| cause.is_specific()).or(last_cause.as_ref());
+            let why =
+                cause.map(|cause| format!(". {}", Diagnosis { job_reason: None, ..cause.clone() })).unwrap_or_default();
             bail!("Job {name} is aborted, and stays so until it is resumed or deleted{why}");
         }
-        if !cronjob.open_requests().any(|it| *it.id == id) && runs.iter().all(|run| run.outcome != Outcome::Running) {
+        if !cronjob.open_requests().any(|request| *request.id == id)
+            && runs.iter().all(|run| run.outcome != RunOutcome::Running)
+        {
             if job.is_none() {
                 target.remove_request().await?;
                 ensure!(
-                    progress.is_some_and(|it| it.done && it.through.is_some()),
+                    progress.is_some_and(|progress| progress.done && progress.through.is_some()),
                     "the backfill was stopped or rejected"
                 );
             }
@@ -81,20 +95,23 @@ pub(crate) async fn wait(target: &mut Target<'_>, job: Option<&str>, seen: Optio
     }
 }
 
+/// Reads the Jobs with these names, and skips those that do not exist.
 async fn read_jobs(target: &Target<'_>, names: &BTreeSet<String>) -> anyhow::Result<Vec<Arc<JobObject>>> {
-    let (cronjob, mut jobs) = (&target.subject.cronjob, Vec::new());
+    let (cronjob, mut jobs) = (&target.snapshot.cronjob, Vec::new());
     for name in names {
         jobs.extend(JobObject::read(target.client, cronjob, name).await?.map(Arc::new));
     }
     Ok(jobs)
 }
 
-fn report(target: &Target<'_>, run: &Run, seen: Option<&Diagnosis>) {
-    let (group, name) = (wire(target.subject.cronjob.flavor).group, run.job.as_deref().unwrap_or_default());
-    let at = text::time(run.scheduled_time, target.subject.zone(target.as_of));
-    let after = run.duration_seconds.map(|it| format!(" after {}", text::duration(it.into()))).unwrap_or_default();
+/// Prints the outcome of one run. `last_cause` is added if the run failed without a known cause.
+fn report(target: &Target<'_>, run: &Run, last_cause: Option<&Diagnosis>) {
+    let (group, name) = (wire(target.snapshot.cronjob.flavor).group, run.job.as_deref().unwrap_or_default());
+    let at = text::time(run.scheduled_time, target.snapshot.zone(target.as_of));
+    let after =
+        run.duration_seconds.map(|seconds| format!(" after {}", text::duration(seconds.into()))).unwrap_or_default();
     let why = run.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
-    let seen = seen.filter(|_| run.outcome.is_failure() && run.cause_kind().is_none());
-    let seen = seen.map(|cause| format!(". Last seen: {cause}")).unwrap_or_default();
-    target.report.info(format!("job.{group}/{name} ({at}) {}{after}{why}{seen}", run.outcome));
+    let last_cause = last_cause.filter(|_| run.outcome.is_failure() && run.cause_kind().is_none());
+    let last_cause = last_cause.map(|cause| format!(". Last seen: {cause}")).unwrap_or_default();
+    target.report.info(format!("job.{group}/{name} ({at}) {}{after}{why}{last_cause}", run.outcome));
 }

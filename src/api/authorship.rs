@@ -1,7 +1,9 @@
-//! Finds our annotations that were written through `/status` (rule `status-annotations-ignored`).
+//! Detects which of this controller's annotations on a CronJob were written through `/status`, so that they can be
+//! ignored (`status-annotations-ignored` in `docs/parity.md`).
 //!
-//! The status subresource of a `batch/v1` CronJob accepts annotations, so the permission to patch it could request a run
-//! with any variables. It does not accept `metadata.managedFields`, which records the subresource of each write.
+//! The status subresource of a `batch/v1` CronJob accepts changes to annotations. A user who may patch only the status
+//! could therefore request a run with any environment variables. The subresource does not accept changes to
+//! `metadata.managedFields`, which records the subresource of each write.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +12,8 @@ use serde::de::IgnoredAny;
 
 use crate::plan::is_request_key;
 
-/// The API server merges the oldest of more than ten updaters into this entry, whatever their subresource.
+/// If an object has more than ten `Update` entries in `managedFields`, the API server merges the oldest into an entry
+/// with this manager, whatever their subresource was.
 const MERGED_MANAGER: &str = "ancient-changes";
 
 #[derive(Default, Deserialize)]
@@ -19,6 +22,8 @@ struct Object {
     metadata: Authorship,
 }
 
+/// The `metadata.managedFields` of an object, reduced to which manager wrote which annotation through which
+/// subresource.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Authorship {
@@ -52,11 +57,16 @@ impl Authorship {
         serde_json::from_str::<Object>(object).unwrap_or_default().metadata
     }
 
-    /// A request needs proof that it was written to the object itself. A policy counts unless there is proof of the
-    /// opposite, since ignoring one can start runs. Without `managedFields` there is no record, and everything counts.
+    /// Whether the annotation `key` should take effect.
+    ///
+    /// An annotation that requests a run needs proof that it was written to the main resource. Any other annotation is
+    /// trusted even without that proof, unless one of its managers wrote it through a subresource, because ignoring a
+    /// policy can start runs. An object without `managedFields` has no record of its writers, so all its annotations
+    /// are trusted.
     pub(super) fn trusts(&self, key: &str) -> bool {
         let field = format!("f:{key}");
-        let owners = || self.managed_fields.iter().filter(|it| it.fields_v1.metadata.annotations.contains_key(&field));
+        let owners =
+            || self.managed_fields.iter().filter(|entry| entry.fields_v1.metadata.annotations.contains_key(&field));
         self.managed_fields.is_empty()
             || owners().any(|owner| owner.subresource.is_empty() && owner.manager != MERGED_MANAGER)
             || !is_request_key(key) && owners().all(|owner| owner.subresource.is_empty())
@@ -70,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_needs_an_owner_on_the_object_and_a_policy_must_have_none_on_the_status() {
+    fn a_request_needs_a_manager_on_the_main_resource_and_a_policy_is_ignored_only_if_from_the_status() {
         let (user, status, merged) = (("user", ""), ("user", "status"), (MERGED_MANAGER, ""));
         for (owners, expected) in [
             (&[user][..], [true, true]),

@@ -1,11 +1,12 @@
-//! Job of `batch/v1` in full, from JSON to what the Job controller decides on, with the API server's defaults.
+//! Decodes the spec and status of a `batch/v1` Job for the Job controller, and applies the API server's defaults. It
+//! also finds the spec fields that our Job controller does not implement.
 
 use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::decode::{DecodeError, Time, decode, read, wrong};
+use super::decode::{DecodeError, Time, decode, decode_field, field_error};
 use super::job::{BatchStatus, Condition, WireJob};
 use super::job_policy::{FailurePolicy, SuccessPolicy, condition_status};
 use super::selector::Selector;
@@ -16,34 +17,36 @@ use crate::model::{
 
 const KIND: &str = "Job";
 
-/// `spec.backoffLimit` where nothing is said.
-const BACKOFF_LIMIT: i32 = 6;
+/// The API server's default for `spec.backoffLimit`.
+const DEFAULT_BACKOFF_LIMIT: i32 = 6;
 
-/// Reads one `batch/v1` Job from its JSON text (also `RawValue::get`). The Pod template stays the text that it is.
+/// Decodes one `batch/v1` Job from its JSON text. The Pod template is kept as text.
 ///
 /// # Errors
-/// The text is not JSON, a field that is read has the wrong type, the selector is missing (it would select every Pod) or has an
-/// operator that is none, or the template is not an object.
+/// The text is not JSON, a field that is read has the wrong type, the selector is missing (it would select every Pod)
+/// or has an unknown operator, or the template is not an object.
 pub fn decode_batch_job(text: &str) -> Result<BatchJob, DecodeError> {
     decode::<WholeJob<'_>>(KIND, text)?.into_model()
 }
 
-/// Both [`decode_job_object`](super::decode_job_object) and [`decode_batch_job`], in one pass.
+/// Returns the results of both [`decode_job_object`](super::decode_job_object) and [`decode_batch_job`], but parses the
+/// text only once.
 pub(crate) fn decode_whole_job(text: &str) -> Result<(JobObject, BatchJob), DecodeError> {
     let job = decode::<WholeJob<'_>>(KIND, text)?;
-    let mut summary = job.summary(job.spec.as_ref().and_then(|spec| spec.template));
+    let mut object = job.to_job_object(job.spec.as_ref().and_then(|spec| spec.template));
     let job = job.into_model()?;
-    if let Some(progress) = &mut summary.progress {
+    if let Some(progress) = &mut object.progress {
         progress.rules = job.spec.pod_failure_policy.as_deref().unwrap_or_default().into();
     }
-    Ok((summary, job))
+    Ok((object, job))
 }
 
 type WholeJob<'a> = WireJob<Spec<'a>, BatchStatus<'a>>;
 
 impl WholeJob<'_> {
     fn into_model(self) -> Result<BatchJob, DecodeError> {
-        let (key, Self { metadata, spec, status }) = (self.metadata.key(), self);
+        let Self { metadata, spec, status } = self;
+        let key = metadata.key();
         Ok(BatchJob {
             uid: metadata.uid(),
             resource_version: metadata.resource_version(),
@@ -58,9 +61,12 @@ impl WholeJob<'_> {
 }
 
 impl JobController {
-    /// For a CronJob that makes no choice, if `--job-managed-by` names this installation's Job controller. That would
-    /// ignore a field that it does not implement. And deleting its own namespace stops it, so that the Pods there would
-    /// keep their tracking finalizer for ever.
+    /// Chooses the Job controller for a CronJob that does not ask for one, given that `--job-managed-by` names this
+    /// installation's own Job controller.
+    ///
+    /// The built-in controller is chosen in two cases. The first is a template with a field that our Job controller
+    /// does not implement and would ignore. The second is a CronJob in the namespace that our controller runs in:
+    /// deleting that namespace stops the controller, so the Pods there would keep their tracking finalizer forever.
     pub(crate) fn default_for(template: &JobTemplate, is_own_namespace: bool) -> Self {
         let job = template.spec_json.as_ref().map(|spec| format!(r#"{{"spec":{spec}}}"#));
         let is_supported = job.is_none_or(|job| BatchJobSpec::unsupported_fields(job.as_bytes()).is_empty());
@@ -69,7 +75,8 @@ impl JobController {
 }
 
 impl BatchJobSpec {
-    /// The paths of the fields in a Job's `spec` that [`decode_batch_job`] ignores. The Pod template is passed on whole.
+    /// Returns the paths of the fields in a Job's `spec` that [`decode_batch_job`] ignores. Fields inside the Pod
+    /// template never count, because the template is copied to the Pods whole.
     pub(crate) fn unsupported_fields(job: &[u8]) -> Vec<String> {
         let mut paths = Vec::new();
         // serde_ignored writes `?` for the content of an `Option`.
@@ -105,11 +112,12 @@ struct Spec<'a> {
 
 impl Spec<'_> {
     fn into_model(self, object: &ObjectKey) -> Result<BatchJobSpec, DecodeError> {
-        let selector = self.selector.ok_or_else(|| wrong(KIND, object, "spec.selector", "missing"))?;
-        // Without either the Job is one Pod; with a parallelism alone it is a work queue.
+        let selector = self.selector.ok_or_else(|| field_error(KIND, object, "spec.selector", "missing"))?;
+        // If neither field is set, the Job needs one successful Pod. With only `parallelism`, it is a work queue.
         let completions = self.completions.or_else(|| self.parallelism.is_none().then_some(1));
-        let backoff_limit = if self.backoff_limit_per_index.is_some() { i32::MAX } else { BACKOFF_LIMIT };
-        let replacement = if self.pod_failure_policy.is_some() { "Failed" } else { "TerminatingOrFailed" };
+        let default_backoff_limit =
+            if self.backoff_limit_per_index.is_some() { i32::MAX } else { DEFAULT_BACKOFF_LIMIT };
+        let default_replacement = if self.pod_failure_policy.is_some() { "Failed" } else { "TerminatingOrFailed" };
         Ok(BatchJobSpec {
             parallelism: self.parallelism.unwrap_or(1),
             completions,
@@ -118,7 +126,7 @@ impl Spec<'_> {
                 Some("Indexed") => CompletionMode::Indexed,
                 Some(other) => CompletionMode::Unknown(other.into()),
             },
-            backoff_limit: self.backoff_limit.unwrap_or(backoff_limit),
+            backoff_limit: self.backoff_limit.unwrap_or(default_backoff_limit),
             backoff_limit_per_index: self.backoff_limit_per_index,
             max_failed_indexes: self.max_failed_indexes,
             active_deadline_s: self.active_deadline_seconds,
@@ -126,7 +134,7 @@ impl Spec<'_> {
             suspend: self.suspend.unwrap_or(false),
             selector: selector.into_model(KIND, object, "spec.selector")?,
             managed_by: self.managed_by,
-            pod_replacement: match self.pod_replacement_policy.as_deref().unwrap_or(replacement) {
+            pod_replacement: match self.pod_replacement_policy.as_deref().unwrap_or(default_replacement) {
                 "Failed" => PodReplacement::Failed,
                 _ => PodReplacement::TerminatingOrFailed,
             },
@@ -137,7 +145,7 @@ impl Spec<'_> {
     }
 }
 
-/// The template as text, and what a decision reads of it.
+/// Keeps `spec.template` as text, and reads its `restartPolicy`, which the Job controller needs.
 fn template(object: &ObjectKey, part: Option<&RawValue>) -> Result<PodTemplate, DecodeError> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
@@ -150,15 +158,17 @@ fn template(object: &ObjectKey, part: Option<&RawValue>) -> Result<PodTemplate, 
         restart_policy: Option<Box<str>>,
     }
     const FIELD: &str = "spec.template";
-    let Some(text) = part.map(RawValue::get) else { return Err(wrong(KIND, object, FIELD, "missing")) };
+    let Some(text) = part.map(RawValue::get) else { return Err(field_error(KIND, object, FIELD, "missing")) };
     if !text.starts_with('{') {
-        return Err(wrong(KIND, object, FIELD, "invalid type, expected an object"));
+        return Err(field_error(KIND, object, FIELD, "invalid type, expected an object"));
     }
-    let read: Template = serde_json::from_str(text).map_err(|error| wrong(KIND, object, FIELD, &error.to_string()))?;
-    let policy = read.spec.unwrap_or_default().restart_policy;
+    let decoded: Template =
+        serde_json::from_str(text).map_err(|error| field_error(KIND, object, FIELD, &error.to_string()))?;
+    let policy = decoded.spec.unwrap_or_default().restart_policy;
     Ok(PodTemplate { restarts_in_place: policy.as_deref() == Some("OnFailure"), json: text.into() })
 }
 
+/// `status.uncountedTerminatedPods`.
 #[derive(Deserialize)]
 struct Uncounted {
     succeeded: Option<Vec<Box<str>>>,
@@ -168,35 +178,36 @@ struct Uncounted {
 impl BatchStatus<'_> {
     fn into_model(self, job: &ObjectKey) -> Result<BatchJobStatus, DecodeError> {
         let uids = |list: Option<Vec<Box<str>>>| list.unwrap_or_default().into_iter().map(Uid::from).collect();
-        let condition = |it: Condition<'_>| {
+        let decode_condition = |condition: Condition<'_>| {
             Ok::<_, DecodeError>(JobCondition {
-                status: condition_status(&it.status),
-                condition_type: it.kind.into(),
-                reason: read(KIND, job, "status.conditions.reason", it.reason)?.unwrap_or_default(),
-                message: read(KIND, job, "status.conditions.message", it.message)?.unwrap_or_default(),
-                last_probe_time: read(KIND, job, "status.conditions.lastProbeTime", it.last_probe_time)?
+                status: condition_status(&condition.status),
+                condition_type: condition.kind.into(),
+                reason: decode_field(KIND, job, "status.conditions.reason", condition.reason)?.unwrap_or_default(),
+                message: decode_field(KIND, job, "status.conditions.message", condition.message)?.unwrap_or_default(),
+                last_probe_time: decode_field(KIND, job, "status.conditions.lastProbeTime", condition.last_probe_time)?
                     .map(|time: Time| time.0),
-                last_transition_time: it.last_transition_time.map(|time| time.0),
+                last_transition_time: condition.last_transition_time.map(|time| time.0),
             })
         };
-        // `collect` would reuse the larger allocation of the wire form, and the cache would keep it.
+        // `collect` would reuse the larger allocation of `self.conditions`, and the cache would then keep that memory.
         let mut conditions = Vec::with_capacity(self.conditions.len());
-        for it in self.conditions {
-            conditions.push(condition(it)?);
+        for condition in self.conditions {
+            conditions.push(decode_condition(condition)?);
         }
         Ok(BatchJobStatus {
             conditions,
             start_time: self.start_time.map(|time| time.0),
             completion_time: self.completion_time.map(|time| time.0),
-            active: read(KIND, job, "status.active", self.active)?.unwrap_or(0),
-            ready: read(KIND, job, "status.ready", self.ready)?,
-            terminating: read(KIND, job, "status.terminating", self.terminating)?,
-            succeeded: read(KIND, job, "status.succeeded", self.succeeded)?.unwrap_or(0),
-            failed: read(KIND, job, "status.failed", self.failed)?.unwrap_or(0),
-            completed_indexes: read(KIND, job, "status.completedIndexes", self.completed_indexes)?.unwrap_or_default(),
-            failed_indexes: read(KIND, job, "status.failedIndexes", self.failed_indexes)?,
-            uncounted: read(KIND, job, "status.uncountedTerminatedPods", self.uncounted_terminated_pods)?
-                .map(|it: Uncounted| UncountedPods { succeeded: uids(it.succeeded), failed: uids(it.failed) }),
+            active: decode_field(KIND, job, "status.active", self.active)?.unwrap_or(0),
+            ready: decode_field(KIND, job, "status.ready", self.ready)?,
+            terminating: decode_field(KIND, job, "status.terminating", self.terminating)?,
+            succeeded: decode_field(KIND, job, "status.succeeded", self.succeeded)?.unwrap_or(0),
+            failed: decode_field(KIND, job, "status.failed", self.failed)?.unwrap_or(0),
+            completed_indexes: decode_field(KIND, job, "status.completedIndexes", self.completed_indexes)?
+                .unwrap_or_default(),
+            failed_indexes: decode_field(KIND, job, "status.failedIndexes", self.failed_indexes)?,
+            uncounted: decode_field(KIND, job, "status.uncountedTerminatedPods", self.uncounted_terminated_pods)?
+                .map(|pods: Uncounted| UncountedPods { succeeded: uids(pods.succeeded), failed: uids(pods.failed) }),
         })
     }
 }
@@ -207,17 +218,17 @@ mod tests {
     use crate::model::ConditionStatus;
     use serde_json::{Value, json};
 
-    fn with_spec(over: Value) -> Result<BatchJob, DecodeError> {
+    fn with_spec(overrides: Value) -> Result<BatchJob, DecodeError> {
         let mut spec =
             json!({"selector": {"matchLabels": {"a": "b"}}, "template": {"spec": {"restartPolicy": "Never"}}});
-        for (field, value) in over.as_object().unwrap() {
+        for (field, value) in overrides.as_object().unwrap() {
             spec[field] = value.clone();
         }
         decode_batch_job(&json!({"metadata": {"name": "n", "namespace": "s"}, "spec": spec}).to_string())
     }
 
     #[test]
-    fn what_is_not_said_is_what_the_server_would_have_said() {
+    fn absent_fields_get_the_defaults_of_the_api_server() {
         let spec = with_spec(json!({})).unwrap().spec;
         assert_eq!((spec.parallelism, spec.completions, spec.backoff_limit), (1, Some(1), 6));
         assert_eq!(spec.pod_replacement, PodReplacement::TerminatingOrFailed);
@@ -229,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn the_template_stays_the_text_that_it_is() {
+    fn the_pod_template_is_kept_verbatim() {
         let text = r#"{"metadata":{"name":"n","namespace":"s","uid":"u","resourceVersion":"7","generation":3,
             "deletionTimestamp":"2025-01-15T10:30:00Z"},
             "spec":{"selector":{},"template":{ "new": 1.50, "spec":{"restartPolicy":"OnFailure"} }}}"#;
@@ -240,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_status_keeps_apart_what_is_empty_and_what_is_absent() {
+    fn empty_and_absent_status_fields_are_distinguished() {
         let read = |status: Value| {
             let text = json!({"metadata": {}, "status": status, "spec": {"selector": {}, "template": {}}}).to_string();
             decode_batch_job(&text).unwrap().status
@@ -251,9 +262,9 @@ mod tests {
         assert_eq!((status.ready, status.terminating, status.failed_indexes.as_deref()), (Some(0), Some(0), Some("")));
         assert_eq!(status.uncounted, Some(UncountedPods::default()));
         assert_eq!(status.conditions[0].status, ConditionStatus::True);
-        let open =
+        let uncounted =
             read(json!({"uncountedTerminatedPods": {"succeeded": ["a"], "failed": ["b", "c"]}})).uncounted.unwrap();
-        assert_eq!((open.succeeded.len(), open.failed[1].as_str()), (1, "c"));
+        assert_eq!((uncounted.succeeded.len(), uncounted.failed[1].as_str()), (1, "c"));
     }
 
     #[test]
@@ -264,9 +275,9 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_field_is_named_with_its_object() {
-        let told = |over: Value| with_spec(over).unwrap_err().told();
-        for (over, field) in [
+    fn an_error_names_the_object_and_the_field() {
+        let error_of = |overrides: Value| with_spec(overrides).unwrap_err().told();
+        for (overrides, field) in [
             (json!({"parallelism": "2"}), "field spec.parallelism: invalid type"),
             (json!({"selector": null}), "field spec.selector: missing"),
             (json!({"selector": {"matchExpressions": [{"key": "a", "operator": "Near"}]}}), "field spec.selector: "),
@@ -278,8 +289,8 @@ mod tests {
                 "field spec.podFailurePolicy.rules[0]",
             ),
         ] {
-            let told = told(over);
-            assert!(told.starts_with("Job s/n: ") && told.contains(field), "{told}");
+            let error = error_of(overrides);
+            assert!(error.starts_with("Job s/n: ") && error.contains(field), "{error}");
         }
     }
 }

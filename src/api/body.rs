@@ -1,4 +1,4 @@
-//! Bodies to send.
+//! The request bodies of the CronJob controller: a new Job, a patch of a CronJob's status, and `DeleteOptions`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,39 +17,48 @@ use crate::model::{
     REQUEST_ANNOTATIONS, RUN_FINALIZER, Uid, WallTime,
 };
 
-/// The Job that a CronJob starts for the due instant `at` (POST to [`super::Wire::jobs_path`]). `offset_s` is the offset of the zone
-/// `spec.timeZone` at that instant, in seconds east of Greenwich; the annotation shows the instant in it. The body names no
-/// namespace. Template parts that are not the JSON texts they should be are left out; decoding never lets such texts in.
-/// `managed_by` becomes `spec.managedBy` unless the template has one.
+/// Builds the Job that `cronjob` starts for the scheduled time `at`, for a POST to [`super::Wire::jobs_path`].
+///
+/// `offset_s` is the UTC offset of `spec.timeZone` at that time, in seconds east of Greenwich. The Job's annotation
+/// gives the scheduled time with this offset. `managed_by` becomes `spec.managedBy` unless the template sets that
+/// field. The body has no `metadata.namespace`.
+///
+/// A part of the template that is not valid JSON is left out. A decoded CronJob never has such a part.
 pub fn job_body(flavor: Flavor, cronjob: &CronJob, at: WallTime, offset_s: i32, managed_by: Option<&str>) -> Vec<u8> {
     new_job_body(flavor, &NewJob::plain(Arc::new(cronjob.clone()), at, offset_s), managed_by)
 }
 
-/// Like [`job_body`], with the name and metadata that the reconcile chose.
+/// Like [`job_body`], but with the name, the metadata and the container settings that the reconcile chose in `job`.
 pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str>) -> Vec<u8> {
     let NewJob { ref cronjob, ref name, at, offset_s, finalizer, signed, ref request, exposes_time, ref env, .. } =
         *job;
     let wire = wire(flavor);
     let template = &cronjob.spec.template;
-    let scheduled = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();
+    let scheduled_time = serde_json::value::to_raw_value(&rfc3339(at, offset_s)).ok();
     let mut annotations: BTreeMap<String, &RawValue> =
         template.annotations_json.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-    let id = request.as_ref().and_then(|id| serde_json::value::to_raw_value(id).ok());
-    // Only scheduled runs have the upstream annotation, because it moves lastScheduleTime.
+    let request_id = request.as_ref().and_then(|id| serde_json::value::to_raw_value(id).ok());
+    // Only scheduled runs get the upstream controller's annotation, because it advances `status.lastScheduleTime`. A
+    // manual run or a backfill has its time in one of our own annotations.
     annotations.remove(wire.scheduled_annotation);
-    let [id_key, time_key] = REQUEST_ANNOTATIONS;
-    let ours = [(id_key, &id), (if id.is_some() { time_key } else { wire.scheduled_annotation }, &scheduled)];
-    annotations.extend(ours.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value.as_deref()?))));
+    let [id_key, request_time_key] = REQUEST_ANNOTATIONS;
+    let time_key = if request_id.is_some() { request_time_key } else { wire.scheduled_annotation };
+    let added = [(id_key, &request_id), (time_key, &scheduled_time)];
+    annotations.extend(added.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value.as_deref()?))));
     let creator = raw(signed.then_some(r#""cronjob-controller""#));
     annotations.extend(creator.map(|creator| (CREATED_BY_ANNOTATION.to_owned(), creator)));
+
+    // Each edit of the spec gives `None` if it does not apply, and the previous text is then kept.
     let spec = template.spec_json.as_deref();
-    let defaulted = spec.filter(|_| flavor == Flavor::Volcano).and_then(without_zero_values);
-    let spec = defaulted.as_deref().or(spec);
-    let exposed = spec.filter(|_| exposes_time).and_then(|spec| with_environment(spec, &rfc3339(at, offset_s), env));
-    let spec = exposed.as_deref().or(spec);
-    let keeping = spec.filter(|_| job.keeps_output).and_then(with_output_policy);
-    let spec = keeping.as_deref().or(spec);
-    let managed = managed_by.and_then(|name| with_manager(spec?, name));
+    let spec_without_zeros = spec.filter(|_| flavor == Flavor::Volcano).and_then(without_zero_values);
+    let spec = spec_without_zeros.as_deref().or(spec);
+    let spec_with_env =
+        spec.filter(|_| exposes_time).and_then(|spec| with_environment(spec, &rfc3339(at, offset_s), env));
+    let spec = spec_with_env.as_deref().or(spec);
+    let spec_with_policy = spec.filter(|_| job.keeps_output).and_then(with_output_policy);
+    let spec = spec_with_policy.as_deref().or(spec);
+    let spec_with_manager = managed_by.and_then(|name| with_manager(spec?, name));
+
     let labels = job.pool.as_ref().and_then(|pool| labels_with_pool(template, pool));
     let body = JobBody {
         api_version: wire.api_version,
@@ -69,12 +78,12 @@ pub(crate) fn new_job_body(flavor: Flavor, job: &NewJob, managed_by: Option<&str
                 block_owner_deletion: true,
             }],
         },
-        spec: raw(managed.as_deref().or(spec)),
+        spec: raw(spec_with_manager.as_deref().or(spec)),
     };
     to_vec(&body)
 }
 
-/// The spec with `managedBy`; `None` where it has one.
+/// Returns the Job spec with `managedBy` set to `name`, or `None` if the spec has that field already.
 fn with_manager(spec_json: &str, name: &str) -> Option<String> {
     const FIELD: &str = "managedBy";
     let name = serde_json::value::to_raw_value(name).ok()?;
@@ -86,11 +95,12 @@ fn with_manager(spec_json: &str, name: &str) -> Option<String> {
     serde_json::to_string(&spec).ok()
 }
 
+/// Wraps JSON text so that it is serialized verbatim. Returns `None` if it is not valid JSON.
 fn raw(text: Option<&str>) -> Option<&RawValue> {
     text.and_then(|text| serde_json::from_str(text).ok())
 }
 
-/// Serialising plain structs to memory cannot fail; an empty body would be refused by the server.
+/// Serializing plain structs to memory cannot fail. If it did, the API server would reject the empty body.
 fn to_vec(body: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(body).unwrap_or_default()
 }
@@ -130,14 +140,17 @@ struct Owner<'a> {
     block_owner_deletion: bool,
 }
 
-/// JSON merge patch that turns the status `before` (as it stands at `resource_version`) into `after`. It carries the resource
-/// version, so that a stale one is answered with a conflict, and only the fields that changed, so that nothing else is touched;
-/// what became empty is `null`, which removes it.
+/// Builds the JSON merge patch that changes a CronJob's status from `before`, its value at `resource_version`, to
+/// `after`.
+///
+/// The patch includes the resource version, so the API server responds with 409 Conflict if the CronJob has changed
+/// since. It has only the fields that differ. A field that has become empty is set to `null`, which removes it.
 pub fn status_patch(before: &CronJobStatus, after: &CronJobStatus, resource_version: &str) -> Vec<u8> {
     patch(before, after, PatchMeta { resource_version, annotations: None })
 }
 
-/// Like [`status_patch`], with the run history in the same request.
+/// Like [`status_patch`] from the status of `base` to `status`, but also writes `history` to the run history
+/// annotation.
 pub(crate) fn status_and_history_patch(base: &CronJob, status: &CronJobStatus, history: Option<&History>) -> Vec<u8> {
     let annotations = history.map(|history| [(HISTORY_ANNOTATION, encode_history(history, &base.uid))].into());
     patch(&base.status, status, PatchMeta { resource_version: &base.resource_version, annotations })
@@ -172,7 +185,7 @@ struct PatchMeta<'a> {
     annotations: Option<BTreeMap<&'a str, String>>,
 }
 
-/// `None` outside: not in the patch. `Some(None)`: removed.
+/// A field that is `None` is left out of the patch. `Some(None)` is written as `null`, which removes the field.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct PatchStatus<'a> {
@@ -184,6 +197,7 @@ struct PatchStatus<'a> {
     last_successful_time: Option<Option<String>>,
 }
 
+/// An element of `status.active`.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Reference<'a> {
@@ -217,8 +231,10 @@ impl<'a> Reference<'a> {
     }
 }
 
-/// Body of the DELETE of an object, which is to be that with this uid: the server refuses (409) if another has its name by then.
-/// `propagation` says what becomes of what the object owns; `None`: what is usual for its kind.
+/// Builds the `DeleteOptions` for the object with this `uid`. If another object has its name by then, the API server
+/// responds with 409 Conflict.
+///
+/// `propagation` is the `propagationPolicy`. With `None`, the default of the object's kind applies.
 pub fn delete_body(uid: &str, propagation: Option<&str>) -> Vec<u8> {
     let mut options = serde_json::json!({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": uid}});
     if let Some(policy) = propagation {
@@ -227,7 +243,7 @@ pub fn delete_body(uid: &str, propagation: Option<&str>) -> Vec<u8> {
     options.to_string().into_bytes()
 }
 
-/// The body that deletes an object only if it still has this uid and version.
+/// Builds the `DeleteOptions` that delete an object only if it still has this uid and resource version.
 pub(crate) fn delete_unchanged_body(uid: &Uid, version: &str) -> Vec<u8> {
     let preconditions = serde_json::json!({"uid": uid.as_str(), "resourceVersion": version});
     let options = serde_json::json!({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": preconditions});
@@ -257,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn the_body_holds_labels_annotations_owner_and_spec_and_no_other_metadata_of_the_template() {
+    fn a_job_gets_its_owner_and_only_the_labels_annotations_and_spec_of_the_template() {
         let template = json!({
             "metadata": {"name": "x", "finalizers": ["f"], "labels": {"a": "b"},
                 "annotations": {"k": "v", "batch.kubernetes.io/cronjob-scheduled-timestamp": "old"}},
@@ -276,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manager_is_named_where_the_template_names_none() {
+    fn managed_by_is_set_unless_the_template_sets_it() {
         let managed =
             |spec: Value| managed_body(Flavor::Kubernetes, json!({ "spec": spec }), Some("a/b"))["spec"].clone();
         assert_eq!(managed(json!({"x": 1.5})), json!({"x": 1.5, "managedBy": "a/b"}));
@@ -284,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn volcano_sends_no_creation_time_and_its_own_annotation() {
+    fn a_volcano_job_has_no_creation_time_and_uses_the_volcano_annotation() {
         let body = body(Flavor::Volcano, json!({"spec": {"queue": "q"}}));
         assert_eq!(body["metadata"]["creationTimestamp"], Value::Null);
         assert_eq!(
@@ -313,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_patch_holds_what_changed_and_can_clear() {
+    fn a_status_patch_has_only_changed_fields_and_removes_empty_ones() {
         let one = ObjectReference { name: "a".into(), uid: "1".into(), ..ObjectReference::default() };
         let before =
             CronJobStatus { active: vec![one.clone()], last_schedule_time: Some(at()), last_successful_time: None };
@@ -329,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deletion_names_the_uid_and_maybe_what_becomes_of_the_dependents() {
+    fn delete_options_have_a_uid_precondition_and_an_optional_propagation_policy() {
         let body = |propagation| serde_json::from_slice::<Value>(&delete_body("u", propagation)).unwrap();
         let mut options = json!({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": "u"}});
         assert_eq!(body(None), options);

@@ -1,4 +1,4 @@
-//! A calendar ConfigMap, from JSON.
+//! Decodes a calendar: a ConfigMap that lists the times at which the CronJobs that refer to it must not run.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,8 @@ struct ConfigMap {
     binary_data: Option<BTreeMap<String, String>>,
 }
 
-/// Invalid contents are not an error here; the calendar carries the message.
+/// Decodes the ConfigMap and parses the values of `data` and `binaryData`. A value that cannot be parsed does not make
+/// decoding fail; the returned calendar holds the error.
 pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
     let ConfigMap { metadata, data, binary_data } = decode("ConfigMap", text)?;
     // kubectl puts a file that is not UTF-8 into `binaryData`.
@@ -28,7 +29,8 @@ pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
     Ok(Calendar { uid: metadata.uid(), resource_version: metadata.resource_version(), ..calendar })
 }
 
-/// Reads UTF-16 by its byte order mark. In the legacy encodings, dates and keywords are ASCII.
+/// Converts a value of `binaryData` to text. UTF-16 is recognized by its byte order mark. Anything else is read as
+/// lossy UTF-8, which is enough for encodings such as Latin-1, because dates and keywords are ASCII.
 fn text_of(base64: String) -> String {
     let Ok(bytes) = BASE64_STANDARD.decode(&base64) else { return base64 };
     let unit = match bytes[..] {

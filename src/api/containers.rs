@@ -1,20 +1,22 @@
-//! What a run adds to the containers of its Job: variables, and the policy that keeps their output.
+//! Edits the containers in the spec of a Job that a CronJob is about to create. It adds environment variables, and sets
+//! the `terminationMessagePolicy` that preserves the last output of a failed container.
 
 use serde_json::{Map, Value, json};
 
 use crate::model::{Environment, JobTemplate};
 
 const SCHEDULED_TIME: &str = "CRONJOB_SCHEDULED_TIME";
-/// The field of a container, and the value with which the kubelet copies the end of its log into the Pod's status.
+/// A container field and its value. With it, the kubelet copies the end of a failed container's log into the Pod's
+/// status.
 pub(crate) const OUTPUT_POLICY: (&str, &str) = ("terminationMessagePolicy", "FallbackToLogsOnError");
 
-/// The Job spec of either API with the variables in each container. `overrides` replace a container's own values; the
-/// scheduled time does not.
+/// Returns the Job spec with the scheduled `time` and `overrides` as variables in each container. `overrides` replace a
+/// container's own variables of the same name, but the scheduled time does not.
 pub(super) fn with_environment(spec_json: &str, time: &str, overrides: &Environment) -> Option<String> {
     edit_containers(spec_json, |container| {
         let Value::Array(env) = container.entry("env").or_insert(json!([])) else { return };
         for (name, value) in overrides.iter().rev() {
-            set(env, name, value);
+            set_variable(env, name, value);
         }
         if !env.iter().any(|variable| variable["name"] == SCHEDULED_TIME) {
             env.insert(0, json!({"name": SCHEDULED_TIME, "value": time}));
@@ -22,7 +24,8 @@ pub(super) fn with_environment(spec_json: &str, time: &str, overrides: &Environm
     })
 }
 
-/// A message that a container writes to its file still takes precedence, so the default loses nothing.
+/// Returns the Job spec with [`OUTPUT_POLICY`] in each container. Replacing the default policy loses nothing, because a
+/// message that the container writes to its termination message file still takes precedence.
 pub(super) fn with_output_policy(spec_json: &str) -> Option<String> {
     edit_containers(spec_json, |container| _ = container.insert(OUTPUT_POLICY.0.into(), OUTPUT_POLICY.1.into()))
 }
@@ -41,6 +44,8 @@ pub(crate) fn names_value(spec_json: &str, value: &str) -> bool {
     spec_json.contains(&Value::from(value).to_string())
 }
 
+/// Calls `edit` for each container and init container of a `batch/v1` or Volcano Job spec, and returns the edited spec.
+/// Returns `None` if the text is not JSON.
 fn edit_containers(spec_json: &str, mut edit: impl FnMut(&mut Map<String, Value>)) -> Option<String> {
     let mut spec: Value = serde_json::from_str(spec_json).ok()?;
     let mut edit_template = |parent: &mut Value| {
@@ -53,9 +58,9 @@ fn edit_containers(spec_json: &str, mut edit: impl FnMut(&mut Map<String, Value>
     Some(spec.to_string())
 }
 
-/// The kubelet expands `$(NAME)` only from earlier variables. So an existing variable keeps its place, and a new one goes
-/// first unless it has a reference itself.
-fn set(env: &mut Vec<Value>, name: &str, value: &str) {
+/// The kubelet expands `$(NAME)` only from earlier variables. So an existing variable keeps its position. A new one
+/// goes first, where the others can refer to it, or last if it contains a reference itself.
+fn set_variable(env: &mut Vec<Value>, name: &str, value: &str) {
     let new = json!({"name": name, "value": value});
     if env.iter().any(|variable| variable["name"] == name) {
         env.iter_mut().filter(|variable| variable["name"] == name).for_each(|variable| variable.clone_from(&new));
@@ -73,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_override_keeps_the_place_of_its_variable_and_a_new_one_can_use_or_be_used() {
+    fn overrides_are_ordered_so_that_references_between_variables_resolve() {
         let spec = |env: Value| json!({"template": {"spec": {"containers": [{"env": env}]}}}).to_string();
         let variable = |name, value| json!({"name": name, "value": value});
         let own = spec(json!([variable("BUCKET", "$(NEW)"), {"name": "TARGET", "valueFrom": {}}, variable("Z", "")]));

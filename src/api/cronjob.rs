@@ -1,4 +1,7 @@
-//! CronJob of either API, from JSON to model.
+//! Decodes a CronJob of `batch/v1` or of Volcano.
+//!
+//! [`decode_cronjob`] reads the fields that the upstream controller uses. [`decode_cronjob_object`] also reads this
+//! controller's own labels and annotations, including the run history.
 
 use std::cell::LazyCell;
 use std::sync::Arc;
@@ -7,7 +10,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::authorship::Authorship;
-use super::decode::{DecodeError, Time, decode, wrong};
+use super::decode::{DecodeError, Time, decode, field_error};
 use super::history::decode_history;
 use super::meta::Meta;
 use crate::model::{
@@ -19,7 +22,7 @@ use crate::plan::{CronJobObject, RunPolicy, needs_short_names};
 const KIND: &str = "CronJob";
 const KUEUE_QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";
 
-/// Reads one CronJob from its JSON text (also `RawValue::get`). Both APIs have the same shape here.
+/// Decodes one CronJob from its JSON text. The fields that are read have the same shape in both APIs.
 ///
 /// # Errors
 /// The text is not JSON, a field has the wrong type, or a part of the Job template is not an object.
@@ -43,12 +46,14 @@ fn decode_with_metadata(text: &str) -> Result<(CronJob, Meta), DecodeError> {
     Ok((cronjob, metadata))
 }
 
-/// Like [`decode_cronjob`], with our labels and annotations. A bad value in one of those is not an error here.
+/// Like [`decode_cronjob`], but also reads this controller's labels and annotations. An invalid value in one of those
+/// does not make decoding fail.
 pub(crate) fn decode_cronjob_object(text: &str) -> Result<CronJobObject, DecodeError> {
     decode_labelled_cronjob(text, &[])
 }
 
-/// Like [`decode_cronjob_object`]. `labels` has the name of each alert label, and the key that its value is read from.
+/// Like [`decode_cronjob_object`], but also collects the labels for the CronJob's alerts. Each element of `labels` is
+/// the name of an alert label and the key of the CronJob label that gives its value.
 pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)]) -> Result<CronJobObject, DecodeError> {
     let (mut cronjob, metadata) = decode_with_metadata(text)?;
     let adoption = Adoption::of(metadata.label(MANAGED_LABEL), cronjob.spec.starting_deadline_s);
@@ -56,17 +61,20 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
     let authorship = LazyCell::new(|| Authorship::of(text));
     let policy = RunPolicy::parse_trusted(&cronjob, annotations, |key| authorship.trusts(key)).map(Arc::new);
     let job_controller = policy.as_ref().and_then(|policy| policy.job_controller);
-    let annotated = policy.as_ref().and_then(|policy| policy.starting_deadline_s);
-    if adoption == Adoption::Marked || annotated.is_some() {
-        cronjob.spec.starting_deadline_s = annotated;
+    let annotated_deadline_s = policy.as_ref().and_then(|policy| policy.starting_deadline_s);
+    // An adopted CronJob has `startingDeadlineSeconds: 0` only to stop the built-in controller. Its real deadline, if
+    // it has one, is in an annotation.
+    if adoption == Adoption::Marked || annotated_deadline_s.is_some() {
+        cronjob.spec.starting_deadline_s = annotated_deadline_s;
     }
     let job_spec = JobSpec::of(&cronjob.spec.template);
-    let value = |key| metadata.label(key).filter(|value| !value.is_empty());
+    let label_value = |key| metadata.label(key).filter(|value| !value.is_empty());
     Ok(CronJobObject {
         adoption,
-        alert_labels: labels.iter().filter_map(|(name, key)| Some((name.clone(), value(key)?.into()))).collect(),
+        alert_labels: labels.iter().filter_map(|(name, key)| Some((name.clone(), label_value(key)?.into()))).collect(),
         // MultiKueue sets `spec.managedBy` itself, and rejects a Job that has another value.
-        job_controller: job_controller.or_else(|| is_queued(&cronjob.spec.template).then_some(JobController::BuiltIn)),
+        job_controller: job_controller
+            .or_else(|| has_kueue_label(&cronjob.spec.template).then_some(JobController::BuiltIn)),
         policy,
         history: metadata
             .annotation(HISTORY_ANNOTATION)
@@ -80,20 +88,22 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
     })
 }
 
-/// As much of the name of a `job` of `template` as the names of all its Pods keep. Volcano keeps all of it.
+/// Returns the prefix of the Job name `job` with which the names of all its Pods begin. The API server truncates a long
+/// `generateName`, which for an Indexed Job must also hold the index. Volcano keeps the whole name.
 pub(crate) fn pod_prefix<'a>(template: &JobTemplate, job: &'a str) -> &'a str {
-    const LONGEST_GENERATE_NAME: usize = 58;
+    const MAX_GENERATE_NAME_LEN: usize = 58;
     let spec = JobSpec::of(template);
     let kept = match spec.pod_suffix_len() {
         _ if spec.tasks.is_some() => job.len(),
-        0 => LONGEST_GENERATE_NAME,
-        index => LONGEST_GENERATE_NAME - index - "-".len(),
+        0 => MAX_GENERATE_NAME_LEN,
+        suffix_len => MAX_GENERATE_NAME_LEN - suffix_len - "-".len(),
     };
     job.get(..kept).unwrap_or(job)
 }
 
-/// Whether the Jobs get Kueue's queue label. A Job without labels takes those of its Pod template.
-fn is_queued(template: &JobTemplate) -> bool {
+/// Whether the Jobs of `template` get Kueue's queue label. The Pod template counts too, because the API server copies
+/// its labels to a Job that has none.
+fn has_kueue_label(template: &JobTemplate) -> bool {
     let has_label = |json: &Option<Box<str>>, path: &str| {
         let json = json.as_deref().filter(|json| json.contains(KUEUE_QUEUE_LABEL));
         let value = json.and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok());
@@ -102,7 +112,7 @@ fn is_queued(template: &JobTemplate) -> bool {
     has_label(&template.labels_json, "") || has_label(&template.spec_json, "/template/metadata/labels")
 }
 
-/// What decisions need of the Job template, in either API.
+/// The fields of `spec.jobTemplate.spec` that the CronJob controller needs. `tasks` exists only in Volcano's API.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct JobSpec {
@@ -122,8 +132,8 @@ impl JobSpec {
         template.spec_json.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
     }
 
-    /// The length of what admission appends to the Job's name and then limits to a DNS label: the last index of an Indexed
-    /// Job, or the name and position of a Volcano task.
+    /// The length of the longest suffix that admission appends to the Job's name before it checks that the result is a
+    /// DNS label. The suffix is the last index of an Indexed Job, or the name and position of a Volcano task.
     fn pod_suffix_len(&self) -> usize {
         let indexed = self.completions.filter(|_| self.completion_mode.as_deref() == Some("Indexed"));
         let tasks = self.tasks.iter().flatten().enumerate().map(|(index, task)| match task.name.as_deref() {
@@ -205,12 +215,12 @@ impl Template<'_> {
     }
 }
 
-/// The text of a part that must be an object when it is there.
+/// Returns the JSON text of an optional part of the Job template, which must be an object if it is present.
 fn json_object(object: &ObjectKey, field: &str, part: Option<&RawValue>) -> Result<Option<Box<str>>, DecodeError> {
     match part.map(RawValue::get) {
         None | Some("null") => Ok(None),
         Some(text) if text.starts_with('{') => Ok(Some(text.into())),
-        Some(_) => Err(wrong(KIND, object, field, "invalid type, expected an object")),
+        Some(_) => Err(field_error(KIND, object, field, "invalid type, expected an object")),
     }
 }
 
@@ -226,8 +236,8 @@ impl Status {
     fn into_model(self) -> CronJobStatus {
         CronJobStatus {
             active: self.active.unwrap_or_default().into_iter().map(Reference::into_model).collect(),
-            last_schedule_time: self.last_schedule_time.map(|t| t.0),
-            last_successful_time: self.last_successful_time.map(|t| t.0),
+            last_schedule_time: self.last_schedule_time.map(|time| time.0),
+            last_successful_time: self.last_successful_time.map(|time| time.0),
         }
     }
 }
@@ -268,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_a_decision_reads_is_kept() {
+    fn all_fields_that_the_controller_reads_are_decoded() {
         let cronjob = read(
             r#"{"kind":"CronJob","metadata":{"name":"n","namespace":"s","uid":"u","resourceVersion":"7",
             "creationTimestamp":"2024-03-01T09:59:59Z","deletionTimestamp":"2024-03-01T10:00:00Z"},
@@ -292,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn the_prefix_of_pods_leaves_room_for_the_index_and_the_random_suffix() {
+    fn the_pod_prefix_is_truncated_to_fit_the_index_and_the_random_suffix() {
         let name = "x".repeat(61);
         let kept = |spec: &str, name| {
             pod_prefix(&JobTemplate { spec_json: Some(spec.into()), ..JobTemplate::default() }, name).len()
@@ -303,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_tells_its_version() {
+    fn a_list_must_have_a_resource_version() {
         let version =
             decode_list_version(r#"{"metadata":{"resourceVersion":"9","continue":"t"},"items":[{}]}"#).unwrap();
         assert_eq!(&*version, "9");
@@ -311,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_missing_or_null_is_the_zero_value() {
+    fn missing_and_null_fields_decode_as_zero_values() {
         let empty = read("{}").unwrap();
         assert_eq!(&*empty.spec.schedule, "");
         let nulls =

@@ -1,13 +1,16 @@
-//! The JSON of a diagnosis, in the run history and in the output of the commands.
+//! The JSON form of a [`Diagnosis`], which says why a run failed or is stuck. It appears in the run history annotation
+//! and in the output of the commands.
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Circumstance, Diagnosis, FailureKind, Member, UnreadLog};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, Member, UnreadLog};
 
+/// The field names are part of the stored format. [`Diagnosis`] documents their meaning.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WireDiagnosis {
     kind: Box<str>,
+    /// The [`CauseDetail`], which refines `kind`.
     #[serde(skip_serializing_if = "Option::is_none")]
     circumstance: Option<Box<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,29 +39,29 @@ pub(crate) struct WireDiagnosis {
 
 impl WireDiagnosis {
     pub(crate) fn of(diagnosis: &Diagnosis) -> Self {
-        let it = diagnosis.clone();
+        let diagnosis = diagnosis.clone();
         Self {
-            kind: it.kind.as_str().into(),
-            circumstance: it.circumstance.map(|it| it.as_str().into()),
-            task: it.member.task,
-            index: it.member.index,
-            job_reason: it.job_reason,
-            container: it.container,
-            exit_code: it.exit_code,
-            memory_limit: it.memory_limit,
-            object: it.object,
-            attempts: Some(it.attempts).filter(|count| *count > 0),
-            message: it.message,
-            termination_message: it.termination_message,
-            unread_log: it.unread_log.map(|why| why.as_str().into()),
+            kind: diagnosis.kind.as_str().into(),
+            circumstance: diagnosis.detail.map(|detail| detail.as_str().into()),
+            task: diagnosis.member.task,
+            index: diagnosis.member.index,
+            job_reason: diagnosis.job_reason,
+            container: diagnosis.container,
+            exit_code: diagnosis.exit_code,
+            memory_limit: diagnosis.memory_limit,
+            object: diagnosis.object,
+            attempts: Some(diagnosis.attempts).filter(|count| *count > 0),
+            message: diagnosis.message,
+            termination_message: diagnosis.termination_message,
+            unread_log: diagnosis.unread_log.map(|why| why.as_str().into()),
         }
     }
 
-    /// A kind of a newer release is read as a plain failure.
+    /// An unknown `kind`, which a newer release may have written, is read as `JobFailed`.
     pub(super) fn into_model(self) -> Diagnosis {
         Diagnosis {
             kind: FailureKind::parse(&self.kind).unwrap_or(FailureKind::JobFailed),
-            circumstance: self.circumstance.as_deref().and_then(Circumstance::parse),
+            detail: self.circumstance.as_deref().and_then(CauseDetail::parse),
             member: Member { task: self.task, index: self.index },
             job_reason: self.job_reason,
             container: self.container,

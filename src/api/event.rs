@@ -1,13 +1,15 @@
-//! A core/v1 Event.
+//! Decodes a `core/v1` Event, which helps to explain why a Job or a Pod failed or does not start.
 
 use serde::Deserialize;
 
 use super::Meta;
 use super::decode::{DecodeError, decode};
-use crate::model::{Event, Job, WallTime, shortened};
+use crate::model::{Job, StoredEvent, WallTime, shortened};
 
-const LONGEST_MESSAGE_BYTES: usize = 600;
+const MAX_MESSAGE_BYTES: usize = 600;
 
+/// An Event has its times and its count either in `firstTimestamp`, `lastTimestamp` and `count`, or in `eventTime` and
+/// `series`, depending on the API that created it.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Wire {
@@ -23,6 +25,7 @@ struct Wire {
     series: Option<Series>,
 }
 
+/// The `involvedObject` of an Event.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Object {
@@ -34,8 +37,8 @@ struct Object {
 }
 
 impl Object {
-    /// Volcano names a PodGroup after the name and the uid of its Job.
-    fn subject(&self) -> &str {
+    /// The uid of the involved object or, for a PodGroup, that of its Job. Volcano names a PodGroup `JOBNAME-JOBUID`.
+    fn related_uid(&self) -> &str {
         const UID_BYTES: usize = 36;
         let start = self.name.len().checked_sub(UID_BYTES).filter(|_| &*self.kind == "PodGroup");
         start.and_then(|start| self.name.get(start..)).unwrap_or(&self.uid)
@@ -46,7 +49,7 @@ impl Object {
     }
 }
 
-/// Volcano prints the API server's error as a Go struct.
+/// Extracts the API server's message from an event in which Volcano has printed a `StatusError` as a Go struct.
 fn status_message(message: &str) -> Option<String> {
     let (_, quoted) = message.split_once("StatusError{")?.1.split_once(" Message:")?;
     serde_json::Deserializer::from_str(quoted).into_iter().next()?.ok()
@@ -59,7 +62,7 @@ struct Series {
     last_observed_time: Option<WallTime>,
 }
 
-impl Event {
+impl StoredEvent {
     /// The field selector for the Normal events about the PodGroup of a Volcano Job.
     pub(crate) fn about_pod_group_of(job: &Job) -> String {
         format!("involvedObject.kind=PodGroup,involvedObject.name={}-{},type=Normal", job.key.name, job.uid)
@@ -76,13 +79,13 @@ impl Event {
             key: metadata.key(),
             uid: metadata.uid(),
             resource_version: metadata.resource_version(),
-            object: wire.involved_object.subject().into(),
+            object: wire.involved_object.related_uid().into(),
             container: wire.involved_object.container().map(Into::into),
             object_kind: wire.involved_object.kind,
             object_name: wire.involved_object.name,
             is_warning: wire.r#type.as_deref() == Some("Warning"),
             reason: wire.reason.unwrap_or_default(),
-            message: shortened(message, LONGEST_MESSAGE_BYTES),
+            message: shortened(message, MAX_MESSAGE_BYTES),
             count: series.count.or(wire.count).unwrap_or(1),
             first,
             last: series.last_observed_time.or(wire.last_timestamp).unwrap_or(first),

@@ -1,4 +1,8 @@
-//! The JSON of the run history annotation. `docs/reference/history.md` describes the format.
+//! Encodes and decodes the run history, which the controller stores as JSON in an annotation of each CronJob. It holds
+//! the outcomes of the last runs, and the state that must survive a restart.
+//!
+//! Begin with [`Record`], the top-level object. `docs/reference/history.md` and `docs/development/internals.md`
+//! describe its fields. The field names are a stored format, which older releases must still be able to read.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -10,22 +14,23 @@ use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
 use super::incident::{WireAnnouncement, WireClock, WireCondition, WireDelivery, WireDetails};
 use crate::model::{
-    Blocked, Cause, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Progress, Reason,
-    RunRecord, SkippedRuns, StoredHistory, Stuck, Suspension, TrimmedEnds, Uid, shortened,
+    Blocked, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Reason, RunRecord,
+    RunRequestProgress, SkipCause, SkippedRuns, StoredHistory, Stuck, Suspension, TrimmedEnds, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
 const SKIPPED: &str = "skipped";
-/// Several times the size of any record that the controller writes.
-const LONGEST_BYTES: usize = 16 * 1024;
+/// A longer annotation is treated as corrupt. This is several times the size of any that the controller writes.
+const MAX_BYTES: usize = 16 * 1024;
 
-/// The fields that every version has.
+/// The fields that every version of the format has. They are read first, to detect a newer or a copied history.
 #[derive(Deserialize)]
 struct Header {
     v: u32,
     uid: Option<String>,
 }
 
+/// The whole annotation. [`History`] documents the corresponding fields.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Record<'a> {
@@ -96,14 +101,14 @@ struct Record<'a> {
     unsent_details: Vec<WireDetails>,
     #[serde(skip_serializing_if = "Option::is_none")]
     days: Option<WireDays>,
-    /// Entries refer to them by index, since failures tend to repeat.
+    /// The distinct causes of failures. Entries refer to them by index, because failures tend to repeat.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     causes: Vec<WireDiagnosis>,
     #[serde(borrow)]
     runs: Vec<Entry<'a>>,
 }
 
-/// The distinct causes of a history.
+/// The distinct causes of failures in a history, in the order of `Record::causes`.
 struct Causes(Vec<Arc<Diagnosis>>);
 
 impl Causes {
@@ -119,7 +124,7 @@ impl Causes {
     }
 
     fn index(&self, cause: Option<&Arc<Diagnosis>>) -> Option<usize> {
-        self.0.iter().position(|it| Some(it) == cause)
+        self.0.iter().position(|known| Some(known) == cause)
     }
 
     fn get(&self, index: Option<usize>) -> Option<Arc<Diagnosis>> {
@@ -127,6 +132,7 @@ impl Causes {
     }
 }
 
+/// The progress of a request for a manual run or a backfill.
 #[derive(Serialize, Deserialize)]
 struct WireProgress {
     id: Arc<str>,
@@ -141,12 +147,14 @@ struct WireProgress {
     active: Vec<Time>,
 }
 
+/// The scheduled time of the last Job that the API server rejected, and its message.
 #[derive(Serialize, Deserialize)]
 struct WireError {
     at: Time,
     message: String,
 }
 
+/// When the schedule was last edited, and a hash of the new schedule. See [`Cutoff`].
 #[derive(Serialize, Deserialize)]
 struct WireCutoff {
     at: Time,
@@ -155,6 +163,7 @@ struct WireCutoff {
     schedule: u32,
 }
 
+/// A finished run or a range of skipped runs. The fields `blocked` and `stuck` of [`Record`] have the same shape.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Entry<'a> {
@@ -173,7 +182,8 @@ struct Entry<'a> {
     reason: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     job: Option<Arc<str>>,
-    /// The true reason of a skip, if older releases do not know it and would discard the whole record.
+    /// The real reason for a skip, if older releases do not know that reason. They would discard the whole history if
+    /// they found it in `reason`.
     #[serde(skip_serializing_if = "Option::is_none")]
     waited: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -196,7 +206,7 @@ struct Entry<'a> {
     cause: Option<usize>,
 }
 
-/// Reads the annotation of the CronJob with this `uid`.
+/// Decodes the annotation `text` of the CronJob with this `uid`.
 pub(super) fn decode_history(text: &str, uid: &Uid) -> StoredHistory {
     let decode = || {
         let header: Header = serde_json::from_str(text).map_err(|error| error.to_string())?;
@@ -206,8 +216,8 @@ pub(super) fn decode_history(text: &str, uid: &Uid) -> StoredHistory {
         if header.v > VERSION {
             return Ok(StoredHistory::Newer);
         }
-        if text.len() > LONGEST_BYTES {
-            return Err(format!("longer than {LONGEST_BYTES} bytes"));
+        if text.len() > MAX_BYTES {
+            return Err(format!("longer than {MAX_BYTES} bytes"));
         }
         let record: Record<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
         let history = record.into_model().ok_or("an entry has no valid time, result or reason")?;
@@ -216,15 +226,15 @@ pub(super) fn decode_history(text: &str, uid: &Uid) -> StoredHistory {
     decode().unwrap_or_else(|error: String| StoredHistory::Corrupt(shortened(error, 200).into()))
 }
 
-/// The length of the annotation for the CronJob with this `uid`.
+/// The length in bytes of the encoded annotation.
 pub(crate) fn history_size(history: &History, uid: &Uid) -> usize {
     encode_history(history, uid).len()
 }
 
-/// The annotation for the CronJob with this `uid`.
+/// Encodes the annotation for the CronJob with this `uid`.
 pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
     let (causes, incident) = (Causes::of(history), history.incident());
-    let has_deliveries = history.unsent.iter().any(|it| it.time.is_some());
+    let has_deliveries = history.unsent.iter().any(|announcement| announcement.time.is_some());
     let record = Record {
         v: VERSION,
         uid: uid.as_str().into(),
@@ -256,8 +266,8 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         observed: history.observed.map(Time),
         schedule: history.observed_schedule,
         wrong_zone: history.wrong_zone,
-        suspended: history.suspension.map(|it| Time(it.since)),
-        resumed: history.suspension.and_then(|it| it.until).map(Time),
+        suspended: history.suspension.map(|suspension| Time(suspension.since)),
+        resumed: history.suspension.and_then(|suspension| suspension.until).map(Time),
         succeed_within: history.success_clock.as_deref().map(WireClock::of),
         problem: incident.problem.as_ref().and_then(WireCondition::of),
         behind: incident.behind.as_ref().and_then(WireCondition::of),
@@ -268,7 +278,10 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
             cause: causes.index(stuck.cause.as_ref()),
             ..Entry::default()
         }),
-        alarm: incident.problem.as_ref().and_then(|it| WireAnnouncement::alarm(it, history.consecutive_failures)),
+        alarm: incident
+            .problem
+            .as_ref()
+            .and_then(|problem| WireAnnouncement::alarm(problem, history.consecutive_failures)),
         deliveries: history.unsent.iter().filter(|_| has_deliveries).map(WireDelivery::of).collect(),
         unsent: history.unsent.iter().map(WireAnnouncement::of).collect(),
         unsent_details: WireDetails::of(&history.unsent),
@@ -287,12 +300,12 @@ impl Record<'_> {
         let incident = Incident {
             problem: self.problem.and_then(WireCondition::into_model).or_else(|| self.alarm?.into_problem()),
             behind: self.behind.and_then(WireCondition::into_model),
-            stuck: self.stuck.and_then(|it| {
+            stuck: self.stuck.and_then(|entry| {
                 Some(Stuck {
-                    at: it.at?.0,
-                    job: it.job,
-                    since: it.since.map(|time| time.0),
-                    cause: causes.get(it.cause),
+                    at: entry.at?.0,
+                    job: entry.job,
+                    since: entry.since.map(|time| time.0),
+                    cause: causes.get(entry.cause),
                 })
             }),
         };
@@ -341,14 +354,21 @@ impl Record<'_> {
 }
 
 impl WireProgress {
-    fn of(Progress { id, hash, is_backfill, through, done, active }: &Progress) -> Self {
+    fn of(RunRequestProgress { id, hash, is_backfill, through, done, active }: &RunRequestProgress) -> Self {
         let active = active.iter().copied().map(Time).collect();
         Self { id: id.clone(), hash: *hash, backfill: *is_backfill, through: through.map(Time), done: *done, active }
     }
 
-    fn into_model(self) -> Progress {
+    fn into_model(self) -> RunRequestProgress {
         let (through, active) = (self.through.map(|time| time.0), self.active.iter().map(|time| time.0).collect());
-        Progress { id: self.id, hash: self.hash, is_backfill: self.backfill, through, done: self.done, active }
+        RunRequestProgress {
+            id: self.id,
+            hash: self.hash,
+            is_backfill: self.backfill,
+            through,
+            done: self.done,
+            active,
+        }
     }
 }
 
@@ -383,12 +403,13 @@ impl Entry<'_> {
         }
     }
 
-    fn with_cause(at: Time, cause: &Cause) -> Self {
+    fn with_cause(at: Time, cause: &SkipCause) -> Self {
         let (reason, no_leader_since) = (Some(cause.reason.as_str()), cause.no_leader_since.map(Time));
         let (job, after) = (cause.blocking_job().cloned(), cause.upstream().cloned());
         Self { at: Some(at), reason, job, after, no_leader_since, ..Self::default() }
     }
 
+    /// If older releases do not know `reason`, moves it to `waited` and writes a reason that they know instead.
     fn for_older_releases(self, reason: Reason) -> Self {
         let known = match reason {
             Reason::Pool | Reason::Dependency | Reason::Backlog => Reason::Superseded,
@@ -431,10 +452,10 @@ impl Entry<'_> {
         })
     }
 
-    fn cause(&self) -> Option<Cause> {
+    fn cause(&self) -> Option<SkipCause> {
         let no_leader_since = self.no_leader_since.map(|time| time.0);
         let reason = self.waited.and_then(Reason::parse).or_else(|| Reason::parse(self.reason?))?;
-        Some(Cause { reason, job: self.job.clone().or(self.after.clone()), no_leader_since })
+        Some(SkipCause { reason, job: self.job.clone().or(self.after.clone()), no_leader_since })
     }
 }
 

@@ -1,7 +1,11 @@
-//! The incident and the unsent notifications in the JSON of a run history.
+//! The JSON of the incident and of the undelivered notifications in a CronJob's run history annotation. The incident is
+//! the record of what is wrong with the CronJob and which receivers were notified. Field names such as `alarm`,
+//! `unsent` and `deliveries` refer to the top level of the annotation, which `history.rs` defines.
 //!
-//! Release 0.3.0 reads `alarm` and `unsent`, and rejects a history if their lists have more elements. So what it does
-//! not know is in fields of its own. The same holds for release 0.4.0 and `deliveries`.
+//! Older releases must be able to read the annotation. Release 0.3.0 reads each notification in `alarm` and `unsent` as
+//! a JSON array, and rejects the whole history if such an array has more elements than it expects. Newer data is
+//! therefore in the parallel list `deliveries`. Release 0.4.0 is as strict about that list, which is why
+//! `unsentDetails` is a third one.
 
 use std::sync::Arc;
 
@@ -9,9 +13,10 @@ use chrono::TimeDelta;
 use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
-use crate::model::{Announcement, Condition, Health, NotificationKind, RunKey, SuccessClock};
+use crate::model::{Announcement, Health, IncidentCondition, NotificationKind, RunKey, SuccessClock};
 
-/// Kind, scheduled time, failures in a row and request.
+/// A notification in `unsent` or `alarm`. It is an array of the kind, the run's scheduled time, the number of
+/// consecutive failures and, for a manual run or a backfill, the id of the request.
 #[derive(Serialize, Deserialize)]
 pub(super) struct WireAnnouncement<'a>(
     &'a str,
@@ -20,19 +25,22 @@ pub(super) struct WireAnnouncement<'a>(
     #[serde(default, skip_serializing_if = "Option::is_none")] Option<Arc<str>>,
 );
 
-/// Of the element of `unsent` with the same index: the seconds from its scheduled time to its own, and its receivers.
+/// An element of `deliveries`, which extends the element of `unsent` with the same index. It is an array of the
+/// notification's time, in seconds after the scheduled time, and of its receivers if it has its own list.
 #[derive(Serialize, Deserialize)]
 pub(super) struct WireDelivery(i64, #[serde(default, skip_serializing_if = "Option::is_none")] Option<Vec<Arc<str>>>);
 
-/// More about the element of `unsent` with the same index.
+/// An element of `unsentDetails`, which extends the element of `unsent` with the same index.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct WireDetails {
     #[serde(skip_serializing_if = "Option::is_none")]
     job: Option<Arc<str>>,
+    /// The receivers that have accepted the notification, or for which it was dropped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     settled: Vec<Arc<str>>,
 }
 
+/// The field `succeedWithin`. [`SuccessClock`] documents its parts.
 #[derive(Serialize, Deserialize)]
 pub(super) struct WireClock {
     after: Time,
@@ -42,6 +50,7 @@ pub(super) struct WireClock {
     paused: Option<u32>,
 }
 
+/// The field `problem` or `behind`: one of the two conditions of the incident.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct WireCondition<'a> {
@@ -56,23 +65,31 @@ pub(super) struct WireCondition<'a> {
     job: Option<Arc<str>>,
     #[serde(borrow, default)]
     kinds: Vec<&'a str>,
+    /// How many consecutive successes end the condition, if it reopened soon after it had ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     needs: Option<u8>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     notified: Vec<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     notified_at: Option<Time>,
+    /// Whether the condition has changed since the receivers were last notified.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     news: bool,
 }
 
 impl WireAnnouncement<'_> {
-    pub(super) fn of(it: &Announcement) -> Self {
-        Self(it.kind.as_str(), Time(it.run.at), it.failures_in_a_row, it.run.request.clone())
+    pub(super) fn of(announcement: &Announcement) -> Self {
+        Self(
+            announcement.kind.as_str(),
+            Time(announcement.run.at),
+            announcement.failures_in_a_row,
+            announcement.run.request.clone(),
+        )
     }
 
-    /// The `alarm` for a problem that has not ended.
-    pub(super) fn alarm(problem: &Condition, failures_in_a_row: u32) -> Option<Self> {
+    /// The value of `alarm`, which is the form in which release 0.3.0 reads an open problem. Returns `None` if the
+    /// problem has ended.
+    pub(super) fn alarm(problem: &IncidentCondition, failures_in_a_row: u32) -> Option<Self> {
         let alarm = || {
             Self(problem.health.kind().as_str(), Time(problem.run.at), failures_in_a_row, problem.run.request.clone())
         };
@@ -94,26 +111,31 @@ impl WireAnnouncement<'_> {
         })
     }
 
-    /// The problem behind an `alarm` of release 0.3.0.
-    pub(super) fn into_problem(self) -> Option<Condition> {
+    /// Rebuilds the problem from `alarm`, for a history that release 0.3.0 wrote.
+    pub(super) fn into_problem(self) -> Option<IncidentCondition> {
         let Self(kind, Time(at), _, request) = self;
         let mut healths = [Health::Blocked, Health::Failing, Health::Missed].into_iter();
         let health = healths.find(|health| health.kind().as_str() == kind)?;
-        Some(Condition { notified: None, ..Condition::new(health, RunKey { at, request, job: None }, at) })
+        Some(IncidentCondition {
+            notified: None,
+            ..IncidentCondition::new(health, RunKey { at, request, job: None }, at)
+        })
     }
 }
 
 impl WireDelivery {
-    pub(super) fn of(it: &Announcement) -> Option<Self> {
-        Some(Self((it.time? - it.run.at).num_seconds(), it.to.clone()))
+    pub(super) fn of(announcement: &Announcement) -> Option<Self> {
+        Some(Self((announcement.time? - announcement.run.at).num_seconds(), announcement.to.clone()))
     }
 }
 
 impl WireDetails {
-    /// Without the empty ones at the end.
+    /// Returns one element for each of `unsent`, but leaves out empty elements at the end.
     pub(super) fn of(unsent: &[Announcement]) -> Vec<Self> {
-        let mut all: Vec<_> =
-            unsent.iter().map(|it| Self { job: it.run.job.clone(), settled: it.settled.clone() }).collect();
+        let mut all: Vec<_> = unsent
+            .iter()
+            .map(|announcement| Self { job: announcement.run.job.clone(), settled: announcement.settled.clone() })
+            .collect();
         while all.last() == Some(&Self::default()) {
             all.pop();
         }
@@ -133,25 +155,26 @@ impl WireClock {
 }
 
 impl WireCondition<'_> {
-    /// `None` if the `alarm` says all that is known.
-    pub(super) fn of(it: &Condition) -> Option<Self> {
+    /// Returns `None` for a condition that was rebuilt from `alarm` and so has no list of notified receivers. That
+    /// field alone already holds all that is known.
+    pub(super) fn of(condition: &IncidentCondition) -> Option<Self> {
         Some(Self {
-            health: it.health.as_str(),
-            since: Time(it.since),
-            ended: it.ended.map(Time),
-            at: Time(it.run.at),
-            request: it.run.request.clone(),
-            job: it.run.job.clone(),
-            kinds: it.kinds.iter().map(NotificationKind::as_str).collect(),
-            needs: Some(it.needs).filter(|needs| *needs > 0),
-            notified: it.notified.clone()?,
-            notified_at: (it.notified_at != it.since).then_some(Time(it.notified_at)),
-            news: it.has_news,
+            health: condition.health.as_str(),
+            since: Time(condition.since),
+            ended: condition.ended.map(Time),
+            at: Time(condition.run.at),
+            request: condition.run.request.clone(),
+            job: condition.run.job.clone(),
+            kinds: condition.kinds.iter().map(NotificationKind::as_str).collect(),
+            needs: Some(condition.needs).filter(|needs| *needs > 0),
+            notified: condition.notified.clone()?,
+            notified_at: (condition.notified_at != condition.since).then_some(Time(condition.notified_at)),
+            news: condition.has_unreported_change,
         })
     }
 
-    pub(super) fn into_model(self) -> Option<Condition> {
-        Some(Condition {
+    pub(super) fn into_model(self) -> Option<IncidentCondition> {
+        Some(IncidentCondition {
             since: self.since.0,
             ended: self.ended.map(|time| time.0),
             health: Health::parse(self.health).filter(|health| health.is_unhealthy())?,
@@ -160,7 +183,7 @@ impl WireCondition<'_> {
             needs: self.needs.unwrap_or(0),
             notified: Some(self.notified),
             notified_at: self.notified_at.unwrap_or(self.since).0,
-            has_news: self.news,
+            has_unreported_change: self.news,
         })
     }
 }

@@ -1,4 +1,6 @@
-//! Job of either API, from JSON to the summary that its CronJob's decision needs.
+//! Decodes a Job of `batch/v1` or of Volcano into what the CronJob controller needs: its metadata, whether and how it
+//! has finished, and the state of its Pods. The Job controller needs the whole spec and status, and uses `batch_job`
+//! instead.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -17,10 +19,10 @@ use crate::model::{
     REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
 };
 
-const LONGEST_REASON_BYTES: usize = 64;
-const LONGEST_MESSAGE_BYTES: usize = 600;
+const MAX_REASON_BYTES: usize = 64;
+const MAX_MESSAGE_BYTES: usize = 600;
 
-/// Reads one Job from its JSON text (also `RawValue::get`).
+/// Decodes one Job from its JSON text.
 ///
 /// # Errors
 /// The text is not JSON, or a field that is read has the wrong type.
@@ -28,47 +30,50 @@ pub fn decode_job(flavor: Flavor, text: &str) -> Result<Job, DecodeError> {
     decode_job_object(flavor, text).map(|object| Arc::unwrap_or_clone(object.job))
 }
 
-/// Like [`decode_job`], with our metadata.
+/// Like [`decode_job`], but also reads this controller's own metadata and the state of the Job's Pods.
 pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject, DecodeError> {
     Ok(match flavor {
         Flavor::Kubernetes => {
             let job = decode::<WireJob<&RawValue, BatchStatus<'_>>>("Job", text)?;
-            job.summary(job.spec)
+            job.to_job_object(job.spec)
         }
         Flavor::Volcano => {
             let WireJob::<&RawValue, _> { metadata, status, spec } = decode("Job", text)?;
-            summary(flavor, &metadata, spec, End::from_phase(status))
+            job_object(flavor, &metadata, spec, StatusSummary::from_phase(status))
         }
     })
 }
 
-/// A part of a Job that has containers somewhere below it: its spec, a task, a template or a Pod's spec.
+/// Any level of a Job's spec on the way to its containers: the spec itself, a Volcano task, a Pod template or a Pod
+/// spec. One recursive type thus reads both APIs.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Part {
+struct SpecPart {
     pod_failure_policy: Option<FailurePolicy>,
     tasks: Vec<Self>,
     template: Option<Box<Self>>,
     spec: Option<Box<Self>>,
-    containers: Vec<Named>,
+    containers: Vec<NamedContainer>,
 }
 
 #[derive(Deserialize)]
-struct Named {
+struct NamedContainer {
     name: Box<str>,
 }
 
-impl Part {
+impl SpecPart {
+    /// The names of the containers at this level and below it.
     fn containers(&self) -> Vec<&str> {
         let below = self.tasks.iter().chain(self.template.as_deref()).chain(self.spec.as_deref());
-        self.containers.iter().map(|it| &*it.name).chain(below.flat_map(Self::containers)).collect()
+        self.containers.iter().map(|container| &*container.name).chain(below.flat_map(Self::containers)).collect()
     }
 }
 
-/// `templates` is a [`Part`]. If it cannot be read, the Job still can.
-fn summary(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut end: End) -> JobObject {
-    if let Some(progress) = end.progress.as_mut().filter(|it| it.state != JobState::NoPod) {
-        let part: Option<Part> = templates.and_then(|part| serde_json::from_str(part.get()).ok());
+/// `templates` is the Job's spec or its Pod template, and is read as a [`SpecPart`]. If that fails, the Job is still
+/// decoded, without container names and failure rules.
+fn job_object(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut status: StatusSummary) -> JobObject {
+    if let Some(progress) = status.progress.as_mut().filter(|progress| progress.state != JobState::NoPod) {
+        let part: Option<SpecPart> = templates.and_then(|part| serde_json::from_str(part.get()).ok());
         let part = part.unwrap_or_default();
         progress.containers = part.containers().join(" ").into();
         progress.rules = part.pod_failure_policy.map(FailurePolicy::into_model).unwrap_or_default().into();
@@ -80,18 +85,18 @@ fn summary(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut en
         uid: metadata.uid(),
         resource_version: metadata.resource_version(),
         creation_time: metadata.creation_time(),
-        start_time: end.start_time,
+        start_time: status.start_time,
         deleting: metadata.deleting(),
         controller: metadata.controller(),
-        finish: end.finish,
-        succeeded: end.succeeded,
-        completion_time: end.completion_time,
+        finish: status.finish,
+        succeeded: status.succeeded,
+        completion_time: status.completion_time,
     };
     let is_ours = metadata.annotation(CREATED_BY_ANNOTATION).is_some();
     let [id, at] = REQUEST_ANNOTATIONS.map(|key| metadata.annotation(key));
     let request = id.map(Arc::from).zip(at.and_then(parse_rfc3339)).map(Box::new);
     let deletion = job.deleting.then(|| {
-        if job.finish.is_some() || end.has_no_pods {
+        if job.finish.is_some() || status.has_no_pods {
             Deletion::PodsEnded
         } else if ["foregroundDeletion", "orphan"].iter().any(|name| metadata.finalizer_index(name).is_some()) {
             Deletion::Propagating
@@ -100,10 +105,12 @@ fn summary(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut en
         }
     });
     let pool = metadata.label(POOL_LABEL).map(Arc::from);
-    let (finalizer, progress) = (metadata.finalizer_index(RUN_FINALIZER), end.progress.map(Box::new));
+    let finalizer = metadata.finalizer_index(RUN_FINALIZER);
+    let progress = status.progress.map(Box::new);
     JobObject { job: Arc::new(job), request, pool, is_ours, deletion, finalizer, progress, batch: None }
 }
 
+/// A Job of either API. The type parameters select how much of the spec is decoded, and the shape of the status.
 #[derive(Deserialize)]
 #[serde(bound = "Spec: Deserialize<'de>, Status: Default + Deserialize<'de>")]
 pub(super) struct WireJob<Spec, Status> {
@@ -115,12 +122,13 @@ pub(super) struct WireJob<Spec, Status> {
 }
 
 impl<Spec> WireJob<Spec, BatchStatus<'_>> {
-    pub(super) fn summary(&self, templates: Option<&RawValue>) -> JobObject {
-        summary(Flavor::Kubernetes, &self.metadata, templates, End::from_conditions(&self.status))
+    pub(super) fn to_job_object(&self, templates: Option<&RawValue>) -> JobObject {
+        job_object(Flavor::Kubernetes, &self.metadata, templates, StatusSummary::from_conditions(&self.status))
     }
 }
 
-/// `status` of a batch/v1 Job. A wrong type in a `Value` makes the Job unreadable only for the Job controller.
+/// The `status` of a `batch/v1` Job. Some fields are kept as `Value`s, so that a wrong type in them makes the Job
+/// undecodable only for the Job controller.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct BatchStatus<'a> {
@@ -171,32 +179,38 @@ struct State {
     last_transition_time: Option<Time>,
 }
 
-/// How a Job ended, in the model's words.
-struct End {
+/// What a Job's status shows about its progress and its result, in the same form for both APIs.
+struct StatusSummary {
     start_time: Option<WallTime>,
     finish: Option<Finish>,
     succeeded: bool,
     completion_time: Option<WallTime>,
     progress: Option<JobProgress>,
-    /// It has started, and has neither active nor terminating Pods. Volcano's status does not show that.
+    /// Whether the Job has started and has neither active nor terminating Pods. It is always false for Volcano, whose
+    /// status does not show this.
     has_no_pods: bool,
 }
 
+/// Reads a Pod count. It is 0 if the field is absent or invalid.
 fn count(value: &Value) -> u32 {
     value.as_u64().and_then(|count| count.try_into().ok()).unwrap_or(0)
 }
 
-/// The reason and the message of a condition or a phase named `kind`.
-fn described(kind: &str, reason: &Value, message: &Value) -> (Box<str>, Box<str>) {
+/// Returns the truncated reason and message of a condition or a Volcano phase named `kind`. An empty one is derived
+/// from `kind`.
+fn reason_and_message(kind: &str, reason: &Value, message: &Value) -> (Box<str>, Box<str>) {
     let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
     let message = text(message).unwrap_or_else(|| format!("The Job is {kind}"));
     let reason = text(reason).unwrap_or_else(|| kind.to_owned());
-    (shortened(reason, LONGEST_REASON_BYTES).into(), shortened(message, LONGEST_MESSAGE_BYTES).into())
+    (shortened(reason, MAX_REASON_BYTES).into(), shortened(message, MAX_MESSAGE_BYTES).into())
 }
 
-impl End {
-    /// The first condition of type Complete or Failed that is True is *the* outcome; any Complete one means success, even when
-    /// a Failed one stands before it. A Job that failed has no completionTime: it ended when its outcome came.
+impl StatusSummary {
+    /// Summarizes the status of a `batch/v1` Job.
+    ///
+    /// The first `Complete` or `Failed` condition with status `True` determines `finish`. Any such `Complete` condition
+    /// sets `succeeded`, even if a `Failed` one precedes it. A failed Job has no `completionTime`, so the
+    /// `lastTransitionTime` of its condition is used.
     fn from_conditions(status: &BatchStatus<'_>) -> Self {
         let conditions = &status.conditions;
         let outcome = |condition: &Condition<'_>| match (&*condition.kind, &*condition.status) {
@@ -207,8 +221,9 @@ impl End {
         let first = conditions.iter().find(|condition| outcome(condition).is_some());
         let succeeded = conditions.iter().filter_map(outcome).any(|finish| finish == Finish::Complete);
         let failed_at = first.filter(|_| !succeeded).and_then(|condition| condition.last_transition_time);
-        let holding = |kind| conditions.iter().find(|it| it.kind == kind && it.status == "True");
-        let condition = ["Failed", "FailureTarget", "Suspended"].into_iter().find_map(holding);
+        let true_condition =
+            |kind| conditions.iter().find(|condition| condition.kind == kind && condition.status == "True");
+        let condition = ["Failed", "FailureTarget", "Suspended"].into_iter().find_map(true_condition);
         let progress = || JobProgress {
             state: match condition {
                 Some(condition) if condition.kind == "Suspended" => JobState::Held,
@@ -218,8 +233,9 @@ impl End {
                 None => JobState::NoPod,
             },
             failed_pods: count(&status.failed),
-            condition: condition.map(|it| described(&it.kind, &it.reason, &it.message)),
-            since: condition.and_then(|it| it.last_transition_time).map(|t| t.0),
+            condition: condition
+                .map(|condition| reason_and_message(&condition.kind, &condition.reason, &condition.message)),
+            since: condition.and_then(|condition| condition.last_transition_time).map(|time| time.0),
             completed: status
                 .completed_indexes
                 .as_str()
@@ -232,13 +248,14 @@ impl End {
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
             has_no_pods: status.start_time.is_some() && count(&status.active) == 0 && status.terminating == 0,
-            start_time: status.start_time.map(|t| t.0),
+            start_time: status.start_time.map(|time| time.0),
             finish: first.and_then(outcome),
             succeeded,
-            completion_time: status.completion_time.or(failed_at).map(|t| t.0),
+            completion_time: status.completion_time.or(failed_at).map(|time| time.0),
         }
     }
 
+    /// Summarizes the status of a Volcano Job, mainly from `status.state.phase`.
     fn from_phase(status: PhaseStatus) -> Self {
         let state = status.state.unwrap_or_default();
         let finish = match state.phase.as_deref() {
@@ -260,8 +277,8 @@ impl End {
                 None => JobState::NoPod,
             },
             failed_pods: count(&status.failed),
-            condition: phase.map(|phase| described(phase, &state.reason, &state.message)),
-            since: phase.and(state.last_transition_time).map(|t| t.0),
+            condition: phase.map(|phase| reason_and_message(phase, &state.reason, &state.message)),
+            since: phase.and(state.last_transition_time).map(|time| time.0),
             completed: Box::default(),
             containers: Box::default(),
             rules: Box::default(),
@@ -272,7 +289,7 @@ impl End {
             start_time: None,
             finish,
             succeeded: finish == Some(Finish::Complete),
-            completion_time: state.last_transition_time.map(|t| t.0),
+            completion_time: state.last_transition_time.map(|time| time.0),
         }
     }
 }
@@ -298,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_ended_when_its_condition_came_and_a_success_when_its_status_says() {
+    fn only_a_failed_job_takes_its_completion_time_from_its_condition() {
         let failed = r#"{"type":"Failed","status":"True","lastTransitionTime":"2025-01-15T10:30:00Z"}"#;
         let complete = r#"{"type":"Complete","status":"True","lastTransitionTime":"2025-01-15T10:31:00Z"}"#;
         let ended = |conditions: &str| {
@@ -331,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn the_due_instant_is_read_from_the_annotation_of_the_own_api() {
+    fn the_scheduled_time_is_read_only_from_the_annotation_of_the_jobs_api() {
         let text =
             r#"{"metadata":{"annotations":{"volcano.sh/cronjob-scheduled-timestamp":"2025-01-15T18:30:00+08:00"}}}"#;
         assert_eq!(decode_job(Flavor::Volcano, text).unwrap().scheduled_time.unwrap().timestamp(), 1_736_937_000);

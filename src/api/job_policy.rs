@@ -1,4 +1,5 @@
-//! The policies of a `batch/v1` Job.
+//! Decodes `spec.podFailurePolicy` and `spec.successPolicy` of a `batch/v1` Job. An unrecognized action or operator is
+//! not an error, and becomes the `Unknown` variant.
 
 use serde::Deserialize;
 
@@ -47,7 +48,7 @@ impl FailureRule {
     fn into_model(self) -> PodFailureRule {
         let pattern = |on: OnPodCondition| PodConditionPattern {
             condition_type: on.condition_type,
-            // The server's default.
+            // The API server defaults an absent status to `True`.
             status: on.status.as_deref().map_or(ConditionStatus::True, condition_status),
         };
         PodFailureRule {
@@ -102,7 +103,7 @@ impl SuccessPolicy {
     }
 }
 
-/// `status` of a condition; whatever is neither True nor False is unknown.
+/// Parses the `status` of a condition. Any value other than `True` and `False` is `Unknown`.
 pub(super) fn condition_status(text: &str) -> ConditionStatus {
     match text {
         "True" => ConditionStatus::True,
@@ -117,7 +118,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn rules_keep_their_order_and_unknown_words_stay_unknown() {
+    fn rules_keep_their_order_and_unrecognized_values_become_unknown() {
         let policy = json!({"rules": [
             {"action": "FailJob", "onExitCodes": {"containerName": "c", "operator": "NotIn", "values": [0, 3]}},
             {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}, {"type": "X", "status": "False"}]},

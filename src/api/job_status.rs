@@ -1,13 +1,15 @@
-//! What is written of a `batch/v1` Job: its status.
+//! The patch with which the Job controller writes the status of a `batch/v1` Job.
 
 use serde_json::{Map, Value, json};
 
 use super::time::rfc3339;
 use crate::model::{BatchJobStatus, ConditionStatus, JobCondition, Uid, UncountedPods, WallTime};
 
-/// JSON merge patch that turns the status `before` (as it stands at `resource_version`) into `after`. It carries the resource version,
-/// so that a stale one is answered with a conflict, and only the fields that changed. What is absent in `after` is `null`, which
-/// removes it; lists of uids that became empty go, and the object around them stays.
+/// Builds the JSON merge patch that changes a Job's status from `before`, its value at `resource_version`, to `after`.
+///
+/// The patch includes the resource version, so the API server responds with 409 Conflict if the Job has changed since.
+/// It has only the fields that differ. A field that `after` lacks is set to `null`, which removes it. An empty list in
+/// `uncountedTerminatedPods` is removed too, but that object itself stays.
 pub fn job_status_patch(before: &BatchJobStatus, after: &BatchJobStatus, resource_version: &str) -> Vec<u8> {
     let mut status = Map::new();
     let mut put = |field: &str, changed: bool, value: Value| {
@@ -74,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_changed_is_written_and_zero_is_not_absent() {
+    fn only_changed_fields_are_written_and_zero_differs_from_absent() {
         let before = BatchJobStatus::default();
         assert_eq!(patch(&before, &before), json!({}));
         let after = BatchJobStatus {
@@ -95,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_back_is_null_and_conditions_are_written_whole() {
+    fn removed_fields_are_null_and_conditions_are_written_whole() {
         let at = chrono::Utc.timestamp_opt(1_736_937_000, 0).unwrap();
         let suspended = JobCondition {
             condition_type: "Suspended".into(),

@@ -1,16 +1,16 @@
-//! A page of a list of any kind.
+//! Decodes one page of a list response of any kind. The items stay raw JSON, for the caller to decode.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::decode::{DecodeError, decode, or_default, wrong};
+use super::decode::{DecodeError, decode, field_error, or_default};
 use crate::model::ObjectKey;
 
 #[derive(Deserialize)]
 pub(crate) struct Page<'a> {
     #[serde(default, deserialize_with = "or_default")]
     metadata: ListMeta,
-    /// `null` in an empty list of some kinds.
+    /// For some kinds, the API server sends `null` if the list is empty.
     #[serde(borrow)]
     pub(crate) items: Option<Vec<&'a RawValue>>,
 }
@@ -31,7 +31,7 @@ impl<'a> Page<'a> {
         &self.metadata.resource_version
     }
 
-    /// The token of the next page.
+    /// The `continue` token, or `None` on the last page.
     pub(crate) fn next(&self) -> Option<String> {
         self.metadata.r#continue.clone().filter(|token| !token.is_empty())
     }
@@ -41,13 +41,13 @@ impl<'a> Page<'a> {
     }
 }
 
-/// Reads the version of a list, whatever is in it.
+/// Returns `metadata.resourceVersion` of a list, without decoding its items.
 ///
 /// # Errors
-/// The text is no list with a version.
+/// The text is not a list, or the list has no resource version.
 pub fn decode_list_version(text: &str) -> Result<Box<str>, DecodeError> {
     match Page::decode("List", text)?.version() {
-        "" => Err(wrong("List", &ObjectKey::new("?", "?"), "metadata.resourceVersion", "missing")),
+        "" => Err(field_error("List", &ObjectKey::new("?", "?"), "metadata.resourceVersion", "missing")),
         version => Ok(version.into()),
     }
 }

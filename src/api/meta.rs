@@ -1,4 +1,4 @@
-//! `metadata` of any object.
+//! Decodes the `metadata` (ObjectMeta) of an object of any kind.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::decode::{Time, or_default};
 use crate::model::{ObjectKey, OwnerReference, Uid, WallTime};
 
-/// A wrong type in a `Value` does not make the object unreadable.
+/// The fields of `metadata` that this crate reads. Labels, finalizers and the values of annotations are kept as
+/// `Value`s, so that a wrong type in one of them does not make the whole object undecodable.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Meta {
@@ -46,6 +47,7 @@ impl Meta {
         self.labels.get(key)?.as_str()
     }
 
+    /// The position of the finalizer `name` in `metadata.finalizers`.
     pub(super) fn finalizer_index(&self, name: &str) -> Option<u32> {
         self.finalizers.as_array()?.iter().position(|finalizer| finalizer == name)?.try_into().ok()
     }
@@ -91,7 +93,7 @@ impl Meta {
 impl Owner {
     fn to_model(&self) -> OwnerReference {
         let [api_version, kind, name] =
-            [&self.api_version, &self.kind, &self.name].map(|it| it.clone().unwrap_or_default());
+            [&self.api_version, &self.kind, &self.name].map(|field| field.clone().unwrap_or_default());
         OwnerReference { api_version, kind, name, uid: self.uid.as_deref().unwrap_or_default().into() }
     }
 }

@@ -1,12 +1,20 @@
-//! Wire forms of both CronJob APIs, of `batch/v1` Jobs in full and of their Pods: decoded straight into [`crate::model`], and the
-//! bodies and paths to send.
+//! The JSON formats and request paths of the Kubernetes objects that the controllers use. This module sends no
+//! requests.
 //!
-//! Invariants
-//! - What differs between `batch/v1` and `batch.volcano.sh/v1alpha1` is a row of [`Wire`]; nothing else asks which API it serves,
-//!   except where the shape of a status differs, and for the defaults of Volcano's Jobs.
-//! - Decoding is lenient about what is missing (null, absent and empty mean the zero value, as in the peers) and strict about
-//!   types: a field of the wrong type is a [`DecodeError`] that names object and field, and never a panic.
-//! - A Job or Pod template is kept as the JSON texts that came, so that fields unknown here reach the Job or Pod unchanged.
+//! The `decode_*` functions read CronJobs and Jobs (of `batch/v1` and of Volcano), Pods and other objects into the
+//! types of [`crate::model`]. The `*_body` and `*_patch` functions build request bodies. Begin with [`Wire`], which has
+//! the constants and paths of each API, and then read [`decode_cronjob`] and [`job_body`]. The modules `history`,
+//! `incident`, `days` and `diagnosis` define the JSON of the run history annotation.
+//!
+//! # Invariants
+//!
+//! - The differences between `batch/v1` and `batch.volcano.sh/v1alpha1` are fields of [`Wire`]. Other code checks which
+//!   API it serves only where a status has another shape, and for the defaults of Volcano's Jobs.
+//! - Decoding is lenient about missing fields: as in the upstream controllers, null, absent and empty all mean the zero
+//!   value. It is strict about types: a field of the wrong type gives a [`DecodeError`] that names the object and the
+//!   field, and never a panic.
+//! - Job and Pod templates are kept as the JSON text that the API server sent, so that fields unknown to this crate
+//!   reach the Job or Pod unchanged.
 
 mod authorship;
 mod batch_job;
@@ -56,5 +64,5 @@ pub use pod::{PodPage, decode_pod, decode_pod_list};
 pub use pod_body::{NewPod, adopt_patch, pod_body, release_patch, untrack_patch};
 pub(crate) use selector::query_text;
 pub use time::rfc3339;
-pub(crate) use wire::{ACCESS_REVIEWS_PATH, Resource, Segment, job_name_label};
+pub(crate) use wire::{ACCESS_REVIEWS_PATH, ResourceKind, job_name_label};
 pub use wire::{ALL_PODS_PATH, Wire, pod_path, pods_path, pods_query, wire};

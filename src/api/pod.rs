@@ -1,11 +1,14 @@
-//! The fields of a Pod that the Job controller or a diagnosis reads.
+//! Decodes Pods and Pod lists.
+//!
+//! [`WirePod`] and its parts mirror the `core/v1` types, with only the fields that this crate reads. The Job controller
+//! converts it to a [`Pod`], and `crate::diagnosis` reads it directly to find out why a Pod failed.
 
 use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::decode::{DecodeError, decode, or_default, read};
+use super::decode::{DecodeError, decode, decode_field, or_default};
 use super::job_policy::condition_status;
 use super::{Meta, Page};
 use crate::model::{
@@ -13,7 +16,7 @@ use crate::model::{
     TRACKING_FINALIZER, Termination, WallTime,
 };
 
-/// Reads one Pod from its JSON text (also `RawValue::get`).
+/// Decodes one Pod from its JSON text.
 ///
 /// # Errors
 /// The text is not JSON, or a field that is read has the wrong type.
@@ -24,18 +27,18 @@ pub fn decode_pod(text: &str) -> Result<Pod, DecodeError> {
 /// A page of a list of Pods.
 #[derive(Debug)]
 pub struct PodPage {
-    /// The version of the whole list.
+    /// The resource version of the whole list.
     pub resource_version: Box<str>,
     /// The token of the next page (`continue`), if there is one.
     pub next: Option<Box<str>>,
-    /// In the server's order.
+    /// The Pods, in the order in which the API server returned them.
     pub pods: Vec<Arc<Pod>>,
 }
 
-/// Reads a page of a list of Pods.
+/// Decodes one page of a PodList.
 ///
 /// # Errors
-/// The text is no list, or one of the Pods cannot be read.
+/// The text is not a list, or one of its Pods cannot be decoded.
 pub fn decode_pod_list(text: &str) -> Result<PodPage, DecodeError> {
     let page = Page::decode("PodList", text)?;
     let pods = page.items().map(|raw| decode_pod(raw.get()).map(Arc::new)).collect::<Result<_, _>>()?;
@@ -85,7 +88,7 @@ pub(crate) struct Container {
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Lifecycle {
-    /// A hook has the handler of a probe.
+    /// A lifecycle hook has the same kinds of handler as a probe, so it is decoded as one.
     pub(crate) post_start: Option<Probe>,
 }
 
@@ -104,7 +107,7 @@ pub(crate) struct Resources {
 
 #[derive(Deserialize)]
 pub(crate) struct Limits {
-    /// A quantity may be a number.
+    /// A quantity can be a JSON string or a number.
     pub(crate) memory: Option<serde_json::Value>,
 }
 
@@ -145,6 +148,7 @@ pub(crate) struct ContainerStatus {
     pub(crate) last_state: State,
 }
 
+/// A `ContainerState`.
 #[derive(Default, Deserialize)]
 pub(crate) struct State {
     pub(crate) waiting: Option<Detail>,
@@ -152,7 +156,7 @@ pub(crate) struct State {
     pub(crate) terminated: Option<Detail>,
 }
 
-/// The fields of all three states.
+/// The fields of `ContainerStateWaiting`, `ContainerStateRunning` and `ContainerStateTerminated` in one type.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Detail {
@@ -169,30 +173,33 @@ impl WirePod {
         decode("Pod", text)
     }
 
-    /// Whether it is an init container that runs beside the others.
+    /// Whether `status` belongs to a sidecar, which is an init container with `restartPolicy: Always`.
     pub(crate) fn is_sidecar(&self, status: &ContainerStatus) -> bool {
-        let is_sidecar = |it: &Container| it.name == status.name && it.restart_policy.as_deref() == Some("Always");
+        let is_sidecar = |container: &Container| {
+            container.name == status.name && container.restart_policy.as_deref() == Some("Always")
+        };
         self.spec.init_containers.iter().any(is_sidecar)
     }
 
     pub(crate) fn into_model(mut self) -> Result<Pod, DecodeError> {
         let labels = self.metadata.labels.take();
-        let (Self { metadata, spec, status }, key) = (&self, self.metadata.key());
+        let Self { metadata, spec, status } = &self;
+        let key = metadata.key();
         let annotation = |name| metadata.annotation(name).map(Into::into);
-        let condition = |it: &Condition| PodCondition {
-            condition_type: it.r#type.clone(),
-            status: condition_status(&it.status),
-            last_transition_time: it.last_transition_time,
+        let condition = |condition: &Condition| PodCondition {
+            condition_type: condition.r#type.clone(),
+            status: condition_status(&condition.status),
+            last_transition_time: condition.last_transition_time,
         };
-        let end = |it: &Detail| Termination { exit_code: it.exit_code, finished_at: it.finished_at };
-        let container = |it: &ContainerStatus| model::ContainerStatus {
-            name: it.name.clone(),
-            restart_count: it.restart_count,
-            sidecar: self.is_sidecar(it),
-            terminated: it.state.terminated.as_ref().map(end),
+        let termination = |state: &Detail| Termination { exit_code: state.exit_code, finished_at: state.finished_at };
+        let container = |status: &ContainerStatus| model::ContainerStatus {
+            name: status.name.clone(),
+            restart_count: status.restart_count,
+            sidecar: self.is_sidecar(status),
+            terminated: status.state.terminated.as_ref().map(termination),
         };
         Ok(Pod {
-            labels: read("Pod", &key, "metadata.labels", labels)?.unwrap_or_default(),
+            labels: decode_field("Pod", &key, "metadata.labels", labels)?.unwrap_or_default(),
             key,
             uid: metadata.uid(),
             resource_version: metadata.resource_version(),
@@ -227,7 +234,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn everything_that_a_decision_reads_is_kept() {
+    fn all_fields_that_the_job_controller_reads_are_decoded() {
         let text = json!({
             "metadata": {"name": "n", "namespace": "s", "uid": "u", "resourceVersion": "7",
                 "creationTimestamp": "2025-01-15T10:30:00Z", "deletionTimestamp": "2025-01-15T10:31:00Z",
@@ -257,15 +264,15 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_of_which_little_is_said_is_pending_and_untracked() {
+    fn a_minimal_pod_is_pending_and_untracked_and_a_wrong_type_is_an_error() {
         let pod = decode_pod(r#"{"metadata":{"name":"n","annotations":null,"labels":null},"status":{}}"#).unwrap();
         assert!(!pod.tracked && !pod.scheduled && pod.phase == PodPhase::Pending);
-        let told = decode_pod(r#"{"metadata":{"name":"n","namespace":"s"},"status":{"phase":3}}"#).unwrap_err().told();
-        assert!(told.starts_with("Pod s/n: field status.phase: invalid type"), "{told}");
+        let error = decode_pod(r#"{"metadata":{"name":"n","namespace":"s"},"status":{"phase":3}}"#).unwrap_err().told();
+        assert!(error.starts_with("Pod s/n: field status.phase: invalid type"), "{error}");
     }
 
     #[test]
-    fn a_list_has_a_version_and_pods_and_maybe_another_page() {
+    fn a_list_has_a_resource_version_pods_and_an_optional_continue_token() {
         let list = |next: &str| {
             let pods = r#"[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]"#;
             decode_pod_list(&format!(r#"{{"metadata":{{"resourceVersion":"9"{next}}},"items":{pods}}}"#)).unwrap()

@@ -1,4 +1,5 @@
-//! Bodies that make and change the Pods of a Job.
+//! The request bodies with which the Job controller creates, adopts and releases Pods, and removes their tracking
+//! finalizer (`batch.kubernetes.io/job-tracking`).
 
 use std::collections::BTreeMap;
 
@@ -8,31 +9,35 @@ use serde_json::{Map, Value, json};
 
 use crate::model::{OwnerReference, TRACKING_FINALIZER};
 
-/// What a new Pod has beyond the template of its Job and the tracking finalizer. Of the template's metadata only labels, annotations and
-/// finalizers are taken over. Where a name is in the template already, the addition wins, but for the variable. Not `Debug`: no log may
-/// show a template.
+/// A Pod to create: the Job's Pod template, and what the Job controller adds to it besides the tracking finalizer.
+///
+/// Of the template's metadata, only labels, annotations and finalizers are copied. An added label, annotation or
+/// hostname replaces that of the template, but an added environment variable does not.
+///
+/// This type does not implement `Debug`, because a template must never appear in a log.
 #[derive(Clone)]
 pub struct NewPod<'a> {
     /// The template, a JSON object.
     pub template_json: &'a str,
     /// `metadata.generateName`.
     pub generate_name: &'a str,
-    /// The one owner reference.
+    /// The Job, which becomes the Pod's only owner and its controller.
     pub owner: &'a OwnerReference,
     /// Added labels.
     pub labels: Vec<(&'static str, String)>,
     /// Added annotations.
     pub annotations: Vec<(&'static str, String)>,
-    /// `spec.hostname`, if set here.
+    /// The value for `spec.hostname`. With `None`, that of the template is kept.
     pub hostname: Option<&'a str>,
-    /// Name of a variable that each container gets unless it has it, and the field that it shows.
+    /// An environment variable for each container that does not define it: its name, and the `fieldRef.fieldPath` that
+    /// gives its value.
     pub variable: Option<(&'static str, String)>,
 }
 
-/// The body of a Pod (POST to [`super::pods_path`]).
+/// Builds the Pod for a POST to [`super::pods_path`].
 ///
 /// # Errors
-/// The template has a part of the wrong type; the error names it.
+/// A part of the template has the wrong type. The error names it.
 pub fn pod_body(new: &NewPod<'_>) -> Result<Vec<u8>, serde_json::Error> {
     let template: Template<'_> = serde_json::from_str(new.template_json)?;
     let metadata = template.metadata.unwrap_or_default();
@@ -40,7 +45,7 @@ pub fn pod_body(new: &NewPod<'_>) -> Result<Vec<u8>, serde_json::Error> {
     if !finalizers.iter().any(|finalizer| finalizer == TRACKING_FINALIZER) {
         finalizers.push(TRACKING_FINALIZER.to_owned());
     }
-    let with = |base: Option<BTreeMap<String, String>>, added: &[(&'static str, String)]| {
+    let merged = |base: Option<BTreeMap<String, String>>, added: &[(&'static str, String)]| {
         let mut all = base.unwrap_or_default();
         all.extend(added.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));
         all
@@ -50,8 +55,8 @@ pub fn pod_body(new: &NewPod<'_>) -> Result<Vec<u8>, serde_json::Error> {
         "kind": "Pod",
         "metadata": {
             "generateName": new.generate_name,
-            "labels": with(metadata.labels, &new.labels),
-            "annotations": with(metadata.annotations, &new.annotations),
+            "labels": merged(metadata.labels, &new.labels),
+            "annotations": merged(metadata.annotations, &new.annotations),
             "finalizers": finalizers,
             "ownerReferences": [controller_reference(new.owner)],
         },
@@ -117,8 +122,10 @@ fn controller_reference(owner: &OwnerReference) -> Value {
     })
 }
 
-/// Strategic merge patch that takes the tracking finalizer off the Pod with this uid; others stay. The server refuses it for a Pod of another
-/// uid (422), and with a `version` for one that has changed since (409).
+/// Builds the strategic merge patch that removes the tracking finalizer from a Pod and keeps its other finalizers.
+///
+/// The API server responds with 422 if the Pod's uid is not `uid`. If `version` is given, it responds with 409 if the
+/// Pod has another resource version.
 pub fn untrack_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
     let mut metadata = json!({"uid": uid, "$deleteFromPrimitiveList/finalizers": [TRACKING_FINALIZER]});
     if let Some(version) = version {
@@ -127,15 +134,16 @@ pub fn untrack_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
     json!({ "metadata": metadata }).to_string().into_bytes()
 }
 
-/// Strategic merge patch that makes `owner` the controller of the Pod with this uid and adds the tracking finalizer. The server refuses it
-/// for a Pod of another uid.
+/// Builds the strategic merge patch that makes `owner` the controller of a Pod and adds the tracking finalizer. The API
+/// server rejects it if the Pod's uid is not `uid`.
 pub fn adopt_patch(owner: &OwnerReference, uid: &str) -> Vec<u8> {
     let owners = [controller_reference(owner)];
     let metadata = json!({"uid": uid, "ownerReferences": owners, "finalizers": [TRACKING_FINALIZER]});
     json!({ "metadata": metadata }).to_string().into_bytes()
 }
 
-/// Strategic merge patch that takes the reference to the owner with this uid and the tracking finalizer off the Pod with the uid `uid`.
+/// Builds the strategic merge patch that removes the owner reference with `owner_uid` and the tracking finalizer from
+/// the Pod with `uid`.
 pub fn release_patch(owner_uid: &str, uid: &str) -> Vec<u8> {
     json!({"metadata": {
         "uid": uid,
@@ -170,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_has_what_its_template_says_and_its_job_and_no_other_metadata() {
+    fn a_pod_gets_its_owner_and_only_the_labels_annotations_finalizers_and_spec_of_the_template() {
         let template = json!({"metadata": {"name": "x", "ownerReferences": [{}], "labels": {"a": "b"}, "finalizers": ["o/o"]},
             "spec": {"unknown": [1, {"deep": null}]}});
         let reference = json!({"apiVersion": "batch/v1", "kind": "Job", "name": "j", "uid": "ju", "controller": true,
@@ -187,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn an_index_overrides_all_but_a_variable_that_is_there() {
+    fn additions_override_the_template_except_for_an_existing_variable() {
         let template = json!({"metadata": {"annotations": {"index": "old", "k": "v"}}, "spec": {"hostname": "old",
             "initContainers": [{"name": "i"}],
             "containers": [{"name": "a", "env": null}, {"name": "b", "env": [{"name": "INDEX", "value": "mine"}]}]}});
@@ -203,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn patches_name_the_pod_and_touch_one_reference_and_one_finalizer() {
+    fn patches_have_the_pod_uid_and_change_only_one_owner_reference_and_one_finalizer() {
         let read = |patch: Vec<u8>| serde_json::from_slice::<Value>(&patch).unwrap()["metadata"].clone();
         let mut untracked = json!({"uid": "pu", "$deleteFromPrimitiveList/finalizers": [TRACKING_FINALIZER]});
         assert_eq!(read(untrack_patch("pu", None)), untracked);

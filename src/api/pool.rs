@@ -1,16 +1,20 @@
-//! The label that marks the Jobs of a pool.
+//! Adds the pool label to a new Job. A pool is a named limit on concurrent runs that several CronJobs share.
 
 use serde_json::{Map, Value};
 
 use crate::model::{JobTemplate, POOL_LABEL};
 
-/// The labels of a Job in `pool`. The API server gives a Job without labels those of its Pods, so it keeps them.
+/// Returns the JSON of the labels for a Job in `pool`.
+///
+/// The API server copies the labels of the Pod template to a Job that has none. The pool label would prevent that, so
+/// in this case they are copied here.
 pub(super) fn labels_with_pool(template: &JobTemplate, pool: &str) -> Option<String> {
-    let at = |json: &Option<Box<str>>, path: &str| -> Option<Map<String, Value>> {
+    let labels_at = |json: &Option<Box<str>>, path: &str| -> Option<Map<String, Value>> {
         let json: Value = serde_json::from_str(json.as_deref()?).ok()?;
         json.pointer(path)?.as_object().filter(|labels| !labels.is_empty()).cloned()
     };
-    let labels = at(&template.labels_json, "").or_else(|| at(&template.spec_json, "/template/metadata/labels"));
+    let labels =
+        labels_at(&template.labels_json, "").or_else(|| labels_at(&template.spec_json, "/template/metadata/labels"));
     let mut labels = labels.unwrap_or_default();
     labels.insert(POOL_LABEL.to_owned(), pool.into());
     serde_json::to_string(&labels).ok()

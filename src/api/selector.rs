@@ -1,8 +1,8 @@
-//! Label selectors: from JSON to model, and as the text of a query.
+//! Decodes label selectors, and formats them for the `labelSelector` parameter of a list request.
 
 use serde::Deserialize;
 
-use super::decode::{DecodeError, wrong};
+use super::decode::{DecodeError, field_error};
 use crate::model::{LabelOperator, LabelRequirement, LabelSelector, Labels, ObjectKey};
 
 /// A `metav1.LabelSelector`.
@@ -22,10 +22,10 @@ struct Requirement {
 }
 
 impl Selector {
-    /// The selector in `field` of an object.
+    /// Converts the selector. `kind`, `object` and `field` identify it in an error.
     ///
     /// # Errors
-    /// An operator is none that exists.
+    /// An expression has an unknown operator.
     pub(super) fn into_model(
         self,
         kind: &'static str,
@@ -39,7 +39,12 @@ impl Selector {
                 "Exists" => LabelOperator::Exists,
                 "DoesNotExist" => LabelOperator::DoesNotExist,
                 other => {
-                    return Err(wrong(kind, object, field, &format!("{other:?} is not a label selector operator")));
+                    return Err(field_error(
+                        kind,
+                        object,
+                        field,
+                        &format!("{other:?} is not a label selector operator"),
+                    ));
                 }
             };
             let values = requirement.values.unwrap_or_default();
@@ -53,7 +58,7 @@ impl Selector {
     }
 }
 
-/// The value of a query's `labelSelector`, not yet encoded.
+/// Formats `selector` as the value of the `labelSelector` parameter, without percent-encoding.
 pub(crate) fn query_text(selector: &LabelSelector) -> String {
     let labels = selector.match_labels.iter().map(|(key, value)| format!("{key}={value}"));
     let requirements = selector.match_expressions.iter().map(|LabelRequirement { key, operator, values }| {

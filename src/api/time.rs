@@ -1,11 +1,12 @@
-//! RFC 3339 as Go's API machinery writes and reads it.
+//! Formats and parses RFC 3339 timestamps in the same way as the Go libraries of Kubernetes.
 
 use chrono::{DateTime, Datelike, TimeDelta, Timelike, Utc};
 
 use crate::model::WallTime;
 
-/// `at` in RFC 3339 with whole seconds, as a clock with the offset `offset_s` (seconds east of Greenwich) shows it. An offset of
-/// zero is written `Z` in every zone, seconds of an offset are dropped, both as Go does.
+/// Formats `at` in RFC 3339 with whole seconds, as the local time at the UTC offset `offset_s` (seconds east of
+/// Greenwich). As in Go, an offset of zero is written as `Z` in every time zone, and the seconds of an offset are left
+/// out.
 pub fn rfc3339(at: WallTime, offset_s: i32) -> String {
     let local = at.naive_utc().checked_add_signed(TimeDelta::seconds(offset_s.into())).unwrap_or(at.naive_utc());
     let mut text = format!(
@@ -27,8 +28,8 @@ pub fn rfc3339(at: WallTime, offset_s: i32) -> String {
     text
 }
 
-/// The instant that an RFC 3339 text names; `None` when it is not one, or when its year in UTC is not of four digits, so that what
-/// was read can be written again.
+/// Parses an RFC 3339 timestamp. Returns `None` if the text is invalid, or if the year in UTC is outside 0 to 9999,
+/// because [`rfc3339`] could not write such a time back.
 pub(super) fn parse_rfc3339(text: &str) -> Option<WallTime> {
     let at = DateTime::parse_from_rfc3339(text).ok()?.with_timezone(&Utc);
     (0..=9999).contains(&at.year()).then_some(at)
@@ -48,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_can_be_written_and_read_again() {
+    fn every_parsed_time_survives_a_round_trip() {
         for text in
             ["0000-01-01T00:00:00Z", "1969-12-31T23:59:60Z", "9999-12-31T23:59:59Z", "9999-12-31T23:59:59+00:01"]
         {

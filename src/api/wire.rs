@@ -1,24 +1,25 @@
-//! One row per API: names, versions, annotation and paths; and the paths of Pods.
-
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+//! The constants and request paths of the two CronJob APIs, `batch/v1` and Volcano's, and the paths of the other kinds
+//! that the controllers use. A [`Flavor`] selects one of the two APIs.
 
 use super::selector::query_text;
 use crate::model::{Flavor, LabelSelector};
+use crate::util::percent;
 
-/// The constants of one CronJob API and of the Job API it starts Jobs in (both live in the same group and version).
+/// The constants of one CronJob API. The Jobs that its CronJobs create have the same group and version.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Wire {
     /// API group.
     pub group: &'static str,
     /// `apiVersion` of CronJobs and of their Jobs.
     pub api_version: &'static str,
-    /// How the server's messages name the Job resource, for example `jobs.batch`.
+    /// The name of the Job resource in the API server's messages, for example `jobs.batch`.
     pub jobs_resource: &'static str,
-    /// Annotation on a Job that carries its due instant.
+    /// The key of the annotation that holds a Job's scheduled time.
     pub scheduled_annotation: &'static str,
-    /// Whether the peer writes the due instant into `metadata.creationTimestamp` of the Job it sends; the server replaces it.
+    /// Whether the upstream controller sends the scheduled time as `metadata.creationTimestamp` of a new Job. The API
+    /// server overwrites that value.
     pub sends_creation_time: bool,
-    /// `propagationPolicy` of deletions; without one, custom resources are deleted in the background by default.
+    /// The `propagationPolicy` for deletions. Custom resources need none, because their default is background deletion.
     pub propagation: Option<&'static str>,
 }
 
@@ -40,7 +41,7 @@ static VOLCANO: Wire = Wire {
     propagation: None,
 };
 
-/// The row of a flavor.
+/// Returns the constants of the API that `flavor` selects.
 pub fn wire(flavor: Flavor) -> &'static Wire {
     match flavor {
         Flavor::Kubernetes => &KUBERNETES,
@@ -49,12 +50,13 @@ pub fn wire(flavor: Flavor) -> &'static Wire {
 }
 
 impl Wire {
-    /// Path of all CronJobs, in every namespace or in one: what is listed and watched.
+    /// Path for listing and watching the CronJobs of one namespace, or of all with `None`.
     pub fn cronjobs_path(&self, namespace: Option<&str>) -> String {
         self.collection("cronjobs", namespace)
     }
 
-    /// Path of all Jobs, in every namespace or in one; with a namespace, also where Jobs are created (POST).
+    /// Path for listing and watching the Jobs of one namespace, or of all with `None`. With a namespace, it is also the
+    /// path for creating a Job (POST).
     pub fn jobs_path(&self, namespace: Option<&str>) -> String {
         self.collection("jobs", namespace)
     }
@@ -84,7 +86,7 @@ impl Wire {
     }
 
     fn object(&self, plural: &str, namespace: &str, name: &str) -> String {
-        format!("{}/{}", self.collection(plural, Some(namespace)), Segment(name))
+        format!("{}/{}", self.collection(plural, Some(namespace)), percent::encode(name))
     }
 }
 
@@ -93,23 +95,23 @@ pub const ALL_PODS_PATH: &str = "/api/v1/pods";
 
 /// Path of the Pods of a namespace (list, POST).
 pub fn pods_path(namespace: &str) -> String {
-    Resource::Pods.collection(Some(namespace))
+    ResourceKind::Pods.collection(Some(namespace))
 }
 
 /// Path of one Pod (PATCH, DELETE).
 pub fn pod_path(namespace: &str, name: &str) -> String {
-    format!("{}/{}", pods_path(namespace), Segment(name))
+    format!("{}/{}", pods_path(namespace), percent::encode(name))
 }
 
-/// Path and query of a page of the Pods of a namespace that a selector selects, as the server has them (no resource version). `next` is the
-/// token that came with the page before; `None` asks for the first.
+/// Path and query for one page of the Pods in `namespace` that match `selector`. It has no `resourceVersion`, so the
+/// list is a consistent read. `next` is the `continue` token of the previous page, or `None` for the first page.
 pub fn pods_query(namespace: &str, selector: &LabelSelector, next: Option<&str>) -> String {
-    Resource::Pods.page(Some(namespace), &query_text(selector), next)
+    ResourceKind::Pods.page(Some(namespace), &query_text(selector), next)
 }
 
 /// A kind of object that the controllers read or write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Resource {
+pub(crate) enum ResourceKind {
     CronJobs(Flavor),
     Jobs(Flavor),
     Pods,
@@ -117,8 +119,8 @@ pub(crate) enum Resource {
     ConfigMaps,
 }
 
-impl Resource {
-    /// The kind, the plural, and the API unless it is the core one.
+impl ResourceKind {
+    /// The kind, the plural resource name, and the API. The API is `None` for the core group.
     fn names(self) -> (&'static str, &'static str, Option<&'static Wire>) {
         match self {
             Self::CronJobs(flavor) => ("CronJob", "cronjobs", Some(wire(flavor))),
@@ -140,15 +142,15 @@ impl Resource {
         collection(root, version, plural, namespace)
     }
 
-    /// The path and query of a page of a consistent list. `next` is the token of the page before.
+    /// The path and query for one page of a consistent list. `next` is the `continue` token of the previous page.
     pub(crate) fn page(self, namespace: Option<&str>, selector: &str, next: Option<&str>) -> String {
-        // Events have no labels.
+        // Events have no labels, so for them `selector` is a field selector.
         let by = if matches!(self, Self::Events) { "field" } else { "label" };
-        let next = next.map(|token| format!("&continue={}", Segment(token))).unwrap_or_default();
-        format!("{}?limit=500&{by}Selector={}{next}", self.collection(namespace), Segment(selector))
+        let next = next.map(|token| format!("&continue={}", percent::encode(token))).unwrap_or_default();
+        format!("{}?limit=500&{by}Selector={}{next}", self.collection(namespace), percent::encode(selector))
     }
 
-    /// The body of a SelfSubjectAccessReview.
+    /// The body of a SelfSubjectAccessReview that asks whether the client may use `verb` on this resource.
     pub(crate) fn access_review(self, verb: &str, namespace: Option<&str>) -> Vec<u8> {
         let (_, plural, api) = self.names();
         let attributes = serde_json::json!({"verb": verb, "group": api.map_or("", |api| api.group), "resource": plural,
@@ -159,8 +161,8 @@ impl Resource {
     }
 }
 
-/// Like `jobs.batch`.
-impl std::fmt::Display for Resource {
+/// Writes the resource with its group, such as `jobs.batch`.
+impl std::fmt::Display for ResourceKind {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.names() {
             (_, plural, Some(api)) => write!(f, "{plural}.{}", api.group),
@@ -174,22 +176,11 @@ pub(crate) const ACCESS_REVIEWS_PATH: &str = "/apis/authorization.k8s.io/v1/self
 fn collection(root: &str, version: &str, plural: &str, namespace: Option<&str>) -> String {
     match namespace {
         None => format!("/{root}/{version}/{plural}"),
-        Some(namespace) => format!("/{root}/{version}/namespaces/{}/{plural}", Segment(namespace)),
+        Some(namespace) => format!("/{root}/{version}/namespaces/{}/{plural}", percent::encode(namespace)),
     }
 }
 
-/// One path segment or query value, percent-encoded: names in a status were written by users and may hold anything.
-pub(crate) struct Segment<'a>(pub(crate) &'a str);
-
-impl std::fmt::Display for Segment<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-        // A lone dot or two would be swallowed by path normalisation.
-        utf8_percent_encode(self.0, if matches!(self.0, "." | "..") { NON_ALPHANUMERIC } else { RESERVED }).fmt(f)
-    }
-}
-
-/// The label in which the Pods of a Job have its name.
+/// The key of the Pod label that holds the name of the Pod's Job.
 pub(crate) fn job_name_label(flavor: Flavor) -> &'static str {
     match flavor {
         Flavor::Kubernetes => "job-name",
@@ -203,27 +194,27 @@ mod tests {
 
     #[test]
     fn paths_of_both_apis() {
-        let k = wire(Flavor::Kubernetes);
-        assert_eq!(k.cronjobs_path(None), "/apis/batch/v1/cronjobs");
-        assert_eq!(k.jobs_path(Some("prod")), "/apis/batch/v1/namespaces/prod/jobs");
-        assert_eq!(k.job_path("prod", "a-1"), "/apis/batch/v1/namespaces/prod/jobs/a-1");
-        let v = wire(Flavor::Volcano);
+        let kubernetes = wire(Flavor::Kubernetes);
+        assert_eq!(kubernetes.cronjobs_path(None), "/apis/batch/v1/cronjobs");
+        assert_eq!(kubernetes.jobs_path(Some("prod")), "/apis/batch/v1/namespaces/prod/jobs");
+        assert_eq!(kubernetes.job_path("prod", "a-1"), "/apis/batch/v1/namespaces/prod/jobs/a-1");
+        let volcano = wire(Flavor::Volcano);
         assert_eq!(
-            v.cronjob_status_path("prod", "train"),
+            volcano.cronjob_status_path("prod", "train"),
             "/apis/batch.volcano.sh/v1alpha1/namespaces/prod/cronjobs/train/status"
         );
     }
 
     #[test]
-    fn pods_are_asked_for_page_by_page() {
+    fn pods_are_listed_in_pages() {
         let page = |next| pods_query("prod", &LabelSelector::default(), next);
         assert_eq!(page(None), "/api/v1/namespaces/prod/pods?limit=500&labelSelector=");
         assert_eq!(page(Some("a=")), format!("{}&continue=a%3D", page(None)));
     }
 
     #[test]
-    fn a_name_from_a_status_cannot_leave_its_place_in_the_path() {
-        let k = wire(Flavor::Kubernetes);
-        assert_eq!(k.job_path("..", "../x?y"), "/apis/batch/v1/namespaces/%2E%2E/jobs/..%2Fx%3Fy");
+    fn names_are_escaped_so_that_they_stay_within_their_path_segment() {
+        let kubernetes = wire(Flavor::Kubernetes);
+        assert_eq!(kubernetes.job_path("..", "../x?y"), "/apis/batch/v1/namespaces/%2E%2E/jobs/..%2Fx%3Fy");
     }
 }

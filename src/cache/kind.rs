@@ -1,7 +1,7 @@
-//! The cache of one kind: its store, its subscribers and its reflector.
+//! The cache of one kind of object: its store, the subscribers to its changes, and the reflector that fills it.
 
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -10,47 +10,50 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::view::project;
-use crate::api::{ACCESS_REVIEWS_PATH, DecodeError, Resource};
+use crate::api::{ACCESS_REVIEWS_PATH, DecodeError, ResourceKind};
 use crate::clock::Clock;
 use crate::cluster::{
     Cached, Change, Decode, JSON, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store, Variant,
 };
 use crate::latest::Latest;
+use crate::util::lock::Mutex;
 
 const POLL: Duration = Duration::from_millis(100);
 const REVIEW_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_FAILED_REVIEW: Duration = Duration::from_secs(5);
 const RETRY_DENIED_REVIEW: Duration = Duration::from_secs(60);
 
-/// What all reflectors of a scope are built from.
+/// The client, clock and settings from which all reflectors of one namespace scope are built.
 #[derive(Clone)]
-pub(crate) struct Source {
+pub(crate) struct CacheSource {
     pub(crate) client: kube::Client,
     pub(crate) clock: Clock,
     pub(crate) seed: u64,
     pub(crate) metrics: ReflectorMetrics,
-    /// `None` for the whole cluster.
+    /// The namespace to watch, or `None` for the whole cluster.
     pub(crate) namespace: Option<Arc<str>>,
 }
 
+/// Whether the initial list of a cache is complete, or why it cannot complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncState {
     Syncing,
     Synced,
     /// The API server does not serve the kind.
     Absent,
+    /// The controller lacks the RBAC permission to list or watch the kind.
     Forbidden,
 }
 
-/// The state of a cache of any kind.
+/// The sync state and watch health of a cache, independent of the type of its objects.
 #[derive(Clone)]
-pub(crate) struct Status {
-    pub(crate) resource: Resource,
+pub(crate) struct CacheStatus {
+    pub(crate) resource: ResourceKind,
     pub(crate) health: ReflectorHealth,
     pub(crate) synced: Latest<bool>,
 }
 
-impl Status {
+impl CacheStatus {
     pub(crate) fn state(&self) -> SyncState {
         if self.synced.get() {
             SyncState::Synced
@@ -63,7 +66,7 @@ impl Status {
         }
     }
 
-    /// Waits until it has synced, or the kind is absent or forbidden.
+    /// Waits until the cache has synced, or the kind has turned out to be absent or forbidden.
     pub(crate) async fn settled(&self) {
         while self.state() == SyncState::Syncing {
             _ = timeout(POLL, self.synced.wait_for(|synced| *synced)).await;
@@ -73,35 +76,39 @@ impl Status {
 
 type Subscriber<T> = Box<dyn Fn(Change<T>) + Send + Sync>;
 
-/// Dereferences to its store. Clones are the same cache.
+/// The shared cache of one kind. It dereferences to its store, and clones refer to the same cache.
 pub(crate) struct Cache<T>(Arc<Inner<T>>);
 
 struct Inner<T> {
     store: Store<T>,
-    status: Status,
-    /// Each with its `resource` label. The reflector takes them, so that they form no cycle with the controllers.
+    status: CacheStatus,
+    /// Each subscriber with the value of its `resource` metric label. [`Cache::run`] moves them to the reflector, so
+    /// that they form no reference cycle with the controllers.
     subscribers: Mutex<Vec<(String, Subscriber<T>)>>,
+    /// Cancelled when a controller first needs the cache, which starts the reflector.
     demanded: CancellationToken,
     demanded_at: OnceLock<Instant>,
     clock: Clock,
 }
 
-/// How a kind is watched.
-pub(super) struct Watch<T> {
+/// How the reflector of one kind lists, watches and decodes its objects.
+pub(super) struct WatchConfig<T> {
     pub(super) decode: Decode<T>,
     /// Added to the scope's seed, so that the watches do not reconnect together.
     pub(super) seed: u64,
-    /// The query of each list and watch.
+    /// The query string of each list and watch request, including the `?`. Empty for all objects.
     pub(super) selector: String,
-    /// The permission is checked first, so that its absence causes no failing requests.
+    /// Whether the controller works without the RBAC permission. If so, the permission is checked before the first
+    /// list, so that its absence causes no failing requests.
     pub(super) is_optional: bool,
-    /// The first list waits until this cache has settled.
-    pub(super) after: Option<Status>,
+    /// The first list waits until this other cache has synced, or its kind is absent or forbidden.
+    pub(super) after: Option<CacheStatus>,
+    /// The shortest and longest timeout of a watch request, if they differ from the reflector's default.
     pub(super) timeout: Option<(Duration, Duration)>,
     pub(super) variant: Variant<T>,
 }
 
-impl<T> Watch<T> {
+impl<T> WatchConfig<T> {
     pub(super) fn new(seed: u64, decode: impl Fn(&str) -> Result<T, DecodeError> + Send + Sync + 'static) -> Self {
         let decode = Box::new(move |text: &str| decode(text).map_err(|error| error.told()));
         Self {
@@ -131,37 +138,45 @@ impl<T> Deref for Cache<T> {
 }
 
 impl<T: Cached> Cache<T> {
-    pub(super) fn new(resource: Resource, clock: &Clock) -> Self {
+    pub(super) fn new(resource: ResourceKind, clock: &Clock) -> Self {
         let (store, subscribers, demanded, demanded_at) = <(Store<T>, _, _, _)>::default();
-        let status = Status { resource, health: ReflectorHealth::new(clock.mono()), synced: store.sync_state() };
+        let status = CacheStatus { resource, health: ReflectorHealth::new(clock.mono()), synced: store.sync_state() };
         Self(Arc::new(Inner { store, status, subscribers, demanded, demanded_at, clock: clock.clone() }))
     }
 
-    pub(crate) fn status(&self) -> &Status {
+    pub(crate) fn status(&self) -> &CacheStatus {
         &self.0.status
     }
 
-    /// Starts the reflector.
-    pub(crate) fn demand(&self) -> &Status {
+    /// Marks the cache as needed, which lets its reflector start. Later calls have no further effect.
+    pub(crate) fn demand(&self) -> &CacheStatus {
         self.0.demanded_at.get_or_init(|| self.0.clock.mono());
         self.0.demanded.cancel();
         self.status()
     }
 
-    /// Until when its first list is worth waiting for, if the caller has so much `patience` from the first demand on.
-    pub(crate) fn expected_until(&self, patience: Duration) -> Option<Instant> {
-        let until = *self.0.demanded_at.get()? + patience;
+    /// Until when a caller should wait for the first list, if it allows `max_wait` from the first [`Self::demand`].
+    /// Returns `None` if that time has passed or the cache is not syncing.
+    pub(crate) fn expected_until(&self, max_wait: Duration) -> Option<Instant> {
+        let until = *self.0.demanded_at.get()? + max_wait;
         (self.0.clock.mono() < until && self.status().state() == SyncState::Syncing).then_some(until)
     }
 
-    /// Call it before the caches run. The reflector's metrics are exported under each subscriber's `name`.
+    /// Registers a handler for every change. Call it before the caches run. The reflector's metrics are exported under
+    /// each subscriber's `name`.
     pub(crate) fn subscribe(&self, name: String, subscriber: impl Fn(Change<T>) + Send + Sync + 'static) {
-        self.0.subscribers.lock().unwrap_or_else(PoisonError::into_inner).push((name, Box::new(subscriber)));
+        self.0.subscribers.lock().push((name, Box::new(subscriber)));
     }
 
-    pub(super) fn run(&self, source: &Source, (tasks, stop): (&TaskTracker, &CancellationToken), watch: Watch<T>) {
+    /// Spawns the reflector, which waits for [`Self::demand`]. Does nothing if the cache has no subscribers.
+    pub(super) fn run(
+        &self,
+        source: &CacheSource,
+        (tasks, stop): (&TaskTracker, &CancellationToken),
+        watch: WatchConfig<T>,
+    ) {
         let (Inner { status, subscribers, demanded, .. }, namespace) = (&*self.0, source.namespace.as_deref());
-        let subscribers = std::mem::take(&mut *subscribers.lock().unwrap_or_else(PoisonError::into_inner));
+        let subscribers = std::mem::take(&mut *subscribers.lock());
         let (names, subscribers): (Vec<_>, Vec<_>) = subscribers.into_iter().unzip();
         let mut names = names.into_iter().map(|name| qualified(&name, namespace));
         let Some(name) = names.next() else { return };
@@ -169,9 +184,9 @@ impl<T: Cached> Cache<T> {
         let mut options = ReflectorOptions::new(path, name, source.seed.wrapping_add(watch.seed));
         options.watch_timeout = watch.timeout.unwrap_or(options.watch_timeout);
         let sink = move |change: Change<T>| {
-            subscribers.iter().for_each(|call| project(&change, |it| Some(it)).into_iter().for_each(call));
+            subscribers.iter().for_each(|call| project(&change, |entry| Some(entry)).into_iter().for_each(call));
         };
-        let mut reflector = Reflector::of_text(
+        let mut reflector = Reflector::with_text_decoder(
             source.client.clone(),
             source.clock.clone(),
             options,
@@ -180,7 +195,7 @@ impl<T: Cached> Cache<T> {
             &source.metrics,
         )
         .filling(self.0.store.clone())
-        .reporting(status.health.clone(), names.map(|name| source.metrics.of(&name)));
+        .reporting(status.health.clone(), names.map(|name| source.metrics.for_resource(&name)));
         reflector.variant = watch.variant;
         let (source, status, demanded, stop) = (source.clone(), status.clone(), demanded.clone(), stop.clone());
         tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
@@ -196,13 +211,14 @@ impl<T: Cached> Cache<T> {
     }
 }
 
-/// The name of a scope's cache or supervisor in logs and metrics.
+/// The name of a cache or supervisor in logs and metrics: `name`, followed by the namespace if there is one.
 pub(crate) fn qualified(name: &str, namespace: Option<&str>) -> String {
     namespace.map_or_else(|| name.to_owned(), |namespace| format!("{name} in {namespace}"))
 }
 
-/// Returns once the kind may be watched. It uses the client of watches, because a standby replica needs it too.
-async fn await_permission(source: &Source, Status { resource, health, .. }: &Status) {
+/// Repeats a SelfSubjectAccessReview until it allows watching the kind. The request uses the client for watches,
+/// because a standby replica has to send it too.
+async fn await_permission(source: &CacheSource, CacheStatus { resource, health, .. }: &CacheStatus) {
     let namespace = source.namespace.as_deref();
     loop {
         let request = http::Request::post(ACCESS_REVIEWS_PATH).header(http::header::CONTENT_TYPE, JSON);

@@ -1,28 +1,31 @@
-//! A Pod in the cache.
+//! The entries of the Pod cache. Pods are numerous, so each is stored in the smallest form that the enabled controllers
+//! can work with.
 
 use std::sync::Arc;
 
 use crate::api::pod::WirePod;
 use crate::api::{DecodeError, job_name_label};
 use crate::cluster::{Cached, Store};
-use crate::diagnosis::{Attempt, PodStage};
+use crate::diagnosis::{PodAttempt, PodStage};
 use crate::model::{Flavor, ObjectKey, Pod, PodPhase, Uid, WallTime};
 
 pub(crate) enum CachedPod {
-    /// With the Job controller.
+    /// The full form, used when the Job controller is enabled.
     Whole {
         pod: Arc<Pod>,
-        /// It has an owner besides its controller.
+        /// Whether the Pod has an owner reference besides its controller.
         is_co_owned: bool,
-        attempt: Option<(Flavor, Arc<Attempt>)>,
+        /// What diagnosis needs to know about the Pod, and the API of its Job.
+        attempt: Option<(Flavor, Arc<PodAttempt>)>,
     },
-    /// With the Job controller, once the Pod is counted and its Job has finished.
+    /// Replaces the full form once the Job has finished and its status has counted the Pod.
     Counted(Box<CountedPod>),
-    /// Without it. A Pod that has succeeded is not kept: there are several for each CronJob, and they explain nothing.
-    Attempt(Arc<Attempt>),
+    /// The form used when the Job controller is disabled. A Pod that has succeeded is not stored: there are several for
+    /// each CronJob, and they explain no failure.
+    PodAttempt(Arc<PodAttempt>),
 }
 
-/// What it takes to delete a Pod after its Job, and to explain its failure.
+/// The fields needed to delete a Pod after its Job is deleted, and to explain the Pod's failure.
 pub(crate) struct CountedPod {
     key: ObjectKey,
     uid: Uid,
@@ -30,24 +33,29 @@ pub(crate) struct CountedPod {
     job: Uid,
     has_succeeded: bool,
     is_ours_to_delete: bool,
-    attempt: Option<(Flavor, Arc<Attempt>)>,
+    attempt: Option<(Flavor, Arc<PodAttempt>)>,
 }
 
 impl CachedPod {
+    /// Decodes a Pod for diagnosis only. `store` supplies its previous version.
     pub(super) fn decode_attempt(text: &str, store: &Store<Self>, now: WallTime) -> Result<Self, DecodeError> {
         let wire = WirePod::decode(text)?;
         let old = store.get(&wire.metadata.key());
-        Ok(Self::Attempt(Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it), now).into()))
+        Ok(Self::PodAttempt(
+            PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now).into(),
+        ))
     }
 
-    /// `diagnosed` is the store, if causes are looked for. A success has an attempt only when it is news.
+    /// Decodes a Pod for the Job controller. If diagnosis is enabled, `diagnosed` is the store that has the previous
+    /// version. A succeeded Pod gets a `PodAttempt` only if it ended recently and the previous version had not
+    /// succeeded yet.
     pub(super) fn decode(text: &str, diagnosed: Option<&Store<Self>>, now: WallTime) -> Result<Self, DecodeError> {
         let wire = WirePod::decode(text)?;
         let is_co_owned = wire.metadata.owners().len() > 1;
         let flavor = Flavor::ALL.into_iter().find(|flavor| wire.metadata.label(job_name_label(*flavor)).is_some());
         let attempt = flavor.zip(diagnosed).and_then(|(flavor, store)| {
             let old = store.get(&wire.metadata.key());
-            let attempt = Attempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|it| &**it), now);
+            let attempt = PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now);
             let is_known = old.is_some_and(|old| *old.uid() == attempt.uid && old.has_succeeded());
             let is_needed = !attempt.has_succeeded() || attempt.is_recent(now) && !is_known;
             is_needed.then(|| (flavor, Arc::new(attempt)))
@@ -59,7 +67,8 @@ impl CachedPod {
         if let Self::Whole { pod, .. } = self { Some(pod) } else { None }
     }
 
-    /// The smaller entry for a Pod of the finished Job `job`, if the Pod has ended and is counted.
+    /// The smaller entry for a Pod of the finished Job `job`. Returns `None` unless the Pod has ended and no longer has
+    /// the tracking finalizer.
     pub(crate) fn counted(&self, job: &Uid) -> Option<Self> {
         let Self::Whole { pod, attempt, .. } = self else { return None };
         if pod.tracked || !self.has_ended() || pod.owner() != Some(job) {
@@ -80,7 +89,7 @@ impl CachedPod {
         match self {
             Self::Whole { pod, .. } => matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed),
             Self::Counted(_) => true,
-            Self::Attempt(attempt) => attempt.stage >= PodStage::Succeeded,
+            Self::PodAttempt(attempt) => attempt.stage >= PodStage::Succeeded,
         }
     }
 
@@ -88,42 +97,42 @@ impl CachedPod {
         match self {
             Self::Whole { pod, .. } => pod.phase == PodPhase::Succeeded,
             Self::Counted(pod) => pod.has_succeeded,
-            Self::Attempt(attempt) => attempt.has_succeeded(),
+            Self::PodAttempt(attempt) => attempt.has_succeeded(),
         }
     }
 
-    /// Whether it has no owner besides its controller, and is not being deleted yet.
+    /// Whether the Pod has no owner besides its controller, and is not being deleted yet.
     pub(crate) fn is_ours_to_delete(&self) -> bool {
         match self {
             Self::Whole { pod, is_co_owned, .. } => !is_co_owned && !pod.deleting(),
             Self::Counted(pod) => pod.is_ours_to_delete,
-            Self::Attempt(_) => false,
+            Self::PodAttempt(_) => false,
         }
     }
 
-    fn any_attempt(&self) -> Option<&Arc<Attempt>> {
+    fn any_attempt(&self) -> Option<&Arc<PodAttempt>> {
         match self {
-            Self::Whole { attempt, .. } => attempt.as_ref().map(|(_, it)| it),
-            Self::Counted(pod) => pod.attempt.as_ref().map(|(_, it)| it),
-            Self::Attempt(attempt) => Some(attempt),
+            Self::Whole { attempt, .. } => attempt.as_ref().map(|(_, attempt)| attempt),
+            Self::Counted(pod) => pod.attempt.as_ref().map(|(_, attempt)| attempt),
+            Self::PodAttempt(attempt) => Some(attempt),
         }
     }
 
-    pub(super) fn attempt(&self, wanted: Flavor) -> Option<&Arc<Attempt>> {
+    pub(super) fn attempt(&self, wanted: Flavor) -> Option<&Arc<PodAttempt>> {
         let (flavor, attempt) = match self {
             Self::Whole { attempt, .. } => attempt.as_ref()?,
             Self::Counted(pod) => pod.attempt.as_ref()?,
-            Self::Attempt(attempt) => return Some(attempt),
+            Self::PodAttempt(attempt) => return Some(attempt),
         };
         (*flavor == wanted).then_some(attempt)
     }
 
-    /// The key, the uid, the version and the owner.
+    /// The key, the uid, the `resourceVersion` and the uid of the owning Job.
     fn identity(&self) -> (&ObjectKey, &Uid, &str, Option<&Uid>) {
         match self {
             Self::Whole { pod, .. } => (&pod.key, &pod.uid, &pod.resource_version, pod.owner()),
             Self::Counted(pod) => (&pod.key, &pod.uid, &pod.resource_version, Some(&pod.job)),
-            Self::Attempt(it) => (&it.pod, &it.uid, &it.resource_version, Some(&it.job)),
+            Self::PodAttempt(attempt) => (&attempt.pod, &attempt.uid, &attempt.resource_version, Some(&attempt.job)),
         }
     }
 }
@@ -147,7 +156,7 @@ impl Cached for CachedPod {
         match self {
             Self::Whole { pod, .. } => pod.concerns_jobs(),
             Self::Counted(_) => true,
-            Self::Attempt(attempt) => !attempt.has_succeeded(),
+            Self::PodAttempt(attempt) => !attempt.has_succeeded(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A cache, as a controller sees it that needs one part of each entry.
+//! A read-only view of a cache that shows one part of each entry, such as the `BatchJob` in a cached Job.
 
 use std::sync::Arc;
 
@@ -9,19 +9,19 @@ use crate::model::{BatchJob, Labels, ObjectKey, Pod, Uid};
 
 type Part<T, P> = fn(&T) -> Option<&Arc<P>>;
 
-/// An entry without the part does not exist here.
-pub(crate) struct View<T, P> {
+/// Shows the part `P` of each cached `T`. Entries that lack the part are treated as if they did not exist.
+pub(crate) struct CacheView<T, P> {
     pub(crate) cache: Cache<T>,
     part: Part<T, P>,
 }
 
-impl<T, P> Clone for View<T, P> {
+impl<T, P> Clone for CacheView<T, P> {
     fn clone(&self) -> Self {
         Self { cache: self.cache.clone(), part: self.part }
     }
 }
 
-impl<T: Cached, P: 'static> View<T, P> {
+impl<T: Cached, P: 'static> CacheView<T, P> {
     pub(crate) fn new(cache: &Cache<T>, part: Part<T, P>) -> Self {
         Self { cache: cache.clone(), part }
     }
@@ -57,11 +57,13 @@ impl<T: Cached, P: 'static> View<T, P> {
     /// See [`Cache::subscribe`].
     pub(crate) fn subscribe(&self, name: String, subscriber: impl Fn(Change<P>) + Send + Sync + 'static) {
         let part = self.part;
-        self.cache.subscribe(name, move |change| project(&change, |it| part(it)).into_iter().for_each(&subscriber));
+        self.cache
+            .subscribe(name, move |change| project(&change, |entry| part(entry)).into_iter().for_each(&subscriber));
     }
 }
 
-/// What `change` does to one part of an entry.
+/// Translates a change of an entry into the change of one of its parts. An update that removes the part becomes a
+/// deletion.
 pub(super) fn project<T, P>(change: &Change<T>, part: impl Fn(&Arc<T>) -> Option<&Arc<P>>) -> Option<Change<P>> {
     Some(match change {
         Change::Applied { old, new, initial } => match (old.as_ref().and_then(&part).cloned(), part(new)) {
@@ -78,8 +80,8 @@ pub(super) fn project<T, P>(change: &Change<T>, part: impl Fn(&Arc<T>) -> Option
     })
 }
 
-/// Lets the Job controller's decisions read a view, or a plain store.
-macro_rules! readable_by_the_job_controller {
+/// Implements the traits through which `jobs` reads Jobs and Pods, for a view or for a plain store.
+macro_rules! impl_job_controller_caches {
     ($jobs:ty, $pods:ty) => {
         impl JobCache for $jobs {
             fn get(&self, key: &ObjectKey) -> Option<Arc<BatchJob>> {
@@ -108,5 +110,5 @@ macro_rules! readable_by_the_job_controller {
     };
 }
 
-readable_by_the_job_controller!(JobView, PodView);
-readable_by_the_job_controller!(Store<BatchJob>, Store<Pod>);
+impl_job_controller_caches!(JobView, PodView);
+impl_job_controller_caches!(Store<BatchJob>, Store<Pod>);

@@ -1,4 +1,4 @@
-//! `completions`: a completion script for a shell.
+//! `completions`: writes a shell completion script to standard output.
 
 use std::process::ExitCode;
 
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_shell_gets_a_script_that_knows_the_commands() {
+    fn the_script_for_each_shell_includes_commands_and_flags() {
         for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut super::super::command(), "cronjob-controller", &mut script);

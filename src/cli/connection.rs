@@ -1,4 +1,5 @@
-//! kubectl's flags for connecting to a cluster, selecting CronJobs and changing them.
+//! The flags that the user-facing commands have in common with kubectl: those for connecting to a cluster
+//! ([`Connection`]), selecting CronJobs ([`Targets`]) and changing them ([`WriteArgs`]).
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -12,7 +13,7 @@ use kube::config::Kubeconfig;
 
 use super::program;
 use super::values::{parse_duration, parse_key};
-use crate::client::{Client, DryRun, Identity, Invocation, Scope, Selection};
+use crate::client::{Client, CommandScope, DryRun, Invocation, RequestIdentity, Selection};
 use crate::cluster::{ConfigSource, Protocol, Timing, connect};
 use crate::model::{Flavor, ObjectKey};
 
@@ -137,7 +138,7 @@ impl Connection {
     /// The name of the cluster or context and the server's address, without any user or password in its URL.
     pub(super) fn cluster_name(&self) -> anyhow::Result<String> {
         let url = self.source().load()?.cluster_url;
-        let address = url.authority().and_then(|it| it.as_str().rsplit('@').next()).unwrap_or_default();
+        let address = url.authority().and_then(|authority| authority.as_str().rsplit('@').next()).unwrap_or_default();
         let current =
             || self.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
         let name = self.cluster.clone().or_else(|| self.context.clone()).or_else(current);
@@ -145,7 +146,8 @@ impl Connection {
         Ok(context.map_or_else(|| address.to_owned(), |context| format!("{context} ({address})")))
     }
 
-    /// The given connection flags. A URL with a password is not repeated.
+    /// The connection flags that were given, formatted for a command that a message suggests. A server URL that may
+    /// contain a password is replaced by `URL`.
     fn kubectl_flags(&self) -> String {
         let flags = [
             ("kubeconfig", self.kubeconfig.as_ref().map(|path| path.display().to_string())),
@@ -163,19 +165,21 @@ impl Connection {
         flags.into_iter().chain(groups).filter_map(|(name, value)| Some(quoted_flag(name, &value?))).collect()
     }
 
-    /// Without `write`, the client changes nothing.
-    pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, Scope)> {
+    /// Connects to the cluster, and returns the client and the scope that the flags select. Without `write`, the client
+    /// is in client-side dry run mode and changes nothing.
+    pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, CommandScope)> {
         let invocation = Invocation { program: program::name(), flags: self.kubectl_flags() };
         let mut config = self.source().load()?;
         config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
         config.auth_info.impersonate_groups =
-            Some(self.as_group).filter(|it| !it.is_empty()).or(config.auth_info.impersonate_groups);
+            Some(self.as_group).filter(|groups| !groups.is_empty()).or(config.auth_info.impersonate_groups);
         let namespaces = if self.namespace.is_empty() {
             vec![(!self.all_namespaces).then(|| config.default_namespace.clone())]
         } else {
             BTreeSet::from_iter(self.namespace).into_iter().map(Some).collect()
         };
-        let identity = if config.auth_info.impersonate.is_some() { Identity::Configured } else { Identity::Own };
+        let identity =
+            if config.auth_info.impersonate.is_some() { RequestIdentity::Configured } else { RequestIdentity::Own };
         let clients = connect(config, Protocol::default(), Timing::default()).await?;
         let client = Client {
             kube: clients.requests,
@@ -198,16 +202,16 @@ impl Connection {
             Api::Kubernetes => Flavor::Kubernetes,
             Api::Volcano => Flavor::Volcano,
         });
-        Ok((client, Scope { api, namespaces }))
+        Ok((client, CommandScope { api, namespaces }))
     }
 }
 
-/// A space and the flag, for a POSIX shell.
+/// Formats ` --name=value`, with a leading space, and with the value quoted for a POSIX shell.
 pub(super) fn quoted_flag(name: &str, value: &str) -> String {
     format!(" --{name}={}", shlex::try_quote(value).unwrap_or_default())
 }
 
-/// The flag that `word` names, if the next word is its value.
+/// The flag that `word` names, if that flag takes the next word as its value.
 pub(super) fn flag_with_value<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
     let is_named = |flag: &Arg| {
         flag.get_long().is_some_and(|long| word == format!("--{long}"))
@@ -218,11 +222,12 @@ pub(super) fn flag_with_value<'a>(command: &'a Command, word: &str) -> Option<&'
         .find(|flag| is_named(flag) && flag.get_action().takes_values() && !flag.is_require_equals_set())
 }
 
-/// kubectl also takes flags before the command, as in `-n shop list`. This moves a command that has a [`Connection`]
-/// to the front.
+/// Moves the subcommand in front of any connection flags. kubectl accepts those before the subcommand, as in
+/// `-n shop list`, but clap does not. This applies only to subcommands that have a [`Connection`].
 pub(super) fn command_first<T: AsRef<OsStr>>(root: &Command, mut words: Vec<T>) -> Vec<T> {
     let (flags, mut index) = (Connection::augment_args(Command::new("")), 0);
-    while let Some(word) = words.get(index).and_then(|word| word.as_ref().to_str()).filter(|it| it.starts_with('-')) {
+    while let Some(word) = words.get(index).and_then(|word| word.as_ref().to_str()).filter(|word| word.starts_with('-'))
+    {
         index += 1 + usize::from(flag_with_value(&flags, word).is_some());
     }
     let command = words.get(index).and_then(|word| root.find_subcommand(word));

@@ -1,5 +1,5 @@
-//! The flags of the controllers themselves, the same for `run` and `sandbox`. Names are kube-controller-manager's where the
-//! meaning is the same.
+//! The flags that configure the controllers, which `run` and `sandbox` share. A flag has the same name as in
+//! kube-controller-manager if it has the same meaning.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,8 +69,9 @@ pub struct ControllerArgs {
     pub queue_rate_limiter: RateLimiterChoice,
 }
 
-/// Each sync is a worker; no API server answers more requests at a time.
-const MOST_SYNCS: usize = 4096;
+/// The upper bound of the `--concurrent-*-syncs` flags. Each sync is a worker, and no API server serves more requests
+/// than this at once.
+const MAX_SYNCS: usize = 4096;
 
 /// Value of `--queue-rate-limiter`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -91,17 +92,18 @@ pub enum JobScope {
 }
 
 impl ControllerArgs {
-    /// What is wrong when no controller is left to run.
+    /// The conflicts between these flags for `run`: no controller is left to run, or a flag needs the Job controller
+    /// although it is disabled.
     pub(super) fn contradictions(&self) -> Vec<Contradiction> {
-        let asked_for: Vec<_> = REGISTRY.iter().filter(|controller| self.controllers.enables(controller)).collect();
-        if asked_for.is_empty() {
+        let enabled: Vec<_> = REGISTRY.iter().filter(|controller| self.controllers.enables(controller)).collect();
+        if enabled.is_empty() {
             let message = format!("no controller runs with {}: write \"*,-NAME\" to run all but one", self.controllers);
             return vec![Contradiction::new(&["controllers"], message)];
         }
-        if asked_for.iter().any(|controller| self.closed_gate(controller).is_none()) {
+        if enabled.iter().any(|controller| self.disabled_gate(controller).is_none()) {
             return self.job_contradictions();
         }
-        let names = asked_for.iter().map(|controller| controller.name).collect::<Vec<_>>().join(", ");
+        let names = enabled.iter().map(|controller| controller.name).collect::<Vec<_>>().join(", ");
         let message =
             format!("no controller runs: the feature gates disable every controller in --controllers ({names})");
         vec![Contradiction::new(&["feature-gates", "controllers"], message)]
@@ -111,7 +113,7 @@ impl ControllerArgs {
         if self.runs_jobs() {
             return Vec::new();
         }
-        if self.hands_jobs_to_us() {
+        if self.assigns_jobs_to_own_controller() {
             let message = "assigns Jobs to kubernetes-job, which is disabled: add it to --controllers";
             return vec![Contradiction::new(&["job-managed-by", "controllers"], message.to_owned())];
         }
@@ -122,28 +124,31 @@ impl ControllerArgs {
         vec![Contradiction::new(&["job-controller", "controllers"], message)]
     }
 
-    /// Whether the Jobs of CronJobs name our own Job controller.
-    fn hands_jobs_to_us(&self) -> bool {
+    /// Whether `--job-managed-by` assigns the Jobs of CronJobs to this process's own Job controller.
+    fn assigns_jobs_to_own_controller(&self) -> bool {
         self.job_managed_by.as_ref() == Some(&self.job_controller_name)
     }
 
-    fn closed_gate(&self, controller: &Registration) -> Option<Gate> {
+    /// A feature gate that `controller` needs and that is turned off, if there is one.
+    fn disabled_gate(&self, controller: &Registration) -> Option<Gate> {
         controller.gates.iter().copied().find(|gate| !self.feature_gates.enabled(*gate))
     }
 
-    /// The controllers to start; one that is asked for but has a gate closed is told in the log instead. There may be none where
-    /// other things run as well.
+    /// The controllers to start. One that `--controllers` enables but a feature gate disables is left out, with a
+    /// warning in the log.
+    ///
+    /// The result may be empty, which is valid for a caller that runs more than the controllers, such as the sandbox.
     pub fn selected(&self) -> Vec<&'static Registration> {
-        let asked_for = REGISTRY.iter().filter(|controller| self.controllers.enables(controller));
+        let enabled = REGISTRY.iter().filter(|controller| self.controllers.enables(controller));
         let may_start = |controller: &&'static Registration| {
-            let closed = self.closed_gate(controller);
-            if let Some(gate) = closed {
+            let disabled = self.disabled_gate(controller);
+            if let Some(gate) = disabled {
                 let (controller, gate) = (controller.name, gate.name());
                 tracing::warn!(controller, gate, "not started: its feature gate is off");
             }
-            closed.is_none()
+            disabled.is_none()
         };
-        let selected: Vec<_> = asked_for.filter(may_start).collect();
+        let selected: Vec<_> = enabled.filter(may_start).collect();
         if selected.is_empty() {
             let controllers = self.controllers.to_string();
             tracing::warn!(controllers, "no controller runs: write \"*,-NAME\" to run all but one");
@@ -151,7 +156,7 @@ impl ControllerArgs {
         selected
     }
 
-    /// How the controllers work; tells in the log which zone schedules without one mean.
+    /// The options for the controllers. It also logs the time zone that applies to CronJobs without `spec.timeZone`.
     pub fn options(&self, shutdown_budget: Duration) -> Options {
         let local_zone = self.local_zone(std::env::var("TZ").ok().as_deref());
         tracing::info!(zone = local_zone.name(), "default time zone for CronJobs without spec.timeZone");
@@ -160,18 +165,19 @@ impl ControllerArgs {
             local_zone,
             shutdown_budget,
             job_managed_by: self.job_managed_by.clone(),
-            mandate: self.mandate(),
+            mandate: self.managed_jobs(),
             concurrent_job_syncs: self.concurrent_job_syncs,
             ..Options::default()
         };
         match self.queue_rate_limiter {
             RateLimiterChoice::Default => options,
-            // The peers' bucket is one for all keys of a controller, so there is one queue.
+            // The upstream controllers have one token bucket for all keys, so the queue must not be sharded.
             RateLimiterChoice::Peers => Options { rate_limiter: RateLimiterConfig::Peers, shards: 1, ..options },
         }
     }
 
-    fn mandate(&self) -> Mandate {
+    /// Which Jobs the Job controller manages.
+    fn managed_jobs(&self) -> Mandate {
         let name = self.job_controller_name.clone();
         match self.job_controller {
             None | Some(JobScope::Marked) => Mandate::marked(name),
@@ -179,33 +185,38 @@ impl ControllerArgs {
         }
     }
 
-    /// Whether Jobs are looked after.
+    /// Whether `--controllers` enables the Job controller.
     pub(super) fn runs_jobs(&self) -> bool {
-        self.asks_for(Serves::Jobs)
+        self.enables_any(Serves::Jobs)
     }
 
-    /// In the sandbox `--job-controller` is enough, whatever its value: there is no built-in controller beside, and no default.
+    /// Whether the sandbox runs the Job controller. There, `--job-controller` has no default and enables it with any
+    /// value, because the sandbox has no built-in Job controller to share the Jobs with.
     #[cfg(feature = "sandbox")]
     pub(super) fn runs_jobs_in_sandbox(&self) -> bool {
         self.runs_jobs() || self.job_controller.is_some()
     }
 
-    /// What cannot be done in the sandbox, where a server without any controller is of use.
+    /// The conflicts between these flags for `sandbox`. Unlike `run`, it may run no controller, because its API server
+    /// is useful by itself.
     #[cfg(feature = "sandbox")]
     pub(super) fn contradictions_in_sandbox(&self) -> Vec<Contradiction> {
-        let is_off = |it: &Registration| it.serves == Serves::Jobs && self.controllers.decides(it) == Some(false);
+        let is_off = |controller: &Registration| {
+            controller.serves == Serves::Jobs && self.controllers.explicit_setting(controller) == Some(false)
+        };
         if self.job_controller.is_some() && REGISTRY.iter().any(is_off) {
             let message = "one flag enables kubernetes-job and the other disables it";
             return vec![Contradiction::new(&["job-controller", "controllers"], message)];
         }
-        if !self.runs_jobs_in_sandbox() && self.hands_jobs_to_us() {
+        if !self.runs_jobs_in_sandbox() && self.assigns_jobs_to_own_controller() {
             let message = "assigns Jobs to kubernetes-job, which is disabled: add --job-controller";
             return vec![Contradiction::new(&["job-managed-by"], message)];
         }
         Vec::new()
     }
 
-    /// How the controllers work in the sandbox, where nobody but ours would run a Job that names no manager.
+    /// The options for the controllers in the sandbox. The Job controller also manages the Jobs without
+    /// `spec.managedBy`, because no other controller would run them.
     #[cfg(feature = "sandbox")]
     pub(super) fn options_in_sandbox(&self, shutdown_budget: Duration) -> Options {
         Options { mandate: Mandate::all(self.job_controller_name.clone()), ..self.options(shutdown_budget) }
@@ -216,25 +227,27 @@ impl ControllerArgs {
     pub(super) fn selected_in_sandbox(&self) -> Vec<&'static Registration> {
         let mut selected = self.selected();
         if self.runs_jobs_in_sandbox() {
-            let about_jobs = |it: &&Registration| matches!(it.serves, Serves::Jobs | Serves::ExpiredJobs);
-            selected.retain(|controller| !about_jobs(controller));
-            let is_off = |it: &Registration| self.controllers.decides(it) == Some(false);
-            selected.extend(REGISTRY.iter().filter(about_jobs).filter(|controller| !is_off(controller)));
+            let serves_jobs =
+                |controller: &&Registration| matches!(controller.serves, Serves::Jobs | Serves::ExpiredJobs);
+            selected.retain(|controller| !serves_jobs(controller));
+            let is_off = |controller: &Registration| self.controllers.explicit_setting(controller) == Some(false);
+            selected.extend(REGISTRY.iter().filter(serves_jobs).filter(|controller| !is_off(controller)));
         }
         selected
     }
 
-    /// Whether a controller that does not serve CronJobs is asked for.
+    /// Whether `--controllers` enables the Job controller or the TTL controller.
     pub(super) fn runs_more_than_cronjobs(&self) -> bool {
-        self.asks_for(Serves::Jobs) || self.asks_for(Serves::ExpiredJobs)
+        self.enables_any(Serves::Jobs) || self.enables_any(Serves::ExpiredJobs)
     }
 
-    /// Whether a controller that does this is asked for.
-    fn asks_for(&self, serves: Serves) -> bool {
+    /// Whether `--controllers` enables a controller of this kind.
+    fn enables_any(&self, serves: Serves) -> bool {
         REGISTRY.iter().any(|controller| controller.serves == serves && self.controllers.enables(controller))
     }
 
-    /// The zone of CronJobs without one: the flag, else `tz` (the variable `TZ`) if it is an IANA name, else UTC.
+    /// The time zone of CronJobs without `spec.timeZone`: `--default-time-zone`, or else `tz` (the value of the
+    /// variable `TZ`) if it is an IANA name, or else UTC.
     pub fn local_zone(&self, tz: Option<&str>) -> Zone {
         let from_environment = || tz.filter(|name| !name.is_empty()).and_then(|name| parse_zone(name).ok());
         self.default_time_zone.or_else(from_environment).unwrap_or(Zone::UTC)
@@ -251,10 +264,10 @@ fn parse_job_syncs(text: &str) -> Result<usize, String> {
 
 fn parse_count(flag: &str, text: &str) -> Result<usize, String> {
     let count: i64 = text.parse().map_err(|_| format!("{text:?} is not a whole number"))?;
-    // The peers' text.
-    let refused = || format!("{flag} must be greater than 0, but got {count}");
-    let syncs = usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(refused)?;
-    if syncs > MOST_SYNCS { Err(format!("at most {MOST_SYNCS}, but got {count}")) } else { Ok(syncs) }
+    // This message is the same as in the upstream controllers.
+    let not_positive = || format!("{flag} must be greater than 0, but got {count}");
+    let syncs = usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(not_positive)?;
+    if syncs > MAX_SYNCS { Err(format!("at most {MAX_SYNCS}, but got {count}")) } else { Ok(syncs) }
 }
 
 #[cfg(test)]
@@ -262,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn less_than_one_sync_is_refused_with_the_peers_text() {
+    fn less_than_one_sync_is_rejected_with_the_upstream_message() {
         assert_eq!(parse_syncs("0"), Err("concurrent-cron-job-syncs must be greater than 0, but got 0".to_owned()));
         assert_eq!(parse_syncs("-3"), Err("concurrent-cron-job-syncs must be greater than 0, but got -3".to_owned()));
         assert_eq!(parse_syncs("1"), Ok(1));

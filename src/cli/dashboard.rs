@@ -4,14 +4,15 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
 use super::connection::{Connection, LeaseArg};
-use super::process::{any_seed, stop_on_signals};
+use super::process::{random_seed, stop_on_signals};
 use super::terminal;
 use super::values::parse_zone;
 use crate::clock::Clock;
-use crate::dashboard::{Dashboard, Options};
+use crate::dashboard::{Dashboard, DashboardOptions};
 use crate::schedule::Zone;
 
-/// A fixed first choice keeps bookmarks and open tabs working after a restart.
+/// The ports to try in order. A fixed first choice keeps bookmarks and open tabs working after a restart; 0 picks a
+/// free port.
 const DEFAULT_PORTS: [u16; 2] = [2766, 0];
 
 #[derive(Debug, Args)]
@@ -36,7 +37,7 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
     let (client, scope) = args.connection.connect(None).await?;
     let clock = Clock::system();
     let now = clock.wall();
-    let options = Options {
+    let options = DashboardOptions {
         cluster,
         skew: client.server_time(now).await? - now,
         client,
@@ -45,7 +46,7 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
         lease: args.lease.lease,
         local: args.default_time_zone,
         clock,
-        seed: any_seed(),
+        seed: random_seed(),
     };
     let ports = if args.port.is_some() { args.port.as_slice() } else { &DEFAULT_PORTS };
     let dashboard = Dashboard::bind(options, ports).await?;

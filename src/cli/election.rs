@@ -1,4 +1,4 @@
-//! Flags about the election of a leader, with kube-controller-manager's names and defaults.
+//! The leader election flags of `run`, with the names and defaults of kube-controller-manager.
 
 use std::time::Duration;
 
@@ -43,21 +43,22 @@ pub struct ElectionArgs {
 }
 
 impl ElectionArgs {
-    /// The election to take part in, if any. `namespace` is where we are.
+    /// The leader election to take part in, or `None` with `--leader-elect=false`. `namespace` is the default namespace
+    /// of the Lease: that of the Pod or of the kubeconfig context.
     ///
     /// # Errors
-    /// The durations do not fit each other, or a name is no name.
+    /// The durations are inconsistent, or a name is invalid.
     pub fn election(&self, namespace: &str) -> anyhow::Result<Option<Election>> {
         if !self.leader_elect {
             return Ok(None);
         }
-        let election = self.asked_for(namespace);
+        let election = self.unchecked_election(namespace);
         election.check().context("invalid leader election settings (--leader-elect...)")?;
         Ok(Some(election))
     }
 
-    /// Makes the default Lease name specific to `namespaces`. That includes the default name in a configuration file,
-    /// because `config print-defaults` writes it there.
+    /// Appends a hash of `namespaces` to the default Lease name, unless the name was given on the command line. The
+    /// default name in a configuration file gets the hash too, because `config print-defaults` writes it there.
     pub(super) fn scope_to(&mut self, namespaces: &Namespaces, matches: &ArgMatches) {
         let is_flag = matches.value_source("leader_elect_resource_name") == Some(ValueSource::CommandLine);
         if !is_flag && self.leader_elect_resource_name == DEFAULT_LEASE {
@@ -65,10 +66,11 @@ impl ElectionArgs {
         }
     }
 
-    /// What is wrong with flags that are each sound by themselves.
+    /// The errors in the combination of these flags.
     pub(super) fn contradictions(&self) -> Vec<Contradiction> {
-        // Where we are is known later only, and is a name.
-        let checked = if self.leader_elect { self.asked_for("default").check() } else { Ok(()) };
+        // The real default namespace is known only after the kubeconfig is loaded. Any valid name will do for this
+        // check.
+        let checked = if self.leader_elect { self.unchecked_election("default").check() } else { Ok(()) };
         let flags: &'static [&'static str] = match checked {
             Ok(()) => return Vec::new(),
             Err(ElectionError::LeaseDuration) => &["leader-elect-lease-duration"],
@@ -81,7 +83,7 @@ impl ElectionArgs {
         checked.err().map(|error| Contradiction::new(flags, error.to_string())).into_iter().collect()
     }
 
-    fn asked_for(&self, namespace: &str) -> Election {
+    fn unchecked_election(&self, namespace: &str) -> Election {
         Election {
             namespace: self.leader_elect_resource_namespace.clone().unwrap_or_else(|| namespace.to_owned()),
             name: self.leader_elect_resource_name.clone(),
@@ -101,18 +103,18 @@ mod tests {
     use clap::Parser;
 
     #[derive(Parser)]
-    struct Line {
+    struct CommandLine {
         #[command(flatten)]
         election: ElectionArgs,
     }
 
     fn election(flags: &[&str]) -> anyhow::Result<Option<Election>> {
         let line = ["x"].iter().chain(flags);
-        Line::try_parse_from(line).unwrap().election.election("here")
+        CommandLine::try_parse_from(line).unwrap().election.election("here")
     }
 
     #[test]
-    fn without_flags_it_is_the_peers_election() {
+    fn the_defaults_match_the_upstream_controllers() {
         let election = election(&[]).unwrap().unwrap();
         assert_eq!((&*election.namespace, &*election.name), ("here", "cronjob-controller"));
         assert_eq!(election.timing, Timing::default());
@@ -120,21 +122,21 @@ mod tests {
     }
 
     #[test]
-    fn it_can_be_switched_off_and_on_in_every_spelling() {
+    fn leader_elect_accepts_false_true_and_no_value() {
         assert!(election(&["--leader-elect=false"]).unwrap().is_none());
         assert!(election(&["--leader-elect=true"]).unwrap().is_some());
         assert!(election(&["--leader-elect"]).unwrap().is_some());
     }
 
     #[test]
-    fn the_namespace_can_be_named() {
+    fn flags_set_the_namespace_and_name_of_the_lease() {
         let election = election(&["--leader-elect-resource-namespace=there", "--leader-elect-resource-name=l"]);
         let election = election.unwrap().unwrap();
         assert_eq!((&*election.namespace, &*election.name), ("there", "l"));
     }
 
     #[test]
-    fn durations_that_do_not_fit_are_refused_with_the_rule() {
+    fn invalid_settings_are_rejected_with_the_rule_that_they_break() {
         for (flags, rule) in [
             (
                 ["--leader-elect-lease-duration=10s", "--leader-elect-renew-deadline=10s"],

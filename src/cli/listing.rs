@@ -1,20 +1,21 @@
-//! `list` for tests in virtual time, which cannot start the command.
+//! The result of `list` as a library call, for the integration tests that run in virtual time and so cannot start the
+//! binary.
 
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::terminal::Terminal;
-use crate::client::{Client, DryRun, FIELD_MANAGER, Identity, Invocation, Scope, Selection};
+use crate::client::{Client, CommandScope, DryRun, FIELD_MANAGER, Invocation, RequestIdentity, Selection};
 use crate::model::WallTime;
-use crate::query::{AsOf, Evidence, read_subjects};
+use crate::query::{AsOf, Evidence, read_snapshots};
 use crate::schedule::Zone;
 
-/// The output of `list -A -o json`, without a check of the leader. It is no part of the stable API.
+/// The output of `list -A -o json`, without the check of the controller's Lease. It is not part of the stable API.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Listing {
-    /// One for each CronJob.
+    /// The summary of each CronJob.
     pub items: Vec<Value>,
 }
 
@@ -32,12 +33,12 @@ impl Listing {
             timeout: Duration::MAX,
             dry_run: DryRun::None,
             field_manager: FIELD_MANAGER.to_owned(),
-            identity: Identity::Own,
+            identity: RequestIdentity::Own,
         };
-        let (scope, as_of) = (Scope { api: None, namespaces: vec![None] }, AsOf { now, local: Zone::UTC });
-        let subjects = read_subjects(&client, &scope, &Selection::All, &Terminal::default()).await?;
-        let evidence = Evidence::read_many(&client, &subjects, as_of).await;
-        let items = subjects.iter().map(|subject| serde_json::to_value(subject.summary(as_of, &evidence)));
+        let (scope, as_of) = (CommandScope { api: None, namespaces: vec![None] }, AsOf { now, local: Zone::UTC });
+        let snapshots = read_snapshots(&client, &scope, &Selection::All, &Terminal::default()).await?;
+        let evidence = Evidence::read_many(&client, &snapshots, as_of).await;
+        let items = snapshots.iter().map(|snapshot| serde_json::to_value(snapshot.summary(as_of, &evidence)));
         Ok(Self { items: items.collect::<Result<_, _>>()? })
     }
 }

@@ -1,4 +1,4 @@
-//! The flags of logging, for every command that logs.
+//! The logging flags of `run` and `sandbox`.
 
 use clap::Args;
 use tracing_subscriber::filter::LevelFilter;
@@ -23,7 +23,8 @@ pub struct LogArgs {
 fn parse_filter(text: &str) -> Result<String, String> {
     let parsed = tracing_subscriber::EnvFilter::builder().parse(text);
     parsed.map_err(|error| error.to_string())?;
-    // The filter takes a word that is no level for the name of a part, of which nothing is then heard, nor of anything else.
+    // `EnvFilter` treats a bare word that is not a level as a module name. A typo such as `warning` would then silently
+    // disable all logs, so it is rejected.
     let is_level = |part: &&str| part.is_empty() || part.contains(['=', '[']) || part.parse::<LevelFilter>().is_ok();
     match text.split(',').find(|part| !is_level(part)) {
         Some(part) => Err(format!(
@@ -34,10 +35,10 @@ fn parse_filter(text: &str) -> Result<String, String> {
 }
 
 impl LogArgs {
-    /// Sets up logging for this process, stamped by `clock`; call once.
+    /// Sets up logging for this process, with timestamps from `clock`. Call it only once.
     ///
     /// # Errors
-    /// The filter does not parse, or logging is set up already.
+    /// The filter is invalid, or logging is already set up.
     pub fn init(&self, clock: &Clock) -> Result<(), LogError> {
         telemetry::init_logs(&self.log_level, self.logging_format, clock.clone())?;
         telemetry::log_panics();
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_that_is_no_level_is_refused_for_it_would_silence_all() {
+    fn a_bare_word_that_is_not_a_level_is_rejected() {
         for good in ["info", "WARN", "off", "warn,cronjob_controller::cluster=debug", "info,kube=trace"] {
             assert_eq!(parse_filter(good), Ok(good.to_owned()));
         }

@@ -1,4 +1,5 @@
-//! The public interface of the manifest reader: all objects, or the first error.
+//! The public interface for reading Kubernetes manifests. It wraps the private `manifest` module, and returns either
+//! all objects or the first error.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use thiserror::Error;
 
-use crate::manifest::{Cause, Manifests, Problem};
+use crate::manifest::{ManifestProblem, ManifestProblemKind, Manifests};
 
 /// Why manifests could not be read.
 #[derive(Debug, Error)]
@@ -16,7 +17,7 @@ pub enum ManifestError {
     Read {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
     /// The file is not YAML.
@@ -24,15 +25,15 @@ pub enum ManifestError {
     Yaml {
         /// The file.
         path: PathBuf,
-        /// Where and why.
+        /// The parse error, with its position.
         source: Box<serde_saphyr::Error>,
     },
-    /// A document is not an object of Kubernetes.
+    /// A document is not a Kubernetes object.
     #[error("{}, document {document}: not an object with apiVersion and kind", path.display())]
     NoObject {
         /// The file.
         path: PathBuf,
-        /// Its document, counted from 1.
+        /// The number of the document in the file, counted from 1.
         document: usize,
     },
     /// The directory holds no manifest.
@@ -52,19 +53,20 @@ pub struct Manifest {
     pub object: Value,
 }
 
-/// All objects of a file, of standard input (`-`), or of the files right inside a directory in order of name. The items of a
-/// `List` (or of any `…List`) stand for themselves; empty documents are passed over.
+/// Reads all objects from a file, from standard input (`-`), or from the files of a directory in the order of their
+/// names, without subdirectories. A `List`, or any other `…List`, is replaced by its items. Empty documents are
+/// skipped.
 ///
 /// # Errors
-/// A file that cannot be read or is not YAML, or a document that is no object of Kubernetes.
+/// A file cannot be read or is not YAML, or a document is not a Kubernetes object.
 pub fn read(path: &Path) -> Result<Vec<Manifest>, ManifestError> {
     all_or_error(Manifests::read_all(&[path.to_owned()], false))
 }
 
-/// All objects of `text`; `path` is for messages.
+/// Parses all objects in `text`. `path` is only used in the results and in error messages.
 ///
 /// # Errors
-/// `text` is not YAML, or a document in it is no object of Kubernetes.
+/// `text` is not YAML, or one of its documents is not a Kubernetes object.
 pub fn parse(path: &Path, text: &str) -> Result<Vec<Manifest>, ManifestError> {
     let mut manifests = Manifests::default();
     manifests.add_text(path, text);
@@ -72,16 +74,18 @@ pub fn parse(path: &Path, text: &str) -> Result<Vec<Manifest>, ManifestError> {
 }
 
 fn all_or_error(manifests: Manifests) -> Result<Vec<Manifest>, ManifestError> {
-    let Some(Problem { source, cause }) = manifests.errors.into_iter().next() else {
+    let Some(ManifestProblem { source, cause }) = manifests.errors.into_iter().next() else {
         let objects = manifests.objects.into_iter();
         return Ok(objects.map(|object| Manifest { path: object.source.path, object: object.value }).collect());
     };
     let path = source.path.clone();
     Err(match cause {
-        Cause::Unreadable(source) => ManifestError::Read { path, source },
-        Cause::NoFiles { .. } => ManifestError::NoFiles { path },
-        Cause::NoObject { document } => ManifestError::NoObject { path, document },
-        cause => ManifestError::Yaml { path, source: Box::new(serde::de::Error::custom(Problem { source, cause })) },
+        ManifestProblemKind::Unreadable(source) => ManifestError::Read { path, source },
+        ManifestProblemKind::NoFiles { .. } => ManifestError::NoFiles { path },
+        ManifestProblemKind::NoObject { document } => ManifestError::NoObject { path, document },
+        cause => {
+            ManifestError::Yaml { path, source: Box::new(serde::de::Error::custom(ManifestProblem { source, cause })) }
+        }
     })
 }
 
@@ -99,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_clusters_cronjobs_may_stand_in_one_file() {
+    fn one_file_can_hold_thousands_of_cronjobs() {
         let item = "{apiVersion: batch/v1, kind: CronJob, metadata: {name: a, labels: {a: b, c: d}}, spec: {schedule: '@daily'}}";
         let documents = vec![item; 3000].join("\n---\n");
         assert_eq!(parse(Path::new("x.yaml"), &documents).unwrap().len(), 3000);
@@ -108,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn aliases_that_multiply_are_refused() {
+    fn exponentially_expanding_aliases_are_rejected() {
         let mut bomb = "kind: List\napiVersion: v1\nl0: &l0 [x, x, x, x, x, x, x, x]\n".to_owned();
         for level in 1..12 {
             let aliases = vec![format!("*l{}", level - 1); 8].join(", ");
@@ -145,7 +149,7 @@ items:
     }
 
     #[test]
-    fn json_is_yaml() {
+    fn json_is_accepted() {
         assert_eq!(names(r#"{"apiVersion":"batch/v1","kind":"CronJob","metadata":{"name":"a"}}"#), ["a"]);
     }
 
@@ -158,7 +162,7 @@ items:
     }
 
     #[test]
-    fn a_document_that_is_no_object_is_named_by_its_number() {
+    fn a_document_that_is_not_an_object_is_reported_with_its_number() {
         assert_eq!(
             error("apiVersion: v1\nkind: ConfigMap\n---\nhello\n"),
             "x.yaml, document 2: not an object with apiVersion and kind"

@@ -1,5 +1,7 @@
-//! `adopt`, `release` and `doctor`. They are not variants of [`Command`](super::Command), which programs can match
-//! exhaustively.
+//! The flags of `adopt`, `release` and `doctor`. Their logic is in the crate's top-level `migration` module.
+//!
+//! They are not variants of the public enum [`Command`](super::Command), because new variants would break programs that
+//! match it exhaustively.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,7 +12,7 @@ use super::config;
 use super::connection::{Connection, Targets, WriteArgs};
 use super::terminal::{self, Terminal};
 use super::values::{parse_key, parse_positive_duration};
-use crate::client::{Client, DEFAULT_LEASE, Report, Scope};
+use crate::client::{Client, CommandReporter, CommandScope, DEFAULT_LEASE};
 use crate::clock::Clock;
 use crate::jobs::names::MANAGED_BY_US;
 use crate::migration::{self, Installation, UnfinishedJobs};
@@ -97,10 +99,11 @@ pub(super) enum Output {
 
 impl Cluster {
     /// Without `change`, the client sends no patches.
-    async fn connect(self, change: Option<&Change>) -> anyhow::Result<(Client, Scope, Installation)> {
+    async fn connect(self, change: Option<&Change>) -> anyhow::Result<(Client, CommandScope, Installation)> {
         let (client, scope) = self.connection.connect(change.map(|change| &change.write)).await?;
         let (lease, job_controller) = (self.lease, self.job_controller_name);
-        // The chart appends the namespace to the Lease of an installation for some namespaces.
+        // For an installation that is limited to some namespaces, the chart names the Lease `NAME.NAMESPACE`, but the
+        // service account only `NAME`.
         let name = lease.name.strip_suffix(&format!(".{}", lease.namespace)).unwrap_or(&lease.name);
         let service_account = self.service_account.unwrap_or_else(|| ObjectKey::new(lease.namespace.clone(), name));
         let installation = Installation { lease, service_account, job_controller, clock: Clock::system() };
@@ -148,12 +151,13 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
     report.finish()
 }
 
-/// The receivers of `given`, whose files are checked, or else those of the leader.
+/// The notification receivers for `doctor` to check. They come from `--config` (`given`), in which case the files that
+/// they name are checked too, or else from the leader's configuration.
 async fn receivers(
     client: &Client,
     installation: &Installation,
     given: Option<NotificationConfig>,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<Directory> {
     if let Some(given) = given {
         given.check_files().iter().for_each(|error| report.error(error.to_string()));

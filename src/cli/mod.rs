@@ -1,7 +1,10 @@
-//! The commands: what they accept, and which room does the work.
+//! The command lines of `cronjob-controller` and of the kubectl plugin. This module parses arguments and prints
+//! results; other modules do the work.
 //!
-//! One file for each command; `values` and `selection` hold the types of flags that more than one command reads. Exit codes:
-//! 0 done, 1 failed, 2 the input (command line, file, expression) is not valid.
+//! Begin with [`main`], which parses [`Args`] and dispatches to the [`Command`]. Each command or group of commands has
+//! its own submodule. `values`, `selection` and `connection` hold the flags and flag types that several commands share.
+//!
+//! The exit code is 0 on success, 1 on failure, and 2 if the input (a command line, file or expression) is invalid.
 
 use std::ffi::OsString;
 use std::process::{ExitCode, Termination};
@@ -57,13 +60,13 @@ mod terminal;
 mod timeline;
 pub mod values;
 
-/// Exit code of invalid input, as clap's own.
+/// The exit code for invalid input. It is the one that clap uses for usage errors.
 const INVALID_INPUT: u8 = 2;
 
-/// Version of the crate and of the time zone data in it.
+/// The version of the crate and of its built-in time zone database.
 static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (tzdb {TZDB_VERSION})", env!("CARGO_PKG_VERSION")));
 
-/// What the help ends with. The image has no sandbox.
+/// The examples at the end of `--help`. The container image is built without the `sandbox` command.
 const EXAMPLES: &str = if cfg!(feature = "sandbox") {
     "Try it without a cluster:\n  cronjob-controller sandbox\nList the next scheduled times:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
 } else {
@@ -109,7 +112,7 @@ fn command() -> clap::Command {
     program::in_examples(CronCommand::augment_subcommands(command))
 }
 
-/// Reads the command line of this process and does what it says.
+/// Parses the command line of this process, runs the command, and returns the exit code.
 pub fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
     let matches = match parse(command, &line) {
@@ -127,7 +130,7 @@ pub fn main() -> ExitCode {
     }
     let Loaded { args, run, flags, warnings, notifications } = match config::load(&line, &Environment::of_process()) {
         Ok(loaded) => loaded,
-        Err(error) => return error.tell(),
+        Err(error) => return error.report(),
     };
     match args.command {
         Command::Run(args) => on_runtime(run::execute(*args, run, flags, warnings, notifications)),
@@ -145,7 +148,7 @@ pub fn plugin_main() -> ExitCode {
     plugin::main()
 }
 
-/// Reports a usage error and returns its exit code.
+/// Parses the command line. On a usage error, prints it and returns the exit code as the error.
 fn parse(command: fn() -> clap::Command, line: &[OsString]) -> Result<ArgMatches, ExitCode> {
     let arguments = connection::command_first(&command(), line.iter().skip(1).collect());
     let ordered: Vec<_> = line.first().into_iter().chain(arguments).collect();
@@ -161,14 +164,14 @@ fn parse(command: fn() -> clap::Command, line: &[OsString]) -> Result<ArgMatches
     }
 }
 
-/// Drives a command that needs the runtime to its end.
+/// Runs an async command to completion on a new tokio runtime, and prints its error if it fails.
 fn on_runtime<T: Termination>(command: impl Future<Output = anyhow::Result<T>>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the runtime")),
     };
     let done = runtime.block_on(command);
-    // What has to end has ended. A call that blocks, as to a credential plugin that hangs, is waited for by nobody.
+    // The command has finished. Do not wait for blocking tasks, such as a call to a credential plugin that hangs.
     runtime.shutdown_background();
     match done {
         Ok(result) => result.report(),
@@ -176,10 +179,10 @@ fn on_runtime<T: Termination>(command: impl Future<Output = anyhow::Result<T>>) 
     }
 }
 
-/// Tells what is wrong with the input, a line each.
-fn invalid<T: std::fmt::Display>(faults: &[T]) -> ExitCode {
-    for fault in faults {
-        terminal::error(fault);
+/// Prints each error in the input on its own line, and returns the exit code for invalid input.
+fn invalid<T: std::fmt::Display>(errors: &[T]) -> ExitCode {
+    for error in errors {
+        terminal::error(error);
     }
     ExitCode::from(INVALID_INPUT)
 }
@@ -189,12 +192,13 @@ fn failed(error: &anyhow::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// An error and its causes in one line. Wrappers often repeat what they wrap; each cause is told once.
+/// Formats an error and its causes as one line. An error often repeats its source's message, so a cause that is already
+/// in the text is left out.
 fn with_causes(error: &anyhow::Error) -> String {
-    error.chain().map(ToString::to_string).fold(String::new(), |told, cause| match &*told {
+    error.chain().map(ToString::to_string).fold(String::new(), |message, cause| match &*message {
         "" => cause,
-        known if known.contains(&cause) => told,
-        _ => format!("{told}: {cause}"),
+        known if known.contains(&cause) => message,
+        _ => format!("{message}: {cause}"),
     })
 }
 
@@ -203,12 +207,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_sound() {
+    fn the_clap_definition_is_valid() {
         command().debug_assert();
     }
 
     #[test]
-    fn every_flag_explains_itself() {
+    fn every_flag_has_a_help_text() {
         for command in command().get_subcommands() {
             for arg in command.get_arguments() {
                 assert!(arg.get_help().is_some(), "{} {} has no help", command.get_name(), arg.get_id());
@@ -222,28 +226,28 @@ mod tests {
         let wrapped = crate::telemetry::CertificateError::Read { path: "/c".into(), source: cause };
         let error = anyhow::Error::new(wrapped).context("no certificate");
         assert_eq!(with_causes(&error), "no certificate: cannot read /c: No such file or directory (os error 2)");
-        let parted = anyhow::anyhow!("b").context("a");
-        assert_eq!(with_causes(&parted), "a: b");
+        let distinct = anyhow::anyhow!("b").context("a");
+        assert_eq!(with_causes(&distinct), "a: b");
     }
 
     #[test]
-    fn the_end_does_not_wait_for_a_call_that_hangs() {
-        // It hangs until this test is over.
-        let (over, hangs) = std::sync::mpsc::channel::<()>();
-        let (begun, begins) = tokio::sync::oneshot::channel();
+    fn a_command_exits_without_waiting_for_a_blocking_task() {
+        // The blocking task hangs until the sender is dropped at the end of the test.
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let (started, has_started) = tokio::sync::oneshot::channel();
         let _done = on_runtime(async move {
             let _hanging = tokio::task::spawn_blocking(move || {
-                begun.send(()).unwrap();
-                hangs.recv()
+                started.send(()).unwrap();
+                released.recv()
             });
-            begins.await?;
+            has_started.await?;
             Ok(())
         });
-        drop(over);
+        drop(release);
     }
 
     #[test]
-    fn the_version_names_the_zone_data() {
+    fn the_version_includes_the_tzdb_version() {
         let version = command().render_version();
         assert_eq!(version, format!("cronjob-controller {} (tzdb {TZDB_VERSION})\n", env!("CARGO_PKG_VERSION")));
     }

@@ -1,4 +1,5 @@
-//! `notify test`: sends a test message to a receiver.
+//! `notify test`: sends a sample notification to one of the receivers in the configuration file, and prints the
+//! response.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -6,7 +7,7 @@ use std::process::ExitCode;
 use anyhow::{Context, ensure};
 use clap::Subcommand;
 
-use super::process::any_seed;
+use super::process::random_seed;
 use super::{INVALID_INPUT, config, terminal};
 use crate::clock::Clock;
 use crate::notify::{DeliveryError, Notifier, Sample};
@@ -58,16 +59,20 @@ pub(super) async fn execute(command: NotifyCommand) -> anyhow::Result<ExitCode> 
     let NotifyCommand::Notify(Action::Test { receiver, namespace, label: labels, config: path }) = command;
     let config = match config::notifications(&path) {
         Ok(config) => config,
-        Err(error) => return Ok(error.tell()),
+        Err(error) => return Ok(error.report()),
     };
     if let Some((name, _)) = labels.iter().find(|(name, _)| !config.labels.contains_key(name)) {
         terminal::error(format!("--label {name}: notifications.labels in {} has no such label", path.display()));
         return Ok(ExitCode::from(INVALID_INPUT));
     }
     let (clock, sample) = (Clock::system(), Sample { namespace, labels });
-    let sent = Notifier::new(&config, clock.clone(), any_seed()).send_sample(&receiver, &sample, clock.wall()).await;
+    let sent = Notifier::new(&config, clock.clone(), random_seed()).send_sample(&receiver, &sample, clock.wall()).await;
     if let Err(error @ DeliveryError::UnknownReceiver(_)) = &sent {
-        let names = config.receivers.iter().map(|it| &*it.name).chain(config.heartbeat.as_ref().map(|_| "heartbeat"));
+        let names = config
+            .receivers
+            .iter()
+            .map(|configured| &*configured.name)
+            .chain(config.heartbeat.as_ref().map(|_| "heartbeat"));
         let names = names.collect::<Vec<_>>().join(", ");
         terminal::error(format!("{error}; {} has {}", path.display(), if names.is_empty() { "none" } else { &names }));
         return Ok(ExitCode::from(INVALID_INPUT));
@@ -77,7 +82,7 @@ pub(super) async fn execute(command: NotifyCommand) -> anyhow::Result<ExitCode> 
     terminal::print(format!("{}\n", printed.trim_end()).as_bytes())?;
     ensure!(response.is_success(), "{receiver} did not accept the test message");
     terminal::note(format!("{receiver} accepted the test message"));
-    if config.receivers.iter().any(|it| it.name == receiver && !it.default) {
+    if config.receivers.iter().any(|configured| configured.name == receiver && !configured.default) {
         terminal::note(format!(
             "No CronJob reaches {receiver} unless it has the annotation {PREFIX}notify: {receiver}. To reach it without \
              one, set default: true on the receiver. `doctor -A` says whether any CronJob does"

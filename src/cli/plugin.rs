@@ -1,4 +1,5 @@
-//! The command line of `kubectl cron`.
+//! The command line of the kubectl plugin `kubectl cron`. It has the commands of `cronjob-controller` that users run
+//! against a cluster or manifests, but none that run a controller.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -10,7 +11,7 @@ use super::cron::{self, CronCommand};
 use super::migration::{self, MigrationCommand};
 use super::{VERSION, completions, failed, next, on_runtime, parse, plugin_completion, program};
 
-/// kubectl runs a program of this name to complete the plugin's arguments.
+/// kubectl runs a program with this name to complete the plugin's arguments. Users create it as a link to this binary.
 const COMPLETER: &str = "kubectl_complete-cron";
 
 #[derive(Debug, Parser)]

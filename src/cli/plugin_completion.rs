@@ -1,4 +1,7 @@
-//! kubectl's completion protocol for plugins: one candidate a line, then a colon and a directive.
+//! Shell completion for `kubectl cron`, in kubectl's protocol for plugins.
+//!
+//! kubectl runs `kubectl_complete-cron` with the words typed so far. The output is one candidate per line, followed by
+//! a line with a colon and a cobra `ShellCompDirective`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,12 +15,14 @@ use super::terminal;
 use crate::client::collection;
 use crate::schedule::Zone;
 
+/// The directive that lets the shell complete file names.
 const FILES: &str = ":0";
+/// The directive that turns file name completion off.
 const NO_FILES: &str = ":4";
-/// A shell must not hang on an unreachable cluster.
+/// The time limit for reading names from the cluster, so that the shell does not hang if it is unreachable.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The last of `words` is the one to complete.
+/// Prints the completions for the last of `words`.
 pub(super) async fn execute(mut root: Command, mut words: Vec<String>) -> anyhow::Result<()> {
     root.build();
     let mut partial = words.pop().unwrap_or_default();
@@ -34,13 +39,14 @@ pub(super) async fn execute(mut root: Command, mut words: Vec<String>) -> anyhow
         None if partial.starts_with('-') => {
             command.get_arguments().filter_map(Arg::get_long).map(|long| format!("--{long}")).collect()
         }
-        None => command.get_subcommands().map(|it| it.get_name().to_owned()).collect(),
+        None => command.get_subcommands().map(|subcommand| subcommand.get_name().to_owned()).collect(),
     };
     candidates.iter().filter(|candidate| candidate.starts_with(&partial)).try_for_each(terminal::line)?;
     let is_path = argument.is_some_and(|argument| argument.get_value_hint() == ValueHint::AnyPath);
     Ok(terminal::line(if is_path { FILES } else { NO_FILES })?)
 }
 
+/// The candidates for the value of `argument`.
 async fn values(command: &Command, argument: &Arg, words: &[String]) -> BTreeSet<String> {
     let kubeconfig = || kube::config::Kubeconfig::read().unwrap_or_default();
     match argument.get_id().as_str() {
@@ -48,9 +54,9 @@ async fn values(command: &Command, argument: &Arg, words: &[String]) -> BTreeSet
             let names = tokio::time::timeout(TIMEOUT, names(command, words, id == "namespace")).await;
             names.ok().and_then(Result::ok).unwrap_or_default()
         }
-        "context" => kubeconfig().contexts.into_iter().map(|it| it.name).collect(),
-        "cluster" => kubeconfig().clusters.into_iter().map(|it| it.name).collect(),
-        "user" => kubeconfig().auth_infos.into_iter().map(|it| it.name).collect(),
+        "context" => kubeconfig().contexts.into_iter().map(|context| context.name).collect(),
+        "cluster" => kubeconfig().clusters.into_iter().map(|cluster| cluster.name).collect(),
+        "user" => kubeconfig().auth_infos.into_iter().map(|user| user.name).collect(),
         "time_zone" | "default_time_zone" => Zone::names().map(str::to_owned).collect(),
         _ => argument.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect(),
     }
@@ -66,7 +72,7 @@ async fn names(command: &Command, words: &[String], of_namespaces: bool) -> anyh
         client.list(&collection::<Namespace>(None), "", add).await?;
     } else {
         let visit = |_, text: &str| text.parse().iter().for_each(&mut add);
-        // One of the APIs may be forbidden.
+        // Errors are ignored, because the user may be allowed to list only one of the two CronJob APIs.
         let _errors = scope.visit_cronjobs(&client, &scope.flavors(&client).await?, None, "", visit).await;
     }
     Ok(names)

@@ -1,21 +1,23 @@
-//! The name of this program in help and advice.
+//! Determines how the user invoked this program, such as `kubectl cron` or `./cronjob-controller`, so that the examples
+//! in `--help` and the commands in messages can be copied and run.
 
 use std::path::{Path, PathBuf};
 
 use clap::Command;
 use clap::builder::StyledStr;
 
-/// The name in the source of the help's examples.
+/// The program name that the examples in the help texts are written with.
 const NAME: &str = "cronjob-controller";
 
-/// The words that run this program again from the user's shell.
+/// The shell command that runs this program again.
 pub(super) fn name() -> String {
     let search_path: Vec<_> = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect();
-    std::env::args_os().next().map_or_else(|| NAME.to_owned(), |program| spelled(program.as_ref(), &search_path))
+    std::env::args_os().next().map_or_else(|| NAME.to_owned(), |program| shell_command(program.as_ref(), &search_path))
 }
 
-/// kubectl starts a plugin with the full path that it found in `PATH`. A shell passes the name as it was typed.
-fn spelled(program: &Path, search_path: &[PathBuf]) -> String {
+/// Converts `argv[0]` to a shell command. kubectl starts a plugin with the full path that it found in `PATH`, whereas a
+/// shell passes the name as it was typed.
+fn shell_command(program: &Path, search_path: &[PathBuf]) -> String {
     let is_found = program.is_absolute() && search_path.iter().any(|directory| program.parent() == Some(directory));
     let file = program.file_name().and_then(|name| name.to_str()).filter(|_| is_found);
     let name = file.map_or_else(|| program.to_string_lossy(), |file| file.trim_end_matches(".exe").into());
@@ -26,7 +28,7 @@ fn spelled(program: &Path, search_path: &[PathBuf]) -> String {
     }
 }
 
-/// Puts [`name`] into the examples of `root` and of its commands.
+/// Replaces [`NAME`] with [`name`] in the examples of `root` and of its subcommands.
 pub(super) fn in_examples(root: Command) -> Command {
     let program = name();
     let names = root.get_subcommands().map(Command::get_name);
@@ -61,7 +63,7 @@ mod tests {
             ("/my tools/kubectl-cron", "'/my tools/kubectl-cron'"),
             ("/usr/bin/cronjob-controller", "cronjob-controller"),
         ] {
-            assert_eq!(spelled(program.as_ref(), &["".into(), ".".into(), "/usr/bin/".into()]), expected);
+            assert_eq!(shell_command(program.as_ref(), &["".into(), ".".into(), "/usr/bin/".into()]), expected);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! `run`: the controllers against a cluster.
+//! `run`: runs the controllers against a cluster. This file has the command's arguments, and `execute`, which sets up
+//! logging, the API client, leader election, the controllers and the HTTP ports.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -15,9 +16,9 @@ use tokio_util::task::TaskTracker;
 use super::controller::ControllerArgs;
 use super::election::ElectionArgs;
 use super::logging::LogArgs;
-use super::process::{any_seed, stop_on_signals};
+use super::process::{random_seed, stop_on_signals};
 use super::run_flags::{Namespaces, RunFlags};
-use super::serving::{ServingArgs, Shown};
+use super::serving::{EndpointState, ServingArgs};
 use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
 use crate::client::OBSERVER_SUFFIX;
@@ -60,22 +61,22 @@ pub struct RunArgs {
     /// Configuration file (apiVersion cronjob-controller.config/v1alpha1, kind ControllerConfiguration). Default: none.
     #[arg(long, value_name = "FILE", help_heading = "Configuration")]
     pub config: Option<PathBuf>,
-    /// Which cluster.
+    /// The connection to the API server.
     #[command(flatten)]
     pub cluster: ClusterArgs,
-    /// What to run.
+    /// Which controllers run, and their settings.
     #[command(flatten)]
     pub controller: ControllerArgs,
-    /// Whether and how replicas take turns.
+    /// Leader election.
     #[command(flatten)]
     pub election: ElectionArgs,
-    /// Where operators look.
+    /// The ports for metrics and probes, and the graceful shutdown.
     #[command(flatten)]
     pub serving: ServingArgs,
-    /// Whether to write at all.
+    /// Shadow mode, which writes nothing to the cluster.
     #[command(flatten)]
     pub shadow: ShadowArgs,
-    /// What is logged.
+    /// The log level and format.
     #[command(flatten)]
     pub log: LogArgs,
 }
@@ -104,7 +105,7 @@ pub struct ClusterArgs {
 }
 
 impl RunArgs {
-    /// What is wrong with flags that are each sound by themselves.
+    /// The conflicts between flags that are each valid by themselves.
     pub(super) fn contradictions(&self) -> Vec<Contradiction> {
         let mut found =
             [self.controller.contradictions(), self.election.contradictions(), self.serving.contradictions()].concat();
@@ -113,17 +114,18 @@ impl RunArgs {
             found.push(Contradiction::new(&["shadow", "controllers"], message));
         }
         if !self.shadow.shadow && self.shadow.shadow_report != Destination::Stdout {
-            // Whoever wants a report does not want the cluster changed.
+            // A user who asks for a shadow report but forgets `--shadow` does not expect writes to the cluster.
             found.push(Contradiction::new(&["shadow-report"], "requires --shadow"));
         }
         found
     }
 }
 
-/// Runs the controllers until the process is told to end. `flags` is what `/flagz` shows, `warnings` what is logged first.
+/// Runs the controllers until the process gets SIGTERM or SIGINT. `flags` is shown on `/flagz`, and `warnings` are
+/// logged at startup.
 ///
 /// # Errors
-/// The configuration cannot be read, a port is taken, or the credentials or certificates are unusable.
+/// The configuration cannot be read, a port is in use, or the credentials or certificates are unusable.
 pub(super) async fn execute(
     args: RunArgs,
     matches: ArgMatches,
@@ -138,19 +140,19 @@ pub(super) async fn execute(
         tracing::warn!("{warning}");
     }
     let stop = stop_on_signals()?;
-    let more = RunFlags::from_arg_matches(&matches)?;
-    let config = cluster.config(more.context.as_deref())?;
-    if let Some(namespaces) = &more.namespaces {
+    let run_flags = RunFlags::from_arg_matches(&matches)?;
+    let config = cluster.config(run_flags.context.as_deref())?;
+    if let Some(namespaces) = &run_flags.namespaces {
         election.scope_to(namespaces, &matches);
     }
     let mut election = if shadow.shadow { None } else { election.election(&config.default_namespace)? };
-    if let Some(election) = election.as_mut().filter(|_| more.only_observes()) {
+    if let Some(election) = election.as_mut().filter(|_| run_flags.only_observes()) {
         election.identity.push_str(OBSERVER_SUFFIX);
     }
     // The kubelet sets this variable in every container.
     let own_namespace = std::env::var_os("KUBERNETES_SERVICE_HOST").map(|_| config.default_namespace.clone());
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
-    let watch_protocol = more.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
+    let watch_protocol = run_flags.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
     let connecting = cluster::connect(config, watch_protocol, timing);
     let Some(clients) = stop.run_until_cancelled(connecting).await.transpose()? else { return Ok(()) };
     tracing::info!(version = env!("CARGO_PKG_VERSION"), tzdb = TZDB_VERSION, server = clients.host, "starting");
@@ -161,38 +163,38 @@ pub(super) async fn execute(
         clients,
         client_options: ApiClientOptions { rate: cluster.rate(), ..ApiClientOptions::default() },
         clock: clock.clone(),
-        seed: any_seed(),
+        seed: random_seed(),
         registry: registry.clone(),
         health: health.clone(),
         observer: None,
         election,
     };
     let (options, selected) = (controller.options(serving.shutdown_budget), controller.selected());
-    let working: BoxFuture<'_, anyhow::Result<()>> = if shadow.shadow {
+    let controllers: BoxFuture<'_, anyhow::Result<()>> = if shadow.shadow {
         status.line("Shadow mode", || "writes nothing".to_owned());
         Box::pin(shadow::prepare(
             &shadow.shadow_report,
             setup,
             options,
-            more.options(own_namespace.as_deref(), Notifier::default()),
+            run_flags.options(own_namespace.as_deref(), Notifier::default()),
             &selected,
             &stop,
         )?)
     } else {
-        // A missing Secret must not stop the runs.
+        // This is only a warning, because a missing Secret must not keep CronJobs from running.
         for error in notifications.check_files() {
             tracing::warn!(%error, "a receiver's file cannot be used; it is read again for each message");
         }
         let run_options =
-            more.options(own_namespace.as_deref(), Notifier::new(&notifications, clock.clone(), setup.seed));
+            run_flags.options(own_namespace.as_deref(), Notifier::new(&notifications, clock.clone(), setup.seed));
         let manager = Manager::with_run_options(setup, options, run_options, &selected);
-        tell_status(&status, &manager, &selected);
+        add_status_lines(&status, &manager, &selected);
         Box::pin(manager.run(stop).map(Ok))
     };
     let (ports, closing) = (TaskTracker::new(), CancellationToken::new());
-    serving.open(&ports, Shown { clock, registry, health, status, flags, reviewer }, &closing).await?;
-    working.await?;
-    // Last, so that probes and a last scrape are answered while the steps in flight end.
+    serving.open(&ports, EndpointState { clock, registry, health, status, flags, reviewer }, &closing).await?;
+    controllers.await?;
+    // Close the ports last, so that probes and a final scrape are served while the running reconciles finish.
     closing.cancel();
     ports.close();
     ports.wait().await;
@@ -200,8 +202,8 @@ pub(super) async fn execute(
     Ok(())
 }
 
-/// Adds to `/statusz` who leads and what the controllers hold.
-fn tell_status(status: &Status, manager: &Manager, selected: &[&Registration]) {
+/// Adds the time zone database version, the leader and each controller's object counts to `/statusz`.
+fn add_status_lines(status: &Status, manager: &Manager, selected: &[&Registration]) {
     status.line("Time zone data", || TZDB_VERSION.to_owned());
     let leadership = manager.leadership();
     status.line("Leader", move || match &leadership {
@@ -216,7 +218,7 @@ fn tell_status(status: &Status, manager: &Manager, selected: &[&Registration]) {
 }
 
 impl ClusterArgs {
-    /// The configuration of the cluster, by the rule in the help of `--kubeconfig`.
+    /// Loads the client configuration, in the order that the help of `--kubeconfig` describes.
     fn config(&self, context: Option<&str>) -> Result<Config, StackError> {
         let (kubeconfig, server) = (self.kubeconfig.as_deref(), self.master.as_ref());
         ConfigSource { kubeconfig, context, server, prefer_service_account: true, ..ConfigSource::default() }.load()
@@ -227,7 +229,8 @@ impl ClusterArgs {
     }
 }
 
-/// Reads `--master`. clap shows a refused value in front of what is wrong with it, so it is given none with a user or password.
+/// Parses `--master`. clap quotes a rejected value in its error message, so any user name and password are masked
+/// first.
 #[derive(Clone)]
 struct ServerParser;
 
@@ -240,31 +243,32 @@ impl TypedValueParser for ServerParser {
         arg: Option<&clap::Arg>,
         value: &OsStr,
     ) -> Result<http::Uri, clap::Error> {
-        // The sign stays, so that it is refused for the same reason.
+        // The `@` is kept, so that the masked value is rejected for the same reason as the original.
         let shown = value.to_string_lossy().rsplit_once('@').map(|(_secret, address)| format!("...@{address}"));
         parse_server.parse_ref(command, arg, shown.as_deref().map_or(value, OsStr::new))
     }
 }
 
 fn parse_server(text: &str) -> Result<http::Uri, String> {
-    // Flags are shown to operators, so none may hold a secret; nor may what is said about it.
+    // Flags are shown on `/flagz`, so they must not contain a secret. The error must not repeat the secret either.
     if text.contains('@') {
         return Err("must not contain a user or password: put credentials in the kubeconfig".to_owned());
     }
-    let wrong = || format!("{text:?} is not an address such as https://10.0.0.1:6443");
-    let uri: http::Uri = text.parse().map_err(|_| wrong())?;
-    let sound = matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some_and(|host| !host.is_empty());
-    sound.then_some(uri).ok_or_else(wrong)
+    let invalid = || format!("{text:?} is not an address such as https://10.0.0.1:6443");
+    let uri: http::Uri = text.parse().map_err(|_| invalid())?;
+    let is_valid =
+        matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some_and(|host| !host.is_empty());
+    is_valid.then_some(uri).ok_or_else(invalid)
 }
 
-/// One request in a quarter of an hour; below that, nothing would ever be sent.
-const LEAST_QPS: f64 = 0.001;
+/// The lowest accepted rate, about one request per 17 minutes. At a lower rate practically nothing would be sent.
+const MIN_QPS: f64 = 0.001;
 
 fn parse_qps(text: &str) -> Result<f32, String> {
-    // As wide as possible: what is next to nothing must not be read as 0, which is without limit.
+    // Parse as `f64`: an `f32` would round a tiny rate to 0, which means no limit.
     let qps: f64 = text.parse().map_err(|_| format!("{text:?} is not a number"))?;
-    let is_rate = qps == 0.0 || qps >= LEAST_QPS && qps <= f32::MAX.into();
-    is_rate.then_some(qps as f32).ok_or_else(|| format!("must be 0 or at least {LEAST_QPS}"))
+    let is_rate = qps == 0.0 || qps >= MIN_QPS && qps <= f32::MAX.into();
+    is_rate.then_some(qps as f32).ok_or_else(|| format!("must be 0 or at least {MIN_QPS}"))
 }
 
 #[cfg(test)]
@@ -320,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn the_zone_of_the_process_is_taken_only_if_it_is_a_name() {
+    fn the_tz_variable_is_used_only_if_it_is_an_iana_name() {
         let args = parse(&[]).unwrap();
         assert_eq!(args.controller.local_zone(Some("Europe/Berlin")).name(), "Europe/Berlin");
         assert_eq!(args.controller.local_zone(Some(":/etc/localtime")).name(), "UTC");
@@ -328,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_before_anything_starts() {
+    fn invalid_values_are_usage_errors() {
         for flag in [
             "--concurrent-cron-job-syncs=0",
             "--default-time-zone=Mars/Olympus",
@@ -348,43 +352,43 @@ mod tests {
     }
 
     #[test]
-    fn a_password_in_the_address_of_the_server_is_refused_and_not_shown() {
-        let told = parse(&["--master=https://admin:secret@10.0.0.1:6443"]).unwrap_err().to_string();
-        assert!(told.contains("...@10.0.0.1:6443") && told.contains("kubeconfig"), "{told}");
-        assert!(!told.contains("admin") && !told.contains("secret"), "{told}");
+    fn a_password_in_the_server_url_is_rejected_and_not_shown() {
+        let message = parse(&["--master=https://admin:secret@10.0.0.1:6443"]).unwrap_err().to_string();
+        assert!(message.contains("...@10.0.0.1:6443") && message.contains("kubeconfig"), "{message}");
+        assert!(!message.contains("admin") && !message.contains("secret"), "{message}");
     }
 
     #[test]
-    fn flags_that_contradict_each_other_are_told() {
-        let told = |flags: &[&str]| {
+    fn conflicting_flags_are_reported() {
+        let conflicts = |flags: &[&str]| {
             let found = parse(flags).unwrap().contradictions();
             found.into_iter().map(|found| found.flags[0]).collect::<Vec<_>>()
         };
-        assert_eq!(told(&[]), [""; 0]);
-        assert_eq!(told(&["--tls-cert-file=x"]), ["tls-cert-file"]);
-        assert_eq!(told(&["--tls-private-key-file=x"]), ["tls-private-key-file"]);
-        assert_eq!(told(&["--tls-cert-file=x", "--tls-private-key-file=y"]), [""; 0]);
-        assert_eq!(told(&["--health-probe-bind-address=:8443"]), ["metrics-bind-address"]);
-        assert_eq!(told(&["--health-probe-bind-address=:8443", "--metrics-secure=false"]), [""; 0]);
-        assert_eq!(told(&["--leader-elect-retry-period=10s"]), ["leader-elect-renew-deadline"]);
-        assert_eq!(told(&["--leader-elect-retry-period=10s", "--leader-elect=false"]), [""; 0]);
-        assert_eq!(told(&["--health-probe-bind-address=0", "--metrics-bind-address=0"]), [""; 0]);
-        assert_eq!(told(&["--controllers=-volcano-cronjob"]), ["controllers"]);
-        assert_eq!(told(&["--controllers=*,-cronjob-controller"]), ["controllers"]);
-        assert_eq!(told(&["--controllers=*,-volcano-cronjob"]), [""; 0]);
-        assert_eq!(told(&["--job-controller=all"]), ["job-controller"]);
-        assert_eq!(told(&["--job-managed-by=cronjob-controller.dev/job-controller"]), ["job-managed-by"]);
-        assert_eq!(told(&["--job-managed-by=example.com/other"]), [""; 0]);
-        assert_eq!(told(&["--job-controller", "--controllers=kubernetes-job"]), [""; 0]);
-        assert_eq!(told(&["--controllers=*,kubernetes-job", "--shadow"]), ["shadow"]);
-        assert_eq!(told(&["--shadow-report=x"]), ["shadow-report"]);
-        assert_eq!(told(&["--shadow-report=x", "--shadow"]), [""; 0]);
+        assert_eq!(conflicts(&[]), [""; 0]);
+        assert_eq!(conflicts(&["--tls-cert-file=x"]), ["tls-cert-file"]);
+        assert_eq!(conflicts(&["--tls-private-key-file=x"]), ["tls-private-key-file"]);
+        assert_eq!(conflicts(&["--tls-cert-file=x", "--tls-private-key-file=y"]), [""; 0]);
+        assert_eq!(conflicts(&["--health-probe-bind-address=:8443"]), ["metrics-bind-address"]);
+        assert_eq!(conflicts(&["--health-probe-bind-address=:8443", "--metrics-secure=false"]), [""; 0]);
+        assert_eq!(conflicts(&["--leader-elect-retry-period=10s"]), ["leader-elect-renew-deadline"]);
+        assert_eq!(conflicts(&["--leader-elect-retry-period=10s", "--leader-elect=false"]), [""; 0]);
+        assert_eq!(conflicts(&["--health-probe-bind-address=0", "--metrics-bind-address=0"]), [""; 0]);
+        assert_eq!(conflicts(&["--controllers=-volcano-cronjob"]), ["controllers"]);
+        assert_eq!(conflicts(&["--controllers=*,-cronjob-controller"]), ["controllers"]);
+        assert_eq!(conflicts(&["--controllers=*,-volcano-cronjob"]), [""; 0]);
+        assert_eq!(conflicts(&["--job-controller=all"]), ["job-controller"]);
+        assert_eq!(conflicts(&["--job-managed-by=cronjob-controller.dev/job-controller"]), ["job-managed-by"]);
+        assert_eq!(conflicts(&["--job-managed-by=example.com/other"]), [""; 0]);
+        assert_eq!(conflicts(&["--job-controller", "--controllers=kubernetes-job"]), [""; 0]);
+        assert_eq!(conflicts(&["--controllers=*,kubernetes-job", "--shadow"]), ["shadow"]);
+        assert_eq!(conflicts(&["--shadow-report=x"]), ["shadow-report"]);
+        assert_eq!(conflicts(&["--shadow-report=x", "--shadow"]), [""; 0]);
         assert_eq!(
-            told(&["--metrics-secure=false", "--tls-cert-file=x", "--tls-private-key-file=y"]),
+            conflicts(&["--metrics-secure=false", "--tls-cert-file=x", "--tls-private-key-file=y"]),
             ["metrics-secure"]
         );
-        assert_eq!(told(&["--feature-gates=VolcanoJobSupport=false"]), [""; 0]);
+        assert_eq!(conflicts(&["--feature-gates=VolcanoJobSupport=false"]), [""; 0]);
         let gated = ["--controllers=volcano-cronjob", "--feature-gates=CronVolcanoJobSupport=false"];
-        assert_eq!(told(&gated), ["feature-gates"]);
+        assert_eq!(conflicts(&gated), ["feature-gates"]);
     }
 }

@@ -1,5 +1,8 @@
-//! Flags of `run` that are not fields of [`RunArgs`]. Programs can construct that struct, so a new
+//! The flags of `run` that are not fields of [`RunArgs`]. That struct is public and programs can construct it, so a new
 //! field would break them.
+//!
+//! [`RunFlags`] declares these flags and converts them to the controllers' [`RunOptions`]. The submodule has
+//! [`Namespaces`], the value of `--namespaces`.
 
 mod namespaces;
 
@@ -99,6 +102,7 @@ enum Selection {
 }
 
 impl RunFlags {
+    /// The clap definitions of these flags, which [`RunArgs`] adds to the command.
     pub(super) fn definitions() -> Vec<Arg> {
         Self::augment_args(Command::default()).get_arguments().cloned().collect()
     }
@@ -107,6 +111,7 @@ impl RunFlags {
         self.cronjob_controller == Scope::None
     }
 
+    /// The conflicts among these flags, and between them and those in `run`.
     pub(super) fn contradictions(&self, run: &RunArgs) -> Vec<Contradiction> {
         let conflicts: [(bool, &'static [&'static str], &str); 3] = [
             (
@@ -151,7 +156,7 @@ impl RunFlags {
             diagnose: self.diagnose,
             read_logs: self.read_logs,
             termination_messages: self.store_termination_messages,
-            namespaces: self.namespaces.clone().map(|it| it.0).unwrap_or_default(),
+            namespaces: self.namespaces.clone().map(|namespaces| namespaces.0).unwrap_or_default(),
             history: self.run_history,
             hold_jobs_below_ttl: self.hold_jobs_below_ttl,
             metrics: match self.per_cronjob_metrics {

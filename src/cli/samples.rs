@@ -1,4 +1,5 @@
-//! The samples of `config/samples`, compiled in, so that the sandbox runs from any folder.
+//! The sample manifests of `config/samples`, which `sandbox` creates by default. They are compiled into the binary, so
+//! that the command works in any directory.
 
 use std::path::Path;
 
@@ -10,7 +11,7 @@ macro_rules! sample {
     };
 }
 
-/// Name and text of each file, in the order in which they are created.
+/// The name and the text of each file, in the order in which their objects are created.
 const SAMPLES: [(&str, &str); 10] = [
     sample!("00-namespaces.yaml"),
     sample!("allow-metrics.yaml"),
@@ -24,7 +25,7 @@ const SAMPLES: [(&str, &str); 10] = [
     sample!("zone-newsletter.yaml"),
 ];
 
-/// All objects of the samples.
+/// Parses all samples.
 pub(super) fn read() -> Manifests {
     let mut all = Manifests::default();
     for (name, text) in SAMPLES {
@@ -38,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_samples_are_all_files_of_their_folder_in_order() {
+    fn the_list_has_every_sample_file_in_order() {
         let mut on_disk: Vec<String> = std::fs::read_dir("config/samples")
             .unwrap()
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())

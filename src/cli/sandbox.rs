@@ -1,4 +1,5 @@
-//! `sandbox`: everything in one process, faster than time.
+//! `sandbox`: runs an in-memory API server, the controllers, simulated Jobs and the dashboard in one process, with an
+//! accelerated clock. It needs no cluster.
 
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,14 +17,14 @@ use tokio_util::task::TaskTracker;
 use super::connection::quoted_flag;
 use super::controller::ControllerArgs;
 use super::logging::LogArgs;
-use super::process::{any_seed, stop_on_signals};
+use super::process::{random_seed, stop_on_signals};
 use super::program;
 use super::sandbox_notifier::{notifier, with_receivers_of};
 use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
 use super::{samples, terminal};
-use crate::client::{Client, DryRun, Identity, Invocation, Scope};
+use crate::client::{Client, CommandScope, DryRun, Invocation, RequestIdentity};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, RunOptions, Setup};
@@ -35,24 +36,25 @@ use crate::sandbox::server::kubeconfig;
 use crate::sandbox::{self, Sandbox};
 use crate::telemetry::{Health, Registry};
 
-/// First line of the kubeconfigs written here; what begins with it may be overwritten.
-const MARK: &str = "# Written by cronjob-controller sandbox.\n";
+/// The first line of every kubeconfig that the sandbox writes. Only a file that starts with it may be overwritten.
+const KUBECONFIG_HEADER: &str = "# Written by cronjob-controller sandbox.\n";
 
-/// Help of `--job-controller`, which means less here than for `run`.
+/// The help text of `--job-controller`, whose value is ignored here, unlike in `run`.
 const JOB_CONTROLLER: &str = "Run the Job controller instead of simulating Jobs. With any value, it manages all Jobs \
 whose spec.managedBy names no other controller";
 
-/// How long steps in flight may take when the sandbox ends; its server answers at once.
+/// How long running reconciles may continue at shutdown. It is short because the in-process API server responds at
+/// once.
 const SHUTDOWN_BUDGET: Duration = Duration::from_secs(2);
 
 /// Arguments of `sandbox`.
 #[derive(Debug, Args)]
 #[command(
-    // The timeline on standard output is what people come for; logs are for those who ask.
+    // The timeline on standard output is the main output, so only warnings are logged by default.
     mut_arg("log_level", |arg| arg.env("RUST_LOG").default_value("warn")),
-    // Whether it is given decides here, not its value.
+    // Only the presence of `--job-controller` matters here, so it must not have a default value.
     mut_arg("job_controller", |arg| arg.default_value(None::<&str>).hide_possible_values(true).help(JOB_CONTROLLER).long_help(None::<&str>)),
-    // Not a field: a new one would break code that constructs this struct.
+    // These two are not fields, because a new field would break code that constructs this struct.
     arg(Arg::new("recursive").short('R').long("recursive").action(ArgAction::SetTrue).help("Also read the subdirectories of a directory given with -f").help_heading(None::<&str>).display_order(0)),
     arg(Arg::new("config").long("config").value_name("FILE").value_parser(clap::value_parser!(PathBuf)).conflicts_with("server_only").help("Configuration file whose receivers to use; messages are printed, not sent. Default: a cloudevents receiver for each name in the manifests").help_heading(None::<&str>)),
     after_help = "\
@@ -111,18 +113,18 @@ pub struct SandboxArgs {
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
 
-    /// What to run.
+    /// Which controllers run, and their settings.
     #[command(flatten)]
     pub controller: ControllerArgs,
-    /// What is logged.
+    /// The log level and format.
     #[command(flatten)]
     pub log: LogArgs,
 }
 
-/// Runs the sandbox until its time is over or the process is told to end.
+/// Runs the sandbox until `--for` has elapsed or the process gets SIGTERM or SIGINT.
 ///
 /// # Errors
-/// A manifest cannot be read, every object is refused, or a port is taken.
+/// A manifest cannot be read, every object is rejected, or the port is in use.
 pub async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
     run(args, MoreFlags::default()).await
 }
@@ -135,13 +137,17 @@ pub(super) struct MoreFlags {
 }
 
 impl MoreFlags {
-    /// From the program's whole command line.
+    /// Reads the flags from the matches of the program's whole command line.
     pub(super) fn of(matches: &ArgMatches) -> Self {
-        let of = |it: &ArgMatches| Self { recursive: it.get_flag("recursive"), config: it.get_one("config").cloned() };
+        let of = |flags: &ArgMatches| Self {
+            recursive: flags.get_flag("recursive"),
+            config: flags.get_one("config").cloned(),
+        };
         matches.subcommand_matches("sandbox").map(of).unwrap_or_default()
     }
 }
 
+/// Like [`execute`], with the flags that [`SandboxArgs`] lacks.
 pub(super) async fn run(args: SandboxArgs, MoreFlags { recursive, config }: MoreFlags) -> anyhow::Result<()> {
     let notifications = config.as_deref().map(super::config::notifications).transpose()?.unwrap_or_default();
     let clock = if args.server_only { Clock::system() } else { Clock::scaled(args.speed) };
@@ -159,27 +165,30 @@ pub(super) async fn run(args: SandboxArgs, MoreFlags { recursive, config }: More
     }
     let notifications = with_receivers_of(&objects, notifications);
     let stop = stop_on_signals()?;
-    let seed = args.seed.unwrap_or_else(any_seed);
+    let seed = args.seed.unwrap_or_else(random_seed);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port))
         .await
         .with_context(|| format!("cannot listen on port {} of 127.0.0.1 (--port)", args.port))?;
     let address = listener.local_addr()?;
     let kubeconfig = Kubeconfig::write(args.kubeconfig.as_deref(), address)?;
-    let pace = if args.server_only { 1 } else { args.speed };
-    say(format_args!("API server at http://{address}, time runs {pace} times faster, seed {seed}"));
-    say(format_args!("  kubectl --kubeconfig {} get cronjobs,jobs,pods,cronvcjob,vcjob -A", kubeconfig.path.display()));
+    let speed = if args.server_only { 1 } else { args.speed };
+    print_line(format_args!("API server at http://{address}, time runs {speed} times faster, seed {seed}"));
+    print_line(format_args!(
+        "  kubectl --kubeconfig {} get cronjobs,jobs,pods,cronvcjob,vcjob -A",
+        kubeconfig.path.display()
+    ));
 
     let cluster = Sandbox::new(clock.clone(), seed, options(&args));
     let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
     start_server(&cluster, listener, &tasks, &closing);
     if !args.server_only {
         let dashboard = bind_dashboard(&cluster, &kubeconfig.path, &args.controller, clock.clone(), seed).await?;
-        say(format_args!("Dashboard at {}", dashboard.url()));
-        say(format_args!("With logs: {}", dashboard.url_with_token()));
+        print_line(format_args!("Dashboard at {}", dashboard.url()));
+        print_line(format_args!("With logs: {}", dashboard.url_with_token()));
         tasks.spawn(dashboard.serve(stop.clone()));
     }
     if args.files.is_empty() && !objects.is_empty() {
-        say(format_args!("loading the samples; invalid-minute is rejected on purpose:"));
+        print_line(format_args!("loading the samples; invalid-minute is rejected on purpose:"));
     }
     if !objects.is_empty() {
         create_all(&cluster.client(), objects).await?;
@@ -200,15 +209,17 @@ pub(super) async fn run(args: SandboxArgs, MoreFlags { recursive, config }: More
 }
 
 fn options(args: &SandboxArgs) -> sandbox::Options {
-    // What does not fit is more than there will ever be.
+    // A limit that does not fit into `usize` could never be reached anyway.
     let log_limit = usize::try_from(args.watch_history).unwrap_or(usize::MAX);
-    // Who watched an earlier sandbox on this port must not take this one for it.
+    // On a fixed port, a client may still have resourceVersions from an earlier sandbox. Starting at the current time
+    // keeps it from mistaking them for this sandbox's.
     let now_ms = u64::try_from(Clock::system().wall().timestamp_millis()).unwrap_or(1);
     let first_revision = if args.port == 0 { 1 } else { now_ms };
     sandbox::Options { log_limit, first_revision, ..sandbox::Options::default() }
 }
 
-/// The controllers on the server in this process, telling what they do.
+/// Sets up the controllers against the in-process API server, with their events and notifications printed as the
+/// timeline.
 fn manager(
     cluster: &Sandbox,
     controller: &ControllerArgs,
@@ -262,12 +273,12 @@ async fn bind_dashboard(
         timeout: Duration::from_secs(30),
         dry_run: DryRun::Client,
         field_manager: String::new(),
-        identity: Identity::Own,
+        identity: RequestIdentity::Own,
     };
-    let options = dashboard::Options {
+    let options = dashboard::DashboardOptions {
         client,
         cluster: format!("sandbox, {}× speed", clock.speed()),
-        scope: Scope { api: None, namespaces: vec![None] },
+        scope: CommandScope { api: None, namespaces: vec![None] },
         selector: None,
         lease: None,
         skew: TimeDelta::zero(),
@@ -278,12 +289,12 @@ async fn bind_dashboard(
     Dashboard::bind(options, &[0]).await
 }
 
-/// Says a line. Whoever reads no further (`| head -1`) still has the server.
-pub(super) fn say(line: fmt::Arguments<'_>) {
+/// Prints a line. A closed pipe, as after `| head -1`, does not stop the server.
+pub(super) fn print_line(line: fmt::Arguments<'_>) {
     let _unread = terminal::line(line);
 }
 
-/// Starts the server and what it does in the background.
+/// Spawns the API server and its background tasks.
 fn start_server(cluster: &Sandbox, listener: TcpListener, tasks: &TaskTracker, closing: &CancellationToken) {
     let (server, end) = (cluster.clone(), closing.clone());
     tasks.spawn(async move { server.serve(listener, end).await });
@@ -291,7 +302,7 @@ fn start_server(cluster: &Sandbox, listener: TcpListener, tasks: &TaskTracker, c
     tasks.spawn(async move { server.run_background(end).await });
 }
 
-/// Starts the stand-in that runs the Jobs, or with a Job controller their Pods.
+/// Spawns the simulator that runs the Jobs. If the real Job controller runs, it simulates only their Pods.
 fn start_jobs(cluster: &Sandbox, seed: u64, job_controller: bool, tasks: &TaskTracker, closing: &CancellationToken) {
     let (server, end) = (cluster.clone(), closing.clone());
     let options = RunnerOptions { pods: true, job_controller, ..RunnerOptions::default() };
@@ -310,7 +321,7 @@ fn end_after(run_for: Option<Duration>, stop: &CancellationToken, tasks: &TaskTr
     });
 }
 
-/// A kubeconfig on disk; removed when dropped, unless the user said where to write it.
+/// A kubeconfig file for the sandbox. It is removed on drop, unless the user chose its path.
 struct Kubeconfig {
     path: PathBuf,
     temporary: bool,
@@ -320,9 +331,10 @@ impl Kubeconfig {
     fn write(path: Option<&Path>, address: SocketAddr) -> anyhow::Result<Self> {
         let own = || std::env::temp_dir().join(format!("cronjob-controller-sandbox-{}.yaml", address.port()));
         let written = Self { path: path.map_or_else(own, Path::to_owned), temporary: path.is_none() };
-        // `run` reads a file under the same flag: a slip must not cost somebody the credentials of a cluster.
+        // `run` reads the file that `--kubeconfig` names, whereas this command writes it. Confusing the two must not
+        // destroy the credentials of a real cluster.
         let may_be_written = match std::fs::read(&written.path) {
-            Ok(present) => present.starts_with(MARK.as_bytes()),
+            Ok(present) => present.starts_with(KUBECONFIG_HEADER.as_bytes()),
             Err(error) => error.kind() == std::io::ErrorKind::NotFound,
         };
         anyhow::ensure!(
@@ -330,7 +342,7 @@ impl Kubeconfig {
             "{} exists and is not a sandbox kubeconfig; it was not overwritten (--kubeconfig)",
             written.path.display()
         );
-        std::fs::write(&written.path, format!("{MARK}{}", kubeconfig(address)))
+        std::fs::write(&written.path, format!("{KUBECONFIG_HEADER}{}", kubeconfig(address)))
             .with_context(|| format!("cannot write the kubeconfig {}", written.path.display()))?;
         Ok(written)
     }
@@ -339,7 +351,7 @@ impl Kubeconfig {
 impl Drop for Kubeconfig {
     fn drop(&mut self) {
         if self.temporary {
-            // A file left behind in the folder of temporary files does no harm.
+            // A file that is left in the temporary directory does no harm.
             let _removed = std::fs::remove_file(&self.path);
         }
     }
@@ -360,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn files_may_be_repeated_and_time_is_typed() {
+    fn repeated_files_and_typed_values_are_parsed() {
         let args = parse(&["-f", "a.yaml", "-f", "dir", "--speed", "3600", "--for", "1m", "--port", "6440"]).unwrap();
         assert_eq!(args.files, [PathBuf::from("a.yaml"), PathBuf::from("dir")]);
         assert_eq!((args.speed, args.run_for, args.port), (3600, Some(Duration::from_secs(60)), 6440));
@@ -368,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_alone_has_no_controllers_and_no_time_of_its_own() {
+    fn server_only_conflicts_with_speed_and_controllers() {
         assert!(parse(&["--server-only"]).unwrap().server_only);
         for flag in ["--speed=2", "--controllers=*"] {
             assert_eq!(parse(&["--server-only", flag]).unwrap_err().exit_code(), 2, "{flag}");
@@ -380,7 +392,12 @@ mod tests {
         let started = |flags: &[&str]| -> Vec<&str> {
             let controller = parse(flags).unwrap().controller;
             assert_eq!(controller.contradictions_in_sandbox(), [], "{flags:?}");
-            controller.selected_in_sandbox().iter().map(|it| it.name).filter(|name| !name.contains("cronjob")).collect()
+            controller
+                .selected_in_sandbox()
+                .iter()
+                .map(|registration| registration.name)
+                .filter(|name| !name.contains("cronjob"))
+                .collect()
         };
         let (job, expiry) = ("kubernetes-job", "kubernetes-ttl-after-finished");
         assert_eq!(started(&[]), [""; 0]);
@@ -394,11 +411,11 @@ mod tests {
         let to_us = "--job-managed-by=cronjob-controller.dev/job-controller";
         assert_eq!(started(&[to_us, "--job-controller"]), [job, expiry]);
         let found = parse(&[to_us]).unwrap().controller.contradictions_in_sandbox();
-        assert_eq!(found[0].flags, ["job-managed-by"], "nobody would run them");
+        assert_eq!(found[0].flags, ["job-managed-by"], "no controller would run the Jobs");
     }
 
     #[test]
-    fn time_that_stands_still_or_an_empty_run_is_refused() {
+    fn a_zero_speed_a_zero_duration_and_an_invalid_port_are_rejected() {
         for flag in ["--speed=0", "--for=0s", "--port=70000"] {
             assert_eq!(parse(&[flag]).unwrap_err().exit_code(), 2, "{flag}");
         }

@@ -1,4 +1,5 @@
-//! The sandbox's notifications. They are printed in the timeline, and nothing is sent.
+//! The notifier of the `sandbox` command. It prints each notification in the sandbox's timeline on standard output, and
+//! sends nothing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,17 +8,18 @@ use futures::future::{BoxFuture, ready};
 
 use super::timeline::Timeline;
 use crate::clock::Clock;
-use crate::manifest::Object;
+use crate::manifest::ManifestObject;
 use crate::notify::{
     DeliveryError, NotificationConfig, Notifier, ReceiverConfig, ReceiverType, Request, Response, Transport,
 };
 
-/// If `config` has no receivers, each name that the CronJobs among `objects` use becomes one.
-pub(super) fn with_receivers_of(objects: &[Object], mut config: NotificationConfig) -> NotificationConfig {
+/// If `config` has no receivers, adds a CloudEvents receiver for each receiver name that the CronJobs among `objects`
+/// use.
+pub(super) fn with_receivers_of(objects: &[ManifestObject], mut config: NotificationConfig) -> NotificationConfig {
     if config.receivers.is_empty() {
         let cronjobs = objects.iter().filter_map(|object| object.cronjob().ok().flatten());
         let names: BTreeSet<_> =
-            cronjobs.filter_map(|it| it.cronjob.subscription().receivers.clone()).flatten().collect();
+            cronjobs.filter_map(|decoded| decoded.cronjob.subscription().receivers.clone()).flatten().collect();
         config.receivers =
             names.iter().map(|name| ReceiverConfig::new(&**name, ReceiverType::CloudEvents, "")).collect();
     }
@@ -28,6 +30,7 @@ pub(super) fn notifier(config: &NotificationConfig, timeline: Timeline, clock: C
     Notifier::with_transport(config, clock.clone(), seed, Arc::new(Printer { timeline, clock }))
 }
 
+/// A transport that prints each request and responds with HTTP 200.
 struct Printer {
     timeline: Timeline,
     clock: Clock,

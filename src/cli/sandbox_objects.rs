@@ -1,10 +1,11 @@
-//! Creates the objects of `sandbox -f`, and reports each one that is skipped or rejected.
+//! Creates the objects from the manifests of `sandbox -f`, or from the samples, on the sandbox's API server. Each
+//! object that is skipped or rejected is reported.
 
 use serde_json::{Value, json};
 
-use super::sandbox::say;
+use super::sandbox::print_line;
 use super::terminal;
-use crate::manifest::Object;
+use crate::manifest::ManifestObject;
 use crate::sandbox::resources::RESOURCES;
 use crate::schedule::Schedule;
 
@@ -14,24 +15,25 @@ enum Outcome {
 }
 
 /// Creates the objects, and the namespaces that they name.
-pub(super) async fn create_all(client: &kube::Client, mut objects: Vec<Object>) -> anyhow::Result<()> {
+pub(super) async fn create_all(client: &kube::Client, mut objects: Vec<ManifestObject>) -> anyhow::Result<()> {
     // A declared namespace must exist before another object creates it implicitly.
     objects.sort_by_key(|object| object.kind() != "Namespace");
     let mut created = 0;
     for object in &objects {
         match create(client, object).await {
             Ok(Outcome::Created) => created += 1,
-            Ok(Outcome::Skipped(why)) => say(format_args!("skipped  {object} of {}: {why}", object.source)),
-            Err(why) => say(format_args!("rejected {object} of {}: {why}", object.source)),
+            Ok(Outcome::Skipped(why)) => print_line(format_args!("skipped  {object} of {}: {why}", object.source)),
+            Err(why) => print_line(format_args!("rejected {object} of {}: {why}", object.source)),
         }
     }
     anyhow::ensure!(created > 0, "nothing was created: there was no object, or each was skipped or rejected");
-    say(format_args!("created {created} of {} objects", objects.len()));
-    say(format_args!(""));
+    print_line(format_args!("created {created} of {} objects", objects.len()));
+    print_line(format_args!(""));
     Ok(())
 }
 
-async fn create(client: &kube::Client, object: &Object) -> Result<Outcome, String> {
+/// Creates one object. The error is the reason why it was rejected.
+async fn create(client: &kube::Client, object: &ManifestObject) -> Result<Outcome, String> {
     // A CronJob or Job with an obsolete apiVersion is an error, not another kind.
     object.flavor()?;
     let (api_version, kind) = (object.api_version(), object.kind());
@@ -63,12 +65,13 @@ async fn create(client: &kube::Client, object: &Object) -> Result<Outcome, Strin
     }
 }
 
-fn schedule_hint(object: &Object) -> Option<String> {
+/// A suffix for an error message that explains how to correct the object's `spec.schedule`, if it has a common mistake.
+fn schedule_hint(object: &ManifestObject) -> Option<String> {
     let error = Schedule::parse(object.value["spec"]["schedule"].as_str()?).err()?;
     Some(format!("; {}", error.hint()?))
 }
 
-/// The object without its references to the cluster that it was exported from.
+/// Removes `resourceVersion` and `ownerReferences`, which refer to the cluster that the object was exported from.
 fn without_origin(mut object: Value) -> Value {
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("resourceVersion");

@@ -1,4 +1,5 @@
-//! Which controllers run: `--controllers` and `--feature-gates`, in the forms of Kubernetes' controller managers.
+//! The values of `--controllers` and `--feature-gates`, which select the controllers that run. Both have the same
+//! syntax as in kube-controller-manager.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,22 +7,22 @@ use std::str::FromStr;
 
 use crate::controllers::{Gate, REGISTRY, Registration};
 
-/// Value of `--controllers`: `*` for all that are on by default, `NAME` to enable, `-NAME` to disable. The first entry that
-/// names a controller decides, wherever `*` stands.
+/// The value of `--controllers`: `*` enables all controllers that are on by default, `NAME` enables one, and `-NAME`
+/// disables one. The first entry that names a controller decides, regardless of the position of `*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerList {
     entries: Vec<String>,
 }
 
 impl ControllerList {
-    /// Whether `controller` is asked for.
+    /// Whether the list enables `controller`.
     pub fn enables(&self, controller: &Registration) -> bool {
         let by_default = || controller.on_by_default && self.entries.iter().any(|entry| entry == "*");
-        self.decides(controller).unwrap_or_else(by_default)
+        self.explicit_setting(controller).unwrap_or_else(by_default)
     }
 
-    /// What the list says of `controller` by name, if it does.
-    pub(super) fn decides(&self, controller: &Registration) -> Option<bool> {
+    /// Whether the list enables or disables `controller` by name, or `None` if it does not name it.
+    pub(super) fn explicit_setting(&self, controller: &Registration) -> Option<bool> {
         self.entries.iter().find_map(|entry| match entry.strip_prefix('-') {
             Some(name) => controller.answers_to(name).then_some(false),
             None => controller.answers_to(entry).then_some(true),
@@ -56,7 +57,7 @@ fn known_names() -> String {
     format!("{}, cronjob-controller (both), {job}, {expiry}", cronjobs.join(", "))
 }
 
-/// Value of `--feature-gates`: `NAME=true|false`, comma-separated. What is not named keeps its default, which is on.
+/// The value of `--feature-gates`: comma-separated `NAME=true|false` pairs. A gate that is not listed is on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FeatureGates {
     set: BTreeMap<Gate, bool>,
@@ -106,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_enables_all_and_a_minus_takes_one_away() {
+    fn a_star_enables_the_defaults_and_a_minus_disables_one() {
         assert_eq!(running("*"), ["kubernetes-cronjob", "volcano-cronjob"]);
         assert_eq!(running("*,-volcano-cronjob"), ["kubernetes-cronjob"]);
         assert_eq!(running("-volcano-cronjob,*"), ["kubernetes-cronjob"]);
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_off_by_default_is_named() {
+    fn a_controller_that_is_off_by_default_is_enabled_by_name() {
         assert_eq!(running("*,kubernetes-job"), ["kubernetes-cronjob", "volcano-cronjob", "kubernetes-job"]);
         assert_eq!(
             running("job-controller,ttl-after-finished-controller"),
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn the_peers_name_means_both() {
+    fn the_upstream_name_selects_both_cronjob_controllers() {
         assert_eq!(running("cronjob-controller"), ["kubernetes-cronjob", "volcano-cronjob"]);
         assert_eq!(running("*,-cronjob-controller"), [""; 0]);
     }
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_controller_is_refused_with_the_known_ones() {
+    fn an_unknown_controller_is_rejected_with_the_known_ones() {
         let error = "*,-jobs".parse::<ControllerList>().unwrap_err();
         assert_eq!(
             error,
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gate_that_is_none_of_ours_or_has_no_value_is_refused() {
+    fn an_unknown_gate_or_an_invalid_value_is_rejected() {
         assert_eq!("Other=true".parse::<FeatureGates>(), Err("unrecognized feature gate: Other".to_owned()));
         assert_eq!(
             "VolcanoJobSupport".parse::<FeatureGates>(),

@@ -1,7 +1,8 @@
-//! The flags of the ports and of the end of the process, and what is served there.
+//! The flags of `run` for its HTTP ports and its graceful shutdown, and the setup of those ports.
 //!
-//! Two ports by default: metrics and pages over TLS for whoever the API server allows, and probes in plain HTTP for kubelet,
-//! which shows no token. They share a port only where both are plain.
+//! By default there are two ports. Metrics and status pages are served over TLS, to clients that the API server
+//! authenticates and authorizes. Health probes are served over plain HTTP, because the kubelet sends no token. Both can
+//! share one port only with `--metrics-secure=false`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::telemetry::{
     metrics_router, pages_router, serve,
 };
 
-/// What the secure port serves.
+/// The paths of the metrics port, as listed on `/statusz`.
 const PATHS: &str = "/flagz /metrics /statusz";
 
 /// Flags about the ports and the end of the process.
@@ -63,18 +64,18 @@ pub struct ServingArgs {
     pub shutdown_budget: Duration,
 }
 
-/// What is shown on the ports.
-pub(super) struct Shown {
+/// The state that the HTTP endpoints expose.
+pub(super) struct EndpointState {
     pub(super) clock: Clock,
     pub(super) registry: Registry,
     pub(super) health: Health,
     pub(super) status: Status,
     pub(super) flags: Vec<Flag>,
-    /// Who says who may look.
+    /// Authenticates and authorizes the clients of the secure port, with TokenReviews and SubjectAccessReviews.
     pub(super) reviewer: Arc<dyn Reviewer>,
 }
 
-/// A port to be served.
+/// A port to listen on, and what it serves.
 struct Port {
     flag: &'static str,
     address: BindAddress,
@@ -83,7 +84,7 @@ struct Port {
 }
 
 impl ServingArgs {
-    /// What is wrong with flags that are each sound by themselves.
+    /// The conflicts between these flags.
     pub(super) fn contradictions(&self) -> Vec<Contradiction> {
         let mut found = Vec::new();
         match (&self.tls_cert_file, &self.tls_private_key_file) {
@@ -110,28 +111,33 @@ impl ServingArgs {
         found
     }
 
-    /// Listens on the ports and answers until `closing`.
+    /// Binds the ports, and spawns tasks that serve them until `closing` is cancelled.
     ///
     /// # Errors
-    /// A port is taken, or no certificate can be made.
+    /// A port cannot be bound, or no certificate can be created.
     pub(super) async fn open(
         &self,
         tasks: &TaskTracker,
-        shown: Shown,
+        state: EndpointState,
         closing: &CancellationToken,
     ) -> anyhow::Result<()> {
-        for Port { flag, address, router, tls } in self.ports(tasks, shown, closing)? {
+        for Port { flag, address, router, tls } in self.ports(tasks, state, closing)? {
             let listener = address.bind().await.with_context(|| format!("cannot listen on {address} (--{flag})"))?;
             if let Some(listener) = listener {
-                tell(flag, &listener, tls.is_some());
+                log_listening(flag, &listener, tls.is_some());
                 tasks.spawn(serve(listener, tls, router, closing.clone()));
             }
         }
         Ok(())
     }
 
-    fn ports(&self, tasks: &TaskTracker, shown: Shown, closing: &CancellationToken) -> anyhow::Result<Vec<Port>> {
-        let Shown { clock, registry, health, status, flags, reviewer } = shown;
+    fn ports(
+        &self,
+        tasks: &TaskTracker,
+        state: EndpointState,
+        closing: &CancellationToken,
+    ) -> anyhow::Result<Vec<Port>> {
+        let EndpointState { clock, registry, health, status, flags, reviewer } = state;
         let port_metrics = registry.register(PortMetrics::register);
         status.line("Paths", || PATHS.to_owned());
         let pages = metrics_router(registry).merge(pages_router(status, &flags));
@@ -160,7 +166,8 @@ impl ServingArgs {
         }
     }
 
-    /// Whether both are asked for on one port; port 0 is another one each time.
+    /// Whether metrics and probes are configured on the same port. Port 0 does not count, because each listener gets
+    /// its own free port.
     fn shared_address(&self) -> bool {
         let any_port = match self.metrics_bind_address {
             BindAddress::Off => true,
@@ -171,7 +178,7 @@ impl ServingArgs {
     }
 }
 
-fn tell(flag: &str, listener: &TcpListener, tls: bool) {
+fn log_listening(flag: &str, listener: &TcpListener, tls: bool) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(flag, address, tls, "listening");
 }

@@ -1,6 +1,8 @@
-//! `run --shadow`: its flags, and the file that its records go to.
+//! The flags of `run --shadow`, and the writer of its report.
 //!
-//! Invariant: a judgement never waits for whoever reads the report; lines go through a channel to the one thread that writes.
+//! In shadow mode the controller writes nothing to the cluster. It compares its own decisions with those of the active
+//! controller, and reports the differences as JSON lines. The comparison never blocks on a slow reader of the report,
+//! because the lines go through a channel to a single thread that writes them.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -8,8 +10,8 @@ use std::fs::OpenOptions;
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Context;
 use clap::{ArgAction, Args};
@@ -21,9 +23,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::controllers::shadow::{Record, Report, Shadow, Summary};
 use crate::controllers::{Options, Registration, RunOptions, Setup};
+use crate::util::lock::Mutex;
 
-/// Lines that wait for a slow reader; some 50 MB. Beyond, records are dropped and counted.
-const MOST_WAITING: usize = 100_000;
+/// The maximum number of lines that are queued for a slow reader, which is about 50 MB. Further records are dropped and
+/// counted.
+const MAX_QUEUED_LINES: usize = 100_000;
 
 /// Flags of shadow mode.
 #[derive(Debug, Args)]
@@ -78,18 +82,20 @@ impl Destination {
     }
 }
 
-/// Turns reports into lines.
-struct Lines {
+/// Serializes the records and the summary as JSON lines, and queues them for the writer thread.
+struct LineReport {
     lines: mpsc::Sender<Vec<u8>>,
-    /// The place of the summary, which comes however slowly the others are read.
-    last: Mutex<Option<mpsc::OwnedPermit<Vec<u8>>>>,
+    /// A slot in the channel that is reserved for the summary, so that the summary is written even if the channel is
+    /// full.
+    summary_permit: Mutex<Option<mpsc::OwnedPermit<Vec<u8>>>>,
+    /// The number of records that did not fit into the channel.
     dropped: AtomicU64,
 }
 
-impl Lines {
+impl LineReport {
     fn new(lines: mpsc::Sender<Vec<u8>>) -> Self {
-        let last = Mutex::new(lines.clone().try_reserve_owned().ok());
-        Self { lines, last, dropped: AtomicU64::new(0) }
+        let summary_permit = Mutex::new(lines.clone().try_reserve_owned().ok());
+        Self { lines, summary_permit, dropped: AtomicU64::new(0) }
     }
 
     fn put(&self, report: &impl Serialize) {
@@ -100,7 +106,7 @@ impl Lines {
     }
 }
 
-impl Report for Lines {
+impl Report for LineReport {
     fn on_record(&self, record: &Record) {
         self.put(record);
     }
@@ -108,20 +114,21 @@ impl Report for Lines {
     fn on_summary(&self, summary: &Summary) {
         let dropped = self.dropped.load(Ordering::Relaxed);
         tracing::info!(records = summary.records, differences = %json!(summary.differences), rules = %json!(summary.rules), dropped, "summary");
-        let place = self.last.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let (Some(place), Some(line)) = (place, line_of(summary)) {
-            drop(place.send(line));
+        let permit = self.summary_permit.lock().take();
+        if let (Some(permit), Some(line)) = (permit, line_of(summary)) {
+            drop(permit.send(line));
         }
     }
 }
 
 fn line_of(report: &impl Serialize) -> Option<Vec<u8>> {
-    let mut line = crate::escape::line(&serde_json::to_string(report).ok()?).into_owned().into_bytes();
+    let mut line = crate::util::escape::line(&serde_json::to_string(report).ok()?).into_owned().into_bytes();
     line.push(b'\n');
     Some(line)
 }
 
-/// The shadows, ready to run until `stop`, or until the report cannot be written, which is then the error.
+/// Opens the report and returns the future that runs `controllers` in shadow mode. The future ends when `stop` is
+/// cancelled, or with an error when the report cannot be written.
 ///
 /// # Errors
 /// The report cannot be opened.
@@ -133,16 +140,16 @@ pub(super) fn prepare(
     controllers: &[&Registration],
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = anyhow::Result<()>> + use<>> {
-    let (lines, waiting) = mpsc::channel(MOST_WAITING);
+    let (lines, queued) = mpsc::channel(MAX_QUEUED_LINES);
     let (stop, out, to) = (stop.child_token(), to.open()?, to.to_string());
-    let unwritable = stop.clone();
+    let stop_on_error = stop.clone();
     let writer: JoinHandle<io::Result<()>> =
-        tokio::task::spawn_blocking(move || write(out, waiting).inspect_err(|_| unwritable.cancel()));
+        tokio::task::spawn_blocking(move || write(out, queued).inspect_err(|_| stop_on_error.cancel()));
     tracing::info!(to, "shadow mode: nothing is written to the cluster; records go to the report");
-    let report = Arc::new(Lines::new(lines));
+    let report = Arc::new(LineReport::new(lines));
     let shadow = Shadow::with_run_options(setup, options, run_options, controllers, report);
     Ok(async move {
-        // The report, and with it the channel, goes when this has ended.
+        // When this returns, `report` has been dropped. That closes the channel and ends the writer.
         shadow.run(stop).await;
         writer
             .await
@@ -151,7 +158,7 @@ pub(super) fn prepare(
     })
 }
 
-/// Writes lines until there are no more; flushes whenever nothing waits.
+/// Writes lines until the channel closes, and flushes whenever the channel is empty.
 fn write(out: impl Write, mut lines: mpsc::Receiver<Vec<u8>>) -> io::Result<()> {
     let mut out = BufWriter::new(out);
     while let Some(line) = lines.blocking_recv() {
@@ -172,22 +179,22 @@ mod tests {
         assert_eq!("-".parse(), Ok(Destination::Stdout));
         assert_eq!("/tmp/r.jsonl".parse(), Ok(Destination::File("/tmp/r.jsonl".into())));
         assert_eq!(Destination::Stdout.to_string(), "-");
-        let nowhere = Destination::File("/nonexistent/folder/r.jsonl".into());
-        let error = nowhere.open().err().map(|error| error.to_string());
+        let unopenable = Destination::File("/nonexistent/folder/r.jsonl".into());
+        let error = unopenable.open().err().map(|error| error.to_string());
         assert_eq!(error.as_deref(), Some("cannot open /nonexistent/folder/r.jsonl (--shadow-report)"));
     }
 
     #[tokio::test]
-    async fn a_reader_that_is_too_slow_costs_records_but_neither_memory_nor_the_summary() {
-        let (lines, waiting) = mpsc::channel(2);
-        let report = Lines::new(lines);
+    async fn a_full_queue_drops_records_but_keeps_the_summary() {
+        let (lines, queued) = mpsc::channel(2);
+        let report = LineReport::new(lines);
         (0..3).for_each(|number| report.put(&number));
         assert_eq!(report.dropped.load(Ordering::Relaxed), 2);
         let (from, to, differences, rules) = Default::default();
         report.on_summary(&Summary { api_version: "", kind: "", from, to, records: 3, differences, rules, open: 0 });
         drop(report);
         let mut out = Vec::new();
-        let written = tokio::task::spawn_blocking(move || write(&mut out, waiting).map(|()| out));
+        let written = tokio::task::spawn_blocking(move || write(&mut out, queued).map(|()| out));
         let written = String::from_utf8(written.await.unwrap().unwrap()).unwrap();
         assert!(written.starts_with("0\n{") && written.contains("\"records\":3"), "{written}");
     }

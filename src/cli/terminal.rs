@@ -1,4 +1,7 @@
-//! The commands' output. Control characters are escaped here, whatever their source.
+//! Writes the commands' output to standard output and standard error.
+//!
+//! The text may come from cluster objects, files or arguments, so control characters are escaped here, whatever their
+//! source.
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -8,8 +11,8 @@ use std::io::{self, Write};
 use anstyle::{AnsiColor, Style};
 use tabwriter::TabWriter;
 
-use crate::client::Report;
-use crate::escape;
+use crate::client::CommandReporter;
+use crate::util::escape;
 
 /// Text and its color.
 pub(super) type TableCell = (String, Option<AnsiColor>);
@@ -19,7 +22,8 @@ pub(super) fn print(document: &[u8]) -> io::Result<()> {
     ignore_closed_pipe(io::stdout().write_all(escape::lines(&String::from_utf8_lossy(document)).as_bytes()))
 }
 
-/// Writes a line of a container's log. A closed pipe is an error.
+/// Writes a line of a container's log, without its escape sequences unless `raw` is set. A closed pipe is an error, so
+/// that the caller stops reading the log.
 pub(super) fn log_line(line: &[u8], raw: bool) -> io::Result<()> {
     if raw {
         return io::stdout().write_all(line);
@@ -67,7 +71,8 @@ pub(super) fn warning(text: impl Display) {
     to_stderr(&format!("warning: {}\n", escape::line(&text.to_string())));
 }
 
-/// Writes an unstyled usage error, which may quote any of `arguments` or the value of a `--flag=value`.
+/// Writes a usage error from clap. The error may quote any of `arguments`, or the value of a `--flag=value`, so those
+/// are escaped, including their line breaks.
 pub(super) fn usage_error(error: &clap::Error, arguments: &[OsString]) {
     let mut text = error.render().ansi().to_string();
     for argument in arguments {
@@ -83,14 +88,14 @@ fn to_stderr(text: &str) {
     let _unwritten = io::stderr().write_all(escape::lines(text).as_bytes());
 }
 
-/// Prints the results of a command and counts its errors.
+/// Prints the messages of a command, and counts its errors and warnings.
 #[derive(Default)]
 pub(super) struct Terminal {
     errors: Cell<usize>,
     warnings: Cell<usize>,
 }
 
-impl Report for Terminal {
+impl CommandReporter for Terminal {
     fn info(&self, text: String) {
         // A closed pipe must not stop a change halfway.
         let _unwritten = line(text);
@@ -112,6 +117,7 @@ impl Terminal {
         self.warnings.get()
     }
 
+    /// Fails if any error was reported.
     pub(super) fn finish(&self) -> anyhow::Result<()> {
         match self.errors.get() {
             0 => Ok(()),

@@ -1,6 +1,8 @@
-//! The sandbox's timeline: one line for each thing that a controller says about a CronJob or a Job, in words for people.
+//! The timeline that `sandbox` prints: one readable line for each notification, and for each event that a controller
+//! emits about a CronJob or a Job.
 //!
-//! Invariant: saying never waits for the terminal; lines go through a channel to the one task that prints.
+//! A controller never blocks on the terminal, because the lines go through an unbounded channel to a single task that
+//! prints them.
 
 use chrono::SubsecRound;
 use tokio::sync::mpsc;
@@ -8,17 +10,17 @@ use tokio::sync::mpsc;
 use crate::controllers::Observer;
 use crate::model::{EventContent, ObjectKey, WallTime};
 
-/// Hears what the controllers say and queues it for printing.
+/// Observes the controllers' events and queues a line for each.
 #[derive(Clone)]
 pub(super) struct Timeline(mpsc::UnboundedSender<String>);
 
-/// A timeline, and the lines that it makes.
+/// Creates a timeline and the receiver of its lines, which is passed to [`print()`].
 pub(super) fn timeline() -> (Timeline, mpsc::UnboundedReceiver<String>) {
     let (send, receive) = mpsc::unbounded_channel();
     (Timeline(send), receive)
 }
 
-/// Prints lines until there are no more, or nobody reads them.
+/// Prints lines until the channel closes or standard output cannot be written.
 pub(super) async fn print(mut lines: mpsc::UnboundedReceiver<String>) {
     while let Some(line) = lines.recv().await {
         if super::terminal::line(line).is_err() {
@@ -28,35 +30,36 @@ pub(super) async fn print(mut lines: mpsc::UnboundedReceiver<String>) {
 }
 
 impl Timeline {
-    /// A notification that would be sent to `receiver`.
+    /// Queues the line for a notification that would be sent to `receiver`.
     pub(super) fn on_message(&self, receiver: &str, at: WallTime, message: &str) {
         let _unread = self.0.send(columns(at, "notify", receiver, message));
     }
 }
 
 impl Observer for Timeline {
-    fn on_event(&self, controller: &'static str, about: &ObjectKey, at: WallTime, event: &EventContent) {
-        // The receiver is gone only when nobody reads the output any more.
-        let _unread = self.0.send(line(controller, about, at, event));
+    fn on_event(&self, controller: &'static str, object: &ObjectKey, at: WallTime, event: &EventContent) {
+        // Sending fails only if the printing task has ended because standard output is closed.
+        let _unread = self.0.send(line(controller, object, at, event));
     }
 }
 
-fn line(controller: &'static str, about: &ObjectKey, at: WallTime, event: &EventContent) -> String {
+fn line(controller: &'static str, object: &ObjectKey, at: WallTime, event: &EventContent) -> String {
     let api = match controller {
         "volcano-cronjob" => "volcano",
         "kubernetes-job" => "job",
         _ => "batch",
     };
-    columns(at, api, &about.to_string(), &words(event))
+    columns(at, api, &object.to_string(), &describe(event))
 }
 
-fn columns(at: WallTime, source: &str, subject: &str, text: &str) -> String {
+fn columns(at: WallTime, source: &str, name: &str, text: &str) -> String {
     let at = at.trunc_subsecs(0).format("%a %Y-%m-%d %H:%M:%S");
-    format!("{at}  {source:<7}  {subject:<24}  {text}")
+    format!("{at}  {source:<7}  {name:<24}  {text}")
 }
 
-/// The event in a verb first, so that starts, ends and skips stand out; an event without a verb of its own keeps its reason.
-fn words(event: &EventContent) -> String {
+/// Describes the event with a verb first, so that starts, ends and skips stand out. Any other event is shown as
+/// `Reason: message`.
+fn describe(event: &EventContent) -> String {
     let message = &*event.message;
     let name = |prefix: &str| message.strip_prefix(prefix).map(|rest| rest.trim_matches('"'));
     let verb = match event.reason {
@@ -85,7 +88,7 @@ mod tests {
     use crate::model::EventType;
     use chrono::TimeZone;
 
-    fn said(reason: &'static str, message: &str) -> String {
+    fn line_for(reason: &'static str, message: &str) -> String {
         let at = chrono::Utc.timestamp_millis_opt(1_772_359_200_104).unwrap();
         let event =
             EventContent { event_type: EventType::Normal, reason, message: message.to_owned(), due_minutes: None };
@@ -95,13 +98,13 @@ mod tests {
     #[test]
     fn a_line_names_time_api_cronjob_and_what_happened() {
         assert_eq!(
-            said("SuccessfulCreate", "Created job backup-1"),
+            line_for("SuccessfulCreate", "Created job backup-1"),
             "Sun 2026-03-01 10:00:00  batch    shop/backup               started  backup-1"
         );
     }
 
     #[test]
-    fn both_peers_words_become_the_same_verbs() {
+    fn the_kubernetes_and_volcano_messages_get_the_same_verbs() {
         for (reason, message, end) in [
             ("SuccessfulCreate", "Created job b-1 for CronJob shop/backup", "started  b-1"),
             ("SawCompletedJob", "Saw completed job: b-1, condition: Failed", "ended    b-1 (Failed)"),
@@ -110,7 +113,7 @@ mod tests {
             ("SuccessfulDelete", "Deleted job b-1", "deleted  b-1"),
             ("FailedCreate", "Error creating job: no", "FailedCreate: Error creating job: no"),
         ] {
-            assert!(said(reason, message).ends_with(end), "{reason}: {message}");
+            assert!(line_for(reason, message).ends_with(end), "{reason}: {message}");
         }
     }
 }

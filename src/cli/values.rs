@@ -1,4 +1,5 @@
-//! Types of flag values: durations, listening addresses, zones.
+//! Parsers and types for the values of flags that several commands share: durations, listen addresses, time zones and
+//! names.
 
 use std::fmt;
 use std::io;
@@ -14,12 +15,11 @@ use crate::model::ObjectKey;
 use crate::plan::duration;
 use crate::schedule::Zone;
 
-/// Flags that are each sound by themselves, but not together.
+/// An error in a combination of flags, each of which is valid by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Contradiction {
-    /// The flags, without the dashes; one at least.
+    /// The names of the flags, without the dashes. There is at least one.
     pub(super) flags: &'static [&'static str],
-    /// What is wrong.
     pub(super) message: String,
 }
 
@@ -29,10 +29,11 @@ impl Contradiction {
     }
 }
 
-/// Parses a duration as the annotations do: `1h30m`, `500ms`, `1.5s`, `2 days`, `PT30M`; `0` alone.
+/// Parses a duration in the syntax of the annotations: `1h30m`, `500ms`, `1.5s`, `2 days`, `PT30M`, or `0` without a
+/// unit.
 ///
 /// # Errors
-/// A sentence that says what is expected.
+/// The text is not a duration. The message gives examples.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     duration::parse(text).map_err(|error| {
         let fix = error.fix().map(|fix| format!("; {fix}")).unwrap_or_default();
@@ -40,26 +41,26 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     })
 }
 
-/// Parses a name of a controller in `spec.managedBy` of Jobs: a path behind a domain.
+/// Parses a controller name for `spec.managedBy` of Jobs, which must be a domain-prefixed path such as `acme.io/foo`.
 ///
 /// # Errors
-/// A sentence that says what is expected.
+/// The text is not such a path, or is the name of the built-in Job controller.
 pub fn parse_manager(text: &str) -> Result<Arc<str>, String> {
-    const LONGEST: usize = 63;
+    const MAX_LEN: usize = 63;
     let is_domain = |domain: &str| {
         let label = |label: &str| {
-            let known = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-            !label.is_empty() && !label.starts_with('-') && !label.ends_with('-') && label.chars().all(known)
+            let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+            !label.is_empty() && !label.starts_with('-') && !label.ends_with('-') && label.chars().all(is_allowed)
         };
         domain.split('.').all(label)
     };
     let is_path = |path: &str| {
-        let known = |c: char| c.is_ascii_alphanumeric() || "/-._~%!$&'()*+,;=:".contains(c);
-        !path.is_empty() && path.chars().all(known)
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "/-._~%!$&'()*+,;=:".contains(c);
+        !path.is_empty() && path.chars().all(is_allowed)
     };
     let (domain, path) = text.split_once('/').unwrap_or_default();
-    if !is_domain(domain) || !is_path(path) || text.len() > LONGEST {
-        return Err(format!("{text:?} is not a domain-prefixed path of at most {LONGEST} bytes, such as acme.io/foo"));
+    if !is_domain(domain) || !is_path(path) || text.len() > MAX_LEN {
+        return Err(format!("{text:?} is not a domain-prefixed path of at most {MAX_LEN} bytes, such as acme.io/foo"));
     }
     if text == MANAGED_BY_BUILT_IN {
         return Err(format!("{text} is the built-in controller, which manages every Job without spec.managedBy"));
@@ -67,10 +68,10 @@ pub fn parse_manager(text: &str) -> Result<Arc<str>, String> {
     Ok(text.into())
 }
 
-/// As [`parse_duration`], but zero is refused.
+/// Like [`parse_duration`], but rejects zero.
 ///
 /// # Errors
-/// A sentence that says what is expected.
+/// The text is not a duration, or is zero.
 pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {
         Duration::ZERO => Err("must be longer than 0".to_owned()),
@@ -78,28 +79,28 @@ pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Where to listen, in the forms that Kubernetes' components take: `0` for nowhere, `:8080` for every address,
-/// `127.0.0.1:8080`, `[::1]:8080`. Port 0 takes any free port.
+/// An address to listen on, in the syntax of the Kubernetes components: `0` to disable the listener, `:8080` for all
+/// interfaces, `127.0.0.1:8080` or `[::1]:8080`. Port 0 picks a free port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BindAddress {
     /// Do not listen.
     Off,
-    /// Listen on this port of every address.
+    /// Listen on this port on all interfaces.
     Every(u16),
-    /// Listen here.
+    /// Listen on this address.
     At(SocketAddr),
 }
 
 impl BindAddress {
-    /// Starts to listen; `None` when turned off.
+    /// Binds a listener, or returns `None` for [`Self::Off`].
     ///
     /// # Errors
-    /// The address is taken or not ours.
+    /// The address is in use, or does not belong to this host.
     pub async fn bind(self) -> io::Result<Option<TcpListener>> {
         match self {
             Self::Off => Ok(None),
             Self::At(address) => TcpListener::bind(address).await.map(Some),
-            // The IPv6 wildcard takes IPv4 as well; a kernel without IPv6 refuses it.
+            // The IPv6 wildcard address also accepts IPv4 connections. Binding it fails if the kernel has no IPv6.
             Self::Every(port) => match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
                 Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
                     TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await.map(Some)
@@ -137,15 +138,15 @@ impl fmt::Display for BindAddress {
     }
 }
 
-/// Parses the name of a time zone, in the letters and case of the IANA database.
+/// Parses an IANA time zone name. The name is case-sensitive.
 ///
 /// # Errors
-/// The peers' message.
+/// The zone is unknown. The message is the same as in the upstream controllers.
 pub fn parse_zone(name: &str) -> Result<Zone, String> {
     Zone::load(name, Zone::UTC).map_err(|error| error.to_string())
 }
 
-/// `NAMESPACE/NAME`.
+/// Parses `NAMESPACE/NAME`.
 pub(super) fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {
     match text.split('/').collect::<Vec<_>>()[..] {
         [namespace, name] if !namespace.is_empty() && !name.is_empty() => Ok(ObjectKey::new(namespace, name)),
@@ -158,12 +159,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_manager_is_a_path_behind_a_domain_and_not_the_built_in_one() {
+    fn a_manager_is_a_domain_prefixed_path_other_than_the_built_in_one() {
         assert_eq!(parse_manager("acme.io/foo").as_deref(), Ok("acme.io/foo"));
         let long = format!("a.io/{}", "x".repeat(60));
-        for wrong in ["", "foo", "acme.io/", "/foo", "Acme.io/foo", "a..b/c", "acme.io/a b", MANAGED_BY_BUILT_IN, &long]
+        for invalid in
+            ["", "foo", "acme.io/", "/foo", "Acme.io/foo", "a..b/c", "acme.io/a b", MANAGED_BY_BUILT_IN, &long]
         {
-            assert!(parse_manager(wrong).is_err(), "{wrong}");
+            assert!(parse_manager(invalid).is_err(), "{invalid}");
         }
     }
 
@@ -177,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_is_refused_with_an_example() {
+    fn an_invalid_duration_is_rejected_with_an_example() {
         for text in ["", "s", "1x", "-1s", "1..5s", "1h30", "99999999999999999999d"] {
             assert_eq!(
                 parse_duration(text),
@@ -190,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_come_in_the_forms_of_kubernetes() {
+    fn addresses_use_the_syntax_of_the_kubernetes_components() {
         assert_eq!("0".parse(), Ok(BindAddress::Off));
         assert_eq!(":8080".parse(), Ok(BindAddress::Every(8080)));
         assert_eq!("127.0.0.1:1".parse::<BindAddress>().unwrap().to_string(), "127.0.0.1:1");

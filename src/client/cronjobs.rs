@@ -1,44 +1,51 @@
-//! Reads and patches the CronJobs of both APIs.
+//! Lists, reads and patches CronJobs, of both the Kubernetes API (`batch/v1`) and Volcano's.
 
 use anyhow::{Context, anyhow, bail, ensure};
 use kube::api::ListParams;
 use serde_json::Value;
 
-use super::{Client, CronJobRecord, DryRun, Field, MERGE_PATCH, Owners, Report, Scope, Selection};
+use super::{
+    Client, CommandReporter, CommandScope, CronJobRecord, DryRun, FieldOwners, FieldPath, MERGE_PATCH, Selection,
+};
 use crate::api::wire;
 use crate::model::{ApiFailure, Flavor};
 
 const CONFLICT_RETRIES: usize = 8;
 
+/// Why a command reads CronJobs. It determines how missing permissions and unmatched names are handled.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// The user may lack permissions for some APIs or namespaces. Each name must match exactly one CronJob.
+    /// A 403 for some of the APIs or namespaces is only a warning. Each name must match exactly one CronJob.
     Query,
-    /// No CronJob may be overlooked. A name selects all its matches, and one without any does not stop the others.
+    /// For `adopt`, `release` and `doctor`, which must not overlook a CronJob, so any failed request is an error. A
+    /// name selects all of its matches. A name without a match is reported, and does not stop the others.
     Migration,
 }
 
-impl Scope {
-    /// Sorted by namespace and name.
+impl CommandScope {
+    /// Reads the selected CronJobs, sorted by namespace and name.
     pub(crate) async fn cronjobs(
         &self,
         client: &Client,
         selection: &Selection,
         purpose: Purpose,
-        report: &dyn Report,
+        report: &dyn CommandReporter,
     ) -> anyhow::Result<Vec<CronJobRecord>> {
         let flavors = self.flavors(client).await?;
         let (requests, labels) = match selection {
             Selection::All => (vec![(&*flavors, None)], ""),
             Selection::Labels(labels) => (vec![(&*flavors, None)], &**labels),
-            Selection::Names(names) => (names.iter().map(|it| named(&flavors, it)).collect::<Result<_, _>>()?, ""),
+            Selection::Names(names) => {
+                (names.iter().map(|name| parse_reference(&flavors, name)).collect::<Result<_, _>>()?, "")
+            }
         };
         let is_query = purpose == Purpose::Query;
         let decode = if is_query { CronJobRecord::decode } else { CronJobRecord::decode_whole };
         let mut cronjobs = Vec::new();
         for (flavors, name) in requests {
             let mut found = Vec::new();
-            let visit = |flavor, text: &str| found.extend(decode(flavor, text).map_err(|it| report.error(it.told())));
+            let visit =
+                |flavor, text: &str| found.extend(decode(flavor, text).map_err(|error| report.error(error.told())));
             let errors = self.visit_cronjobs(client, flavors, name, labels, visit).await;
             let may_be_partial = is_query && errors.len() < flavors.len() * self.namespaces.len();
             for error in errors {
@@ -62,7 +69,8 @@ impl Scope {
         Ok(cronjobs)
     }
 
-    /// Visits the JSON text of each CronJob. Returns an error for each API and namespace that could not be read.
+    /// Calls `visit` with the JSON text of each CronJob that matches `name` and the selector `labels`. Returns an error
+    /// for each API and namespace that could not be read.
     pub(crate) async fn visit_cronjobs(
         &self,
         client: &Client,
@@ -97,8 +105,8 @@ impl Scope {
     }
 }
 
-/// The APIs and the name of `reference`, which is a name, or `TYPE/NAME` as kubectl prints it.
-fn named<'a>(served: &'a [Flavor], reference: &'a str) -> anyhow::Result<(&'a [Flavor], Option<&'a str>)> {
+/// Parses a CronJob argument, `NAME` or `TYPE/NAME` as kubectl prints it, into the APIs to search and the name.
+fn parse_reference<'a>(served: &'a [Flavor], reference: &'a str) -> anyhow::Result<(&'a [Flavor], Option<&'a str>)> {
     let (kind, name) = reference.split_once('/').unwrap_or(("cronjob", reference));
     let flavors = match &*kind.to_ascii_lowercase() {
         _ if name.is_empty() => bail!("the name of the CronJob is empty"),
@@ -115,15 +123,16 @@ impl CronJobRecord {
         self.replace(&client.get(&self.path()).await?)
     }
 
-    /// Sends the merge patch that `plan` returns, and plans again after a conflict. Returns whether there was a patch.
+    /// Sends the merge patch that `make_patch` builds, with the `resourceVersion` as a precondition. After a 409
+    /// Conflict, it rereads the CronJob and builds the patch again. Returns whether there was anything to patch.
     pub(crate) async fn update(
         &mut self,
         client: &Client,
         subresource: &str,
-        plan: impl Fn(&Self) -> anyhow::Result<Option<Value>>,
+        make_patch: impl Fn(&Self) -> anyhow::Result<Option<Value>>,
     ) -> anyhow::Result<bool> {
         for _ in 0..CONFLICT_RETRIES {
-            let Some(mut patch) = plan(self)? else { return Ok(false) };
+            let Some(mut patch) = make_patch(self)? else { return Ok(false) };
             patch["metadata"]["resourceVersion"] = (*self.resource_version).into();
             match client.patch(&(self.path() + subresource), MERGE_PATCH, patch.to_string().into_bytes()).await {
                 Ok(patched) => return patched.map_or(Ok(()), |object| self.replace(&object)).map(|()| true),
@@ -134,12 +143,15 @@ impl CronJobRecord {
         bail!("another client keeps changing it; repeat the command")
     }
 
-    /// Returns `fields` to the field managers that a command took them from. Needs [`Self::json`].
-    pub(crate) async fn give_back(&mut self, client: &Client, fields: &[Field]) -> anyhow::Result<()> {
-        let plan = |live: &Self| {
-            Ok(Owners(&live.json()).give_back(&client.field_manager, fields).filter(|_| client.dry_run == DryRun::None))
+    /// Returns the ownership of `fields` to the field managers that had it before a command changed them. The record
+    /// must hold the whole object; see [`Self::json`].
+    pub(crate) async fn restore_managers(&mut self, client: &Client, fields: &[FieldPath]) -> anyhow::Result<()> {
+        let make_patch = |live: &Self| {
+            Ok(FieldOwners(&live.json())
+                .restore_managers(&client.field_manager, fields)
+                .filter(|_| client.dry_run == DryRun::None))
         };
-        let result = self.update(client, "", plan).await;
+        let result = self.update(client, "", make_patch).await;
         result.map(drop).context("cannot give its fields back to their managers; repeat the command")
     }
 

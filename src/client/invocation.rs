@@ -1,4 +1,4 @@
-//! The commands that messages suggest.
+//! Builds the command lines that messages suggest, so that the user can copy and run them unchanged.
 
 use super::CronJobRecord;
 use crate::model::Flavor;
@@ -6,25 +6,27 @@ use crate::model::Flavor;
 /// How the user ran this program.
 #[derive(Clone, Debug)]
 pub(crate) struct Invocation {
-    /// Such as `kubectl cron` or `./cronjob-controller`.
+    /// The name of the program, such as `kubectl cron` or `./cronjob-controller`.
     pub(crate) program: String,
-    /// What a command must end with to reach the same cluster as the same user.
+    /// The connection flags, each with a leading space, that a command needs to reach the same cluster as the same
+    /// user.
     pub(crate) flags: String,
 }
 
 impl Invocation {
-    /// A command of this program.
+    /// The command line that runs this program with `arguments`.
     pub(crate) fn own(&self, arguments: &str) -> String {
         format!("{} {arguments}{}", self.program, self.flags)
     }
 
+    /// The command line that runs kubectl with `arguments`.
     pub(crate) fn kubectl(&self, arguments: &str) -> String {
         format!("kubectl {arguments}{}", self.flags)
     }
 }
 
 impl CronJobRecord {
-    /// The arguments that select it in a command of this program.
+    /// The arguments that select this CronJob in a command of this program, such as `backup -n shop`.
     pub(crate) fn arguments(&self) -> String {
         let api = if self.flavor == Flavor::Volcano { " --api volcano" } else { "" };
         format!("{} -n {}{api}", self.key.name, self.key.namespace)

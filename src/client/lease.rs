@@ -1,29 +1,32 @@
-//! Whether the controller has a leader, as its Lease shows.
+//! Finds the leader election Lease of this project's controller, and reads from it whether there is a leader.
 
 use chrono::TimeDelta;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::api::ListParams;
 
-use super::{Client, Scope, collection, encoded};
+use super::{Client, CommandScope, collection};
 use crate::model::{ApiFailure, ObjectKey, WallTime};
+use crate::util::percent;
 
-/// The API server derives it from the controller's User-Agent.
+/// The controller's name in `metadata.managedFields`. The API server derives it from the controller's User-Agent.
 pub(crate) const FIELD_MANAGER: &str = "cronjob-controller";
 /// The Lease of the shipped manifests, as `NAMESPACE/NAME`.
 pub(crate) const DEFAULT_LEASE: &str = "cronjob-controller-system/cronjob-controller";
-/// Ends the identity of a replica with `--cronjob-controller=none`. Unlike an annotation, it changes with the holder,
-/// whichever release takes the Lease next.
+/// The suffix of the `holderIdentity` of a replica that runs with `--cronjob-controller=none`, and so starts no runs.
+/// An annotation on the Lease could become stale, whereas every next holder replaces the identity, whatever its
+/// version.
 pub(crate) const OBSERVER_SUFFIX: &str = "_observer";
 
 /// How far the caller's clock may be ahead of the leader's.
 const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
-/// The most namespaces that are searched one by one.
-const MOST_NAMESPACES: usize = 8;
+/// The maximum number of namespaces to search one by one if the user may not list Leases cluster-wide.
+const MAX_NAMESPACES: usize = 8;
 
+/// The state of the controller's Lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Leader {
-    /// The holder's identity.
+    /// The replica with this `holderIdentity` is the leader.
     Elected(String),
     /// The holder only observes, so adopted CronJobs have had no controller since it acquired the Lease.
     Observer { holder: String, since: WallTime },
@@ -39,7 +42,8 @@ impl Leader {
         let wall = |MicroTime(at): &MicroTime| WallTime::from_timestamp(at.as_second(), 0);
         let Some(since) = spec.renew_time.as_ref().and_then(wall) else { return Self::NoLease };
         let duration = TimeDelta::seconds(spec.lease_duration_seconds.unwrap_or(0).into());
-        let holder = spec.holder_identity.clone().filter(|it| !it.is_empty() && now - since <= duration + CLOCK_SKEW);
+        let holder =
+            spec.holder_identity.clone().filter(|holder| !holder.is_empty() && now - since <= duration + CLOCK_SKEW);
         match holder {
             Some(holder) if holder.ends_with(OBSERVER_SUFFIX) => {
                 Self::Observer { holder, since: spec.acquire_time.as_ref().and_then(wall).unwrap_or(since) }
@@ -49,7 +53,7 @@ impl Leader {
         }
     }
 
-    /// Since when no controller has run the adopted CronJobs.
+    /// The time since which no controller has run the adopted CronJobs, if the Lease shows such an outage.
     pub(crate) fn absent_since(&self) -> Option<WallTime> {
         if let Self::Absent { since } | Self::Observer { since, .. } = self { Some(*since) } else { None }
     }
@@ -60,17 +64,20 @@ impl Leader {
 }
 
 pub(crate) async fn read_leader(client: &Client, lease: &ObjectKey, now: WallTime) -> Result<Leader, ApiFailure> {
-    let path = format!("{}/{}", collection::<Lease>(Some(&lease.namespace)), encoded(&lease.name));
+    let path = format!("{}/{}", collection::<Lease>(Some(&lease.namespace)), percent::encode(&lease.name));
     let Some(lease) = client.find(&path).await? else { return Ok(Leader::NoLease) };
     let lease = serde_json::from_value(lease).map_err(|error| ApiFailure::unreadable(error.to_string()))?;
     Ok(Leader::of(&lease, now))
 }
 
-/// Reads `lease`, or else looks for the controller's Leases. A Lease does not say which CronJobs its holder runs, so any
-/// leader counts. Fails if the user can read none of the places.
+/// Reads `lease` if it is given. Otherwise it tries the default Lease, and then searches the cluster, or failing that
+/// the namespaces of `scope`, for Leases that the controller has written.
+///
+/// A Lease does not say which CronJobs its holder runs, so any leader counts. Fails if the default Lease cannot be read
+/// and the search finds no other.
 pub(crate) async fn find_leader(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     lease: Option<&ObjectKey>,
     now: WallTime,
 ) -> Result<Leader, ApiFailure> {
@@ -86,7 +93,7 @@ pub(crate) async fn find_leader(
     match list_leases(client, None).await {
         Ok(all) => leases = all,
         Err(_) => {
-            for namespace in scope.namespaces.iter().flatten().take(MOST_NAMESPACES) {
+            for namespace in scope.namespaces.iter().flatten().take(MAX_NAMESPACES) {
                 leases.extend(list_leases(client, Some(namespace)).await.unwrap_or_default());
             }
         }

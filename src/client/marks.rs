@@ -1,4 +1,8 @@
-//! The fields that decide which controller runs a CronJob, and their values after `adopt` and `release`.
+//! The adoption marks of a CronJob, and their values after `adopt` and `release`.
+//!
+//! A CronJob is adopted, which means run by this project's controller, when it has the label
+//! `cronjob-controller.dev/managed=true` and `spec.startingDeadlineSeconds: 0`. That deadline keeps the built-in
+//! controller from starting any run. The CronJob's real deadline, if it has one, is kept in an annotation.
 
 use anyhow::Context;
 use serde_json::{Value, json};
@@ -6,10 +10,14 @@ use serde_json::{Value, json};
 use crate::model::{Adoption, DEADLINE_ANNOTATION, MANAGED_LABEL};
 use crate::plan::{RunPolicy, is_policy_key};
 
+/// The fields of a CronJob that `adopt`, `release` and `doctor` examine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Marks {
+    /// The value of the `managed` label.
     label: Option<String>,
+    /// `spec.startingDeadlineSeconds`.
     spec_deadline_s: Option<i64>,
+    /// The annotation that holds the real deadline of an adopted CronJob.
     annotated_deadline: Option<String>,
     /// Keys of the annotations that only this controller applies.
     pub(crate) policies: Vec<String>,
@@ -34,23 +42,25 @@ impl Marks {
         Adoption::of(self.label.as_deref(), self.spec_deadline_s)
     }
 
-    /// Whether the spec's deadline of 0 stands in for another deadline, or for none.
-    pub(crate) fn is_parked(&self) -> bool {
+    /// Whether `spec.startingDeadlineSeconds` is 0 because of an adoption, rather than being the real deadline. This is
+    /// also true if the label has been lost but the deadline annotation remains.
+    pub(crate) fn has_placeholder_deadline(&self) -> bool {
         self.adoption() == Adoption::Marked || self.spec_deadline_s == Some(0) && self.annotated_deadline.is_some()
     }
 
-    /// Why the CronJob is adopted only by name.
+    /// Why `adopt` skips the CronJob unless the user gives its name, or `None` if it does not.
     pub(crate) fn exclusion(&self) -> Option<String> {
         if self.label.as_deref() == Some("false") {
             return Some(format!("it has the label {MANAGED_LABEL}=false"));
         }
-        let is_dormant = self.spec_deadline_s == Some(0) && !self.is_parked();
+        let is_dormant = self.spec_deadline_s == Some(0) && !self.has_placeholder_deadline();
         is_dormant.then(|| "spec.startingDeadlineSeconds is 0, so the built-in controller never runs it".to_owned())
     }
 
-    /// The real deadline. One in the spec wins: a manifest has set it, and the built-in controller applies it.
+    /// The real starting deadline. A value in the spec, other than the placeholder 0, takes precedence over the
+    /// annotation: a manifest has set it, and the built-in controller applies it.
     pub(crate) fn deadline_s(&self) -> anyhow::Result<Option<i64>> {
-        if self.spec_deadline_s.is_some() && !self.is_parked() {
+        if self.spec_deadline_s.is_some() && !self.has_placeholder_deadline() {
             return Ok(self.spec_deadline_s);
         }
         let parse =
@@ -58,17 +68,20 @@ impl Marks {
         self.annotated_deadline.as_deref().map(parse).transpose()
     }
 
+    /// The marks after `adopt`.
     pub(crate) fn adopted(&self) -> anyhow::Result<Self> {
         let annotated_deadline = self.deadline_s()?.map(|seconds| seconds.to_string());
         Ok(Self { label: Some("true".to_owned()), spec_deadline_s: Some(0), annotated_deadline, ..self.clone() })
     }
 
+    /// The marks after `release`.
     pub(crate) fn released(&self) -> anyhow::Result<Self> {
         let label = self.label.clone().filter(|value| value != "true");
         Ok(Self { label, spec_deadline_s: self.deadline_s()?, annotated_deadline: None, ..self.clone() })
     }
 
-    /// A merge patch that sets or removes each field.
+    /// A merge patch that sets the label, the annotation and the deadline to these values, and removes those that are
+    /// `None`.
     pub(crate) fn patch(&self) -> Value {
         json!({
             "metadata": {

@@ -1,4 +1,8 @@
-//! API access for commands, with the user's own credentials and permissions.
+//! API access for the commands and the dashboard, with the user's own credentials and RBAC permissions.
+//!
+//! Begin with [`Client`] in `requests.rs`, which sends the requests. [`CommandScope`] and [`Selection`] determine which
+//! CronJobs a command reads, and each of those becomes a [`CronJobRecord`]. [`Leader`] is the state of the controller's
+//! Lease. [`Marks`] holds the fields that adopt a CronJob, and [`FieldOwners`] interprets its `metadata.managedFields`.
 
 mod calendar;
 mod cronjobs;
@@ -15,15 +19,15 @@ pub(crate) use cronjobs::Purpose;
 pub(crate) use invocation::Invocation;
 pub(crate) use lease::{DEFAULT_LEASE, FIELD_MANAGER, Leader, OBSERVER_SUFFIX, find_leader, list_leases, read_leader};
 pub(crate) use marks::Marks;
-pub(crate) use ownership::{Field, Owners, Rival, is_readopted};
+pub(crate) use ownership::{ConflictingOwner, FieldOwners, FieldPath, is_readopted};
 pub(crate) use record::{Controller, CronJobRecord};
-pub(crate) use requests::{Client, DryRun, Identity, JSON_PATCH, MERGE_PATCH, collection, encoded};
-pub(crate) use scope::{Scope, Selection};
+pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, RequestIdentity, collection};
+pub(crate) use scope::{CommandScope, Selection};
 
-/// Receives the results of a command as they occur.
-pub(crate) trait Report {
+/// Receives the messages of a command as they occur.
+pub(crate) trait CommandReporter {
     fn info(&self, text: String);
     fn warning(&self, text: String);
-    /// The command continues, and fails in the end.
+    /// Reports an error that does not stop the command. The command fails when it has finished its other work.
     fn error(&self, text: String);
 }

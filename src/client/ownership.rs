@@ -1,8 +1,10 @@
-//! The other clients that own a CronJob's fields: who would undo a command's change, and how to give a field back.
+//! Field ownership in a CronJob: finds the clients that would revert a command's change, and returns a field to its
+//! previous field managers.
 //!
-//! A patch takes each field that it changes from its field managers, whose next server-side apply then conflicts. So a
-//! command notes those managers in an annotation, and the command that undoes the change restores their entries in
-//! `metadata.managedFields`. That needs a patch of its own, because changing the value would take the field again.
+//! A patch takes the ownership of each field that it changes, so the next server-side apply of the previous manager
+//! fails with a conflict. A command therefore records the previous managers in an annotation, and the command that
+//! undoes the change (`resume` or `release`) restores their entries in `metadata.managedFields`. That needs a separate
+//! patch, because a patch that also changed the value would take the ownership again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,57 +15,60 @@ use super::{Client, DryRun, MERGE_PATCH};
 use crate::model::{DEADLINE_ANNOTATION, MANAGED_LABEL, PREVIOUS_MANAGERS_ANNOTATION};
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-/// Helm without server-side apply, which restores the fields that its chart sets.
+/// The field manager of Helm without server-side apply. Helm restores the fields that its chart sets.
 const HELM: &str = "helm";
-/// The typed resources of Terraform's Kubernetes provider, which restore the whole object.
+/// The field manager of the typed resources of Terraform's Kubernetes provider, which restore the whole object.
 const TERRAFORM: &str = "HashiCorp";
 
-/// A path in a CronJob.
+/// The path of a field in a CronJob, such as `["spec", "suspend"]`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Field(pub(crate) &'static [&'static str]);
+pub(crate) struct FieldPath(pub(crate) &'static [&'static str]);
 
-impl Field {
+impl FieldPath {
     pub(crate) const DEADLINE: Self = Self(&["spec", "startingDeadlineSeconds"]);
     pub(crate) const ANNOTATED_DEADLINE: Self = Self(&["metadata", "annotations", DEADLINE_ANNOTATION]);
     pub(crate) const LABEL: Self = Self(&["metadata", "labels", MANAGED_LABEL]);
     pub(crate) const SUSPEND: Self = Self(&["spec", "suspend"]);
-    const NOTE: Self = Self(&["metadata", "annotations", PREVIOUS_MANAGERS_ANNOTATION]);
+    const PREVIOUS_MANAGERS: Self = Self(&["metadata", "annotations", PREVIOUS_MANAGERS_ANNOTATION]);
 
+    /// The value of the field in `object`, or `null` if it is not set.
     pub(crate) fn of(self, object: &Value) -> &Value {
         self.0.iter().fold(object, |value, name| &value[name])
     }
 
-    /// The keys that lead to it in an entry of `managedFields`.
+    /// The path of the field within an entry of `managedFields`.
     fn keys(self) -> impl Iterator<Item = String> {
         std::iter::once("fieldsV1".to_owned()).chain(self.0.iter().map(|name| format!("f:{name}")))
     }
 
+    /// Whether this entry of `managedFields` owns the field.
     fn is_in(self, entry: &Value) -> bool {
         self.keys().fold(entry, |value, key| &value[key]).is_object()
     }
 }
 
-impl fmt::Display for Field {
+impl fmt::Display for FieldPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.join("."))
     }
 }
 
-/// A client that would undo a change.
+/// Another client that manages the CronJob and would revert a command's change.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Rival {
+pub(crate) enum ConflictingOwner {
     /// A field manager that uses server-side apply.
     Applier(String),
     Helm,
     Terraform,
+    /// Client-side `kubectl apply`, whose `last-applied-configuration` annotation has another value for the field.
     LastApplied,
-    /// The `Kind/name` of the CronJob's controller.
+    /// The `Kind/name` of the owner reference that controls the CronJob.
     Operator(String),
 }
 
-impl Rival {
-    /// A sentence without its full stop. `effect` says what happens if `field` is restored.
-    pub(crate) fn describe(&self, field: Field, effect: &str) -> String {
+impl ConflictingOwner {
+    /// The text of a warning, without a final period. `effect` describes the consequence of reverting `field`.
+    pub(crate) fn describe(&self, field: FieldPath, effect: &str) -> String {
         match self {
             Self::Applier(manager) => format!(
                 "{manager} has set {field} by server-side apply. An apply, upgrade or rollback with that field fails with a \
@@ -79,48 +84,51 @@ impl Rival {
     }
 }
 
-/// The ownership recorded in one CronJob.
-pub(crate) struct Owners<'a>(pub(crate) &'a Value);
+/// Reads the ownership information in the JSON of one CronJob.
+pub(crate) struct FieldOwners<'a>(pub(crate) &'a Value);
 
-impl Owners<'_> {
-    /// The clients that would change `field` again if it had `value`.
-    pub(crate) fn rivals(&self, field: Field, value: &Value) -> Vec<Rival> {
+impl FieldOwners<'_> {
+    /// The clients that would change `field` again if a command set it to `value`.
+    pub(crate) fn conflicting_owners(&self, field: FieldPath, value: &Value) -> Vec<ConflictingOwner> {
         let previous = self.previous().remove(&field.to_string()).unwrap_or_default();
         let disagrees = |entry: &Value| match field.is_in(entry) {
             true => field.of(self.0) != value,
-            // It lost the field to the current value. Any other value is taken to restore its own.
+            // This manager lost the field when an earlier command set the current value, so it disagrees with that
+            // value. Any other value is assumed to restore the manager's own.
             false => previous.contains(manager(entry)) && field.of(self.0) == value,
         };
-        let rival = |entry: &Value| match manager(entry) {
-            name if is_applier(entry) => disagrees(entry).then(|| Rival::Applier(name.to_owned())),
-            HELM => disagrees(entry).then_some(Rival::Helm),
-            TERRAFORM => Some(Rival::Terraform),
+        let conflicting_owner = |entry: &Value| match manager(entry) {
+            name if is_applier(entry) => disagrees(entry).then(|| ConflictingOwner::Applier(name.to_owned())),
+            HELM => disagrees(entry).then_some(ConflictingOwner::Helm),
+            TERRAFORM => Some(ConflictingOwner::Terraform),
             _ => None,
         };
-        let mut rivals: Vec<_> = self.entries().filter_map(rival).collect();
+        let mut conflicting_owners: Vec<_> = self.entries().filter_map(conflicting_owner).collect();
         let metadata = &self.0["metadata"];
-        let applied: Option<Value> = metadata["annotations"][LAST_APPLIED].as_str().and_then(|it| it.parse().ok());
+        let applied: Option<Value> = metadata["annotations"][LAST_APPLIED].as_str().and_then(|text| text.parse().ok());
         if applied.is_some_and(|applied| ![&Value::Null, value].contains(&field.of(&applied))) {
-            rivals.push(Rival::LastApplied);
+            conflicting_owners.push(ConflictingOwner::LastApplied);
         }
         let mut references = metadata["ownerReferences"].as_array().into_iter().flatten();
         if let Some(owner) = references.find(|owner| owner["controller"] == true) {
             let [kind, name] = ["kind", "name"].map(|key| owner[key].as_str().unwrap_or_default());
-            rivals.push(Rival::Operator(format!("{kind}/{name}")));
+            conflicting_owners.push(ConflictingOwner::Operator(format!("{kind}/{name}")));
         }
-        rivals
+        conflicting_owners
     }
 
+    /// Whether any field manager uses server-side apply.
     pub(crate) fn has_applier(&self) -> bool {
         self.entries().any(is_applier)
     }
 
-    pub(crate) fn is_applied(&self, field: Field) -> bool {
+    /// Whether a field manager owns `field` through server-side apply.
+    pub(crate) fn is_applied(&self, field: FieldPath) -> bool {
         self.entries().any(|entry| is_applier(entry) && field.is_in(entry))
     }
 
-    /// Adds to a merge patch the note of the managers that it takes `fields` from.
-    pub(crate) fn remember(&self, fields: &[Field], mut patch: Value) -> Value {
+    /// Extends a merge patch so that it records, in an annotation, the managers that lose one of `fields` by it.
+    pub(crate) fn record_previous_managers(&self, fields: &[FieldPath], mut patch: Value) -> Value {
         let mut previous = self.previous();
         for field in fields.iter().filter(|field| field.of(&patch) != field.of(self.0)) {
             for entry in
@@ -135,9 +143,9 @@ impl Owners<'_> {
         patch
     }
 
-    /// The merge patch that moves `fields` from the manager `own` to their noted managers, if any. `None` if there is
-    /// nothing to move.
-    pub(crate) fn give_back(&self, own: &str, fields: &[Field]) -> Option<Value> {
+    /// Builds the merge patch that takes `fields` from the command's field manager `own` and returns them to their
+    /// recorded previous managers, if any. Returns `None` if it would change nothing.
+    pub(crate) fn restore_managers(&self, own: &str, fields: &[FieldPath]) -> Option<Value> {
         let before = self.0["metadata"]["managedFields"].as_array()?;
         let (mut entries, mut previous) = (before.clone(), self.previous());
         for &field in fields {
@@ -151,23 +159,29 @@ impl Owners<'_> {
             }
         }
         if previous.is_empty() {
-            entries.iter_mut().for_each(|entry| _ = remove(entry, &Field::NOTE.keys().collect::<Vec<_>>()));
+            entries
+                .iter_mut()
+                .for_each(|entry| _ = remove(entry, &FieldPath::PREVIOUS_MANAGERS.keys().collect::<Vec<_>>()));
         }
-        let note = (!previous.is_empty()).then(|| json!(previous).to_string());
+        let recorded = (!previous.is_empty()).then(|| json!(previous).to_string());
         (entries != *before || previous != self.previous()).then(
-            || json!({"metadata": {"managedFields": entries, "annotations": {PREVIOUS_MANAGERS_ANNOTATION: note}}}),
+            || json!({"metadata": {"managedFields": entries, "annotations": {PREVIOUS_MANAGERS_ANNOTATION: recorded}}}),
         )
     }
 
-    /// The entries for the object itself.
+    /// The entries of `managedFields`, without those for subresources such as `status`.
     fn entries(&self) -> impl Iterator<Item = &Value> {
-        self.0["metadata"]["managedFields"].as_array().into_iter().flatten().filter(|it| it["subresource"].is_null())
+        self.0["metadata"]["managedFields"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|entry| entry["subresource"].is_null())
     }
 
-    /// The noted managers, by field.
+    /// The previous managers of each field, as recorded in the annotation.
     fn previous(&self) -> BTreeMap<String, BTreeSet<String>> {
-        let note = self.0["metadata"]["annotations"][PREVIOUS_MANAGERS_ANNOTATION].as_str();
-        note.and_then(|note| serde_json::from_str(note).ok()).unwrap_or_default()
+        let annotation = self.0["metadata"]["annotations"][PREVIOUS_MANAGERS_ANNOTATION].as_str();
+        annotation.and_then(|annotation| serde_json::from_str(annotation).ok()).unwrap_or_default()
     }
 }
 
@@ -179,16 +193,18 @@ fn is_applier(entry: &Value) -> bool {
     entry["operation"] == "Apply"
 }
 
-/// Removes a path, and the parents that it leaves empty. Owning those would keep an apply from removing the whole map.
+/// Removes `path` from a field set, along with the parents that become empty, and returns whether it removed a key of
+/// `set` itself. A manager that still owned an empty parent would keep an apply from removing the whole map.
 fn remove(set: &mut Value, path: &[String]) -> bool {
     let (Some(set), Some((key, rest))) = (set.as_object_mut(), path.split_first()) else { return false };
     let is_left_empty = |child: &mut Value| remove(child, rest) && [json!({}), json!({".": {}})].contains(child);
     set.get_mut(key).is_some_and(|child| rest.is_empty() || is_left_empty(child)) && set.remove(key).is_some()
 }
 
-/// Whether an admission policy keeps the CronJob at `path` adopted when a manifest sets a deadline. Changes nothing.
+/// Whether an admission policy resets `spec.startingDeadlineSeconds` to 0, and so keeps the CronJob at `path` adopted,
+/// when a manifest sets another deadline. This is tested with a server-side dry run.
 pub(crate) async fn is_readopted(client: &Client, path: &str) -> bool {
     let client = Client { dry_run: DryRun::Server, ..client.clone() };
     let patch = json!({"spec": {"startingDeadlineSeconds": 1}}).to_string().into_bytes();
-    matches!(client.patch(path, MERGE_PATCH, patch).await, Ok(Some(object)) if *Field::DEADLINE.of(&object) == 0)
+    matches!(client.patch(path, MERGE_PATCH, patch).await, Ok(Some(object)) if *FieldPath::DEADLINE.of(&object) == 0)
 }

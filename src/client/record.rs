@@ -1,4 +1,5 @@
-//! A CronJob as the controller reads it, plus what only commands need.
+//! [`CronJobRecord`]: a decoded CronJob, plus what the commands infer from its `metadata.managedFields`, such as which
+//! controller runs it. "Our controller" is this project's, as opposed to the built-in one or Volcano's.
 
 use std::fmt;
 use std::ops::Deref;
@@ -15,9 +16,10 @@ use crate::cluster::{Cached, cached_without_owner, identity_from_fields};
 use crate::model::{Adoption, CronJobSelector, Flavor, ObjectKey, Role, StoredHistory, Uid, WallTime};
 use crate::plan::CronJobObject;
 
-/// How long a leader may write after the last renewal that its Lease shows, as during a graceful shutdown.
+/// How long a leader may still write after the `renewTime` of its Lease, for example during a graceful shutdown.
 const LAST_WRITES: TimeDelta = TimeDelta::minutes(1);
 
+/// A CronJob as the commands see it. It dereferences to the [`CronJobObject`] that the controller works with.
 #[derive(Clone, Debug)]
 pub(crate) struct CronJobRecord {
     pub(crate) flavor: Flavor,
@@ -27,14 +29,14 @@ pub(crate) struct CronJobRecord {
     pub(crate) suspended_by: Option<String>,
     /// When that manager last wrote, which is no earlier than the suspension.
     pub(crate) suspended_at: Option<WallTime>,
-    /// When our controller last wrote to it.
+    /// When our controller last wrote to the CronJob.
     written_by_us: Option<WallTime>,
-    /// Parsed, it would take many times the memory.
+    /// The whole object as JSON text, if the command needs it. A parsed `Value` would take many times the memory.
     text: Option<Arc<str>>,
     marks: OnceLock<Marks>,
 }
 
-/// Which controller starts the runs, as far as the CronJob shows.
+/// Which controller starts the runs, as far as that can be inferred from the CronJob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Controller {
@@ -53,6 +55,7 @@ impl From<Role> for Controller {
     }
 }
 
+/// The part of an object that holds `metadata.managedFields`.
 #[derive(Deserialize)]
 struct Managed<'a> {
     #[serde(borrow)]
@@ -66,6 +69,7 @@ struct ManagedMetadata<'a> {
     managed_fields: Vec<Manager<'a>>,
 }
 
+/// An entry of `metadata.managedFields`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Manager<'a> {
@@ -79,19 +83,22 @@ struct Manager<'a> {
 impl CronJobRecord {
     pub(crate) fn decode(flavor: Flavor, text: &str) -> Result<Self, DecodeError> {
         let object = decode_cronjob_object(text)?;
-        let managers = serde_json::from_str(text).map(|it: Managed<'_>| it.metadata.managed_fields).unwrap_or_default();
+        let managers =
+            serde_json::from_str(text).map(|parsed: Managed<'_>| parsed.metadata.managed_fields).unwrap_or_default();
         let controller = controller(&object, &managers);
         let owns_suspend = |manager: &Manager<'_>| {
-            serde_json::from_str(manager.fields_v1.get()).is_ok_and(|it: Value| it["f:spec"]["f:suspend"].is_object())
+            serde_json::from_str(manager.fields_v1.get())
+                .is_ok_and(|fields: Value| fields["f:spec"]["f:suspend"].is_object())
         };
-        let written_by_us = managers.iter().filter(|it| it.manager == FIELD_MANAGER).filter_map(|it| it.time).max();
-        let suspender = managers.into_iter().find(|it| object.spec.suspend && owns_suspend(it));
+        let written_by_us =
+            managers.iter().filter(|entry| entry.manager == FIELD_MANAGER).filter_map(|entry| entry.time).max();
+        let suspender = managers.into_iter().find(|entry| object.spec.suspend && owns_suspend(entry));
         let suspended_at = suspender.as_ref().and_then(|manager| manager.time);
         let suspended_by = suspender.map(|manager| manager.manager);
         Ok(Self { suspended_by, suspended_at, written_by_us, ..Self::of(flavor, object, controller) })
     }
 
-    /// The record of a CronJob that this process runs or observes.
+    /// A record without any information from `managedFields`, for a CronJob whose controller is already known.
     pub(crate) fn of(flavor: Flavor, object: CronJobObject, controller: Controller) -> Self {
         Self {
             flavor,
@@ -105,7 +112,7 @@ impl CronJobRecord {
         }
     }
 
-    /// Like [`Self::decode`], but keeps the text.
+    /// Like [`Self::decode`], but keeps the text for [`Self::json`].
     pub(super) fn decode_whole(flavor: Flavor, text: &str) -> Result<Self, DecodeError> {
         Ok(Self { text: Some(text.into()), ..Self::decode(flavor, text)? })
     }
@@ -115,13 +122,14 @@ impl CronJobRecord {
         self.text.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default()
     }
 
-    /// Needs [`Self::json`].
+    /// The label, deadline and annotations that adopt the CronJob. They are read from [`Self::json`], so the record
+    /// must hold the whole object.
     pub(crate) fn marks(&self) -> &Marks {
         self.marks.get_or_init(|| Marks::of(&self.json()))
     }
 
-    /// Whether an outage since then affects this CronJob. A later write shows that another installation runs it, or one
-    /// without leader election.
+    /// Whether this CronJob is affected by our controller's Lease having had no leader since `since`. A later write by
+    /// our controller shows that it is not: another installation runs it, or one without leader election.
     pub(crate) fn is_unattended_since(&self, since: WallTime) -> bool {
         self.controller == Controller::Ours && self.written_by_us.is_none_or(|at| at <= since + LAST_WRITES)
     }
@@ -131,15 +139,17 @@ impl CronJobRecord {
     }
 }
 
+/// Infers which controller starts the runs, mainly from the field manager that owns `status.lastScheduleTime`.
 fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> Controller {
-    let wrote_since =
-        |other: &Manager<'_>| managers.iter().any(|it| it.manager == FIELD_MANAGER && it.time >= other.time);
-    // A command does not know the controller's flags. These two show that it runs beside the built-in one.
+    let we_wrote_since =
+        |other: &Manager<'_>| managers.iter().any(|entry| entry.manager == FIELD_MANAGER && entry.time >= other.time);
+    // A command does not know the controller's flags. An adopted CronJob, or a history that was written with
+    // `--cronjob-controller=marked`, shows that our controller runs alongside the built-in one.
     if cronjob.adoption == Adoption::Marked || cronjob.history.get().marked {
         return cronjob.role(CronJobSelector::MANAGED).into();
     }
-    match managers.iter().find(|it| it.fields_v1.get().contains("\"f:lastScheduleTime\"")) {
-        Some(scheduler) if wrote_since(scheduler) => Controller::Ours,
+    match managers.iter().find(|entry| entry.fields_v1.get().contains("\"f:lastScheduleTime\"")) {
+        Some(scheduler) if we_wrote_since(scheduler) => Controller::Ours,
         Some(_) => Controller::Other,
         None if matches!(cronjob.history, StoredHistory::Valid(_) | StoredHistory::Newer) => Controller::Ours,
         None => Controller::Unknown,

@@ -1,4 +1,4 @@
-//! API requests of a command, with a timeout, retries and dry runs.
+//! [`Client`]: sends the API requests of a command, and applies its timeout, retries, dry run mode and impersonation.
 
 use std::time::Duration;
 
@@ -8,7 +8,6 @@ use chrono::DateTime;
 use http::header::{CONTENT_TYPE, DATE};
 use http::{Method, Request};
 use kube::api::{ListParams, Resource};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -16,6 +15,7 @@ use super::Invocation;
 use crate::api::Page;
 use crate::cluster::exchange;
 use crate::model::{ApiFailure, Uid, WallTime};
+use crate::util::percent;
 
 pub(crate) const MERGE_PATCH: &str = "application/merge-patch+json";
 pub(crate) const JSON_PATCH: &str = "application/json-patch+json";
@@ -24,55 +24,55 @@ const RETRIES: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 const PAGE_SIZE: u32 = 500;
 
+/// The value of `--dry-run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DryRun {
     None,
-    /// No patch is sent.
+    /// No write request is sent.
     Client,
-    /// The API server validates each patch without storing it.
+    /// The API server validates each write without storing it (`dryRun=All`).
     Server,
 }
 
+/// A connection to the API server with the user's credentials.
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) kube: kube::Client,
-    /// For watches and logs: it has no time limit on bodies.
+    /// The client for watches and logs. It has no time limit on reading a response body.
     pub(crate) streams: kube::Client,
     /// The address of the API server, for messages.
     pub(crate) host: String,
     pub(crate) invocation: Invocation,
-    /// [`Duration::MAX`] for no limit.
+    /// The timeout of each request, or [`Duration::MAX`] for no limit.
     pub(crate) timeout: Duration,
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,
-    pub(crate) identity: Identity,
+    pub(crate) identity: RequestIdentity,
 }
 
 /// The user that requests are made as.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Identity {
+pub(crate) enum RequestIdentity {
+    /// The user of the credentials, without impersonation.
     Own,
-    /// `--as` or the kubeconfig impersonates a user. A request can impersonate only one.
+    /// `--as` or the kubeconfig impersonates a user. A request can impersonate only one user, so the command cannot add
+    /// an impersonation of its own.
     Configured,
+    /// The command impersonates this user; see [`Client::dry_run_as`].
     Impersonated(String),
 }
 
-pub(crate) fn encoded(text: &str) -> PercentEncode<'_> {
-    // Names are full of dashes, and the sandbox does not decode paths.
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
-    utf8_percent_encode(text, RESERVED)
-}
-
-/// The path of the objects of a built-in kind, in one namespace or in all.
+/// The URL path of the objects of a built-in kind, in one namespace or in all.
 pub(crate) fn collection<K: Resource<DynamicType = ()>>(namespace: Option<&str>) -> String {
-    K::url_path(&(), namespace.map(|name| encoded(name).to_string()).as_deref())
+    K::url_path(&(), namespace.map(|name| percent::encode(name).to_string()).as_deref())
 }
 
 impl Client {
-    /// A client that sends only server dry runs, as `user`. `None` if this one impersonates already.
+    /// A client that impersonates `user` and sends its writes as server-side dry runs. Returns `None` if this client
+    /// already impersonates a user.
     pub(crate) fn dry_run_as(&self, user: String) -> Option<Self> {
-        let identity = Identity::Impersonated(user);
-        (self.identity == Identity::Own).then(|| Self { identity, dry_run: DryRun::Server, ..self.clone() })
+        let identity = RequestIdentity::Impersonated(user);
+        (self.identity == RequestIdentity::Own).then(|| Self { identity, dry_run: DryRun::Server, ..self.clone() })
     }
 
     /// kubectl's suffix for a line that reports a change.
@@ -88,7 +88,7 @@ impl Client {
         self.send(Method::GET, path, JSON, Vec::new()).await
     }
 
-    /// `None` if the object does not exist.
+    /// Like [`Self::get`], but returns `None` if the object does not exist.
     pub(crate) async fn find(&self, path: &str) -> Result<Option<Value>, ApiFailure> {
         match self.get(path).await {
             Err(failure) if failure.is_not_found() => Ok(None),
@@ -96,52 +96,71 @@ impl Client {
         }
     }
 
-    /// The API server's time, if it differs from `own` by more than the `Date` header's precision and the latency.
-    pub(crate) async fn server_time(&self, own: WallTime) -> anyhow::Result<WallTime> {
+    /// The current time: the API server's if its `Date` header differs from `local_time` by more than two seconds, and
+    /// otherwise `local_time`. A smaller difference may be due to the header's precision and to latency.
+    pub(crate) async fn server_time(&self, local_time: WallTime) -> anyhow::Result<WallTime> {
         let request = self.kube.send(Request::get("/version").body(Vec::new().into())?);
         let response = tokio::time::timeout(self.timeout, request).await;
         let response =
             response.map_err(|_elapsed| anyhow!("{} did not respond within {:?}", self.host, self.timeout))?;
         // Any other failure is left to the next request, which retries and describes it.
-        let date =
-            response.ok().and_then(|it| DateTime::parse_from_rfc2822(it.headers().get(DATE)?.to_str().ok()?).ok());
-        Ok(date.map(|date| date.to_utc()).filter(|date| (*date - own).num_seconds().abs() > 2).unwrap_or(own))
+        let date = response
+            .ok()
+            .and_then(|response| DateTime::parse_from_rfc2822(response.headers().get(DATE)?.to_str().ok()?).ok());
+        Ok(date
+            .map(|date| date.to_utc())
+            .filter(|date| (*date - local_time).num_seconds().abs() > 2)
+            .unwrap_or(local_time))
     }
 
-    /// Posts an access review, which stores nothing.
+    /// Posts an access review. A review stores nothing, so it is sent in a dry run too.
     pub(crate) async fn review(&self, path: &str, review: &Value) -> Result<Value, ApiFailure> {
         self.send(Method::POST, path, JSON, review.to_string().into_bytes()).await
     }
 
-    /// Returns the patched object, or `None` in a client dry run. The patch may be resent, so it needs a precondition.
-    pub(crate) async fn patch(&self, path: &str, kind: &str, patch: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
-        self.write(Method::PATCH, path, kind, patch).await
+    /// Returns the patched object, or `None` in a client-side dry run. A retry may send the patch twice, so it needs a
+    /// precondition such as a `resourceVersion`.
+    pub(crate) async fn patch(
+        &self,
+        path: &str,
+        content_type: &str,
+        patch: Vec<u8>,
+    ) -> Result<Option<Value>, ApiFailure> {
+        self.write(Method::PATCH, path, content_type, patch).await
     }
 
-    /// Creates an object with a fixed name. `None` in a client dry run.
+    /// Creates an object, which needs a fixed name because the request may be retried. Returns `None` in a client-side
+    /// dry run.
     pub(crate) async fn create(&self, path: &str, object: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
         self.write(Method::POST, path, JSON, object).await
     }
 
-    /// Deletes the object with this `uid`. `None` in a client dry run.
+    /// Deletes the object at `path` if it has this `uid`. Returns `None` in a client-side dry run.
     pub(crate) async fn delete(&self, path: &str, uid: &Uid, propagation: &str) -> Result<Option<Value>, ApiFailure> {
-        // With a body, the API server reads `dryRun` only from there.
+        // If a DELETE has a body, the API server reads `dryRun` from the body and ignores the query parameter.
         let dry_run = Vec::from_iter((self.dry_run == DryRun::Server).then_some("All"));
         let options =
             json!({"preconditions": {"uid": uid.as_str()}, "propagationPolicy": propagation, "dryRun": dry_run});
         self.write(Method::DELETE, path, JSON, options.to_string().into_bytes()).await
     }
 
-    async fn write(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
+    async fn write(
+        &self,
+        method: Method,
+        path: &str,
+        content_type: &str,
+        body: Vec<u8>,
+    ) -> Result<Option<Value>, ApiFailure> {
         let dry_run = match self.dry_run {
             DryRun::None => "",
             DryRun::Client => return Ok(None),
             DryRun::Server => "&dryRun=All",
         };
-        let path = format!("{path}?fieldManager={}{dry_run}", encoded(&self.field_manager));
-        self.send(method, &path, kind, body).await.map(Some)
+        let path = format!("{path}?fieldManager={}{dry_run}", percent::encode(&self.field_manager));
+        self.send(method, &path, content_type, body).await.map(Some)
     }
 
+    /// Calls `visit` with each object at `path` that matches the label `selector`.
     pub(crate) async fn list(&self, path: &str, selector: &str, mut visit: impl FnMut(&Value)) -> anyhow::Result<()> {
         let visit = |text: &str| serde_json::from_str(text).iter().for_each(&mut visit);
         self.list_text(path, &ListParams::default().labels(selector), visit)
@@ -149,7 +168,7 @@ impl Client {
             .with_context(|| format!("cannot list {path}"))
     }
 
-    /// Visits the JSON text of each item.
+    /// Lists `path` page by page, and calls `visit` with the JSON text of each item.
     pub(crate) async fn list_text(
         &self,
         path: &str,
@@ -170,15 +189,23 @@ impl Client {
         }
     }
 
-    async fn send(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Value, ApiFailure> {
-        parse(&self.exchange(method, path, kind, body).await?)
+    async fn send(&self, method: Method, path: &str, content_type: &str, body: Vec<u8>) -> Result<Value, ApiFailure> {
+        parse(&self.exchange(method, path, content_type, body).await?)
     }
 
-    async fn exchange(&self, method: Method, path: &str, kind: &str, body: Vec<u8>) -> Result<Bytes, ApiFailure> {
+    /// Sends a request and returns the response body. It retries up to [`RETRIES`] times after a 429, a 5xx or a
+    /// connection failure (code 0), but not after a timeout.
+    async fn exchange(
+        &self,
+        method: Method,
+        path: &str,
+        content_type: &str,
+        body: Vec<u8>,
+    ) -> Result<Bytes, ApiFailure> {
         let mut retries = 0;
         loop {
-            let mut request = Request::builder().method(&method).uri(path).header(CONTENT_TYPE, kind);
-            if let Identity::Impersonated(user) = &self.identity {
+            let mut request = Request::builder().method(&method).uri(path).header(CONTENT_TYPE, content_type);
+            if let RequestIdentity::Impersonated(user) = &self.identity {
                 request = request.header("impersonate-user", user);
             }
             let request = request.body(body.clone().into()).map_err(|error| ApiFailure::unusable(error.to_string()))?;

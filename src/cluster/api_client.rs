@@ -1,14 +1,17 @@
-//! The client for everything but watches: each request with a deadline, in a lane, repeated only where that is safe.
+//! The API client for single requests. Watches and leader election do not use it.
+//!
+//! A request waits for the write window (`window.rs`, only for writes that pass admission webhooks), for a slot in its
+//! priority lane (`lanes.rs`) and for the optional rate limit, in that order. Start reading at [`ApiClient::send`].
 //!
 //! Invariants
-//! - A request that may have been applied is never sent twice, except a GET. Only an answer of 429 (the server did nothing)
-//!   is followed by the same write again, after the wait that the server asks for.
-//! - The deadline runs from the first time a request is sent and covers all its repetitions; waiting for the first slot does
-//!   not count, since that wait is bounded by the deadlines of those in flight.
-//! - Every way to fail is an [`ApiFailure`]; code 0 says that nobody knows whether the request was applied.
-//! - With a gate ([`ApiClient::gated`]) nothing but a GET is sent while the gate is shut, and no write is waited for longer than the
-//!   gate is known to stay open.
-//! - A call may be dropped at any time: its slot comes back. What was sent before may still be applied.
+//! - A write that may have been applied is never sent twice. A write is retried only after a 429 response, which means
+//!   that the API server did not process it, and after the delay that the server asks for.
+//! - The deadline starts when the request is first sent and covers all retries. The wait for the first slot does not
+//!   count, because the deadlines of the requests in flight already bound it.
+//! - Every failure is an [`ApiFailure`]. Code 0 means that it is unknown whether the request was applied.
+//! - A client with a write gate ([`ApiClient::gated`]) sends writes only while this process holds the leader Lease, and
+//!   stops waiting for the response to a write when the gate closes.
+//! - Dropping a call at any point releases its slot. The API server may still apply a request that was already sent.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -24,37 +27,38 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
-use super::failure::{too_late, too_late_for_leader};
-use super::lanes::{Lane, Lanes, Slot, Urgency, Verdict, due};
+use super::failure::{lease_timeout_failure, timeout_failure};
+use super::lanes::{Lane, Lanes, LoadSignal, Slot, Urgency, due};
 use super::limit::{Concurrency, Limit};
 use super::metrics::{LaneMetrics, RequestMetrics};
 use super::validity::Validity;
 use super::window::{Permit, Window, WriteKind};
-use crate::bucket::Bucket;
 use crate::clock::Clock;
 use crate::model::{ApiFailure, WallTime};
+use crate::util::bucket::Bucket;
 
-/// Wait before the first repetition when the server names none; it doubles from one to the next.
+/// The delay before the first retry if the response has no `Retry-After`. It doubles with each retry.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
 
-/// From when on a wait for the rate limit is told.
+/// A request that waits this long for the rate limit causes a warning.
 const LONG_WAIT: Duration = Duration::from_secs(10);
 
-const WARNED_AGAIN: Duration = Duration::from_secs(60);
+/// The minimum interval between two such warnings.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Options of an [`ApiClient`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiClientOptions {
-    /// Time from the first sending to the last byte of the answer, repetitions included.
+    /// The time allowed from first sending a request to the last byte of its response, including retries.
     pub deadline: Duration,
-    /// Repetitions at most, as in client-go.
+    /// The maximum number of retries. The default is client-go's.
     pub retries: u32,
     /// Bounds of the number of requests in flight.
     pub concurrency: Concurrency,
-    /// Client-side rate limit (`--kube-api-qps`, `--kube-api-burst`); off by default, since the API server shares itself out
-    /// by its own fairness rules.
+    /// The client-side rate limit (`--kube-api-qps`, `--kube-api-burst`). It is off by default, because API Priority
+    /// and Fairness already divides the API server's capacity among its clients.
     pub rate: Option<RateLimit>,
-    /// Value of the metrics' label `host`.
+    /// The value of the `host` label in the request metrics.
     pub host: String,
 }
 
@@ -73,9 +77,9 @@ impl Default for ApiClientOptions {
 /// A client-side rate limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RateLimit {
-    /// Requests a second in the long run; above zero.
+    /// The sustained number of requests per second. Must be positive.
     pub qps: f64,
-    /// Requests at once.
+    /// The number of requests that may be sent in a burst.
     pub burst: u32,
 }
 
@@ -90,20 +94,20 @@ struct Inner {
     clock: Clock,
     window: Arc<Window>,
     lanes: Arc<Lanes>,
-    rate: Option<Turnstile>,
+    rate: Option<RateLimiter>,
     metrics: RequestMetrics,
     options: ApiClientOptions,
-    /// How long writes may be sent; `None` for ever.
+    /// The write gate, which is open while this process holds the leader Lease. `None` allows writes at any time.
     gate: Option<Validity>,
 }
 
 impl ApiClient {
-    /// A client over `client`, which must not repeat requests by itself.
+    /// Wraps `client`, which must not retry requests itself.
     pub fn new(client: Client, clock: Clock, options: ApiClientOptions, metrics: RequestMetrics) -> Self {
         Self::gated(client, clock, options, metrics, None)
     }
 
-    /// The same, whose writes pass `gate`.
+    /// Like [`Self::new`], but sends writes only while `gate` is open, that is, while this process is the leader.
     pub fn gated(
         client: Client,
         clock: Clock,
@@ -112,129 +116,135 @@ impl ApiClient {
         gate: Option<Validity>,
     ) -> Self {
         let lanes = Lanes::new(Limit::new(options.concurrency), metrics.lanes.clone());
-        let rate = options.rate.map(|rate| Turnstile::new(&clock, rate));
+        let rate = options.rate.map(|rate| RateLimiter::new(&clock, rate));
         let window = Window::new(clock.clone(), metrics.lanes.clone());
         Self { inner: Arc::new(Inner { client, clock, window, lanes, rate, metrics, options, gate }) }
     }
 
-    /// Sends `request` when its turn has come, and returns the body of the answer.
+    /// Waits in the queue, sends `request` and returns the response body.
     ///
     /// # Errors
-    /// What the server refused with, or code 0 when no complete answer came in time; a write before a shut gate is
-    /// [withheld](ApiFailure::withheld).
+    /// The API server's error status, or code 0 if no complete response arrived in time. While the write gate is
+    /// closed, a write is not sent and fails as [withheld](ApiFailure::withheld).
     pub async fn send(&self, urgency: Urgency, request: ApiRequest) -> Result<Bytes, ApiFailure> {
         self.turn(&urgency, request.is_write()).await?.send(request).await
     }
 
-    /// Waits for the turn of a request, which may be made only then: a herd has thousands that wait.
+    /// Waits in the queue until one request may be sent. The caller can build the request afterwards, which saves
+    /// memory when thousands of requests wait in a burst.
     ///
     /// # Errors
-    /// A write before a shut gate is [withheld](ApiFailure::withheld).
+    /// While the write gate is closed, a write fails as [withheld](ApiFailure::withheld).
     pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        self.turn_for(urgency, is_write, Terms::default()).await
+        self.turn_with_hints(urgency, is_write, QueueHints::default()).await
     }
 
-    /// For reads that must not affect other requests. They pass no lane and no rate limit, and have no deadline.
+    /// The underlying client, for reads that must not delay other requests. They bypass the lanes and the rate limit,
+    /// and have no deadline.
     pub(crate) fn unqueued(&self) -> &Client {
         &self.inner.client
     }
 
-    /// Whether a webhook seems to hold up such writes in this namespace.
+    /// Whether an admission webhook appears to stall this kind of write in this namespace.
     pub(super) fn is_slow(&self, kind: WriteKind, namespace: &str) -> bool {
         self.inner.window.is_slow(kind, namespace)
     }
 
-    /// Like [`Self::turn`], on these `terms`.
-    pub(crate) async fn turn_for<'a>(
+    /// Like [`Self::turn`], with additional `hints` on how the request is queued.
+    pub(crate) async fn turn_with_hints<'a>(
         &'a self,
         urgency: &'a Urgency,
         is_write: bool,
-        terms: Terms,
+        hints: QueueHints,
     ) -> Result<Turn<'a>, ApiFailure> {
-        // Also before the queue, so that what cannot be sent takes no slot from anybody.
+        // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.
         self.inner.pass_gate(is_write)?;
-        let slot = self.inner.enter(urgency, terms).await;
-        Ok(Turn { client: &self.inner, urgency, terms, slot })
+        let slot = self.inner.enter(urgency, hints).await;
+        Ok(Turn { client: &self.inner, urgency, hints, slot })
     }
 }
 
-/// How a request waits, besides its [`Urgency`].
+/// What affects the queueing of a request besides its [`Urgency`].
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Terms {
-    /// The write passes admission webhooks, and first waits for the write window.
+pub(crate) struct QueueHints {
+    /// Set for a write that passes admission webhooks. Such a write first waits for the write window.
     pub(crate) kind: Option<WriteKind>,
-    /// From then on a run waits for the response.
+    /// The time from which a CronJob run is blocked on the response. A status write or a deletion that is still queued
+    /// then moves to the create lane.
     pub(crate) needed_at: Option<WallTime>,
 }
 
-/// The right to send one request now; given back when dropped.
+/// A permit to send one request now. Dropping it releases the slot.
 pub struct Turn<'a> {
     client: &'a Inner,
     urgency: &'a Urgency,
-    terms: Terms,
+    hints: QueueHints,
     slot: Admitted,
 }
 
-/// How long a status write or a deletion lets creates go first if no run needs it. Most bursts are over by then.
+/// How long a status write or a deletion yields to creates if no run is blocked on it. Most bursts are over by then.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
-/// What one attempt holds while it is in flight.
+/// What one attempt holds while it is in flight: its slot in the lanes and, if it needs one, its permit from the write
+/// window.
 type Admitted = (Slot, Option<Box<Permit>>);
 
 impl<'a> Turn<'a> {
-    /// Sends `request`, and returns the body of the answer.
+    /// Sends `request` and returns the response body.
     ///
     /// # Errors
-    /// As [`ApiClient::send`].
+    /// The same as [`ApiClient::send`].
     pub fn send(self, request: ApiRequest) -> BoxFuture<'a, Result<Bytes, ApiFailure>> {
-        // On the heap, so that those who still wait are small.
-        Box::pin(self.client.attempts(self.urgency, self.terms, request, self.slot))
+        // Boxed, so that the futures of the requests that are still queued stay small.
+        Box::pin(self.client.send_with_retries(self.urgency, self.hints, request, self.slot))
     }
 }
 
 impl Inner {
-    /// Sends until there is an answer to keep.
-    async fn attempts(
+    /// Sends `request`, and retries it while that is safe and the deadline allows it. Returns the last result.
+    async fn send_with_retries(
         &self,
         urgency: &Urgency,
-        terms: Terms,
+        hints: QueueHints,
         request: ApiRequest,
         slot: Admitted,
     ) -> Result<Bytes, ApiFailure> {
-        let until = self.clock.mono() + self.options.deadline;
-        let mut result = self.attempt(&request, slot, until).await;
+        let deadline = self.clock.mono() + self.options.deadline;
+        let mut result = self.attempt(&request, slot, deadline).await;
         for attempt in 0..self.options.retries {
             let Err(failure) = &result else { break };
             let Some(wait) = wait_before_retry(&request.method, failure, attempt) else { break };
-            if self.clock.mono() + wait >= until {
+            if self.clock.mono() + wait >= deadline {
                 break;
             }
             sleep(wait).await;
-            let Ok(slot) = timeout_at(until, self.enter(urgency, terms)).await else { break };
+            let Ok(slot) = timeout_at(deadline, self.enter(urgency, hints)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
-            result = self.attempt(&request, slot, until).await;
+            result = self.attempt(&request, slot, deadline).await;
         }
         result
     }
 
-    /// Boxed, because thousands of requests wait in a burst, and each needs only one of the branches.
-    async fn enter(&self, urgency: &Urgency, terms: Terms) -> Admitted {
+    /// Waits until the request may be sent. The branches are boxed, because thousands of requests wait in a burst and
+    /// each needs only one of them.
+    async fn enter(&self, urgency: &Urgency, hints: QueueHints) -> Admitted {
         match urgency.lane {
-            Lane::Status | Lane::Delete => Box::pin(self.enter_or_promote(urgency, terms)).await,
-            _ => Box::pin(self.admit(urgency, terms.kind)).await,
+            Lane::Status | Lane::Delete => Box::pin(self.enter_or_promote(urgency, hints)).await,
+            _ => Box::pin(self.admit(urgency, hints.kind)).await,
         }
     }
 
-    /// Moves a write to the create lane once a run needs it, or once it has waited for [`LONGEST_WAIT`].
-    async fn enter_or_promote(&self, urgency: &Urgency, terms: Terms) -> Admitted {
-        let patience = terms.needed_at.map_or(LONGEST_WAIT, |at| self.clock.until(at).min(LONGEST_WAIT));
-        if !patience.is_zero()
-            && let Ok(admitted) = timeout(patience, self.admit(urgency, terms.kind)).await
+    /// Waits in the write's own lane, and moves it to the create lane once a run is blocked on it or it has waited for
+    /// [`LONGEST_WAIT`].
+    async fn enter_or_promote(&self, urgency: &Urgency, hints: QueueHints) -> Admitted {
+        let promote_after = hints.needed_at.map_or(LONGEST_WAIT, |at| self.clock.until(at).min(LONGEST_WAIT));
+        if !promote_after.is_zero()
+            && let Ok(admitted) = timeout(promote_after, self.admit(urgency, hints.kind)).await
         {
             return admitted;
         }
-        let due = urgency.due.or(terms.kind.map(|_| due::CLEANUP));
-        self.admit(&Urgency { lane: Lane::Create, due, ..urgency.clone() }, terms.kind).await
+        let due = urgency.due.or(hints.kind.map(|_| due::CLEANUP));
+        self.admit(&Urgency { lane: Lane::Create, due, ..urgency.clone() }, hints.kind).await
     }
 
     /// Passes the write window, the lanes and the rate limit. Cancel safe.
@@ -244,70 +254,75 @@ impl Inner {
             Some(kind) => Some(Box::new(Box::pin(self.window.enter(kind, urgency)).await)),
             None => None,
         };
-        // Other namespaces wait for such a permit, so its holder must not wait for the backlog of its own.
+        // Other namespaces may be waiting for a scarce permit, so its holder skips the backlog of its own namespace.
         let is_scarce = permit.as_ref().is_some_and(|permit| permit.is_scarce());
         let first = is_scarce.then(|| Urgency { lane: Lane::Create, due: Some(due::FIRST), ..urgency.clone() });
         let urgency = first.as_ref().unwrap_or(urgency);
         let slot = self.lanes.enter(urgency).await;
         match &self.rate {
-            Some(rate) => (Box::pin(rate.pass(urgency, slot)).await, permit),
+            Some(rate) => (Box::pin(rate.throttle(urgency, slot)).await, permit),
             None => (slot, permit),
         }
     }
 
-    /// Sends once; gives the slot back with what the answer says about the server's load.
+    /// Sends the request once. Then releases the slot and the permit, reporting what the response shows about the API
+    /// server's load.
     async fn attempt(
         &self,
         request: &ApiRequest,
         (slot, permit): Admitted,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<Bytes, ApiFailure> {
         let begun = self.clock.mono();
-        let shut_at = self.shut_at(request.is_write())?;
-        let answer = self.answer(request, shut_at, until).await;
-        let (verdict, code) = match &answer {
-            Ok(Ok((code, _))) => (Verdict::Fine, *code),
-            Ok(Err(failure)) => (verdict(failure.code), failure.code),
-            Err(_late) => (Verdict::Unknown, 0),
+        let gate_closes_at = self.gate_deadline(request.is_write())?;
+        let response = self.await_response(request, gate_closes_at, deadline).await;
+        let (signal, code) = match &response {
+            Ok(Ok((code, _))) => (LoadSignal::Fine, *code),
+            Ok(Err(failure)) => (load_signal(failure.code), failure.code),
+            Err(_elapsed) => (LoadSignal::Unknown, 0),
         };
-        slot.finish(verdict);
+        slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
         if let Some(permit) = permit {
             permit.finish(code, took);
         }
         self.metrics.on_attempt(code, &request.method, &self.options.host, took);
-        answer.unwrap_or_else(|_late| Err(too_late(self.options.deadline))).map(|(_, body)| body)
+        response.unwrap_or_else(|_elapsed| Err(timeout_failure(self.options.deadline))).map(|(_, body)| body)
     }
 
-    /// The answer to `request`, waited for until the deadline, or until the gate shuts if that is sooner.
-    async fn answer(
+    /// Sends `request` and waits for its response until `deadline`, or until the write gate closes if that is earlier.
+    /// The outer error means that the deadline has passed.
+    async fn await_response(
         &self,
         request: &ApiRequest,
-        mut shut_at: Option<Instant>,
-        until: Instant,
+        mut gate_closes_at: Option<Instant>,
+        deadline: Instant,
     ) -> Result<Result<(u16, Bytes), ApiFailure>, Elapsed> {
         let mut exchange = pin!(exchange(&self.client, request.to_http()));
         loop {
-            let patience = shut_at.map_or(until, |shut_at| shut_at.min(until));
-            let answer = timeout_at(patience, &mut exchange).await;
-            if answer.is_ok() || patience == until {
-                return answer;
+            let wait_until = gate_closes_at.map_or(deadline, |gate_closes_at| gate_closes_at.min(deadline));
+            let response = timeout_at(wait_until, &mut exchange).await;
+            if response.is_ok() || wait_until == deadline {
+                return response;
             }
-            // The lease may have been renewed meanwhile: a slow webhook must not keep a run from ever starting.
-            match self.shut_at(request.is_write()) {
-                Ok(later) if later > shut_at => shut_at = later,
-                // Given up for our own sake: that says nothing of the server.
-                _ => return Ok(Err(too_late_for_leader())),
+            // If the Lease was renewed in the meantime, keep waiting. Otherwise a slow webhook could prevent a run from
+            // ever starting.
+            match self.gate_deadline(request.is_write()) {
+                Ok(later) if later > gate_closes_at => gate_closes_at = later,
+                // The gate has closed. This is unrelated to the API server's deadline, so it is not reported as
+                // `Elapsed`.
+                _ => return Ok(Err(lease_timeout_failure())),
             }
         }
     }
 
-    /// Until when an answer is waited for that passes the gate now, if there is a limit.
-    fn shut_at(&self, is_write: bool) -> Result<Option<Instant>, ApiFailure> {
+    /// When the write gate will close unless the Lease is renewed. Otherwise like [`Self::pass_gate`].
+    fn gate_deadline(&self, is_write: bool) -> Result<Option<Instant>, ApiFailure> {
         Ok(self.pass_gate(is_write)?.map(|left| self.clock.mono() + left))
     }
 
-    /// How long a request may take that passes the gate now, if there is a limit.
+    /// How much longer the write gate stays open, or `None` for a read or a client without a gate. Fails if the gate is
+    /// closed.
     fn pass_gate(&self, is_write: bool) -> Result<Option<Duration>, ApiFailure> {
         match &self.gate {
             Some(gate) if is_write => gate.remaining().map(Some).ok_or_else(ApiFailure::withheld),
@@ -316,17 +331,17 @@ impl Inner {
     }
 }
 
-/// What a rejection says about the load of the API server. A timeout usually comes from a webhook and concerns only
+/// What an error status shows about the load of the API server. A timeout usually comes from a webhook and affects only
 /// some writes, so the write window handles it.
-fn verdict(code: u16) -> Verdict {
+fn load_signal(code: u16) -> LoadSignal {
     match code {
-        0 | 504 => Verdict::Unknown,
-        429 | 503 => Verdict::Congested,
-        _ => Verdict::Fine,
+        0 | 504 => LoadSignal::Unknown,
+        429 | 503 => LoadSignal::Congested,
+        _ => LoadSignal::Fine,
     }
 }
 
-/// How long to wait before the same request may be sent again; `None` when it must not be.
+/// The delay before a failed request is retried, or `None` if it must not be retried.
 fn wait_before_retry(method: &Method, failure: &ApiFailure, attempt: u32) -> Option<Duration> {
     let doubling = DEFAULT_WAIT.saturating_mul(2u32.saturating_pow(attempt));
     let wait = failure.retry_after.unwrap_or(doubling);
@@ -338,47 +353,50 @@ fn wait_before_retry(method: &Method, failure: &ApiFailure, attempt: u32) -> Opt
     }
 }
 
-/// Lets requests that have a slot pass at the allowed rate. Nine of them wait for tokens at a time, eight in places kept for namespaces that
-/// have few there. Without those a herd, or several, would pass the records of all others.
-struct Turnstile {
+/// Enforces the client-side rate limit on requests that already have a slot.
+///
+/// Only nine requests compete for tokens at a time, and eight of those positions are reserved for namespaces that hold
+/// few of them. Otherwise the Job creates of a burst in one or several namespaces would starve the status writes of all
+/// other namespaces.
+struct RateLimiter {
     clock: Clock,
-    places: Arc<Lanes>,
+    waiters: Arc<Lanes>,
     tokens: Mutex<Tokens>,
 }
 
 struct Tokens {
     bucket: Bucket,
-    /// When it was last told that they do not suffice.
-    warned: Option<Instant>,
+    /// When the warning about throttling was last logged.
+    last_warning: Option<Instant>,
 }
 
-impl Turnstile {
+impl RateLimiter {
     fn new(clock: &Clock, rate: RateLimit) -> Self {
         let period = Duration::try_from_secs_f64(1.0 / rate.qps).unwrap_or(Duration::ZERO);
-        let places = Lanes::new(Limit::fixed(9).keeping(8), LaneMetrics::default());
+        let waiters = Lanes::new(Limit::fixed(9).with_reserved(8), LaneMetrics::default());
         let bucket = Bucket::new(clock, rate.burst, period);
-        Self { clock: clock.clone(), places, tokens: Mutex::new(Tokens { bucket, warned: None }) }
+        Self { clock: clock.clone(), waiters, tokens: Mutex::new(Tokens { bucket, last_warning: None }) }
     }
 
-    /// Gives `slot` back when it has a token.
-    async fn pass(&self, urgency: &Urgency, slot: Slot) -> Slot {
+    /// Waits for a token, and then returns `slot`.
+    async fn throttle(&self, urgency: &Urgency, slot: Slot) -> Slot {
         let begun = self.clock.mono();
-        let _place = self.places.enter(urgency).await;
+        let _position = self.waiters.enter(urgency).await;
         let mut tokens = self.tokens.lock().await;
         while let Err(wait) = tokens.bucket.take() {
             sleep(wait).await;
         }
-        tokens.warn_of(begun, self.clock.mono());
+        tokens.warn_if_throttled(begun, self.clock.mono());
         slot
     }
 }
 
 impl Tokens {
-    /// Tells once a minute, where a request has waited for long since `begun`, that the allowed rate is too low for what is due.
-    fn warn_of(&mut self, begun: Instant, now: Instant) {
+    /// Warns, at most once a minute, if a request has waited for [`LONG_WAIT`] or more since `begun`.
+    fn warn_if_throttled(&mut self, begun: Instant, now: Instant) {
         let waited = now - begun;
-        if waited >= LONG_WAIT && self.warned.is_none_or(|warned| now - warned >= WARNED_AGAIN) {
-            self.warned = Some(now);
+        if waited >= LONG_WAIT && self.last_warning.is_none_or(|last_warning| now - last_warning >= WARNING_INTERVAL) {
+            self.last_warning = Some(now);
             let waited_s = waited.as_secs();
             tracing::warn!(waited_s, "requests are throttled by --kube-api-qps: runs start late, events may be lost");
         }

@@ -1,4 +1,4 @@
-//! A request before it is sent. Headers and all that carries it to the server are made once it has its slot.
+//! A request to the API server while it is queued. The `http::Request` with its headers is built only when it is sent.
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
@@ -10,26 +10,27 @@ use kube::client::Body;
 pub struct ApiRequest {
     pub(super) method: Method,
     uri: Uri,
-    /// Media type of the body.
+    /// The `Content-Type` of the body.
     content: &'static str,
     body: Bytes,
 }
 
 impl ApiRequest {
-    /// `uri`: path and query; `content`: media type of the body, which may be empty.
+    /// Creates a request. `uri` is the path and query, and `content` is the `Content-Type` of `body`, which may be
+    /// empty.
     ///
     /// # Errors
-    /// The URI is none.
+    /// `uri` is not a valid URI.
     pub fn new(method: Method, uri: String, content: &'static str, body: Vec<u8>) -> Result<Self, http::Error> {
         Ok(Self { method, uri: Uri::try_from(uri)?, content, body: body.into() })
     }
 
-    /// Whether it may change something.
+    /// Whether the request may change an object.
     pub(super) fn is_write(&self) -> bool {
         self.method != Method::GET
     }
 
-    /// To be sent once.
+    /// Builds the HTTP request for one attempt.
     pub(super) fn to_http(&self) -> Request<Body> {
         let mut request = Request::new(Body::from(self.body.clone()));
         (*request.method_mut(), *request.uri_mut()) = (self.method.clone(), self.uri.clone());

@@ -1,4 +1,6 @@
-//! Failed calls as the transport shows them, on top of [`ApiFailure::from_status`], which reads the body of a refusal.
+//! Builds an [`ApiFailure`] from an error response, a watch `ERROR` event, a connection error or a timeout.
+//!
+//! [`ApiFailure::from_status`] parses the `Status` object in the body.
 
 use std::error::Error;
 use std::time::Duration;
@@ -9,8 +11,8 @@ use serde::Deserialize;
 
 use crate::model::ApiFailure;
 
-/// The failure that an answer with a status code outside 2xx stands for. `Retry-After` counts in its form as seconds, and zero is no
-/// wait; where header and body both ask for one, the longer holds.
+/// Converts a response whose status is not 2xx. `Retry-After` is read only as a number of seconds, and zero is ignored.
+/// If both the header and the body ask for a delay, the longer one applies.
 pub(crate) fn failure_from_response(code: u16, headers: &HeaderMap, body: &[u8]) -> ApiFailure {
     let mut failure = ApiFailure::from_status(code, body);
     let header = headers.get(RETRY_AFTER).and_then(|v| v.to_str().ok()).and_then(|v| v.trim().parse::<u64>().ok());
@@ -18,7 +20,8 @@ pub(crate) fn failure_from_response(code: u16, headers: &HeaderMap, body: &[u8])
     failure
 }
 
-/// The failure in the Status of a watch's ERROR frame, whose code stands nowhere else.
+/// Converts the `Status` object of a watch `ERROR` event. The HTTP status of the watch is 200, so the code comes from
+/// the object.
 pub(crate) fn failure_from_frame(status: &str) -> ApiFailure {
     #[derive(Default, Deserialize)]
     struct Code {
@@ -29,8 +32,8 @@ pub(crate) fn failure_from_frame(status: &str) -> ApiFailure {
     ApiFailure::from_status(code, status.as_bytes())
 }
 
-/// No answer came: the request may or may not have been applied.
-pub(crate) fn no_answer(error: &dyn Error) -> ApiFailure {
+/// No response arrived, so the request may or may not have been applied. The message joins `error` and its sources.
+pub(crate) fn transport_failure(error: &dyn Error) -> ApiFailure {
     let mut message = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {
@@ -45,13 +48,13 @@ pub(crate) fn no_answer(error: &dyn Error) -> ApiFailure {
     ApiFailure { message: message.into(), ..ApiFailure::default() }
 }
 
-/// No answer within the time allowed.
-pub(crate) fn too_late(allowed: Duration) -> ApiFailure {
+/// No response arrived within the `allowed` time.
+pub(crate) fn timeout_failure(allowed: Duration) -> ApiFailure {
     ApiFailure { message: format!("no response within {} s", allowed.as_secs_f64()).into(), ..ApiFailure::default() }
 }
 
-/// No answer within the time for which this process was known to lead.
-pub(crate) fn too_late_for_leader() -> ApiFailure {
+/// No response arrived while this process was certain to hold the leader Lease.
+pub(crate) fn lease_timeout_failure() -> ApiFailure {
     ApiFailure { message: "no response before the Lease could have expired".into(), ..ApiFailure::default() }
 }
 
@@ -60,18 +63,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_longer_of_two_waits_holds_up_to_a_minute_and_a_date_is_no_wait() {
+    fn the_longer_retry_after_applies_up_to_a_minute_and_a_date_is_ignored() {
         let mut headers = HeaderMap::new();
         headers.insert(RETRY_AFTER, "5".parse().unwrap());
         let body = br#"{"kind":"Status","details":{"retryAfterSeconds":1}}"#;
         assert_eq!(failure_from_response(429, &headers, body).retry_after, Some(Duration::from_secs(5)));
-        for far in ["86400", "18446744073709551615"] {
-            headers.insert(RETRY_AFTER, far.parse().unwrap());
-            assert_eq!(failure_from_response(429, &headers, body).retry_after, Some(Duration::from_secs(60)), "{far}");
+        for too_long in ["86400", "18446744073709551615"] {
+            headers.insert(RETRY_AFTER, too_long.parse().unwrap());
+            assert_eq!(
+                failure_from_response(429, &headers, body).retry_after,
+                Some(Duration::from_secs(60)),
+                "{too_long}"
+            );
         }
-        for none in ["Wed, 21 Oct 2026 07:28:00 GMT", "0"] {
-            headers.insert(RETRY_AFTER, none.parse().unwrap());
-            assert_eq!(failure_from_response(429, &headers, b"").retry_after, None, "{none}");
+        for ignored in ["Wed, 21 Oct 2026 07:28:00 GMT", "0"] {
+            headers.insert(RETRY_AFTER, ignored.parse().unwrap());
+            assert_eq!(failure_from_response(429, &headers, b"").retry_after, None, "{ignored}");
         }
     }
 
@@ -87,7 +94,7 @@ mod tests {
         #[derive(Debug, thiserror::Error)]
         #[error("client error (Connect)")]
         struct Outer(#[source] std::io::Error);
-        let failure = no_answer(&Outer(std::io::Error::other("connection refused")));
+        let failure = transport_failure(&Outer(std::io::Error::other("connection refused")));
         assert_eq!(&*failure.message, "client error (Connect): connection refused");
         assert!(failure.is_ambiguous());
     }

@@ -1,44 +1,50 @@
-//! Who may send next: a bounded number of requests in flight, given out by priority.
+//! A priority queue that limits the number of API requests in flight.
+//!
+//! A request needs a [`Slot`] before it is sent. Its priority is its [`Lane`], and the slots are shared fairly among
+//! tenants, which are namespaces. Start reading at [`Lanes::enter`].
 //!
 //! Invariants
-//! - An eighth of the slots is kept, the others are open. In flight never exceeds the limit of the moment, except for what was in flight
-//!   when it was cut, and the kept slots beside that.
-//! - An open slot goes by the lane first, then to the namespace with the fewest in flight, then by the due instant (none is last), then
-//!   to who came first.
-//! - A kept slot goes in the same order, but only to a namespace with fewer in flight than kept slots are left: what a herd sends, or what
-//!   hangs, in one namespace never holds up another's run or the record of it; and records pass the runs of a herd in these slots alone.
-//! - Whoever is next is found without a look at those who wait: each tenant stands in line with its first request only.
-//! - A waiter that is dropped, at any moment, leaves no trace: neither a place in the queue nor a slot.
+//! - By default an eighth of the slots is *reserved*, and the rest is *shared*. The requests in flight never exceed the
+//!   current [`Limit`], except just after it was lowered: those already in flight finish, and the reserved slots stay
+//!   available.
+//! - A shared slot goes to the most urgent lane, then to the namespace with the fewest requests in flight, then to the
+//!   earliest scheduled time (requests without one are last), then to the earliest arrival.
+//! - A reserved slot is granted in the same order, but only to a namespace that has fewer requests in flight than there
+//!   are free reserved slots. So a burst or hanging requests in one namespace never block the creates or status writes
+//!   of another. Only through these slots can a status write overtake a burst of creates.
+//! - Choosing the next request does not scan the queue: each tenant is indexed by its first waiting request only.
+//! - A waiter can be dropped at any time without leaking a queue entry or a slot.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 
 use tokio::sync::oneshot;
 
 use super::limit::Limit;
 use super::metrics::LaneMetrics;
 use crate::model::WallTime;
+use crate::util::lock::Mutex;
 
-/// What a request is for, most urgent first. A request travels in the lane of the most urgent request that its step is still
-/// to send: a read or deletion that a creation waits for goes as [`Lane::Create`].
+/// The priority class of a request, most urgent first. A request uses the lane of the most urgent request that its
+/// reconcile has yet to send. For example, a read or a deletion that must precede a create uses [`Lane::Create`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Lane {
-    /// Creation of a Job or Pod, and what it waits for.
+    /// Creating a Job or a Pod, and the requests that must precede that.
     Create,
     /// Status writes and patches of Pods.
     Status,
     /// Deletions of Jobs and Pods.
     Delete,
-    /// Reads that nobody waits for with something more urgent.
+    /// Reads that no more urgent request depends on.
     Read,
-    /// Events.
+    /// Writes of Kubernetes Events.
     Event,
 }
 
 impl Lane {
     const ALL: [Self; 5] = [Self::Create, Self::Status, Self::Delete, Self::Read, Self::Event];
 
-    /// The value of the metrics' label `lane`.
+    /// The value of the `lane` label in metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Create => "create",
@@ -50,29 +56,32 @@ impl Lane {
     }
 }
 
-/// How urgent a request is, and for whom.
+/// The priority of a request, and the namespace that it counts against.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Urgency {
-    /// Decides first.
+    /// The priority class, which is compared first.
     pub lane: Lane,
-    /// The due instant that the request serves; inside a lane of one namespace earlier ones go first, `None` last.
+    /// The scheduled time of the run that the request belongs to. Within one lane and namespace, earlier times go first
+    /// and `None` goes last.
     pub due: Option<WallTime>,
-    /// The namespace: slots are shared out among them, so that none waits for a herd in another.
+    /// The namespace. Slots are shared fairly among namespaces, so that a burst in one does not delay the others.
     pub tenant: Arc<str>,
 }
 
-/// Values of [`Urgency::due`] for requests that serve no particular run. They order a lane: [`due::FIRST`], the runs by
-/// their scheduled time, [`due::PODS`], [`due::CLEANUP`], [`due::CRONJOB_STATUS`], and then the requests without a value.
+/// Values of [`Urgency::due`] for requests that belong to no particular run. The order within a lane is [`due::FIRST`],
+/// the runs by their scheduled time, [`due::PODS`], [`due::CLEANUP`], [`due::CRONJOB_STATUS`], and then the requests
+/// without a value.
 pub(crate) mod due {
     use crate::model::WallTime;
 
     pub(crate) const FIRST: WallTime = WallTime::UNIX_EPOCH;
-    /// The creation of a Pod, and the reads that it waits for. Only a Job can miss a starting deadline.
+    /// Creating a Pod, and the reads that precede it. These go after Job creates, because only a Job can miss
+    /// `startingDeadlineSeconds`.
     pub(crate) const PODS: WallTime = after_all_runs(0);
-    /// A deletion or a finalizer patch that has waited long. It holds one of a few permits of the write window, so behind
-    /// the statuses, which need none, it would fall ever further behind.
+    /// A deletion or a finalizer patch that has waited for a long time. It holds one of the few permits of the write
+    /// window. Status writes need no permit, so if they went first, its backlog would keep growing.
     pub(crate) const CLEANUP: WallTime = after_all_runs(1);
-    /// It goes before the statuses of Jobs, each of which causes another.
+    /// The status write of a CronJob. It goes before the status writes of Jobs, each of which causes another one.
     pub(crate) const CRONJOB_STATUS: WallTime = after_all_runs(2);
 
     const fn after_all_runs(rank: i64) -> WallTime {
@@ -84,13 +93,14 @@ pub(crate) mod due {
     }
 }
 
-/// Place among the requests of a tenant: lane, due instant, order of arrival. No two are equal.
+/// The order of one tenant's requests: lane, scheduled time, arrival number. No two are equal.
 type Rank = (Lane, WallTime, u64);
 
-/// Place of a tenant in the line: the lane of its first request, how many it has in flight, the rest of that request's rank.
-type LineKey = (Lane, usize, WallTime, u64);
+/// The order of tenants: the lane of the tenant's first request, its number of requests in flight, and the rest of that
+/// request's [`Rank`].
+type QueueKey = (Lane, usize, WallTime, u64);
 
-/// The slots and the queue for them.
+/// The slots, and the queue of requests that wait for one.
 #[derive(Debug)]
 pub(crate) struct Lanes {
     state: Mutex<State>,
@@ -100,14 +110,15 @@ pub(crate) struct Lanes {
 #[derive(Debug)]
 struct State {
     limit: Limit,
-    /// How many open slots are taken.
-    open: usize,
-    /// How many kept ones.
-    kept: usize,
-    /// Those with a request in flight or waiting, and no others.
+    /// The number of shared slots in use.
+    shared: usize,
+    /// The number of reserved slots in use.
+    reserved: usize,
+    /// Exactly the tenants that have a request in flight or waiting.
     tenants: BTreeMap<Arc<str>, Tenant>,
-    /// The tenants that wait, each by its first request.
-    line: BTreeMap<LineKey, Arc<str>>,
+    /// The tenants that have a waiting request, in the order in which they are served.
+    queue: BTreeMap<QueueKey, Arc<str>>,
+    /// The arrival number of the last request.
     arrivals: u64,
 }
 
@@ -117,93 +128,94 @@ struct Tenant {
     waiting: BTreeMap<Rank, oneshot::Sender<Slot>>,
 }
 
-/// The right to have one request in flight; given back when dropped.
+/// A permit to have one request in flight. Dropping it releases the slot.
 #[derive(Debug)]
 pub(crate) struct Slot {
     lanes: Arc<Lanes>,
     lane: Lane,
     tenant: Arc<str>,
-    /// Whether it is one of those that are kept.
-    kept: bool,
-    /// The limit's epoch when the slot was granted: a burst of refusals of one epoch cuts the limit once.
+    /// Whether this is a reserved slot.
+    reserved: bool,
+    /// The [`Limit::epoch`] when the slot was granted. Any number of overload responses from one epoch lower the limit
+    /// only once.
     epoch: u64,
-    verdict: Verdict,
+    signal: LoadSignal,
 }
 
-/// What the answer to a request says about the server's load.
+/// What the response to a request shows about the API server's load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    /// It answered in time.
+pub(crate) enum LoadSignal {
+    /// The API server responded in time.
     Fine,
-    /// It refused for load.
+    /// The API server rejected the request because it is overloaded (429 or 503).
     Congested,
-    /// Nothing is known: no answer came in time, the request was given up, or the connection failed.
+    /// The request timed out or was cancelled, or the connection failed.
     Unknown,
 }
 
 impl Lanes {
     pub(crate) fn new(limit: Limit, metrics: LaneMetrics) -> Arc<Self> {
         metrics.limit.set(limit.current().try_into().unwrap_or(i64::MAX));
-        let (tenants, line) = (BTreeMap::new(), BTreeMap::new());
-        let state = State { limit, open: 0, kept: 0, tenants, line, arrivals: 0 };
+        let (tenants, queue) = (BTreeMap::new(), BTreeMap::new());
+        let state = State { limit, shared: 0, reserved: 0, tenants, queue, arrivals: 0 };
         Arc::new(Self { state: Mutex::new(state), metrics })
     }
 
-    /// Waits for a slot. May be dropped at any time.
+    /// Waits for a slot. Cancel safe.
     pub(crate) async fn enter(self: &Arc<Self>, urgency: &Urgency) -> Slot {
         loop {
             let (granted, grant) = oneshot::channel();
-            let place = self.queue(urgency, granted);
+            let entry = self.enqueue(urgency, granted);
             self.grant();
-            // The sender lives in the queue until it sends, so an error cannot happen while the place is held; asking anew is
-            // right all the same.
+            // The sender stays in the queue until it sends, so this cannot fail while `entry` exists. If it did,
+            // queueing again would be correct.
             if let Ok(slot) = grant.await {
                 return slot;
             }
-            drop(place);
+            drop(entry);
         }
     }
 
-    fn queue<'a>(&'a self, urgency: &'a Urgency, granted: oneshot::Sender<Slot>) -> Place<'a> {
+    fn enqueue<'a>(&'a self, urgency: &'a Urgency, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
         let mut state = self.lock();
         state.arrivals += 1;
         let rank = (urgency.lane, urgency.due.unwrap_or(WallTime::MAX_UTC), state.arrivals);
-        state.change(&urgency.tenant, |tenant| tenant.waiting.insert(rank, granted));
+        state.update_tenant(&urgency.tenant, |tenant| tenant.waiting.insert(rank, granted));
         self.metrics.queued(urgency.lane).inc();
-        Place { lanes: self, tenant: &urgency.tenant, rank }
+        QueueEntry { lanes: self, tenant: &urgency.tenant, rank }
     }
 
-    /// Hands free slots to whoever is next.
+    /// Grants the free slots to the next waiters.
     fn grant(self: &Arc<Self>) {
         while let Some((granted, slot)) = self.take_next() {
-            // Outside the lock: a slot that nobody takes any more is dropped here and comes back through `release`.
+            // This runs outside the lock: if the waiter is gone, the slot is dropped here, which calls `release`.
             drop(granted.send(slot));
         }
     }
 
     fn take_next(self: &Arc<Self>) -> Option<(oneshot::Sender<Slot>, Slot)> {
         let mut state = self.lock();
-        let (lane, tenant, kept) = state.next()?;
-        let granted = state.change(&tenant, Tenant::send_first)?;
-        *state.taken(kept) += 1;
+        let (lane, tenant, reserved) = state.next()?;
+        let granted = state.update_tenant(&tenant, Tenant::start_first)?;
+        *state.in_use(reserved) += 1;
         self.metrics.queued(lane).dec();
         self.metrics.in_flight(lane).inc();
         let epoch = state.limit.epoch();
-        Some((granted, Slot { lanes: self.clone(), lane, tenant, kept, epoch, verdict: Verdict::Unknown }))
+        Some((granted, Slot { lanes: self.clone(), lane, tenant, reserved, epoch, signal: LoadSignal::Unknown }))
     }
 
     fn release(self: &Arc<Self>, slot: &Slot) {
         {
             let mut state = self.lock();
-            let somebody_waits = !state.line.is_empty();
-            match slot.verdict {
-                Verdict::Fine => state.limit.on_answer(somebody_waits),
-                Verdict::Congested => state.limit.on_congestion(slot.epoch),
-                Verdict::Unknown => {}
+            let has_waiters = !state.queue.is_empty();
+            match slot.signal {
+                LoadSignal::Fine => state.limit.on_response(has_waiters),
+                LoadSignal::Congested => state.limit.on_congestion(slot.epoch),
+                LoadSignal::Unknown => {}
             }
-            let taken = state.taken(slot.kept);
-            *taken = taken.saturating_sub(1);
-            state.change(&slot.tenant, |tenant| tenant.in_flight = tenant.in_flight.saturating_sub(1));
+            let in_use = state.in_use(slot.reserved);
+            *in_use = in_use.saturating_sub(1);
+            state.update_tenant(&slot.tenant, |tenant| tenant.in_flight = tenant.in_flight.saturating_sub(1));
             self.metrics.in_flight(slot.lane).dec();
             self.metrics.limit.set(state.limit.current().try_into().unwrap_or(i64::MAX));
         }
@@ -211,39 +223,39 @@ impl Lanes {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
 impl State {
-    /// Whose turn it is, if a slot is free for them, and whether that is a kept one.
+    /// The lane and tenant of the next request that can get a slot, and whether that slot is a reserved one.
     fn next(&self) -> Option<(Lane, Arc<str>, bool)> {
-        let kept = self.open >= self.limit.open();
-        let first = if kept { self.first_with_few() } else { self.line.first_key_value() };
-        first.map(|(&(lane, ..), tenant)| (lane, tenant.clone(), kept))
+        let reserved = self.shared >= self.limit.shared();
+        let first = if reserved { self.next_for_reserved_slot() } else { self.queue.first_key_value() };
+        first.map(|(&(lane, ..), tenant)| (lane, tenant.clone(), reserved))
     }
 
-    /// The first in line with fewer in flight than kept slots are left.
-    fn first_with_few(&self) -> Option<(&LineKey, &Arc<str>)> {
-        let left = self.limit.kept().saturating_sub(self.kept);
-        let turn = |lane: Lane, in_flight: usize| -> LineKey { (lane, in_flight, WallTime::MIN_UTC, 0) };
-        Lane::ALL.into_iter().find_map(|lane| self.line.range(turn(lane, 0)..turn(lane, left)).next())
+    /// The first waiting tenant that has fewer requests in flight than there are free reserved slots.
+    fn next_for_reserved_slot(&self) -> Option<(&QueueKey, &Arc<str>)> {
+        let left = self.limit.reserved().saturating_sub(self.reserved);
+        let first_key = |lane: Lane, in_flight: usize| -> QueueKey { (lane, in_flight, WallTime::MIN_UTC, 0) };
+        Lane::ALL.into_iter().find_map(|lane| self.queue.range(first_key(lane, 0)..first_key(lane, left)).next())
     }
 
-    /// How many slots are taken, of those kept or of the open ones.
-    fn taken(&mut self, kept: bool) -> &mut usize {
-        if kept { &mut self.kept } else { &mut self.open }
+    /// The counter of the reserved or of the shared slots in use.
+    fn in_use(&mut self, reserved: bool) -> &mut usize {
+        if reserved { &mut self.reserved } else { &mut self.shared }
     }
 
-    /// Changes what is known of a tenant, and its place in the line accordingly.
-    fn change<T>(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Tenant) -> T) -> T {
+    /// Applies `change` to a tenant, updates its position in `queue`, and removes the tenant if it is idle.
+    fn update_tenant<T>(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Tenant) -> T) -> T {
         let tenant = self.tenants.entry(name.clone()).or_default();
-        if let Some(turn) = tenant.turn() {
-            self.line.remove(&turn);
+        if let Some(key) = tenant.queue_key() {
+            self.queue.remove(&key);
         }
         let result = change(tenant);
-        if let Some(turn) = tenant.turn() {
-            self.line.insert(turn, name.clone());
+        if let Some(key) = tenant.queue_key() {
+            self.queue.insert(key, name.clone());
         } else if tenant.in_flight == 0 {
             self.tenants.remove(name);
         }
@@ -252,13 +264,13 @@ impl State {
 }
 
 impl Tenant {
-    /// Its place in the line, if anything of it waits.
-    fn turn(&self) -> Option<LineKey> {
+    /// The tenant's key in `State::queue`, or `None` if it has no waiting request.
+    fn queue_key(&self) -> Option<QueueKey> {
         self.waiting.first_key_value().map(|(&(lane, due, arrival), _)| (lane, self.in_flight, due, arrival))
     }
 
-    /// Its first request goes from those that wait to those in flight.
-    fn send_first(&mut self) -> Option<oneshot::Sender<Slot>> {
+    /// Removes the first waiting request and counts it as in flight.
+    fn start_first(&mut self) -> Option<oneshot::Sender<Slot>> {
         let (_, granted) = self.waiting.pop_first()?;
         self.in_flight += 1;
         Some(granted)
@@ -266,9 +278,9 @@ impl Tenant {
 }
 
 impl Slot {
-    /// Gives the slot back and says what was learned.
-    pub(crate) fn finish(mut self, verdict: Verdict) {
-        self.verdict = verdict;
+    /// Releases the slot, and adjusts the limit according to `signal`.
+    pub(crate) fn finish(mut self, signal: LoadSignal) {
+        self.signal = signal;
     }
 }
 
@@ -279,17 +291,17 @@ impl Drop for Slot {
     }
 }
 
-/// A place in the queue, left when dropped.
-struct Place<'a> {
+/// Removes a request from the queue when dropped.
+struct QueueEntry<'a> {
     lanes: &'a Lanes,
     tenant: &'a Arc<str>,
     rank: Rank,
 }
 
-impl Drop for Place<'_> {
+impl Drop for QueueEntry<'_> {
     fn drop(&mut self) {
         // The waiter is dropped after the lock is released.
-        let waiter = self.lanes.lock().change(self.tenant, |tenant| tenant.waiting.remove(&self.rank));
+        let waiter = self.lanes.lock().update_tenant(self.tenant, |tenant| tenant.waiting.remove(&self.rank));
         if waiter.is_some() {
             self.lanes.metrics.queued(self.rank.0).dec();
         }

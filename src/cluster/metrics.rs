@@ -1,4 +1,7 @@
-//! Metrics of this room. `rest_client_*` have the names and meanings of client-go's; the others are our own.
+//! Prometheus metrics of API requests, lanes, reflectors and the event recorder.
+//!
+//! The `rest_client_*` metrics have the same names and meanings as client-go's. The others are specific to this
+//! controller.
 
 use std::time::Duration;
 
@@ -14,34 +17,34 @@ use super::lanes::Lane;
 /// client-go's buckets of request durations, in seconds.
 const DURATION_BUCKETS_S: [f64; 12] = [0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
 
-/// Labels of a counted answer.
+/// The labels of the request and retry counters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct Answered {
-    /// HTTP status code, or `<error>` when no answer came.
+pub(crate) struct ResponseLabels {
+    /// The HTTP status code, or `<error>` if no response arrived.
     code: String,
     method: String,
     host: String,
 }
 
-/// Labels of a timed request.
+/// The labels of the latency histogram.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct Timed {
+pub(crate) struct LatencyLabels {
     verb: String,
     host: String,
 }
 
 /// Labels of a lane's gauges.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct InLane {
+pub(crate) struct LaneLabels {
     lane: &'static str,
 }
 
-/// Metrics of requests; the default is registered nowhere. Clones share their values.
+/// The metrics of API requests. `default()` does not register them. Clones share their values.
 #[derive(Clone, Debug)]
 pub struct RequestMetrics {
-    requests: Family<Answered, Counter>,
-    durations: Family<Timed, Histogram, fn() -> Histogram>,
-    retries: Family<Answered, Counter>,
+    requests: Family<ResponseLabels, Counter>,
+    durations: Family<LatencyLabels, Histogram, fn() -> Histogram>,
+    retries: Family<ResponseLabels, Counter>,
     pub(crate) lanes: LaneMetrics,
 }
 
@@ -57,62 +60,62 @@ impl Default for RequestMetrics {
 }
 
 impl RequestMetrics {
-    /// The same for a further client, whose lanes nobody is shown.
+    /// For an additional client: shares the request metrics, but has its own lane gauges, which are not exported.
     pub(crate) fn without_lanes(&self) -> Self {
         Self { lanes: LaneMetrics::default(), ..self.clone() }
     }
 
-    /// Metrics that `registry` shows.
+    /// Creates the metrics and adds them to `registry`.
     pub fn register(registry: &mut Registry) -> Self {
-        let it = Self::default();
+        let metrics = Self::default();
         registry.register(
             "rest_client_requests",
             "Number of HTTP requests, partitioned by status code, method, and host",
-            it.requests.clone(),
+            metrics.requests.clone(),
         );
         registry.register(
             "rest_client_request_duration_seconds",
             "Request latency in seconds, by verb and host",
-            it.durations.clone(),
+            metrics.durations.clone(),
         );
         registry.register(
             "rest_client_request_retries",
             "Number of request retries, by the status code that led to them, method, and host",
-            it.retries.clone(),
+            metrics.retries.clone(),
         );
-        it.lanes.register(registry);
-        it
+        metrics.lanes.register(registry);
+        metrics
     }
 
-    /// One attempt: `code` 0 means that no answer came.
+    /// Records one attempt. A `code` of 0 means that no response arrived.
     pub(crate) fn on_attempt(&self, code: u16, method: &http::Method, host: &str, took: Duration) {
-        self.requests.get_or_create(&answered(code, method, host)).inc();
-        let timed = Timed { verb: method.to_string(), host: host.to_owned() };
-        self.durations.get_or_create(&timed).observe(took.as_secs_f64());
+        self.requests.get_or_create(&response_labels(code, method, host)).inc();
+        let labels = LatencyLabels { verb: method.to_string(), host: host.to_owned() };
+        self.durations.get_or_create(&labels).observe(took.as_secs_f64());
     }
 
-    /// A request is sent again after an answer with `code`.
+    /// Records a retry after a response with status `code`.
     pub(crate) fn on_retry(&self, code: u16, method: &http::Method, host: &str) {
-        self.retries.get_or_create(&answered(code, method, host)).inc();
+        self.retries.get_or_create(&response_labels(code, method, host)).inc();
     }
 
     #[cfg(test)]
     pub(crate) fn retries(&self, code: u16, method: &http::Method) -> u64 {
-        self.retries.get_or_create(&answered(code, method, "")).get()
+        self.retries.get_or_create(&response_labels(code, method, "")).get()
     }
 }
 
-fn answered(code: u16, method: &http::Method, host: &str) -> Answered {
+fn response_labels(code: u16, method: &http::Method, host: &str) -> ResponseLabels {
     let code = if code == 0 { "<error>".to_owned() } else { code.to_string() };
-    Answered { code, method: method.to_string(), host: host.to_owned() }
+    ResponseLabels { code, method: method.to_string(), host: host.to_owned() }
 }
 
 /// Gauges of the lanes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LaneMetrics {
-    in_flight: Family<InLane, Gauge>,
-    queued: Family<InLane, Gauge>,
-    /// The concurrency limit of the moment.
+    in_flight: Family<LaneLabels, Gauge>,
+    queued: Family<LaneLabels, Gauge>,
+    /// The current limit on requests in flight.
     pub(crate) limit: Gauge,
 }
 
@@ -124,31 +127,37 @@ impl LaneMetrics {
     }
 
     pub(crate) fn in_flight(&self, lane: Lane) -> Gauge {
-        self.in_flight.get_or_create_owned(&InLane { lane: lane.as_str() })
+        self.in_flight.get_or_create_owned(&LaneLabels { lane: lane.as_str() })
     }
 
     pub(crate) fn queued(&self, lane: Lane) -> Gauge {
-        self.queued.get_or_create_owned(&InLane { lane: lane.as_str() })
+        self.queued.get_or_create_owned(&LaneLabels { lane: lane.as_str() })
     }
 }
 
 /// Labels of a reflector's metrics.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct Watched {
+pub(crate) struct ResourceLabels {
     resource: String,
 }
 
-/// Why a list or watch ended otherwise than by its time-out, as a label value.
+/// Why a list or watch ended other than by its regular timeout. The variants are the values of the `reason` label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[expect(non_camel_case_types, reason = "the names are the label's values")]
 pub(crate) enum Interruption {
+    /// The API server does not serve the resource (404).
     absent,
+    /// The `resourceVersion` or the continue token is too old (410).
     expired,
+    /// Streaming lists do not work with this API server.
     no_streaming,
+    /// The response was unusable, so a relist is needed.
     invalid,
+    /// The connection failed, or the API server returned an error that needs no relist.
     connection,
+    /// The API server responded with 429.
     throttled,
-    /// Nothing came, though there was something to show.
+    /// The watch delivered nothing, but a later list showed that objects had changed.
     silent,
 }
 
@@ -164,70 +173,71 @@ impl Interruption {
     ];
 }
 
-/// Labels of ended watches.
+/// The labels of the counter of interruptions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct Ended {
+pub(crate) struct InterruptionLabels {
     resource: String,
     reason: Interruption,
 }
 
-/// Metrics of all reflectors of a process; the default is registered nowhere. Clones share their values.
+/// The metrics of all reflectors of a process. `default()` does not register them. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct ReflectorMetrics {
-    lists: Family<Watched, Counter>,
-    interruptions: Family<Ended, Counter>,
-    undecodable: Family<Watched, Counter>,
-    unreadable: Family<Watched, Gauge>,
-    objects: Family<Watched, Gauge>,
-    /// Where lists and watches are counted as requests to `host`.
+    lists: Family<ResourceLabels, Counter>,
+    interruptions: Family<InterruptionLabels, Counter>,
+    undecodable: Family<ResourceLabels, Counter>,
+    unreadable: Family<ResourceLabels, Gauge>,
+    objects: Family<ResourceLabels, Gauge>,
+    /// Lists and watches are also counted in these metrics, as requests to `host`.
     requests: RequestMetrics,
     host: String,
 }
 
 impl ReflectorMetrics {
-    /// Metrics that `registry` shows.
+    /// Creates the metrics and adds them to `registry`.
     pub fn register(registry: &mut Registry) -> Self {
-        let it = Self::default();
-        registry.register("reflector_lists", "Full lists started, by resource", it.lists.clone());
+        let metrics = Self::default();
+        registry.register("reflector_lists", "Full lists started, by resource", metrics.lists.clone());
         registry.register(
             "reflector_interruptions",
             "Lists and watches that were interrupted, by resource and reason",
-            it.interruptions.clone(),
+            metrics.interruptions.clone(),
         );
         registry.register(
             "reflector_undecodable_objects",
             "Failures to decode an object, by resource",
-            it.undecodable.clone(),
+            metrics.undecodable.clone(),
         );
         registry.register(
             "reflector_unreadable_objects",
             "Objects missing from the cache because they cannot be decoded, by resource",
-            it.unreadable.clone(),
+            metrics.unreadable.clone(),
         );
-        registry.register("reflector_objects", "Objects in the cache, by resource", it.objects.clone());
-        it
+        registry.register("reflector_objects", "Objects in the cache, by resource", metrics.objects.clone());
+        metrics
     }
 
-    /// The same, with lists and watches counted among `requests` to `host`.
-    pub(crate) fn among(&self, requests: &RequestMetrics, host: &str) -> Self {
+    /// Returns a copy that also counts lists and watches in `requests`, as requests to `host`.
+    pub(crate) fn with_request_metrics(&self, requests: &RequestMetrics, host: &str) -> Self {
         Self { requests: requests.clone(), host: host.to_owned(), ..self.clone() }
     }
 
-    /// The metrics of one reflector; its counters exist at zero from here on, as `increase()` needs it.
-    pub(crate) fn of(&self, resource: &str) -> ResourceMetrics {
-        let watched = Watched { resource: resource.to_owned() };
+    /// The metrics of one reflector. This creates its counters at zero, so that `increase()` sees their first
+    /// increment.
+    pub(crate) fn for_resource(&self, resource: &str) -> ResourceMetrics {
+        let labels = ResourceLabels { resource: resource.to_owned() };
         for reason in Interruption::ALL {
-            drop(self.interruptions.get_or_create(&Ended { resource: resource.to_owned(), reason }));
+            drop(self.interruptions.get_or_create(&InterruptionLabels { resource: resource.to_owned(), reason }));
         }
         ResourceMetrics {
-            lists: self.lists.get_or_create_owned(&watched),
-            undecodable: self.undecodable.get_or_create_owned(&watched),
-            unreadable: self.unreadable.get_or_create_owned(&watched),
-            objects: self.objects.get_or_create_owned(&watched),
+            lists: self.lists.get_or_create_owned(&labels),
+            undecodable: self.undecodable.get_or_create_owned(&labels),
+            unreadable: self.unreadable.get_or_create_owned(&labels),
+            objects: self.objects.get_or_create_owned(&labels),
             interruptions: self.interruptions.clone(),
             requests: self.requests.clone(),
             host: self.host.clone(),
-            resource: watched.resource,
+            resource: labels.resource,
         }
     }
 }
@@ -236,40 +246,40 @@ impl ReflectorMetrics {
 #[derive(Clone, Debug)]
 pub(crate) struct ResourceMetrics {
     resource: String,
-    interruptions: Family<Ended, Counter>,
+    interruptions: Family<InterruptionLabels, Counter>,
     requests: RequestMetrics,
     host: String,
     pub(crate) lists: Counter,
-    /// How often an object was found that cannot be read.
+    /// How often an object failed to decode.
     pub(crate) undecodable: Counter,
-    /// How many there are.
+    /// The number of existing objects that cannot be decoded.
     pub(crate) unreadable: Gauge,
     pub(crate) objects: Gauge,
 }
 
 impl ResourceMetrics {
-    /// A list or watch, as [`RequestMetrics::on_attempt`] counts it.
+    /// Records a list or watch request, like [`RequestMetrics::on_attempt`].
     pub(crate) fn on_attempt(&self, code: u16, took: Duration) {
         self.requests.on_attempt(code, &http::Method::GET, &self.host, took);
     }
 
     pub(crate) fn on_interruption(&self, reason: Interruption) {
-        self.interruptions.get_or_create(&Ended { resource: self.resource.clone(), reason }).inc();
+        self.interruptions.get_or_create(&InterruptionLabels { resource: self.resource.clone(), reason }).inc();
     }
 
     #[cfg(test)]
     pub(crate) fn attempts(&self, code: u16) -> u64 {
-        self.requests.requests.get_or_create(&answered(code, &http::Method::GET, &self.host)).get()
+        self.requests.requests.get_or_create(&response_labels(code, &http::Method::GET, &self.host)).get()
     }
 
     #[cfg(test)]
     pub(crate) fn interruptions(&self) -> u64 {
-        let ended = |reason| Ended { resource: self.resource.clone(), reason };
-        Interruption::ALL.into_iter().map(|reason| self.interruptions.get_or_create(&ended(reason)).get()).sum()
+        let labels = |reason| InterruptionLabels { resource: self.resource.clone(), reason };
+        Interruption::ALL.into_iter().map(|reason| self.interruptions.get_or_create(&labels(reason)).get()).sum()
     }
 }
 
-/// Metrics of the event recorder; the default is registered nowhere. Clones share their values.
+/// The metrics of the event recorder. `default()` does not register them. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct EventMetrics {
     pub(crate) recorded: Counter,
@@ -280,22 +290,26 @@ pub struct EventMetrics {
 }
 
 impl EventMetrics {
-    /// Metrics that `registry` shows.
+    /// Creates the metrics and adds them to `registry`.
     pub fn register(registry: &mut Registry) -> Self {
-        let it = Self::default();
-        registry.register("events_recorded", "Events submitted to the recorder", it.recorded.clone());
+        let metrics = Self::default();
+        registry.register("events_recorded", "Events submitted to the recorder", metrics.recorded.clone());
         registry.register(
             "events_dropped_queue_full",
             "Events dropped because the queue was full",
-            it.dropped_full.clone(),
+            metrics.dropped_full.clone(),
         );
-        registry.register("events_dropped_spam", "Events dropped by the spam filter", it.dropped_spam.clone());
+        registry.register("events_dropped_spam", "Events dropped by the spam filter", metrics.dropped_spam.clone());
         registry.register(
             "events_dropped_budget",
             "Normal events dropped because their budget was used up",
-            it.dropped_budget.clone(),
+            metrics.dropped_budget.clone(),
         );
-        registry.register("events_failed", "Events that could not be written to the API server", it.failed.clone());
-        it
+        registry.register(
+            "events_failed",
+            "Events that could not be written to the API server",
+            metrics.failed.clone(),
+        );
+        metrics
     }
 }

@@ -1,6 +1,11 @@
-//! The API server as seen from here: client, lanes, informers, events, the election of a leader.
+//! All communication between the controllers and the Kubernetes API server. This module handles HTTP and kube's client;
+//! it makes no decisions about CronJobs or Jobs.
 //!
-//! What may be known here: kube, HTTP, the values of `model`. What may not: what any of it is decided for.
+//! - [`clients`] builds the connections ([`Clients`]) from a kubeconfig or a service account.
+//! - [`ApiClient`] sends single requests with deadlines, retries and priorities ([`Lane`]). Start reading there.
+//! - [`Reflector`] lists and watches one resource and keeps a [`Store`] current, like client-go's informer.
+//! - [`EventRecorder`] writes Kubernetes Events in the background.
+//! - [`Elector`] runs leader election on a Lease, and [`Validity`] blocks writes once this process may have lost it.
 
 mod api_client;
 mod api_request;

@@ -1,4 +1,6 @@
-//! Every request of the controllers about CronJobs, Jobs and Pods: its path, its place in the queue, and its response.
+//! Builds and sends the controllers' requests for CronJobs, Jobs and Pods.
+//!
+//! [`Objects`] chooses the path and the priority of a request, and checks that the response is the requested object.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -9,31 +11,34 @@ use http::Method;
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use super::api_client::Terms;
+use super::api_client::QueueHints;
 use super::window::WriteKind;
 use super::{ApiClient, ApiRequest, Lane, Urgency};
-use crate::api::{DecodeError, Page, Resource, Segment, decode_list_version};
+use crate::api::{DecodeError, Page, ResourceKind, decode_list_version};
 use crate::model::{ApiFailure, ObjectKey, WallTime};
+use crate::util::percent;
 
 pub(crate) const JSON: &str = "application/json";
 
-/// How long an urgent write that can be given up waits for a webhook that is known to time out.
-const BEHIND_SLOW_WEBHOOK: Duration = Duration::from_secs(1);
+/// The longest queue wait of a write in the create lane that has a queue timeout, if its webhook is known to time out.
+const SLOW_WEBHOOK_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// One request about a resource. Its body is built when it can be sent: those of a burst would fill the memory.
+/// A builder for one request to a resource. The body is built only when the request can be sent, because the bodies of
+/// a whole burst would take too much memory.
 #[derive(Clone, Copy)]
 pub(crate) struct Objects<'a> {
     api: &'a ApiClient,
-    resource: Resource,
+    resource: ResourceKind,
     lane: Lane,
-    /// The scheduled time of the run that waits for it.
+    /// The scheduled time of the run that the request belongs to.
     due: Option<WallTime>,
-    /// From then on a run waits for it.
+    /// The time from which a run is blocked on the response, which raises the request's priority.
     needed_at: Option<WallTime>,
-    /// It is withheld if its turn takes longer.
-    patience: Option<Duration>,
+    /// If the request is queued for longer than this, it is not sent and fails as `ApiFailure::withheld`.
+    queue_timeout: Option<Duration>,
 }
 
+/// The type of a patch: JSON patch, JSON merge patch or strategic merge patch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Patch {
     Json,
@@ -53,11 +58,11 @@ enum Verb<'a> {
     Delete(&'a ObjectKey),
 }
 
-/// The body of a successful response, which is of the requested kind and name.
+/// The body of a successful response that has passed the check of its kind and name.
 pub(crate) struct Received(Bytes);
 
 impl Received {
-    /// An object that cannot be decoded leaves open what the server did.
+    /// Decodes the body. An error is ambiguous: the API server may have applied the request.
     pub(crate) fn decode<'a, T>(
         &'a self,
         decode: impl FnOnce(&'a str) -> Result<T, DecodeError>,
@@ -69,8 +74,8 @@ impl Received {
 }
 
 impl ApiClient {
-    pub(crate) fn objects(&self, resource: Resource, lane: Lane) -> Objects<'_> {
-        Objects { api: self, resource, lane, due: None, needed_at: None, patience: None }
+    pub(crate) fn objects(&self, resource: ResourceKind, lane: Lane) -> Objects<'_> {
+        Objects { api: self, resource, lane, due: None, needed_at: None, queue_timeout: None }
     }
 }
 
@@ -83,15 +88,15 @@ impl<'a> Objects<'a> {
         Self { needed_at, ..self }
     }
 
-    pub(crate) fn giving_up_after(self, patience: Option<Duration>) -> Self {
-        Self { patience, ..self }
+    pub(crate) fn giving_up_after(self, queue_timeout: Option<Duration>) -> Self {
+        Self { queue_timeout, ..self }
     }
 
     pub(crate) fn get(self, key: &'a ObjectKey) -> impl Future<Output = Result<Received, ApiFailure>> {
         self.send(Verb::Get(key), || Ok(Vec::new()))
     }
 
-    /// A webhook may give the object another name.
+    /// Creates an object. The name in the response is not checked, because a mutating webhook may change it.
     pub(crate) fn create(
         self,
         namespace: &'a Arc<str>,
@@ -117,7 +122,7 @@ impl<'a> Objects<'a> {
         futures::TryFutureExt::map_ok(self.send(Verb::Delete(key), || Ok(body())), drop)
     }
 
-    /// Visits the objects that match `selector`, page by page, and returns the version of the list.
+    /// Calls `visit` for each object that matches `selector`, page by page, and returns the list's `resourceVersion`.
     pub(crate) async fn list(
         self,
         namespace: Option<&str>,
@@ -140,33 +145,36 @@ impl<'a> Objects<'a> {
         }
     }
 
-    /// The version that a list would have now.
+    /// The current `resourceVersion` of the collection, from a list with `limit=1`.
     pub(crate) async fn version(self, namespace: Option<&str>) -> Result<Box<str>, ApiFailure> {
         let list = (namespace, self.resource.collection(namespace) + "?limit=1");
         self.send(Verb::List(&list), || Ok(Vec::new())).await?.decode(decode_list_version)
     }
 
-    /// Not an `async fn`, which would keep two copies of its arguments while thousands wait.
+    /// Queues the request, builds it, sends it and checks the response. This is not an `async fn`, whose future would
+    /// hold two copies of the arguments while thousands of requests wait.
     fn send(
         self,
         verb: Verb<'_>,
         body: impl FnOnce() -> Result<Vec<u8>, ApiFailure>,
     ) -> impl Future<Output = Result<Received, ApiFailure>> {
-        let Self { api, resource, lane, due, needed_at, patience } = self;
+        let Self { api, resource, lane, due, needed_at, queue_timeout } = self;
         let is_write = !matches!(verb, Verb::Get(_) | Verb::List(_));
         let urgency = Urgency { lane, due, tenant: verb.namespace() };
-        let terms = Terms { kind: verb.admitted(resource), needed_at };
-        let is_slow = || terms.kind.is_some_and(|kind| api.is_slow(kind, &urgency.tenant));
-        let patience = match patience {
-            Some(patience) if lane == Lane::Create && is_slow() => Some(patience.min(BEHIND_SLOW_WEBHOOK)),
-            patience => patience,
+        let hints = QueueHints { kind: verb.write_kind(resource), needed_at };
+        let is_slow = || hints.kind.is_some_and(|kind| api.is_slow(kind, &urgency.tenant));
+        let queue_timeout = match queue_timeout {
+            Some(queue_timeout) if lane == Lane::Create && is_slow() => {
+                Some(queue_timeout.min(SLOW_WEBHOOK_QUEUE_TIMEOUT))
+            }
+            queue_timeout => queue_timeout,
         };
         async move {
-            let sending = match patience {
-                None => api.turn_for(&urgency, is_write, terms).await,
-                Some(patience) => Box::pin(timeout(patience, api.turn_for(&urgency, is_write, terms)))
+            let sending = match queue_timeout {
+                None => api.turn_with_hints(&urgency, is_write, hints).await,
+                Some(queue_timeout) => Box::pin(timeout(queue_timeout, api.turn_with_hints(&urgency, is_write, hints)))
                     .await
-                    .unwrap_or_else(|_late| Err(ApiFailure::withheld())),
+                    .unwrap_or_else(|_elapsed| Err(ApiFailure::withheld())),
             }
             .and_then(|turn| Ok(turn.send(verb.request(resource, body()?)?)))?;
             verb.check(resource, sending.await?)
@@ -183,24 +191,25 @@ impl Verb<'_> {
         }
     }
 
-    /// Its kind, if admission webhooks commonly see it.
-    fn admitted(self, resource: Resource) -> Option<WriteKind> {
+    /// The kind of write for the write window, or `None` if admission webhooks rarely intercept this request.
+    fn write_kind(self, resource: ResourceKind) -> Option<WriteKind> {
         Some(match (self, resource) {
             (Self::Patch(_, Patch::Status), _) => return None,
-            (Self::Create(_), Resource::Jobs(flavor)) => WriteKind::CreateJob(flavor),
-            (Self::Patch(..), Resource::Jobs(flavor)) => WriteKind::PatchJob(flavor),
-            (Self::Delete(_), Resource::Jobs(flavor)) => WriteKind::DeleteJob(flavor),
-            (Self::Patch(..), Resource::CronJobs(flavor)) => WriteKind::PatchCronJob(flavor),
-            (Self::Create(_), Resource::Pods) => WriteKind::CreatePod,
-            (Self::Patch(..), Resource::Pods) => WriteKind::PatchPod,
-            (Self::Delete(_), Resource::Pods) => WriteKind::DeletePod,
+            (Self::Create(_), ResourceKind::Jobs(flavor)) => WriteKind::CreateJob(flavor),
+            (Self::Patch(..), ResourceKind::Jobs(flavor)) => WriteKind::PatchJob(flavor),
+            (Self::Delete(_), ResourceKind::Jobs(flavor)) => WriteKind::DeleteJob(flavor),
+            (Self::Patch(..), ResourceKind::CronJobs(flavor)) => WriteKind::PatchCronJob(flavor),
+            (Self::Create(_), ResourceKind::Pods) => WriteKind::CreatePod,
+            (Self::Patch(..), ResourceKind::Pods) => WriteKind::PatchPod,
+            (Self::Delete(_), ResourceKind::Pods) => WriteKind::DeletePod,
             _ => return None,
         })
     }
 
-    fn request(self, resource: Resource, body: Vec<u8>) -> Result<ApiRequest, ApiFailure> {
+    fn request(self, resource: ResourceKind, body: Vec<u8>) -> Result<ApiRequest, ApiFailure> {
         const MERGE: &str = "application/merge-patch+json";
-        let object = |key: &ObjectKey| format!("{}/{}", resource.collection(Some(&key.namespace)), Segment(&key.name));
+        let object =
+            |key: &ObjectKey| format!("{}/{}", resource.collection(Some(&key.namespace)), percent::encode(&key.name));
         let (method, path, content) = match self {
             Self::Get(key) => (Method::GET, object(key), JSON),
             Self::List((_, path)) => (Method::GET, path.clone(), JSON),
@@ -213,7 +222,7 @@ impl Verb<'_> {
             Self::Patch(key, Patch::Status) => (Method::PATCH, object(key) + "/status", MERGE),
             Self::Delete(key) => (Method::DELETE, object(key), JSON),
         };
-        // An empty name would make it a request about all objects.
+        // With an empty name or namespace, the request would address a whole collection.
         if path.contains("//") || path.ends_with('/') {
             return Err(ApiFailure {
                 code: 400,
@@ -224,8 +233,9 @@ impl Verb<'_> {
             .map_err(|error| ApiFailure::unusable(format!("cannot build the request: {error}")))
     }
 
-    /// Any other body, such as a proxy's, counts as no response.
-    fn check(self, resource: Resource, body: Bytes) -> Result<Received, ApiFailure> {
+    /// Checks that `body` is of the requested kind and, for a get or a patch, has the requested name. Any other body,
+    /// such as a proxy's, is treated like a missing response.
+    fn check(self, resource: ResourceKind, body: Bytes) -> Result<Received, ApiFailure> {
         let Header { kind, metadata: Name { namespace, name } } = serde_json::from_slice(&body).unwrap_or_default();
         let wanted = resource.kind();
         let fits = match self {
@@ -268,10 +278,10 @@ mod tests {
     use crate::model::Flavor;
 
     #[test]
-    fn only_the_requested_object_can_be_unreadable_and_any_other_body_is_no_response() {
+    fn a_body_that_is_not_the_requested_object_is_an_ambiguous_failure() {
         let key = ObjectKey::new("ns", "c");
         let check =
-            |verb: Verb<'_>, body: &str| verb.check(Resource::CronJobs(Flavor::Kubernetes), body.to_owned().into());
+            |verb: Verb<'_>, body: &str| verb.check(ResourceKind::CronJobs(Flavor::Kubernetes), body.to_owned().into());
         let object = |kind: &str, name: &str, schedule: &str| {
             format!(
                 r#"{{"kind":"{kind}","metadata":{{"namespace":"ns","name":"{name}"}},"spec":{{"schedule":{schedule}}}}}"#
@@ -292,7 +302,7 @@ mod tests {
         ] {
             let failures = verbs.map(|verb| check(verb, body).err());
             assert_eq!(failures.each_ref().map(Option::is_none), accepted, "{body}");
-            assert!(failures.iter().flatten().all(|it| it.is_ambiguous() && !it.is_unreadable()));
+            assert!(failures.iter().flatten().all(|failure| failure.is_ambiguous() && !failure.is_unreadable()));
         }
     }
 }

@@ -1,7 +1,8 @@
-//! The API server's word on tokens and rights: TokenReview and SubjectAccessReview, for the secure port.
+//! Sends the TokenReviews and SubjectAccessReviews that authenticate and authorize requests to this process's secure
+//! port.
 //!
-//! These requests pass by the lanes: they are few (the port caches their answers and asks a handful at a time), and operators
-//! look most when the lanes are full.
+//! These requests bypass the client's priority lanes. There are few of them, because the secure port caches the results
+//! and sends only a handful at a time, and operators need the metrics most when the lanes are full.
 
 use futures::future::BoxFuture;
 use http::{Method, Request, header};
@@ -21,14 +22,15 @@ use crate::telemetry::{Question, Reviewer, User, Verdict};
 const TOKEN_REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
 const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 
-/// Asks the API server.
+/// Delegates authentication and authorization to the API server.
 #[derive(Clone)]
 pub struct Reviews {
     client: Client,
 }
 
 impl Reviews {
-    /// Reviews through `client`; our user there needs `create` on tokenreviews and subjectaccessreviews.
+    /// Sends reviews with `client`, whose user needs the RBAC permission to `create` tokenreviews and
+    /// subjectaccessreviews.
     pub fn new(client: Client) -> Self {
         Self { client }
     }
@@ -39,23 +41,23 @@ impl Reviewer for Reviews {
         let client = self.client.clone();
         Box::pin(async move {
             let spec = TokenReviewSpec { token, ..TokenReviewSpec::default() };
-            let answer: TokenReview =
+            let response: TokenReview =
                 post(&client, TOKEN_REVIEWS, &TokenReview { spec, ..TokenReview::default() }).await?;
-            Ok(user(answer.status.unwrap_or_default()))
+            Ok(user(response.status.unwrap_or_default()))
         })
     }
 
     fn may(&self, question: Question) -> BoxFuture<'static, Result<Verdict, ApiFailure>> {
         let client = self.client.clone();
         Box::pin(async move {
-            let review = SubjectAccessReview { spec: access(question), ..SubjectAccessReview::default() };
-            let answer: SubjectAccessReview = post(&client, ACCESS_REVIEWS, &review).await?;
-            Ok(verdict(answer.status.unwrap_or_default()))
+            let review = SubjectAccessReview { spec: access_review_spec(question), ..SubjectAccessReview::default() };
+            let response: SubjectAccessReview = post(&client, ACCESS_REVIEWS, &review).await?;
+            Ok(access_decision(response.status.unwrap_or_default()))
         })
     }
 }
 
-/// Who an authenticated token belongs to. An answer without a name is no user's.
+/// The user of a token, or `None` if the token is not authenticated or the response has no user name.
 fn user(status: TokenReviewStatus) -> Option<User> {
     let UserInfo { username, uid, groups, extra } = status.user.unwrap_or_default();
     let user = User {
@@ -67,7 +69,7 @@ fn user(status: TokenReviewStatus) -> Option<User> {
     (status.authenticated == Some(true)).then_some(user)
 }
 
-fn access(question: Question) -> SubjectAccessReviewSpec {
+fn access_review_spec(question: Question) -> SubjectAccessReviewSpec {
     let Question { user, verb, path } = question;
     SubjectAccessReviewSpec {
         user: Some(user.name),
@@ -79,8 +81,8 @@ fn access(question: Question) -> SubjectAccessReviewSpec {
     }
 }
 
-/// A denial counts more than a permission, should a server ever send both.
-fn verdict(status: SubjectAccessReviewStatus) -> Verdict {
+/// If a response sets both `allowed` and `denied`, access is denied.
+fn access_decision(status: SubjectAccessReviewStatus) -> Verdict {
     let allowed = status.allowed && status.denied != Some(true);
     Verdict { allowed, reason: status.reason.unwrap_or_default() }
 }
@@ -97,25 +99,26 @@ async fn post<T: Serialize, A: DeserializeOwned>(client: &Client, path: &str, re
         .header(header::CONTENT_TYPE, "application/json")
         .body(Body::from(body))
         .map_err(|error| unreadable(&error))?;
-    let (_, answer) = exchange(client, request).await?;
-    serde_json::from_slice(&answer).map_err(|error| unreadable(&error))
+    let (_, response) = exchange(client, request).await?;
+    serde_json::from_slice(&response).map_err(|error| unreadable(&error))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::testing::{Server, broken, fixed_body, refusal, reply};
+    use crate::cluster::testing::{Server, connection_reset, fixed_body, rejection, reply};
     use serde_json::{Value, json};
 
-    fn answering(answer: Value) -> (Server, Reviews) {
+    fn responding_with(response: Value) -> (Server, Reviews) {
         let server = Server::default();
-        server.answer(move |_| reply(201, fixed_body(&[&answer.to_string()])));
+        server.respond_once(move |_| reply(201, fixed_body(&[&response.to_string()])));
         let reviews = Reviews::new(server.client());
         (server, reviews)
     }
 
     fn token_review(status: Value) -> Value {
-        json!({"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": {}, "spec": {}, "status": status})
+        json!({"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": {}, "spec": {},
+            "status": status})
     }
 
     fn question() -> Question {
@@ -127,56 +130,59 @@ mod tests {
     #[tokio::test]
     async fn a_token_is_sent_and_its_user_read() {
         let user = json!({"username": "jo", "uid": "7", "groups": ["ops"], "extra": {"scopes": ["a"]}});
-        let (server, reviews) = answering(token_review(json!({"authenticated": true, "user": user})));
+        let (server, reviews) = responding_with(token_review(json!({"authenticated": true, "user": user})));
         assert_eq!(reviews.whose("secret".into()).await, Ok(Some(question().user)));
-        let seen = &server.seen()[0];
-        assert_eq!((seen.method.as_str(), seen.uri.as_str()), ("POST", "/apis/authentication.k8s.io/v1/tokenreviews"));
-        assert_eq!(serde_json::from_str::<Value>(&seen.body).unwrap()["spec"], json!({"token": "secret"}));
+        let request = &server.requests()[0];
+        assert_eq!(
+            (request.method.as_str(), request.uri.as_str()),
+            ("POST", "/apis/authentication.k8s.io/v1/tokenreviews")
+        );
+        assert_eq!(serde_json::from_str::<Value>(&request.body).unwrap()["spec"], json!({"token": "secret"}));
     }
 
     #[tokio::test]
-    async fn a_token_that_is_not_authenticated_is_nobodys() {
+    async fn a_token_that_is_not_authenticated_has_no_user() {
         for status in [
             json!({"user": {}, "error": "[invalid bearer token]"}),
             json!({"authenticated": false, "user": {"username": "jo"}}),
             json!({"authenticated": true, "user": {}}),
             json!({}),
         ] {
-            let (_server, reviews) = answering(token_review(status.clone()));
+            let (_server, reviews) = responding_with(token_review(status.clone()));
             assert_eq!(reviews.whose("x".into()).await, Ok(None), "{status}");
         }
     }
 
     #[tokio::test]
-    async fn a_right_is_asked_for_with_all_that_is_known_of_the_user() {
-        let answer = json!({"kind": "SubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "spec": {},
+    async fn an_access_review_includes_all_attributes_of_the_user() {
+        let response = json!({"kind": "SubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "spec": {},
             "status": {"allowed": true, "reason": "RBAC: allowed"}});
-        let (server, reviews) = answering(answer);
+        let (server, reviews) = responding_with(response);
         let expected = Verdict { allowed: true, reason: "RBAC: allowed".into() };
         assert_eq!(reviews.may(question()).await, Ok(expected));
-        let seen = &server.seen()[0];
-        assert_eq!(seen.uri, "/apis/authorization.k8s.io/v1/subjectaccessreviews");
+        let request = &server.requests()[0];
+        assert_eq!(request.uri, "/apis/authorization.k8s.io/v1/subjectaccessreviews");
         let spec = json!({"user": "jo", "uid": "7", "groups": ["ops"], "extra": {"scopes": ["a"]},
             "nonResourceAttributes": {"path": "/metrics", "verb": "get"}});
-        assert_eq!(serde_json::from_str::<Value>(&seen.body).unwrap()["spec"], spec);
+        assert_eq!(serde_json::from_str::<Value>(&request.body).unwrap()["spec"], spec);
     }
 
     #[tokio::test]
-    async fn only_a_plain_yes_is_a_yes() {
+    async fn access_is_allowed_only_if_allowed_is_set_and_denied_is_not() {
         for status in [json!({"allowed": false}), json!({"allowed": true, "denied": true})] {
-            let answer = json!({"kind": "SubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "spec": {},
+            let response = json!({"kind": "SubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "spec": {},
                 "status": status.clone()});
-            let (_server, reviews) = answering(answer);
+            let (_server, reviews) = responding_with(response);
             assert!(!reviews.may(question()).await.unwrap().allowed, "{status}");
         }
     }
 
     #[tokio::test]
-    async fn a_refusal_a_broken_connection_and_nonsense_are_failures() {
+    async fn an_error_status_a_connection_error_and_an_invalid_body_are_failures() {
         let server = Server::default();
-        server.answer(|_| refusal(403, "Forbidden", 0));
-        server.answer(|_| broken());
-        server.answer(|_| reply(200, fixed_body(&["<html>"])));
+        server.respond_once(|_| rejection(403, "Forbidden", 0));
+        server.respond_once(|_| connection_reset());
+        server.respond_once(|_| reply(200, fixed_body(&["<html>"])));
         let reviews = Reviews::new(server.client());
         assert_eq!(reviews.whose("x".into()).await.unwrap_err().code, 403);
         assert!(reviews.may(question()).await.unwrap_err().is_ambiguous());

@@ -1,11 +1,17 @@
-//! Connections to the API server: `kube::Client`s over our own layers.
+//! Builds the `kube::Client`s that connect to the API server, on this crate's own TLS, proxy and authentication layers.
+//!
+//! [`load_config`] finds the cluster (`kubeconfig.rs`), and [`clients`] builds the [`Clients`] for it; start reading
+//! there. A request goes through `transport.rs`, which adds the current credential (`credentials.rs`) and connects
+//! through `dial.rs`.
 //!
 //! Invariants
 //! - A request is resent only if the server cannot have processed it (see `transport`).
 //! - All clients share one credential cache.
-//! - Watches never share a connection with other requests: a long list or a burst of events cannot hold up a creation.
-//! - A panic below costs the one request that met it. kube's client runs its service on a task of its own, which would die
-//!   with the first panic in `call`; so `call` only makes a future, and the layers run inside the caller.
+//! - Watches never share a connection with other requests, so a long list or a burst of watch events cannot delay a
+//!   create.
+//! - A panic in a lower layer fails only the request that caused it. kube's client runs its service on a separate task,
+//!   which would die with the first panic in `call`. So `call` only creates a future, and the layers run in the
+//!   caller's task.
 
 mod certificate;
 mod credentials;
@@ -42,22 +48,23 @@ use self::transport::{ServerNames, Transport};
 use super::lease::Timing;
 use crate::clock::Clock;
 
-/// Time for a TCP connection to come about, shared out among the server's addresses.
+/// The timeout for a TCP connection. It is divided among the server's addresses.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this long without traffic a connection is probed, on TCP and on HTTP/2, as client-go does.
 const PROBE_AFTER: Duration = Duration::from_secs(30);
-/// A probe without an answer for this long ends the connection.
+/// The connection is closed if a probe gets no response for this long.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What the server may send ahead of our reading, on one stream and on all, in bytes: as much as to client-go. It ends the watch of whoever lets
-/// it wait in a burst of changes, and windows that grow by use are small when the first burst comes.
+/// The HTTP/2 flow control windows of one stream and of the connection, in bytes, as in client-go. The API server
+/// closes a watch whose client does not keep up with a burst of changes, and adaptive windows would still be small at
+/// the first burst.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 1 << 30;
 
-/// What is sent as `User-Agent`.
+/// The `User-Agent` header.
 const AGENT: &str = concat!("cronjob-controller/", env!("CARGO_PKG_VERSION"));
 
-/// The protocol to speak over TLS; without TLS it is always HTTP/1.1.
+/// The HTTP version to use over TLS. Without TLS it is always HTTP/1.1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
     /// HTTP/2 if the server offers it, else HTTP/1.1.
@@ -72,16 +79,16 @@ pub enum Protocol {
 pub struct Clients {
     /// For single requests.
     pub requests: Client,
-    /// For lists and watches, on connections of their own.
+    /// For lists and watches, on separate connections.
     pub watches: Client,
-    /// For the election of a leader alone: nothing else may delay a renewal. Over HTTP/1.1, where a request that is given up takes
-    /// its connection with it, so that the next one does not wait on a dead line.
+    /// For leader election only, so that no other request delays a Lease renewal. It uses HTTP/1.1, where cancelling a
+    /// request closes its connection, so the next request does not wait on a dead one.
     pub leases: Client,
-    /// Host and port of the server, for the metrics' label.
+    /// The server's host and port, for the `host` label in metrics.
     pub host: String,
 }
 
-/// Why no client can be made of a configuration.
+/// Why a configuration cannot be loaded, or no client can be built from it.
 #[derive(Debug, Error)]
 pub enum StackError {
     /// The kubeconfig cannot be used.
@@ -95,10 +102,10 @@ pub enum StackError {
     /// There is neither a kubeconfig nor a pod's service account.
     #[error("found no cluster: neither a kubeconfig nor the service account of a pod")]
     NoCluster(#[source] KubeconfigError),
-    /// The server's URL has another scheme, or none.
+    /// The server's URL has no scheme, or one other than `http` and `https`.
     #[error("server {0:?} is neither an http:// nor an https:// URL")]
     Server(String),
-    /// The server's URL has a port that no server can have.
+    /// The server's URL has an invalid port.
     #[error("server {0} has no valid port")]
     Port(String),
     /// The proxy in `proxy-url` or in the environment has an invalid URL.
@@ -107,10 +114,10 @@ pub enum StackError {
     /// Certificates, keys or the user's credentials are unusable.
     #[error("the credentials or certificates of the cluster configuration are unusable")]
     Credentials(#[source] BoxError),
-    /// The token of the user, or what a plugin gives for one, cannot be put into a header.
+    /// The user's token, or the one from a credential plugin, is not a valid header value.
     #[error("the token of the kubeconfig's user cannot be sent: it contains a line break or another control character")]
     Token,
-    /// `tokenFile` of the user, or that of the pod's service account, is of no use.
+    /// The user's `tokenFile`, or the token file of the Pod's service account, cannot be read or holds no token.
     #[error("token file {path} cannot be used")]
     TokenFile {
         /// The file.
@@ -118,7 +125,7 @@ pub enum StackError {
         /// What is wrong with it.
         source: std::io::Error,
     },
-    /// `tls-server-name` is no name.
+    /// `tls-server-name` is not a valid host name.
     #[error("tls-server-name {0:?} is not a host name")]
     ServerName(String),
 }
@@ -132,8 +139,8 @@ impl From<kube::Error> for StackError {
     }
 }
 
-/// The configuration in the kubeconfig at `path`; without a path, the service account of the pod that we run in, or else what
-/// `KUBECONFIG` or `~/.kube/config` says.
+/// Loads the kubeconfig at `path`. Without a path, it uses the Pod's service account if there is one, and otherwise
+/// `KUBECONFIG` or `~/.kube/config`.
 ///
 /// # Errors
 /// [`StackError::Kubeconfig`], [`StackError::NoCluster`] or [`StackError::Proxy`].
@@ -141,14 +148,15 @@ pub async fn load_config(path: Option<&Path>) -> Result<Config, StackError> {
     ConfigSource { kubeconfig: path, prefer_service_account: true, ..ConfigSource::default() }.load()
 }
 
-/// Clients for the cluster that `config` names; the one for leases gives up a connection in time for `election`. Must be called inside a
-/// tokio runtime. Blocks while a credential plugin runs for the first time.
+/// Builds the clients for the cluster in `config`. `election` determines the connect timeout of the Lease client. Must
+/// be called inside a tokio runtime. Blocks while a credential plugin runs for the first time.
 ///
 /// # Errors
 /// See [`StackError`].
 pub fn clients(config: Config, protocol: Protocol, election: Timing) -> Result<Clients, StackError> {
     check_server(&config)?;
-    // The caller's runtime may have only the thread that blocks here.
+    // Load on a separate thread and runtime, because the thread that blocks here may be the only one of the caller's
+    // runtime.
     let load = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| StackError::Credentials(error.into()))?;
@@ -171,10 +179,10 @@ pub(crate) async fn connect(config: Config, protocol: Protocol, election: Timing
 
 fn check_server(config: &Config) -> Result<(), StackError> {
     if ![Some(&Scheme::HTTP), Some(&Scheme::HTTPS)].contains(&config.cluster_url.scheme()) {
-        return Err(StackError::Server(shown(&config.cluster_url)));
+        return Err(StackError::Server(redacted_url(&config.cluster_url)));
     }
-    if !has_sound_port(&config.cluster_url) {
-        return Err(StackError::Port(shown(&config.cluster_url)));
+    if !has_valid_port(&config.cluster_url) {
+        return Err(StackError::Port(redacted_url(&config.cluster_url)));
     }
     Ok(())
 }
@@ -213,25 +221,26 @@ fn assemble(
     })
 }
 
-/// Time for a connection of the election to come about: with one dead address the next must get its turn within the same request, or
-/// nobody leads.
+/// The connect timeout of the Lease client. If one of the server's addresses is dead, the next must be tried within the
+/// same request, or no replica could become the leader.
 fn lease_connect_timeout(election: Timing) -> Duration {
     election.request_deadline() / 2
 }
 
-/// Whether a port is either left out or one: else the usual one would be dialled, with our credentials.
-fn has_sound_port(server: &Uri) -> bool {
+/// Whether the URL has a valid port or none. With an invalid one, the client would send its credentials to the scheme's
+/// default port.
+fn has_valid_port(server: &Uri) -> bool {
     let Some(authority) = server.authority() else { return false };
     address(server) == authority.host() || authority.port_u16().is_some()
 }
 
-/// What may be shown of a URL: scheme, host and port.
-fn shown(url: &Uri) -> String {
+/// The scheme, host and port of a URL, which are safe to log.
+fn redacted_url(url: &Uri) -> String {
     let scheme = url.scheme_str().map(|scheme| format!("{scheme}://"));
     scheme.unwrap_or_default() + address(url)
 }
 
-/// Host and port as they stand in a URL, without the user and password that may stand before them.
+/// The host and port of a URL, without the user and password that may precede them.
 fn address(url: &Uri) -> &str {
     url.authority().and_then(|authority| authority.as_str().rsplit('@').next()).unwrap_or_default()
 }
@@ -255,7 +264,7 @@ fn auth_provider(config: &Config) -> Result<Option<AuthLayer>, StackError> {
     Ok(made.map_err(|_panic| StackError::Token)??)
 }
 
-/// A client whose calls run in whoever makes them.
+/// Wraps `service` in a client that runs each request in the caller's task.
 fn client_over<B>(service: BoxCloneService<Request<Body>, Response<B>, BoxError>, namespace: &str) -> Client
 where
     B: http_body::Body<Data = Bytes> + Send + 'static,
@@ -282,10 +291,10 @@ mod tests {
     use tokio_util::task::TaskTracker;
 
     use super::*;
-    use crate::cluster::failure::no_answer;
+    use crate::cluster::failure::transport_failure;
 
     #[test]
-    fn a_request_of_the_election_outlives_a_connection_that_does_not_come_about() {
+    fn a_lease_request_has_time_left_after_a_connect_timeout() {
         for renew_deadline_s in [1, 2, 3, 10, 60] {
             let timing = Timing { renew_deadline: Duration::from_secs(renew_deadline_s), ..Timing::default() };
             let left = timing.request_deadline().saturating_sub(lease_connect_timeout(timing));
@@ -294,12 +303,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_below_costs_one_request_and_not_the_client() {
-        let below = tower::service_fn(|request: Request<Body>| {
+    async fn a_panic_in_a_lower_layer_fails_one_request_and_not_the_client() {
+        let lower_layer = tower::service_fn(|request: Request<Body>| {
             assert_ne!(request.uri().path(), "/panic");
             futures::future::ready(Ok::<_, BoxError>(Response::new(Body::empty())))
         });
-        let client = client_over(BoxCloneService::new(below), "default");
+        let client = client_over(BoxCloneService::new(lower_layer), "default");
         let get = |path: &str| Request::get(path).body(Body::empty()).unwrap();
         let victim = client.clone();
         let panics = get("/panic");
@@ -307,41 +316,43 @@ mod tests {
         assert!(client.send(get("/fine")).await.is_ok());
     }
 
-    /// An error with its causes, which hold no secret.
-    fn told(error: &StackError) -> String {
-        let told = no_answer(error).message.to_string();
-        assert!(!told.contains("secret"), "{told}");
-        told
+    /// The text of an error with its causes. Asserts that it contains no secret.
+    fn error_text(error: &StackError) -> String {
+        let message = transport_failure(error).message.to_string();
+        assert!(!message.contains("secret"), "{message}");
+        message
     }
 
-    fn refused(change: impl FnOnce(&mut Config)) -> String {
+    /// Applies `change` to a valid configuration, and returns the error from building clients for it.
+    fn client_error(change: impl FnOnce(&mut Config)) -> String {
         let mut config = Config::new("https://me:secret@cluster.example:6443".parse().unwrap());
         config.root_cert = Some(Vec::new());
         change(&mut config);
-        told(&clients(config, Protocol::Http2, Timing::default()).err().unwrap())
+        error_text(&clients(config, Protocol::Http2, Timing::default()).err().unwrap())
     }
 
     #[tokio::test]
-    async fn a_configuration_that_cannot_work_is_refused_with_a_reason() {
-        let proxy = refused(|config| config.proxy_url = Some("ftp://me:secret@proxy.example:3128".parse().unwrap()));
+    async fn an_invalid_configuration_is_rejected_with_a_reason() {
+        let proxy =
+            client_error(|config| config.proxy_url = Some("ftp://me:secret@proxy.example:3128".parse().unwrap()));
         assert!(proxy.contains("ftp://proxy.example:3128") && proxy.contains("HTTPS_PROXY"), "{proxy}");
-        let proxy = refused(|config| config.proxy_url = Some("http://me:secret/x@proxy.example".parse().unwrap()));
+        let proxy = client_error(|config| config.proxy_url = Some("http://me:secret/x@proxy.example".parse().unwrap()));
         assert!(proxy.contains("invalid port"), "{proxy}");
-        let server = refused(|config| config.cluster_url = "me:secret@cluster.example:6443".parse().unwrap());
+        let server = client_error(|config| config.cluster_url = "me:secret@cluster.example:6443".parse().unwrap());
         assert!(server.contains("cluster.example:6443"), "{server}");
         for port in ["99999", ""] {
             let server = format!("https://me:secret@cluster.example:{port}");
-            let told = refused(|config| config.cluster_url = server.parse().unwrap());
-            assert!(told.ends_with("has no valid port"), "{told}");
+            let message = client_error(|config| config.cluster_url = server.parse().unwrap());
+            assert!(message.ends_with("has no valid port"), "{message}");
         }
-        let token = refused(|config| {
+        let token = client_error(|config| {
             config.root_cert = Some(Vec::new());
             config.auth_info.token = Some("a\nb".to_owned().into());
         });
         assert!(token.contains("line break"), "{token}");
-        let file = refused(|config| config.auth_info.token_file = Some("no/such/file".into()));
+        let file = client_error(|config| config.auth_info.token_file = Some("no/such/file".into()));
         assert!(file.contains("no/such/file"), "{file}");
-        let name = refused(|config| {
+        let name = client_error(|config| {
             config.root_cert = Some(Vec::new());
             config.tls_server_name = Some("not a name".into());
         });
@@ -349,7 +360,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_host_in_logs_and_metrics_is_without_user_and_password() {
+    async fn the_host_in_logs_and_metrics_has_no_user_or_password() {
         let mut config = Config::new("https://me:secret@cluster.example:6443".parse().unwrap());
         config.root_cert = Some(Vec::new());
         assert_eq!(clients(config, Protocol::Http2, Timing::default()).unwrap().host, "cluster.example:6443");
@@ -377,8 +388,8 @@ mod tests {
         let path = directory.path().join("config");
         for user in ["{token: secret", "secret"] {
             std::fs::write(&path, format!("apiVersion: v1\nusers:\n- name: u\n  user: {user}\n")).unwrap();
-            let told = told(&load_config(Some(&path)).await.unwrap_err());
-            assert!(told.contains("see line "), "{told}");
+            let message = error_text(&load_config(Some(&path)).await.unwrap_err());
+            assert!(message.contains("see line "), "{message}");
         }
     }
 }

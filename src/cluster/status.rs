@@ -1,13 +1,13 @@
-//! A refusal of the API server, from its answer to model.
+//! Parses an error response of the API server, normally a `metav1.Status`, into an [`ApiFailure`].
 
 use serde::Deserialize;
 
 use crate::model::{ApiFailure, LONGEST_MESSAGE_BYTES, shortened};
 
-/// The longest text of a proxy or load balancer that is worth keeping as a message.
+/// How many bytes of a body that is not a `Status`, such as a proxy's error page, are kept as the message.
 const MAX_FOREIGN_TEXT: usize = 512;
 
-/// `metav1.Status`, as far as it is read.
+/// The fields of `metav1.Status` that are used.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Status {
@@ -21,20 +21,20 @@ struct Status {
 #[serde(default, rename_all = "camelCase")]
 struct Details {
     name: Option<String>,
-    causes: Option<Vec<Cause>>,
+    causes: Option<Vec<StatusCause>>,
     retry_after_seconds: Option<i64>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Cause {
-    /// The field is called `reason` on the wire, CauseType in Go.
+struct StatusCause {
+    /// In Go this field is `Type`, a `CauseType`. In JSON it is `reason`.
     reason: Option<String>,
 }
 
 impl ApiFailure {
-    /// What a refusal with HTTP status `code` says. `body` is normally a `metav1.Status`; whatever else it is (a proxy's page)
-    /// becomes the message, and the reason follows from the code.
+    /// Parses an error response with HTTP status `code`. `body` is normally a `metav1.Status`. Any other body, such as
+    /// a proxy's error page, becomes the message, and the reason is derived from the code.
     pub fn from_status(code: u16, body: &[u8]) -> Self {
         let status: Option<Status> = serde_json::from_slice(body).ok();
         let Some(status) = status.filter(|s| s.kind.as_deref() == Some("Status") || s.reason.is_some()) else {
@@ -42,8 +42,10 @@ impl ApiFailure {
         };
         let details = status.details.unwrap_or_default();
         let causes = details.causes.unwrap_or_default();
-        // The Status for an unknown path, such as that of a missing API, names no object.
-        let is_credible = |reason: &str| reason != "NotFound" || details.name.as_ref().is_some_and(|it| !it.is_empty());
+        // Accept `NotFound` only with `details.name`. The 404 for an unknown path, such as that of a missing API, has
+        // none.
+        let is_credible =
+            |reason: &str| reason != "NotFound" || details.name.as_ref().is_some_and(|name| !name.is_empty());
         Self {
             code,
             reason: status
@@ -61,8 +63,8 @@ impl ApiFailure {
     }
 }
 
-/// The reason that the API's conventions give to a bare code. None to 404: the server always says `NotFound` of an object, and who takes
-/// an object for gone acts on it.
+/// The conventional reason for a status code. 404 has none on purpose: callers act on `NotFound` as a deleted object,
+/// and the API server always sets that reason itself when an object is missing.
 fn reason_of(code: u16) -> &'static str {
     match code {
         400 => "BadRequest",
@@ -83,6 +85,7 @@ fn reason_of(code: u16) -> &'static str {
     }
 }
 
+/// The message for a body that is not a `Status`.
 fn foreign_text(code: u16, body: &[u8]) -> Box<str> {
     if code == 404 {
         return "the server could not find the requested resource".into();
@@ -101,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_is_read_with_its_causes_and_its_wish_to_be_left_alone() {
+    fn a_status_is_parsed_with_its_causes_and_retry_after() {
         let failure = ApiFailure::from_status(
             403,
             br#"{"kind":"Status","message":"no","reason":"Forbidden","details":{"causes":[{"reason":"NamespaceTerminating","field":"metadata.namespace"}],"retryAfterSeconds":7}}"#,
@@ -112,32 +115,32 @@ mod tests {
     }
 
     #[test]
-    fn a_status_without_a_reason_gets_that_of_its_code_but_nothing_is_gone_unless_the_server_says_so() {
+    fn a_missing_reason_is_derived_from_the_code_except_for_not_found() {
         assert!(ApiFailure::from_status(409, br#"{"kind":"Status","message":"no","reason":""}"#).is_conflict());
         let gone = ApiFailure::from_status(404, br#"{"kind":"Status","reason":"NotFound","details":{"name":"j"}}"#);
         assert!(gone.is_not_found() && !gone.is_retriable());
         let unknown_path = br#"{"kind":"Status","reason":"NotFound","details":{}}"#;
-        for lost in [
+        for body in [
             &br#"{"kind":"Status","message":"gone","reason":""}"#[..],
             unknown_path,
             b"404 page not found",
             b"<html>",
             b"",
         ] {
-            let failure = ApiFailure::from_status(404, lost);
+            let failure = ApiFailure::from_status(404, body);
             assert!(!failure.is_not_found() && failure.is_retriable(), "{failure:?}");
         }
     }
 
     #[test]
-    fn of_a_message_without_end_the_begin_is_kept() {
+    fn a_very_long_message_is_truncated() {
         let body = format!(r#"{{"kind":"Status","message":"{}"}}"#, "x".repeat(3 << 20));
         let message = ApiFailure::from_status(422, body.as_bytes()).message;
         assert!(message.len() == LONGEST_MESSAGE_BYTES && message.ends_with("x..."));
     }
 
     #[test]
-    fn an_answer_that_is_no_status_still_tells_something() {
+    fn a_body_that_is_not_a_status_becomes_the_message() {
         let proxy = ApiFailure::from_status(502, b"<html>bad gateway</html>");
         assert_eq!(&*proxy.message, "<html>bad gateway</html>");
         assert_eq!(&*ApiFailure::from_status(500, b"").message, "the server responded with status 500");

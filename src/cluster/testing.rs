@@ -1,4 +1,4 @@
-//! Scripted API servers and objects for the tests of this room.
+//! Test helpers for `cluster`: a scripted API [`Server`], canned responses, and [`Thing`], a minimal object for caches.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ use tower::BoxError;
 use super::reflector::Cached;
 use crate::model::{ObjectKey, Uid};
 
-/// The smallest object that can be cached.
+/// An object of a made-up kind, with only the fields that a store needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Thing {
     pub(crate) key: ObjectKey,
@@ -43,7 +43,7 @@ impl Thing {
         Self { owner: Some(uid.to_owned().into()), ..self }
     }
 
-    /// Decodes the JSON form that [`thing_json`] writes; a `bad` field makes it unreadable.
+    /// Decodes the JSON that [`thing_json`] writes. Fails if the object has a field named `bad`.
     pub(crate) fn decode(raw: &RawValue) -> Result<Self, String> {
         #[derive(Deserialize)]
         struct Wire {
@@ -106,24 +106,24 @@ pub(crate) fn fixed_body(chunks: &[&str]) -> ServerBody {
     body
 }
 
-/// A client-side body of fixed chunks.
+/// A response body of fixed chunks, as the client receives it.
 pub(crate) async fn body_of(chunks: &[&str]) -> Body {
     let server = Server::default();
     let body = fixed_body(chunks);
-    server.answer(move |_| reply(200, body));
+    server.respond_once(move |_| reply(200, body));
     server.client().send(Request::get("/").body(Body::empty()).unwrap()).await.unwrap().into_body()
 }
 
-/// What a scripted server does with one request.
+/// The server's response to one request. It may be delayed, or be a connection error.
 pub(crate) type Reply = BoxFuture<'static, Result<Response<ServerBody>, BoxError>>;
 
-/// An immediate answer.
+/// An immediate response.
 pub(crate) fn reply(code: u16, body: ServerBody) -> Reply {
     futures::future::ready(Ok(Response::builder().status(code).body(body).unwrap())).boxed()
 }
 
-/// An immediate refusal with a Status, and Retry-After if `retry_after_s` is not zero.
-pub(crate) fn refusal(code: u16, reason: &str, retry_after_s: u64) -> Reply {
+/// An immediate error response with a `Status` body, and a `Retry-After` header unless `retry_after_s` is zero.
+pub(crate) fn rejection(code: u16, reason: &str, retry_after_s: u64) -> Reply {
     let status = format!(
         r#"{{"kind":"Status","code":{code},"reason":"{reason}","message":"refused: {reason}","details":{{"name":"n"}}}}"#
     );
@@ -134,55 +134,56 @@ pub(crate) fn refusal(code: u16, reason: &str, retry_after_s: u64) -> Reply {
     futures::future::ready(Ok(response.body(fixed_body(&[&status])).unwrap())).boxed()
 }
 
-/// A connection that breaks before an answer.
-pub(crate) fn broken() -> Reply {
+/// A connection error instead of a response.
+pub(crate) fn connection_reset() -> Reply {
     futures::future::ready(Err("connection reset by peer".into())).boxed()
 }
 
-/// No answer, ever.
-pub(crate) fn silence() -> Reply {
+/// A response that never arrives.
+pub(crate) fn no_response() -> Reply {
     futures::future::pending().boxed()
 }
 
-/// One request as a scripted server saw it.
+/// A request that the server has received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct ReceivedRequest {
     pub(crate) method: String,
     pub(crate) uri: String,
     pub(crate) body: String,
 }
 
-type Script = Box<dyn FnOnce(&Seen) -> Reply + Send>;
+type ScriptedResponse = Box<dyn FnOnce(&ReceivedRequest) -> Reply + Send>;
 
-type Rule = Box<dyn FnMut(&Seen) -> Reply + Send>;
+type DefaultHandler = Box<dyn FnMut(&ReceivedRequest) -> Reply + Send>;
 
-/// A server that answers requests from a script, in order of arrival; beyond the script by a rule, without one not at all.
+/// A fake API server. Each request gets the next scripted response. When the script is used up, the default handler
+/// responds; without one, the request hangs.
 #[derive(Clone, Default)]
 pub(crate) struct Server {
-    replies: Arc<Mutex<VecDeque<Script>>>,
-    rest: Arc<Mutex<Option<Rule>>>,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    replies: Arc<Mutex<VecDeque<ScriptedResponse>>>,
+    default_handler: Arc<Mutex<Option<DefaultHandler>>>,
+    requests: Arc<Mutex<Vec<ReceivedRequest>>>,
 }
 
 impl Server {
-    /// Adds an answer to the script.
-    pub(crate) fn answer(&self, f: impl FnOnce(&Seen) -> Reply + Send + 'static) {
-        self.replies.lock().unwrap().push_back(Box::new(f));
+    /// Appends the response to one request to the script.
+    pub(crate) fn respond_once(&self, respond: impl FnOnce(&ReceivedRequest) -> Reply + Send + 'static) {
+        self.replies.lock().unwrap().push_back(Box::new(respond));
     }
 
-    /// Sets the rule for requests beyond the script.
-    pub(crate) fn answer_rest(&self, f: impl FnMut(&Seen) -> Reply + Send + 'static) {
-        *self.rest.lock().unwrap() = Some(Box::new(f));
+    /// Sets the handler for requests that arrive when the script is used up.
+    pub(crate) fn respond_by_default(&self, respond: impl FnMut(&ReceivedRequest) -> Reply + Send + 'static) {
+        *self.default_handler.lock().unwrap() = Some(Box::new(respond));
     }
 
-    /// What has arrived so far.
-    pub(crate) fn seen(&self) -> Vec<Seen> {
-        self.seen.lock().unwrap().clone()
+    /// The requests received so far.
+    pub(crate) fn requests(&self) -> Vec<ReceivedRequest> {
+        self.requests.lock().unwrap().clone()
     }
 
-    /// Method and URI of what has arrived so far.
+    /// The method and URI of each request received so far.
     pub(crate) fn uris(&self) -> Vec<String> {
-        self.seen().iter().map(|s| format!("{} {}", s.method, s.uri)).collect()
+        self.requests().iter().map(|s| format!("{} {}", s.method, s.uri)).collect()
     }
 
     /// A client of this server.
@@ -198,16 +199,18 @@ impl Server {
     async fn serve(&self, request: Request<Body>) -> Result<Response<ServerBody>, BoxError> {
         let (head, body) = request.into_parts();
         let body = body.collect().await?.to_bytes();
-        let seen = Seen {
+        let received = ReceivedRequest {
             method: head.method.to_string(),
             uri: head.uri.to_string(),
             body: String::from_utf8(body.to_vec())?,
         };
-        self.seen.lock().unwrap().push(seen.clone());
+        self.requests.lock().unwrap().push(received.clone());
         let script = self.replies.lock().unwrap().pop_front();
         let reply = match script {
-            Some(script) => script(&seen),
-            None => self.rest.lock().unwrap().as_mut().map_or_else(silence, |rule| rule(&seen)),
+            Some(script) => script(&received),
+            None => {
+                self.default_handler.lock().unwrap().as_mut().map_or_else(no_response, |handler| handler(&received))
+            }
         };
         reply.await
     }

@@ -1,76 +1,80 @@
-//! How long this process may still write: the gate that a leader's requests pass.
+//! The write gate: how much longer this process can be certain that it holds the leader Lease, and so may write.
+//!
+//! The elector extends the [`Validity`] after each renewal, and the API client checks it before each write.
 //!
 //! Invariants
-//! - It is computed here: from the moment before a renewal was sent that the server has confirmed. No clock of anybody else's counts.
-//! - Time that passed on the wall clock alone counts as passed: on a machine that was suspended the monotonic clock stood still,
-//!   others' did not. A wall clock that was set forward costs a moment of writing, until the next renewal.
-//! - Once passed or revoked it stays so until it is extended by another confirmed renewal.
+//! - It is measured on local clocks only, from just before the last successful renewal was sent.
+//! - A forward jump of the wall clock counts as elapsed time. While a machine is suspended its monotonic clock stops,
+//!   but those of the other replicas do not. If the wall clock was merely set forward, writes pause until the next
+//!   renewal.
+//! - Once it has expired or was revoked, only another successful renewal extends it.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use crate::clock::Clock;
+use crate::util::lock::Mutex;
 
-/// Until when this process may write. Cheap to clone; clones share it.
+/// The period in which this process may write as the leader. Cheap to clone; clones share the state.
 #[derive(Clone, Debug)]
 pub struct Validity {
     clock: Clock,
-    /// Written by the elector, read before each write; `None` while we do not lead.
+    /// Set by the elector and read before each write. `None` while this process is not the leader.
     grant: Arc<Mutex<Option<Grant>>>,
 }
 
-/// Where both clocks stood at one moment.
+/// The monotonic time, and how far the wall clock had jumped relative to it by then.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Moment {
+pub(crate) struct DualClockTime {
     pub(crate) mono: Instant,
     drift: TimeDelta,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Grant {
-    since: Moment,
+    since: DualClockTime,
     lasts: Duration,
 }
 
 impl Validity {
-    /// One that has not begun.
+    /// Creates a validity that allows no writes yet.
     pub fn new(clock: Clock) -> Self {
         Self { clock, grant: Arc::default() }
     }
 
-    /// How much is left of it; `None` when nothing may be written.
+    /// How much longer writes are allowed, or `None` if they are not.
     pub fn remaining(&self) -> Option<Duration> {
-        let Grant { since, lasts } = (*self.grant.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let Grant { since, lasts } = (*self.grant.lock())?;
         let passed = self.clock.mono().saturating_duration_since(since.mono);
-        let passed = passed.saturating_add(self.unseen_since(since));
+        let passed = passed.saturating_add(self.wall_clock_jump_since(since));
         lasts.checked_sub(passed).filter(|left| !left.is_zero())
     }
 
-    /// Now, to be taken before a renewal is sent.
-    pub(crate) fn moment(&self) -> Moment {
-        Moment { mono: self.clock.mono(), drift: self.clock.drift() }
+    /// Reads both clocks. Call this before sending a renewal.
+    pub(crate) fn read_clocks(&self) -> DualClockTime {
+        DualClockTime { mono: self.clock.mono(), drift: self.clock.drift() }
     }
 
-    /// How much time passed since `since` that only the wall clock saw.
-    pub(crate) fn unseen_since(&self, since: Moment) -> Duration {
+    /// How far the wall clock has jumped forward since `since`, for example because the machine was suspended.
+    pub(crate) fn wall_clock_jump_since(&self, since: DualClockTime) -> Duration {
         (self.clock.drift() - since.drift).to_std().unwrap_or_default()
     }
 
-    /// From now on it lasts until `lasts` after `since`.
-    pub(crate) fn extend(&self, since: Moment, lasts: Duration) {
+    /// Allows writes until `lasts` after `since`.
+    pub(crate) fn extend(&self, since: DualClockTime, lasts: Duration) {
         self.set(Some(Grant { since, lasts }));
     }
 
-    /// Ends it now.
+    /// Blocks writes immediately.
     pub(crate) fn revoke(&self) {
         self.set(None);
     }
 
     fn set(&self, grant: Option<Grant>) {
-        *self.grant.lock().unwrap_or_else(PoisonError::into_inner) = grant;
+        *self.grant.lock() = grant;
     }
 }
 
@@ -84,45 +88,45 @@ mod tests {
     fn validity() -> (Clock, Validity) {
         let clock = Clock::starting_at(chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap());
         let validity = Validity::new(clock.clone());
-        validity.extend(validity.moment(), LASTS);
+        validity.extend(validity.read_clocks(), LASTS);
         (clock, validity)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_ends_by_itself_and_when_revoked() {
+    async fn validity_ends_on_expiry_and_when_revoked() {
         let (_clock, validity) = validity();
         tokio::time::advance(Duration::from_secs(4)).await;
         assert_eq!(validity.remaining(), Some(Duration::from_secs(6)));
         validity.revoke();
         assert_eq!(validity.remaining(), None);
-        validity.extend(validity.moment(), LASTS);
+        validity.extend(validity.read_clocks(), LASTS);
         tokio::time::advance(LASTS).await;
         assert_eq!(validity.remaining(), None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn time_slept_through_counts_as_passed() {
+    async fn time_spent_suspended_counts_as_elapsed() {
         let (clock, validity) = validity();
         // The wall clock went on by 4 s while the monotonic one stood still.
         clock.step(TimeDelta::seconds(4));
         assert_eq!(validity.remaining(), Some(Duration::from_secs(6)));
         clock.step(TimeDelta::seconds(3600));
         assert_eq!(validity.remaining(), None);
-        validity.extend(validity.moment(), LASTS);
+        validity.extend(validity.read_clocks(), LASTS);
         assert_eq!(validity.remaining(), Some(LASTS));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_wall_clock_set_back_gives_no_time() {
+    async fn setting_the_wall_clock_back_does_not_extend_validity() {
         let (clock, validity) = validity();
         clock.step(TimeDelta::hours(-1));
         assert_eq!(validity.remaining(), Some(LASTS));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_time_between_sending_and_answer_is_lost() {
+    async fn validity_counts_from_when_the_renewal_was_sent() {
         let (_clock, validity) = validity();
-        let sent = validity.moment();
+        let sent = validity.read_clocks();
         tokio::time::advance(Duration::from_secs(3)).await;
         validity.extend(sent, LASTS);
         assert_eq!(validity.remaining(), Some(Duration::from_secs(7)));

@@ -1,22 +1,27 @@
-//! The write window: limits concurrent writes that pass admission webhooks to what the webhooks have recently handled.
+//! The write window, which limits concurrent writes that pass admission webhooks to what the webhooks have recently
+//! handled.
 //!
-//! A webhook sends no 429. It queues requests until they time out, so the limit has to come from latency.
+//! An overloaded webhook does not cause a 429. It queues requests until they time out, so the limit has to be derived
+//! from latency. A write gets its [`Permit`] from [`Window::enter`]; start reading there.
 //!
-//! - A *flow* is one kind of write in one namespace, which is how webhooks are usually selected.
-//! - Each timely response earns a *credit*: one more concurrent request, for twice the flow's lowest latency plus
-//!   [`QUEUE_DELAY`]. Concurrency doubles with each round trip until requests queue, and is gone after an idle period.
-//! - The first response of a flow earns part of a credit for its kind of write instead. Idle flows use those credits, so
-//!   that a burst with one CronJob in each namespace speeds up too. One namespace says little about the next, so these
-//!   credits grow slowly, new flows start in mixed order, and first requests that fall behind cancel the credits.
-//! - A request without a credit needs one of [`PROBES`] permits that all flows share. [`RESERVED`] more are for idle
-//!   flows that are not known to be slow, so that a webhook that hangs for one namespace delays no other.
+//! - A *flow* is one kind of write in one namespace, because that is how webhooks usually select requests.
+//! - Each timely response earns its flow a *credit*, which allows one more concurrent request. A credit expires after
+//!   twice the flow's lowest latency plus [`QUEUE_DELAY`]. So concurrency doubles with each round trip until requests
+//!   queue, and starts low again after an idle period.
+//! - The first response of a flow instead earns part of a *shared credit* for its kind of write. Flows with no request
+//!   in flight use those, so that a burst with one CronJob in each namespace speeds up too. The latency of one
+//!   namespace is a poor predictor for the next. Therefore shared credits grow slowly, new flows start in shuffled
+//!   order, and a first request that takes much longer than the others cancels the shared credits.
+//! - A request without a credit is a *probe*, and needs one of [`PROBES`] permits that all flows share. [`RESERVED`]
+//!   more are for idle flows that are not known to be slow, so that a webhook that hangs for one namespace delays no
+//!   other.
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -27,21 +32,28 @@ use super::lanes::{Lane, Urgency};
 use super::metrics::LaneMetrics;
 use crate::clock::Clock;
 use crate::model::{Flavor, WallTime};
+use crate::util::lock::Mutex;
 
-/// With [`RESERVED`] and [`LONGEST_CREDIT`], this keeps a serial webhook of 1 s below the default timeout of 10 s.
+/// The number of concurrent writes without a credit. Together with [`RESERVED`] and [`LONGEST_CREDIT`], this keeps a
+/// webhook that handles one request at a time, in 1 s each, below the default timeout of 10 s.
 const PROBES: usize = 4;
+/// Additional probes, only for flows that have no request in flight and are not known to be slow.
 const RESERVED: usize = 2;
+/// How far a response may exceed its flow's lowest latency before it is assumed to have been queued.
 const QUEUE_DELAY: Duration = Duration::from_millis(500);
+/// The longest lifetime of a credit.
 const LONGEST_CREDIT: Duration = Duration::from_secs(2);
-/// The lowest `timeoutSeconds` of a webhook. A faster failure is no timeout.
+/// The lowest `timeoutSeconds` that a webhook can have. A faster failure is not a timeout.
 const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// With `failurePolicy: Ignore` a timeout looks like a success, and only its latency shows it.
+/// A response this slow is treated as a timeout, because with `failurePolicy: Ignore` a webhook timeout looks like a
+/// success.
 const SLOW: Duration = Duration::from_secs(5);
-/// How long an idle flow stays known as slow.
+/// How long an idle flow is remembered as slow.
 const SLOW_FOR: Duration = Duration::from_secs(600);
-/// How long an idle flow stays known as slower than the others. It covers a daily schedule.
+/// How long an idle flow is remembered as slower than the others. It covers a daily schedule.
 const LAGGING_FOR: Duration = Duration::from_secs(25 * 3600);
-/// New flows that arrive within this time start in mixed order. Namespaces with similar names tend to share webhooks.
+/// New flows that arrive within this time start in shuffled order, because namespaces with similar names tend to share
+/// webhooks.
 const ROUND: Duration = Duration::from_secs(1);
 
 /// A kind of write, as the rules of a webhook select it.
@@ -59,25 +71,27 @@ pub(crate) enum WriteKind {
 /// Order within a flow: lane, scheduled time, arrival.
 type Rank = (Lane, WallTime, u64);
 
-/// Order among flows.
+/// The order in which waiting flows get a permit. The lowest goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
     in_flight: usize,
     slow: bool,
     lane: Lane,
-    turn: Turn,
+    turn: FlowTurn,
 }
 
-/// Renewed with each permit, so that flows take turns.
+/// A flow's position in the round robin. It is renewed with each permit, which moves the flow to the back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Turn {
+struct FlowTurn {
     /// When its [`ROUND`] began.
     round: Option<Instant>,
     /// A hash of the namespace for a new flow, otherwise 0.
-    mix: u64,
+    shuffle: u64,
+    /// A sequence number.
     ticket: u64,
 }
 
+/// Grants the permits for writes that pass admission webhooks.
 pub(super) struct Window {
     clock: Clock,
     state: Mutex<State>,
@@ -87,8 +101,9 @@ pub(super) struct Window {
 #[derive(Default)]
 struct State {
     kinds: BTreeMap<WriteKind, Flows>,
+    /// The number of probes in flight.
     probes: usize,
-    last_turn: Turn,
+    last_turn: FlowTurn,
     next_sweep: Option<Instant>,
 }
 
@@ -96,10 +111,12 @@ struct State {
 #[derive(Default)]
 struct Flows {
     flows: BTreeMap<Arc<str>, Flow>,
+    /// The namespaces that have a waiting write, in the order in which they are served.
     waiting: BTreeMap<Position, Arc<str>>,
     credits: SharedCredits,
 }
 
+/// One kind of write in one namespace.
 #[derive(Default)]
 struct Flow {
     waiting: BTreeMap<Rank, oneshot::Sender<Permit>>,
@@ -107,12 +124,14 @@ struct Flow {
     credits: Credits,
     lowest_latency: Option<Duration>,
     slow: bool,
-    /// Its first request fell behind those of other flows, and none has been fast since.
+    /// The flow's first request took much longer than those of other flows, and none has been fast since.
     lagging: bool,
-    turn: Turn,
+    turn: FlowTurn,
+    /// Until when the flow is remembered once it is idle.
     keep_until: Option<Instant>,
 }
 
+/// What a permit is charged to: a credit of the flow, a shared credit of its kind of write, or a probe.
 #[derive(Clone, Copy)]
 enum Source {
     Flow,
@@ -120,14 +139,14 @@ enum Source {
     Probe,
 }
 
-/// Allows one write. Returned when dropped.
+/// Allows one write. Dropping it releases the permit.
 pub(super) struct Permit {
     window: Arc<Window>,
     kind: WriteKind,
     namespace: Arc<str>,
     source: Source,
     is_scarce: bool,
-    /// Identifies it among the first requests of its kind, if its flow has had no response.
+    /// Set if the flow has had no response yet. Identifies the request among the first requests of its kind of write.
     first: Option<FirstRequest>,
     response: Option<(u16, Duration)>,
 }
@@ -151,7 +170,7 @@ impl Window {
         }
     }
 
-    /// Whether the last such write in this namespace timed out, or nearly did.
+    /// Whether the last write of this kind in this namespace timed out, or nearly did.
     pub(super) fn is_slow(&self, kind: WriteKind, namespace: &str) -> bool {
         let state = self.lock();
         let flow = state.kinds.get(&kind).and_then(|flows| flows.flows.get(namespace));
@@ -170,7 +189,7 @@ impl Window {
                 Source::Probe => state.probes_in_use() >= PROBES,
             };
             let Some((sender, first)) = state.take(kind, &namespace, source, now) else { return };
-            // An unclaimed permit is dropped here, which takes the lock again.
+            // Unlock first: if the waiter is gone, the permit is dropped below, which takes the lock again.
             drop(state);
             let window = self.clone();
             drop(sender.send(Permit { window, kind, namespace, source, is_scarce, first, response: None }));
@@ -178,7 +197,7 @@ impl Window {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -196,9 +215,9 @@ impl State {
         rank
     }
 
-    fn next_turn(&mut self, now: Instant) -> Turn {
+    fn next_turn(&mut self, now: Instant) -> FlowTurn {
         let round = self.last_turn.round.filter(|began| now < *began + ROUND).or(Some(now));
-        self.last_turn = Turn { round, mix: 0, ticket: self.last_turn.ticket + 1 };
+        self.last_turn = FlowTurn { round, shuffle: 0, ticket: self.last_turn.ticket + 1 };
         self.last_turn
     }
 
@@ -229,12 +248,14 @@ impl State {
         (self.probes_in_use() < allowed).then(|| (*kind, namespace.clone(), Source::Probe))
     }
 
-    /// A request whose shared credit has lapsed is as much of a risk as a probe.
+    /// The number of probes in flight. Requests whose shared credit has expired or was cancelled count too, because
+    /// they are just as likely to overload a webhook.
     fn probes_in_use(&self) -> usize {
         let lapsed: usize = self.kinds.values().map(|flows| flows.credits.earned.overdrawn()).sum();
         self.probes + lapsed
     }
 
+    /// Starts the first waiting write of a flow, and charges it to `source`.
     fn take(
         &mut self,
         kind: WriteKind,
@@ -288,7 +309,7 @@ impl Flows {
 impl Flow {
     fn position(&self, namespace: &str) -> Option<Position> {
         let (&(lane, ..), _) = self.waiting.first_key_value()?;
-        let mix = if self.lowest_latency.is_none() {
+        let shuffle = if self.lowest_latency.is_none() {
             BuildHasherDefault::<DefaultHasher>::new().hash_one(namespace)
         } else {
             0
@@ -297,10 +318,11 @@ impl Flow {
             in_flight: self.in_flight,
             slow: self.slow || self.lagging,
             lane,
-            turn: Turn { mix, ..self.turn },
+            turn: FlowTurn { shuffle, ..self.turn },
         })
     }
 
+    /// Updates what is known of the flow's latency, and adds or cancels credits.
     fn on_response(&mut self, shared: &mut SharedCredits, code: u16, latency: Duration, now: Instant) {
         let timed_out = matches!(code, 0 | 500..) && latency >= SHORTEST_TIMEOUT;
         self.slow = timed_out || latency >= SLOW;
@@ -340,12 +362,12 @@ impl Source {
 }
 
 impl Permit {
-    /// Whether it counts, or can come to count, against the [`RESERVED`] permits.
+    /// Whether this permit counts against the [`RESERVED`] permits, or will if its shared credit expires.
     pub(super) fn is_scarce(&self) -> bool {
         self.is_scarce
     }
 
-    /// Returns the permit with the HTTP status of the write (0 without a response) and its latency.
+    /// Releases the permit, and records the HTTP status of the write (0 without a response) and its latency.
     pub(super) fn finish(mut self, code: u16, latency: Duration) {
         self.response = Some((code, latency));
     }

@@ -1,16 +1,17 @@
 //! The backlog of each CronJob: the reconciles of its Jobs that the Job controller has queued or is running.
 //!
-//! The Job controller holds a [`Pending`] for each of them. A CronJob whose run waits for them (rule `own-backlog-first`)
-//! is enqueued when they are done.
+//! The Job controller holds a [`PendingReconcile`] for each of them. If the next run of a CronJob waits for its backlog
+//! (rule `own-backlog-first` in `docs/parity.md`), the CronJob is enqueued when those reconciles are done.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, MutexGuard, OnceLock};
 
 use rustc_hash::FxBuildHasher;
 
 use crate::model::{Job, ObjectKey, WallTime};
+use crate::util::lock::Mutex;
 
-/// The controller of `batch/v1` CronJobs, as the backlogs need it.
+/// What the backlogs need from the controller of `batch/v1` CronJobs.
 pub(super) trait Scheduler: Send + Sync {
     /// The CronJob of `job`, if this process starts its runs.
     fn cronjob_of(&self, job: &Job) -> Option<ObjectKey>;
@@ -21,6 +22,7 @@ pub(super) trait Scheduler: Send + Sync {
     fn enqueue(&self, cronjob: &ObjectKey);
 }
 
+/// The backlogs of all CronJobs in one namespace scope, shared by the CronJob controller and the Job controller.
 #[derive(Default)]
 pub(super) struct Backlogs {
     scheduler: OnceLock<Box<dyn Scheduler>>,
@@ -31,7 +33,8 @@ pub(super) struct Backlogs {
 struct State {
     /// A CronJob without a backlog has no entry.
     by_cronjob: HashMap<ObjectKey, Backlog, FxBuildHasher>,
-    opened: u64,
+    /// How many reconciles have been added so far. It numbers the entries.
+    added: u64,
 }
 
 #[derive(Default)]
@@ -45,7 +48,7 @@ struct Backlog {
 type Entry = (WallTime, u64);
 
 /// One reconcile of a Job. It leaves the backlog when it is dropped.
-pub(super) struct Pending {
+pub(super) struct PendingReconcile {
     backlogs: Arc<Backlogs>,
     cronjob: ObjectKey,
     entry: Entry,
@@ -67,16 +70,16 @@ impl Backlogs {
         self.scheduler.get_or_init(|| Box::new(scheduler));
     }
 
-    /// Adds a reconcile of `job`. `None` if no run of ours can wait for it.
-    pub(super) fn add(self: &Arc<Self>, job: &Job, now: WallTime) -> Option<Box<Pending>> {
+    /// Adds a reconcile of `job` to the backlog of its CronJob. Returns `None` if this process runs no such CronJob.
+    pub(super) fn add(self: &Arc<Self>, job: &Job, now: WallTime) -> Option<Box<PendingReconcile>> {
         let cronjob = self.scheduler.get()?.cronjob_of(job)?;
         let mut state = self.lock();
-        state.opened += 1;
-        let entry = (now, state.opened);
+        state.added += 1;
+        let entry = (now, state.added);
         state.by_cronjob.entry(cronjob.clone()).or_default().reconciles.insert(entry);
         // The API server's clock may be behind ours.
         let job_started = job.creation_time.max(job.scheduled_time).unwrap_or(now);
-        Some(Box::new(Pending { backlogs: self.clone(), cronjob, entry, job_started }))
+        Some(Box::new(PendingReconcile { backlogs: self.clone(), cronjob, entry, job_started }))
     }
 
     /// When the oldest reconcile in the backlog was queued.
@@ -84,7 +87,7 @@ impl Backlogs {
         self.lock().by_cronjob.get(cronjob)?.oldest()
     }
 
-    /// Enqueues the CronJob once the reconciles that were queued before `time` are done, which may be now.
+    /// Enqueues the CronJob once the reconciles that were queued before `time` are done, or at once if there are none.
     pub(super) fn enqueue_when_done(&self, cronjob: &ObjectKey, time: WallTime) {
         if let Some(backlog) = self.lock().by_cronjob.get_mut(cronjob)
             && backlog.has_any_before(time)
@@ -95,7 +98,7 @@ impl Backlogs {
         self.enqueue(cronjob);
     }
 
-    /// Returns whether a run has waited for this reconcile and no other.
+    /// Removes a reconcile, and returns whether it was the last one that a run was waiting for.
     fn remove(&self, cronjob: &ObjectKey, entry: Entry) -> bool {
         let mut state = self.lock();
         let Some(backlog) = state.by_cronjob.get_mut(cronjob) else { return false };
@@ -117,18 +120,18 @@ impl Backlogs {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
-impl Pending {
+impl PendingReconcile {
     /// When the run that follows this Job is due.
     pub(super) fn needed_at(&self) -> Option<WallTime> {
         self.backlogs.scheduler.get()?.next_run(&self.cronjob, self.job_started)
     }
 }
 
-impl Drop for Pending {
+impl Drop for PendingReconcile {
     fn drop(&mut self) {
         if self.backlogs.remove(&self.cronjob, self.entry) {
             self.backlogs.enqueue(&self.cronjob);

@@ -1,4 +1,5 @@
-//! The cache of calendar ConfigMaps. The permission is optional, so the watch starts when a CronJob first names one.
+//! The cache of calendar ConfigMaps, which CronJobs refer to by an annotation. The RBAC permission is optional, so the
+//! watch starts only when a CronJob first names a calendar.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,8 @@ impl Calendars {
         }
     }
 
+    /// The calendar that `cronjob` names, if any. If its ConfigMap is missing or cannot be listed, the result is a
+    /// placeholder that carries the error.
     pub(super) async fn of(&self, cronjob: &CronJobObject) -> Option<Arc<Calendar>> {
         let key = cronjob.calendar()?;
         self.prepare(cronjob);

@@ -1,7 +1,9 @@
-//! A controller, and its instances: one for each entry of `--namespaces`, or one for the cluster.
+//! The [`Controller`] trait, and the instances of a controller: one for each entry of `--namespaces`, or one for the
+//! whole cluster.
 //!
-//! An instance has its own queues, and the caches of its namespace. A cache's resourceVersion therefore always comes from
-//! a single watch, and a namespace that cannot be listed blocks no other. The API client and the election are shared.
+//! An instance has its own queues, and the caches of its namespace. A cache's resourceVersion therefore always comes
+//! from a single watch, and a namespace that cannot be listed blocks no other. The API client and leader election are
+//! shared.
 
 use std::time::Duration;
 
@@ -14,44 +16,47 @@ use super::expiry::ExpiryController;
 use super::job::JobController;
 use super::term::Queue;
 use super::{Counts, Deps, Options, Registration, Serves};
-use crate::cache::Status;
+use crate::cache::CacheStatus;
 
-/// One instance. It lives as long as the process, and its actors as long as a term of leadership.
+/// One instance of a controller. It lives as long as the process, but its actors last for one leadership term.
 pub(super) trait Controller: Send + Sync {
-    /// Subscribes to the caches, before they run.
+    /// Registers the instance's watch event handlers. It is called before the caches run.
     fn subscribe(&self);
 
-    /// The caches that its reconciles wait for. They start at once.
-    fn required(&self) -> Vec<&Status>;
+    /// The caches that must have synced before the instance reconciles. Their reflectors start with the process.
+    fn required(&self) -> Vec<&CacheStatus>;
 
     fn queues(&self) -> Vec<&dyn Queue>;
 
-    /// What it does in a term beside its reconciles. These start when `begin` has completed.
+    /// The instance's background work during a leadership term. The returned future must await `begin`, which waits for
+    /// the caches and then starts the workers.
     fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
         begin
     }
 
-    /// Forgets what only the term that has ended knew, besides its actors.
+    /// Clears the state outside the actors that was valid only for the term that has ended.
     fn end_term(&self) {}
 
-    /// Sends a key through the work queue, and returns whether a worker has taken the previous one.
+    /// Sends a probe key through the work queue, and returns whether a worker has taken the previous one. Returns
+    /// `None` if the instance takes no part in the heartbeat.
     fn probe(&self) -> Option<bool> {
         None
     }
 
-    /// What is held in memory.
+    /// The numbers of actors, queued keys and cached objects.
     fn counts(&self) -> Counts;
 }
 
-/// Runs steps to their end, and returns how many were cut off; `begin` lets them run once the caches have synced.
-pub(super) async fn run_once_begun(steps: impl Future<Output = usize>, begin: impl Future<Output = ()>) -> usize {
+/// Polls `begin` alongside `reconciles` until `reconciles` completes, and returns its result: the number of reconciles
+/// that were aborted. `begin` is what starts the workers once the caches have synced.
+pub(super) async fn run_once_begun(reconciles: impl Future<Output = usize>, begin: impl Future<Output = ()>) -> usize {
     let begin = async {
         begin.await;
         std::future::pending::<usize>().await
     };
     tokio::select! {
         biased;
-        cut_off = steps => cut_off,
+        cut_off = reconciles => cut_off,
         never = begin => never,
     }
 }
@@ -63,7 +68,7 @@ pub(super) struct Instances {
 }
 
 impl Instances {
-    /// Nothing runs yet.
+    /// Builds one instance for each namespace scope, without starting it.
     pub(super) fn new(registration: &Registration, scopes: &[Deps], options: &Options) -> Self {
         let new = |deps| match registration.serves {
             Serves::CronJobs(flavor) => Box::new(CronJobController::new(registration, flavor, deps, options)) as _,
@@ -73,12 +78,12 @@ impl Instances {
         Self { name: registration.name, all: scopes.iter().map(new).collect() }
     }
 
-    /// Lets the actors of the first term stand by. Call it before the caches run.
+    /// Puts all queues on standby until this replica becomes the leader. Call it before the caches run.
     pub(super) fn stand_by(&self) {
-        self.all.iter().flat_map(|it| it.queues()).for_each(Queue::stand_by);
+        self.all.iter().flat_map(|instance| instance.queues()).for_each(Queue::stand_by);
     }
 
-    /// Drops the term that has ended; its successor stands by.
+    /// Drops the actors of the term that has ended, and replaces them with new ones on standby.
     pub(super) fn end_term(&self) {
         for instance in &self.all {
             instance.end_term();
@@ -86,9 +91,9 @@ impl Instances {
         }
     }
 
-    /// Reconciles once the caches have synced, until `stop`; then gives the reconciles in flight `budget`. `cut` ends
-    /// everything at once.
-    pub(super) async fn work(&self, stop: &CancellationToken, budget: Duration, cut: &CancellationToken) {
+    /// Waits for the caches to sync, then reconciles until `stop` is cancelled. Reconciles in flight then get `budget`
+    /// to finish. Cancelling `abort` ends them at once.
+    pub(super) async fn work(&self, stop: &CancellationToken, budget: Duration, abort: &CancellationToken) {
         let work = async |instance: &dyn Controller| {
             let begin = async {
                 for cache in instance.required() {
@@ -98,21 +103,21 @@ impl Instances {
                 tracing::info!(controller = self.name, cronjobs, jobs, pods, "caches have synced; starting workers");
                 instance.queues().into_iter().for_each(Queue::begin);
             };
-            let runs = instance.queues().into_iter().map(|queue| queue.run(stop.clone(), budget, cut.clone()));
+            let runs = instance.queues().into_iter().map(|queue| queue.run(stop.clone(), budget, abort.clone()));
             let reconciles = join_all(runs).map(|cut_off| cut_off.into_iter().sum());
             let cut_off = run_once_begun(reconciles, instance.lead(begin.boxed())).await;
             tracing::info!(controller = self.name, cut_off, "stopped");
         };
-        join_all(self.all.iter().map(|it| work(&**it).boxed()).collect::<Vec<_>>()).await;
+        join_all(self.all.iter().map(|instance| work(&**instance).boxed()).collect::<Vec<_>>()).await;
     }
 
     pub(super) fn counts(&self) -> Counts {
-        self.all.iter().map(|it| it.counts()).fold(Counts::default(), |sum, it| Counts {
-            engine: sum.engine + it.engine,
-            cronjobs: sum.cronjobs + it.cronjobs,
-            jobs: sum.jobs + it.jobs,
-            pods: sum.pods + it.pods,
-            owners: sum.owners + it.owners,
+        self.all.iter().map(|instance| instance.counts()).fold(Counts::default(), |sum, counts| Counts {
+            engine: sum.engine + counts.engine,
+            cronjobs: sum.cronjobs + counts.cronjobs,
+            jobs: sum.jobs + counts.jobs,
+            pods: sum.pods + counts.pods,
+            owners: sum.owners + counts.owners,
         })
     }
 }

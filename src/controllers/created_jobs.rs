@@ -1,12 +1,13 @@
-//! The Jobs that the CronJob controller has just created. No earlier leader can have worked on them, so the Job controller
-//! need not read them after an election.
+//! The uids of the Jobs that the CronJob controller has created in this leadership term. No earlier leader can have
+//! worked on them, so the Job controller can trust its cache for them after a failover.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 
-use crate::lru::Lru;
 use crate::model::Uid;
+use crate::util::lock::Mutex;
+use crate::util::lru::Lru;
 
-/// A Job that is forgotten costs two reads.
+/// The size of the set. Forgetting a Job is safe, and costs two reads from the API server.
 const REMEMBERED: usize = 8192;
 
 #[derive(Clone)]
@@ -23,17 +24,17 @@ impl CreatedJobs {
         self.lock().get_or_put(job.clone(), || ());
     }
 
-    /// True once for each Job that was created in this term.
+    /// Removes the Job from the set, and returns whether it was there.
     pub(super) fn take(&self, job: &Uid) -> bool {
         self.lock().remove(job).is_some()
     }
 
-    /// Another replica may lead before this one does again.
+    /// Clears the set, because another replica may work on these Jobs before this one leads again.
     pub(super) fn end_term(&self) {
         *self.lock() = Lru::new(REMEMBERED);
     }
 
     fn lock(&self) -> MutexGuard<'_, Lru<Uid, ()>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -12,7 +12,7 @@ const RETRY: Duration = Duration::from_secs(30);
 
 /// Whether these controllers set the field, or select Jobs by it.
 pub(super) fn is_needed(options: &Options, controllers: &[&Registration]) -> bool {
-    let runs_jobs = controllers.iter().any(|it| matches!(it.serves, Serves::Jobs));
+    let runs_jobs = controllers.iter().any(|registration| matches!(registration.serves, Serves::Jobs));
     options.job_managed_by.is_some() || runs_jobs && options.mandate.needs_managed_by()
 }
 

@@ -9,11 +9,11 @@ use tokio_util::task::TaskTracker;
 
 use super::controller::Instances;
 use super::created_jobs::CreatedJobs;
+use super::leader_loop::LeaderLoop;
 use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
-use super::terms::Terms;
 use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by};
-use crate::cache::{Caches, Needs, Source};
+use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
 use crate::cluster::{
     ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
@@ -23,33 +23,33 @@ use crate::model::Flavor;
 use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, RunMetrics, Scope};
 use crate::{engine, workqueue};
 
-/// How often the runtime proves that its timers and tasks move.
+/// How often a background task updates the liveness check, which shows that the runtime's timers and tasks still run.
 const BEAT_EVERY: Duration = Duration::from_secs(5);
 
-/// Without a sign of life for this long a restart is due: the check `loop` of `/livez` fails.
+/// The `loop` check of `/livez` fails if it has not been updated for this long.
 pub(super) const LOOP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What the outside world gives to the controllers.
+/// The dependencies that the caller supplies to the controllers.
 pub struct Setup {
-    /// How to reach the API server.
+    /// The clients for the API server.
     pub clients: Clients,
-    /// Limits of the client; its host is filled in from `clients`.
+    /// The rate and concurrency limits for API requests. The host is filled in from `clients`.
     pub client_options: ApiClientOptions,
-    /// Both clocks.
+    /// The wall clock and the monotonic clock.
     pub clock: Clock,
-    /// Seed of all that is drawn at random.
+    /// The seed of all random numbers.
     pub seed: u64,
-    /// Where metrics are registered; once for each registry.
+    /// The registry for the controllers' metrics. Use each registry for one setup only.
     pub registry: Registry,
-    /// Where checks are added.
+    /// The liveness and readiness endpoints, to which the controllers add their checks.
     pub health: Health,
-    /// Who hears what is said to users.
+    /// An in-process listener for the Kubernetes events that the controllers emit.
     pub observer: Option<Arc<dyn Observer>>,
-    /// The election that decides whether this process works; `None`: it always does.
+    /// The leader election settings. With `None`, this process always reconciles.
     pub election: Option<Election>,
 }
 
-/// The controllers of one process.
+/// Builds and runs the controllers of one process.
 pub struct Manager {
     watches: kube::Client,
     clock: Clock,
@@ -64,17 +64,16 @@ pub struct Manager {
     needs_managed_by: bool,
 }
 
-/// The part of a process in an election.
+/// What a process needs to take part in leader election.
 struct Candidate {
     elector: Elector,
-    /// Writes the events about the Lease, which the gate of a leader's writes does not hold back.
+    /// Writes the events about the Lease. Unlike other writes, they are also sent while this replica is not the leader.
     events: EventTask,
-    /// The election's lease duration.
     lease_duration: Duration,
 }
 
 impl Manager {
-    /// Builds `controllers`; nothing runs yet.
+    /// Builds `controllers` without starting them.
     pub fn new(setup: Setup, options: Options, controllers: &[&Registration]) -> Self {
         Self::with_run_options(setup, options, RunOptions::default(), controllers)
     }
@@ -93,9 +92,11 @@ impl Manager {
         let validity = election.as_ref().map(|_| Validity::new(clock.clone()));
         let candidate = election.zip(validity.clone()).map(|(election, validity)| {
             let lease_duration = election.timing.lease_duration;
-            let shown = requests.without_lanes();
-            let own = ApiClient::new(clients.leases.clone(), clock.clone(), client_options.clone(), shown);
-            let (recorder, events) = event_recorder(own, clock.clone(), EventOptions::new(seed), event_metrics.clone());
+            let lease_metrics = requests.without_lanes();
+            let lease_api =
+                ApiClient::new(clients.leases.clone(), clock.clone(), client_options.clone(), lease_metrics);
+            let (recorder, events) =
+                event_recorder(lease_api, clock.clone(), EventOptions::new(seed), event_metrics.clone());
             let elector = Elector::new(ElectorSetup {
                 client: clients.leases,
                 host: client_options.host.clone(),
@@ -110,7 +111,8 @@ impl Manager {
             elector.leadership().check(&health, lease_duration);
             Candidate { elector, events, lease_duration }
         });
-        let reflectors = registry.register(ReflectorMetrics::register).among(&requests, &client_options.host);
+        let reflectors =
+            registry.register(ReflectorMetrics::register).with_request_metrics(&requests, &client_options.host);
         let api = ApiClient::gated(clients.requests, clock.clone(), client_options, requests, validity);
         let (recorder, events) = event_recorder(api.clone(), clock.clone(), EventOptions::new(seed), event_metrics);
         let metrics = Metrics {
@@ -133,7 +135,7 @@ impl Manager {
         let log_rate = super::cronjob::LogRate::new(&clock);
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
             let (client, clock) = (watches.clone(), clock.clone());
-            let source = Source { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
+            let source = CacheSource { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
             Deps {
                 api: api.clone(),
                 clock: source.clock.clone(),
@@ -154,23 +156,24 @@ impl Manager {
         };
         let scopes: Vec<_> = instances(&run_options.namespaces, seed).into_iter().map(scope).collect();
         let needs_managed_by = managed_by::is_needed(&options, controllers);
-        let controllers = controllers.iter().map(|it| Arc::new(Instances::new(it, &scopes, &options))).collect();
+        let controllers =
+            controllers.iter().map(|registration| Arc::new(Instances::new(registration, &scopes, &options))).collect();
         let caches = scopes.into_iter().map(|deps| deps.caches).collect();
         Self { watches, clock, health, options, run_options, caches, controllers, events, candidate, needs_managed_by }
     }
 
-    /// A way to ask what each controller holds in memory, also while they run.
+    /// Returns a function that reports what each controller holds in memory. It can be called while they run.
     pub fn counter(&self) -> impl Fn() -> Vec<Counts> + Send + Sync + use<> {
         let controllers = self.controllers.clone();
-        move || controllers.iter().map(|it| it.counts()).collect()
+        move || controllers.iter().map(|controller| controller.counts()).collect()
     }
 
-    /// Who leads; `None` without an election.
+    /// A handle that shows which replica leads, or `None` without leader election.
     pub fn leadership(&self) -> Option<Leadership> {
         self.candidate.as_ref().map(|candidate| candidate.elector.leadership())
     }
 
-    /// Runs the controllers until `stop`, then ends them gracefully.
+    /// Runs the controllers until `stop` is cancelled, then shuts them down gracefully.
     pub async fn run(self, stop: CancellationToken) {
         let Self {
             watches,
@@ -185,21 +188,23 @@ impl Manager {
             needs_managed_by,
         } = self;
         let (background, watching) = (TaskTracker::new(), CancellationToken::new());
-        // Dropping this future ends what it started.
-        let _unwatches = watching.clone().drop_guard();
+        // Dropping this future stops the background tasks too.
+        let _stop_watches = watching.clone().drop_guard();
         let event_writer = EventWriter::start(events);
         if candidate.is_some() {
-            controllers.iter().for_each(|it| it.stand_by());
+            controllers.iter().for_each(|controller| controller.stand_by());
         }
-        controllers.iter().flat_map(|it| &it.all).for_each(|it| it.subscribe());
-        let readiness = |it: &Arc<Instances>| Readiness::new(&clock, it.all.iter().map(|it| it.required()));
+        controllers.iter().flat_map(|controller| &controller.all).for_each(|instance| instance.subscribe());
+        let readiness = |controller: &Arc<Instances>| {
+            Readiness::new(&clock, controller.all.iter().map(|instance| instance.required()))
+        };
         let readiness: Vec<_> = controllers.iter().map(readiness).collect();
-        caches.iter().for_each(|it| it.run(&background, &watching));
-        for (controller, asked) in controllers.iter().zip(readiness.clone()) {
-            health.check(controller.name, Scope::Ready, move || asked.check());
+        caches.iter().for_each(|caches| caches.run(&background, &watching));
+        for (controller, readiness) in controllers.iter().zip(readiness.clone()) {
+            health.check(controller.name, Scope::Ready, move || readiness.check());
         }
         let caches = readiness.clone();
-        health.check("caches", Scope::Live, move || caches.iter().try_for_each(|it| it.check_that_they_move()));
+        health.check("caches", Scope::Live, move || caches.iter().try_for_each(|readiness| readiness.check_progress()));
         background.spawn(beat(health.heartbeat("loop", Scope::Live, &clock, LOOP_TIMEOUT), watching.clone()));
         let (notifier, until) = (run_options.notifier.clone(), watching.clone());
         if notifier.has_heartbeat() {
@@ -217,15 +222,15 @@ impl Manager {
         let budget = options.shutdown_budget;
         match candidate {
             None => {
-                let cut = CancellationToken::new();
-                let working = controllers.iter().map(|it| it.work(&stop, budget, &cut));
+                let abort = CancellationToken::new();
+                let working = controllers.iter().map(|controller| controller.work(&stop, budget, &abort));
                 tokio::join!(join_all(working), stop.cancelled());
             }
             Some(Candidate { elector, events, lease_duration }) => {
-                let about_the_lease = EventWriter::start(events);
-                let terms = Terms { elector, controllers, readiness, budget, patience: lease_duration };
-                terms.run(stop, &event_writer).await;
-                about_the_lease.end().await;
+                let lease_event_writer = EventWriter::start(events);
+                let leader_loop = LeaderLoop { elector, controllers, readiness, budget, sync_timeout: lease_duration };
+                leader_loop.run(stop, &event_writer).await;
+                lease_event_writer.end().await;
             }
         }
         watching.cancel();
@@ -236,25 +241,25 @@ impl Manager {
 }
 
 fn needs(controllers: &[&Registration], options: &Options, run_options: &RunOptions) -> Needs {
-    let runs = |serves| controllers.iter().any(|it| it.serves == serves);
+    let runs = |serves| controllers.iter().any(|registration| registration.serves == serves);
     Needs {
         labels: run_options.notifier.labels(),
         batch_jobs: runs(Serves::Jobs) || runs(Serves::ExpiredJobs),
-        mandate: runs(Serves::Jobs).then(|| options.mandate.clone()),
+        job_scope: runs(Serves::Jobs).then(|| options.mandate.clone()),
         diagnosis: run_options.diagnose && Flavor::ALL.map(Serves::CronJobs).into_iter().any(runs),
     }
 }
 
-/// Shown only where a controller reports to them.
+/// The Job metrics are exported only if the Job controller or the TTL controller is enabled.
 fn job_metrics(registry: &Registry, controllers: &[&Registration]) -> JobMetrics {
     let metrics = JobMetrics::new();
-    if controllers.iter().any(|it| !matches!(it.serves, Serves::CronJobs(_))) {
+    if controllers.iter().any(|registration| !matches!(registration.serves, Serves::CronJobs(_))) {
         registry.register(|to| metrics.register(to));
     }
     metrics
 }
 
-/// A task that writes events, and its end.
+/// The background task that writes Kubernetes events. Dropping it stops the task.
 pub(super) struct EventWriter {
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -268,7 +273,7 @@ impl EventWriter {
         Self { stop, tasks }
     }
 
-    /// Writes what is left; returns at once if that was done before.
+    /// Flushes the queued events and stops the task. A second call returns at once.
     pub(super) async fn end(&self) {
         self.stop.cancel();
         self.tasks.wait().await;
@@ -281,7 +286,7 @@ impl Drop for EventWriter {
     }
 }
 
-/// Gives signs of life until `stop`.
+/// Updates the liveness check periodically until `stop` is cancelled.
 pub(super) async fn beat(heartbeat: Heartbeat, stop: CancellationToken) {
     let beating = async {
         loop {

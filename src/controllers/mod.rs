@@ -1,11 +1,17 @@
-//! The controllers: which there are ([`REGISTRY`]), what they need ([`Setup`]), and how they run together ([`Manager`]).
+//! The running controllers: they connect the decision logic in `reconcile` and `jobs` to the caches, the work queues
+//! and the API server.
+//!
+//! Start with [`Manager`], which builds the controllers listed in [`REGISTRY`] from a [`Setup`] and [`Options`], and
+//! runs them. The controllers themselves are in `cronjob`, `job` and `expiry` (the TTL controller). [`shadow`] runs the
+//! CronJob logic without writing anything.
 //!
 //! Invariants
-//! - A controller is a value. Clients, clocks, randomness and the end come in from outside, so the binary, the sandbox, tests
-//!   and benchmarks run the very same code.
-//! - Controllers share the caches, and no actors.
-//! - With an election only the leader steps and writes; the others hold the same caches and wait.
-//! - At the end nothing new is begun, steps in flight finish within the budget, and what was said is still written.
+//! - Clients, clocks, the random seed and the stop signal are passed in, so the binary, the sandbox, tests and
+//!   benchmarks run the same code.
+//! - Controllers share the caches, but no actors.
+//! - With leader election, only the leader reconciles and writes. Standby replicas keep the same caches and wait.
+//! - At shutdown no new reconcile starts, those in flight finish within the time budget, and queued events are still
+//!   written.
 
 mod backlogs;
 mod calendars;
@@ -15,6 +21,7 @@ mod cronjob;
 mod expiry;
 mod heartbeat;
 mod job;
+mod leader_loop;
 pub(crate) mod managed_by;
 mod manager;
 mod namespaces;
@@ -24,7 +31,6 @@ mod registry;
 mod run_options;
 pub mod shadow;
 mod term;
-mod terms;
 
 use std::fmt;
 use std::sync::Arc;
@@ -46,10 +52,10 @@ use crate::schedule::Zone;
 use crate::telemetry::{ControllerMetrics, JobMetrics, RunMetrics};
 use crate::workqueue::{self, RateLimiterConfig};
 
-/// What every controller gets.
+/// The dependencies that each controller instance is built from. There is one set for each namespace scope.
 #[derive(Clone)]
 struct Deps {
-    /// For single requests.
+    /// The client for all requests except the lists and watches of the caches.
     api: ApiClient,
     caches: Caches,
     recorder: EventRecorder,
@@ -62,7 +68,7 @@ struct Deps {
     namespace: Option<Arc<str>>,
     metrics: Metrics,
     observer: Option<Arc<dyn Observer>>,
-    /// `None` without an election.
+    /// `None` without leader election.
     leadership: Option<Leadership>,
     tables: cronjob::Tables,
     read_permits: cronjob::ReadPermits,
@@ -79,24 +85,24 @@ struct Metrics {
     runs: RunMetrics,
 }
 
-/// How the controllers work.
+/// Settings for the controllers' concurrency, retries and shutdown, and for which Jobs they manage.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Steps at a time of each CronJob controller (`--concurrent-cron-job-syncs`).
+    /// The number of concurrent reconciles in each CronJob controller (`--concurrent-cron-job-syncs`).
     pub concurrent_syncs: usize,
-    /// Queues of each controller.
+    /// The number of shards into which each controller's work queue is split.
     pub shards: usize,
-    /// Waits between attempts of a key.
+    /// The backoff between retries of a key.
     pub rate_limiter: RateLimiterConfig,
-    /// The zone of schedules that name none (`--default-time-zone`).
+    /// The time zone of schedules that specify none (`--default-time-zone`).
     pub local_zone: Zone,
-    /// How long steps in flight may take after the end was asked for.
+    /// How long reconciles in flight may continue after shutdown has been requested.
     pub shutdown_budget: Duration,
-    /// `spec.managedBy` of the `batch/v1` Jobs that the CronJob controller makes (`--job-managed-by`).
+    /// `spec.managedBy` of the `batch/v1` Jobs that the CronJob controller creates (`--job-managed-by`).
     pub job_managed_by: Option<Arc<str>>,
-    /// Which Jobs the Job controller looks after (`--job-controller`, `--job-controller-name`).
+    /// Which Jobs the Job controller manages (`--job-controller`, `--job-controller-name`).
     pub mandate: Mandate,
-    /// Steps at a time of the Job controller, and of the one that deletes Jobs after their end (`--concurrent-job-syncs`).
+    /// The number of concurrent reconciles in the Job controller, and in the TTL controller (`--concurrent-job-syncs`).
     pub concurrent_job_syncs: usize,
 }
 
@@ -115,16 +121,16 @@ impl Default for Options {
     }
 }
 
-/// Hears in this process what is said to users; must not block.
+/// An in-process listener for the Kubernetes events that the controllers emit. It must not block.
 pub trait Observer: Send + Sync {
-    /// `controller` reported `event` about the object `about` at `at`.
+    /// Called when `controller` emits `event` on the object `about`, at the time `at`.
     fn on_event(&self, controller: &'static str, about: &ObjectKey, at: WallTime, event: &EventContent);
 }
 
-/// What a controller holds in memory; all zero once every object is gone.
+/// What a controller holds in memory. All counts are zero once every object is gone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Actors and queues.
+    /// The numbers of actors and queued keys.
     pub engine: engine::Counts,
     /// CronJobs in the cache.
     pub cronjobs: usize,
@@ -132,7 +138,7 @@ pub struct Counts {
     pub jobs: usize,
     /// Pods in the cache.
     pub pods: usize,
-    /// Owners in the index of Jobs, or of Pods.
+    /// Distinct owners in the owner index of the Job cache, or of the Pod cache for the Job controller.
     pub owners: usize,
 }
 

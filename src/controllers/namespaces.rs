@@ -1,4 +1,4 @@
-//! `--namespaces`: the scope of each set of caches.
+//! Support for `--namespaces`: each listed namespace gets its own caches and controller instances.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,8 +18,9 @@ pub(super) fn instances(namespaces: &BTreeSet<Arc<str>>, seed: u64) -> Vec<(Opti
     namespaces.iter().cloned().map(Some).zip(seeds).collect()
 }
 
-/// Warns about namespaces that do not exist, where a list succeeds if a ClusterRole allows it. The permission to get
-/// namespaces is optional: with Roles only, the reflectors report a 403 instead.
+/// Warns about listed namespaces that do not exist. The reflectors would not notice, because listing objects in a
+/// missing namespace succeeds if a ClusterRole allows it. The permission to get namespaces is optional: with Roles
+/// only, the reflectors report a 403 instead.
 pub(super) async fn warn_of_missing(client: kube::Client, namespaces: BTreeSet<Arc<str>>) {
     let api = kube::Api::<Namespace>::all(client);
     for namespace in namespaces {

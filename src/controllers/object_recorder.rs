@@ -1,4 +1,4 @@
-//! How a controller tells users something about an object: as an Event, to whoever observes it in this process, and in the log.
+//! Emits an event about an object: as a Kubernetes Event, to the in-process [`Observer`], and to the debug log.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use crate::clock::Clock;
 use crate::cluster::EventRecorder;
 use crate::model::{EventContent, EventType, ObjectKey, ObjectReference, Uid};
 
-/// Speaks for one controller about objects of one kind. Cheap to clone.
+/// Emits the events of one controller about objects of one kind. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct ObjectRecorder {
-    /// Name of the controller.
+    /// The name of the controller.
     pub(super) controller: &'static str,
-    /// `source.component` of the peer's events.
+    /// `source.component` of the events.
     component: &'static str,
     api_version: &'static str,
     kind: &'static str,
@@ -22,7 +22,6 @@ pub(super) struct ObjectRecorder {
 }
 
 impl ObjectRecorder {
-    /// `component` is the peer's name in its events.
     pub(super) fn new(
         controller: &'static str,
         component: &'static str,
@@ -33,7 +32,7 @@ impl ObjectRecorder {
         Self { controller, component, api_version, kind, recorder, clock, observer }
     }
 
-    /// Tells what happened to the object of this version.
+    /// Emits `event` on the object that has this key, uid and `resourceVersion`.
     pub(super) fn record(&self, key: &ObjectKey, uid: Uid, resource_version: Box<str>, event: EventContent) {
         let EventContent { reason, message, .. } = &event;
         tracing::debug!(controller = self.controller, object = %key, reason, message, "event");
@@ -52,7 +51,8 @@ impl ObjectRecorder {
         self.recorder.record(self.component, about, event);
     }
 
-    /// Tells of an object that cannot be read what is wrong with it. The peers' API clients cannot even see such objects.
+    /// Emits a Warning on an object that cannot be decoded. The upstream controllers have no such event, because their
+    /// API clients never deliver these objects.
     pub(super) fn record_unreadable(&self, key: &ObjectKey, uid: Uid, error: String) {
         let (event_type, reason) = (EventType::Warning, "UnreadableObject");
         self.record(key, uid, Box::default(), EventContent { event_type, reason, message: error, due_minutes: None });

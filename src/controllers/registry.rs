@@ -1,30 +1,30 @@
-//! Which controllers exist: the names that `--controllers` knows, and what each needs to start.
+//! The registry of controllers: the names that `--controllers` accepts, and the feature gates that each one needs.
 
 use crate::model::Flavor;
 
-/// A controller that can be named.
+/// A controller that can be enabled by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Registration {
     /// The name in `--controllers`, logs and metrics.
     pub name: &'static str,
-    /// The peer's names; that of the CronJob controllers stands for both of ours.
+    /// The names of the upstream controller. `cronjob-controller` selects both CronJob controllers.
     pub aliases: &'static [&'static str],
-    /// Whether `*` includes it.
+    /// Whether `--controllers=*` includes it.
     pub on_by_default: bool,
     /// Feature gates that must all be on for it to start.
     pub gates: &'static [Gate],
-    /// What it does.
+    /// The objects that it reconciles.
     pub serves: Serves,
 }
 
-/// What a controller does.
+/// The objects that a controller reconciles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Serves {
     /// Starts the Jobs of the CronJobs of this API.
     CronJobs(Flavor),
     /// Runs the Pods of `batch/v1` Jobs.
     Jobs,
-    /// Deletes `batch/v1` Jobs `ttlSecondsAfterFinished` after their end.
+    /// Deletes finished `batch/v1` Jobs once their `ttlSecondsAfterFinished` has passed.
     ExpiredJobs,
 }
 
@@ -61,23 +61,23 @@ pub static REGISTRY: [Registration; 4] = [
 ];
 
 impl Registration {
-    /// Those that `*` includes.
+    /// The controllers that `--controllers=*` includes.
     pub fn by_default() -> Vec<&'static Self> {
         REGISTRY.iter().filter(|controller| controller.on_by_default).collect()
     }
 
-    /// Whether `name` means this controller.
+    /// Whether `name` is this controller's name or one of its aliases.
     pub fn answers_to(&self, name: &str) -> bool {
         self.name == name || self.aliases.contains(&name)
     }
 }
 
-/// A feature that can be switched off; on by default, as in Volcano.
+/// A feature gate. All are on by default, as in Volcano.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gate {
-    /// Volcano's own gate of its Jobs.
+    /// Volcano's feature gate for its Jobs.
     VolcanoJobSupport,
-    /// Volcano's own gate of its CronJobs.
+    /// Volcano's feature gate for its CronJobs.
     CronVolcanoJobSupport,
 }
 

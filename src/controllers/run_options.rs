@@ -21,7 +21,7 @@ pub struct RunOptions {
     pub hold_jobs_below_ttl: Duration,
     /// Which CronJobs have metrics of their own (`--per-cronjob-metrics`).
     pub metrics: MetricsSelection,
-    /// How many CronJobs have them at most (`--per-cronjob-metrics-limit`).
+    /// The maximum number of CronJobs that have metrics of their own (`--per-cronjob-metrics-limit`).
     pub metrics_limit: usize,
     /// Which CronJobs of another controller get a run history and metrics (`--observe`).
     pub observe: Observe,

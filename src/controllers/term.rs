@@ -1,7 +1,10 @@
-//! The supervisor of the present term. Its actors hold what one leader knew and did; with the next term come others, built
-//! from the caches.
+//! Work queues whose actors last for one leadership term.
+//!
+//! Actors remember what this replica has read and written as the leader, which is stale once another replica has led.
+//! So when a term ends, a [`TermQueue`] replaces its supervisor (the engine's queue, workers and actors) with a new one
+//! that is filled from the caches.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, Weak};
+use std::sync::{Arc, RwLockReadGuard, Weak};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -12,28 +15,29 @@ use super::{Deps, Options, Registration};
 use crate::cache::qualified;
 use crate::clock::Clock;
 use crate::engine::{self, Reconciler, Supervisor};
+use crate::util::lock::RwLock;
 use crate::workqueue::{self, RateLimiterConfig};
 
-/// A reconciler that is replaced when its term ends.
-pub(super) trait Renewable: Reconciler + Sized {
-    /// The same without what it has learnt in its term.
-    fn renewed(&self) -> Self;
+/// A reconciler that is replaced when its leadership term ends.
+pub(super) trait TermReconciler: Reconciler + Sized {
+    /// A reconciler with the same dependencies, but without the state gathered during this term.
+    fn for_next_term(&self) -> Self;
 
-    /// Tells `next`, which stands by, of every object in the caches; `last` is what it replaces.
+    /// Sends the cached objects to `next`, the new supervisor on standby. `last` is the supervisor that it replaces.
     fn refill(&self, _last: &Supervisor<Self>, _next: &Supervisor<Self>) {}
 
-    /// Its actors take over from another leader from now on.
-    fn on_take_over(&self) {}
+    /// Called when this replica becomes the leader, before the first reconcile.
+    fn on_failover(&self) {}
 }
 
-/// How the supervisors of one controller run.
+/// The settings from which a queue builds the supervisor of each term.
 #[derive(Clone)]
 pub(super) struct EngineSetup {
-    /// Of the queue.
+    /// The name of the queue in metrics and logs.
     pub(super) name: &'static str,
     namespace: Option<Arc<str>>,
     pub(super) rate_limiter: RateLimiterConfig,
-    pub(super) concurrent_steps: usize,
+    pub(super) concurrency: usize,
     shards: usize,
     seed: u64,
     clock: Clock,
@@ -47,7 +51,7 @@ impl EngineSetup {
             name: registration.name,
             namespace: deps.namespace.clone(),
             rate_limiter: options.rate_limiter,
-            concurrent_steps: options.concurrent_syncs,
+            concurrency: options.concurrent_syncs,
             shards: options.shards,
             seed: deps.seed,
             clock: deps.clock.clone(),
@@ -59,7 +63,7 @@ impl EngineSetup {
     fn options(&self) -> engine::Options {
         engine::Options {
             shards: self.shards,
-            concurrent_steps: self.concurrent_steps,
+            concurrent_steps: self.concurrency,
             rate_limiter: self.rate_limiter,
             seed: self.seed,
             queue_metrics: Some((self.queue_metrics.clone(), self.name.to_owned())),
@@ -69,93 +73,96 @@ impl EngineSetup {
     }
 }
 
-/// The term of the moment. Clones share it.
-pub(super) struct Term<R: Renewable> {
+/// A work queue that forwards messages to the supervisor of the current term. Clones refer to the same queue.
+pub(super) struct TermQueue<R: TermReconciler> {
     engine: EngineSetup,
-    /// Replaced when a term ends; read by whoever sends.
-    present: Arc<RwLock<Supervisor<R>>>,
+    /// Senders take the read lock. The write lock is taken only to replace the supervisor when a term ends.
+    current: Arc<RwLock<Supervisor<R>>>,
 }
 
-impl<R: Renewable> Clone for Term<R> {
+impl<R: TermReconciler> Clone for TermQueue<R> {
     fn clone(&self) -> Self {
-        Self { engine: self.engine.clone(), present: self.present.clone() }
+        Self { engine: self.engine.clone(), current: self.current.clone() }
     }
 }
 
-/// For parts that the supervisor itself owns.
-pub(super) struct WeakTerm<R: Renewable>(Weak<RwLock<Supervisor<R>>>);
+/// A handle for components that the supervisor itself owns, where a [`TermQueue`] would form a reference cycle.
+pub(super) struct WeakTermQueue<R: TermReconciler>(Weak<RwLock<Supervisor<R>>>);
 
-impl<R: Renewable> WeakTerm<R> {
+impl<R: TermReconciler> WeakTermQueue<R> {
     pub(super) fn send(&self, key: R::Key, message: R::Message) {
-        if let Some(present) = self.0.upgrade() {
-            present.read().unwrap_or_else(PoisonError::into_inner).send(key, message);
+        if let Some(current) = self.0.upgrade() {
+            current.read().send(key, message);
         }
     }
 }
 
-impl<R: Renewable> Term<R> {
-    pub(super) fn downgrade(&self) -> WeakTerm<R> {
-        WeakTerm(Arc::downgrade(&self.present))
+impl<R: TermReconciler> TermQueue<R> {
+    pub(super) fn downgrade(&self) -> WeakTermQueue<R> {
+        WeakTermQueue(Arc::downgrade(&self.current))
     }
 
     pub(super) fn new(reconciler: R, engine: EngineSetup) -> Self {
-        Self { present: Arc::new(RwLock::new(Supervisor::new(reconciler, engine.options()))), engine }
+        Self { current: Arc::new(RwLock::new(Supervisor::new(reconciler, engine.options()))), engine }
     }
 
-    /// Its supervisor.
+    /// The supervisor of the current term.
     pub(super) fn supervisor(&self) -> Supervisor<R> {
         self.read().clone()
     }
 
-    /// The same. No other takes its place while this is held, so the next one learns of all that was sent to it.
+    /// The supervisor cannot be replaced while this guard is held. A message sent through it therefore arrives before
+    /// the next supervisor is refilled, and is not lost.
     fn read(&self) -> RwLockReadGuard<'_, Supervisor<R>> {
-        self.present.read().unwrap_or_else(PoisonError::into_inner)
+        self.current.read()
     }
 
-    /// Whether another process leads.
+    /// Whether this replica is waiting to become the leader.
     pub(super) fn is_standing_by(&self) -> bool {
         self.supervisor().is_standing_by()
     }
 
-    /// Hands news to the actor of `key`.
-    pub(super) fn send(&self, key: R::Key, news: R::Message) {
-        self.read().send(key, news);
+    /// Sends a message to the actor of `key`.
+    pub(super) fn send(&self, key: R::Key, message: R::Message) {
+        self.read().send(key, message);
     }
 
-    /// Hands news to the actor of `key` that its object is gone.
-    pub(super) fn send_gone(&self, key: R::Key, news: R::Message) {
-        self.read().send_gone(key, news);
+    /// Sends the actor of `key` a message which reports that its object is gone.
+    pub(super) fn send_gone(&self, key: R::Key, message: R::Message) {
+        self.read().send_gone(key, message);
     }
 }
 
-/// A [`Term`] of any kind of actor.
+/// A [`TermQueue`] with its reconciler type erased, so that a controller can list all of its queues.
 pub(super) trait Queue: Send + Sync {
+    /// Makes the queue wait until this replica becomes the leader.
     fn stand_by(&self);
 
-    /// Lets steps run: all that they look at has synced.
+    /// Lets reconciles start. Call it once the caches that they read have synced.
     fn begin(&self);
 
-    /// Returns how many reconciles were cut off.
-    fn run(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'static, usize>;
+    /// Runs the workers until `stop`, gives reconciles in flight `budget` to finish, and returns how many were aborted.
+    /// Cancelling `abort` ends them at once.
+    fn run(&self, stop: CancellationToken, budget: Duration, abort: CancellationToken) -> BoxFuture<'static, usize>;
 
-    /// Drops what the actors of the term know and builds those of the next, which stand by.
+    /// Drops the actors of the term that has ended, and builds those of the next term on standby.
     fn replace(&self);
 }
 
-impl<R: Renewable> Queue for Term<R> {
+impl<R: TermReconciler> Queue for TermQueue<R> {
     fn stand_by(&self) {
         self.supervisor().stand_by();
     }
 
-    fn run(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> BoxFuture<'static, usize> {
+    fn run(&self, stop: CancellationToken, budget: Duration, abort: CancellationToken) -> BoxFuture<'static, usize> {
         let supervisor = self.supervisor();
-        async move { supervisor.run_until_cut(stop, budget, cut).await }.boxed()
+        async move { supervisor.run_until_cut(stop, budget, abort).await }.boxed()
     }
 
     fn begin(&self) {
         let supervisor = self.supervisor();
         if supervisor.is_standing_by() {
-            supervisor.reconciler().on_take_over();
+            supervisor.reconciler().on_failover();
             supervisor.take_over();
         } else {
             supervisor.open();
@@ -163,11 +170,11 @@ impl<R: Renewable> Queue for Term<R> {
     }
 
     fn replace(&self) {
-        let next = Supervisor::new(self.supervisor().reconciler().renewed(), self.engine.options());
+        let next = Supervisor::new(self.supervisor().reconciler().for_next_term(), self.engine.options());
         next.stand_by();
         let last = {
-            let mut present = self.present.write().unwrap_or_else(PoisonError::into_inner);
-            std::mem::replace(&mut *present, next.clone())
+            let mut current = self.current.write();
+            std::mem::replace(&mut *current, next.clone())
         };
         next.reconciler().refill(&last, &next);
     }

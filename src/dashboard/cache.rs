@@ -1,17 +1,23 @@
-//! The CronJobs, Jobs and calendars in scope. Each API and namespace is watched, and can fail, by itself.
+//! The dashboard's cache of CronJobs, Jobs and calendar ConfigMaps, of the controller's Lease, and of the configured
+//! links.
+//!
+//! [`Cache`] has one partition for each API (`batch/v1` or Volcano) and namespace. Each has its own watches, so it can
+//! fail without affecting the others. An HTTP request reads the partitions through [`PartitionView`]s.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use super::Options;
-use super::feed::{Feed, State};
+use super::DashboardOptions;
+use super::feed::{Feed, FeedState};
 use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
-use crate::client::{Leader, encoded, find_leader};
+use crate::client::{Leader, find_leader};
 use crate::cluster::Cached;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
-use crate::query::{AsOf, CronJobRecord, Links, Subject, read_links};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_links};
+use crate::util::lock::Mutex;
+use crate::util::percent;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
@@ -19,9 +25,9 @@ const LINKS_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Cache {
     partitions: Vec<Partition>,
-    /// `None` while no Lease can be read.
+    /// The state of the controller's Lease, or `None` while it cannot be read.
     leader: Mutex<Option<Leader>>,
-    /// The templates, or why they cannot be used.
+    /// The URL templates for links to log stores and runbooks, or the error that makes them unusable.
     links: Mutex<Result<Links, String>>,
 }
 
@@ -34,23 +40,26 @@ struct Partition {
     calendars: Arc<Feed<Calendar>>,
 }
 
-/// A partition as one request sees it.
-pub(super) struct View<'a> {
+/// A partition, with the state of its watches, the leader and the time as they were when one HTTP request began.
+pub(super) struct PartitionView<'a> {
     partition: &'a Partition,
-    pub(super) cronjobs: State,
-    pub(super) jobs: State,
-    calendars: State,
+    pub(super) cronjobs: FeedState,
+    pub(super) jobs: FeedState,
+    calendars: FeedState,
     leader: Option<Leader>,
     present: AsOf,
 }
 
 impl Cache {
-    pub(super) fn start(options: &Options, flavors: &[Flavor], tasks: &Tasks) -> Self {
-        let selector =
-            options.selector.as_ref().map(|it| format!("?labelSelector={}", encoded(it))).unwrap_or_default();
+    pub(super) fn start(options: &DashboardOptions, flavors: &[Flavor], tasks: &Tasks) -> Self {
+        let selector = options
+            .selector
+            .as_ref()
+            .map(|selector| format!("?labelSelector={}", percent::encode(selector)))
+            .unwrap_or_default();
         let mut partitions = Vec::new();
         for namespace in options.scope.namespaces.iter().map(Option::as_deref) {
-            let scope = namespace.map(|name| format!("/namespaces/{}", encoded(name))).unwrap_or_default();
+            let scope = namespace.map(|name| format!("/namespaces/{}", percent::encode(name))).unwrap_or_default();
             let path = format!("/api/v1{scope}/configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue");
             let calendars = Arc::new(Feed::start(options, tasks, &path, decode_calendar));
             for &flavor in flavors {
@@ -68,8 +77,9 @@ impl Cache {
         Self { partitions, leader: Mutex::default(), links: Mutex::new(Ok(Links::default())) }
     }
 
-    /// Keeps checking that the API server responds. On a dropped network, a watch looks open for much longer.
-    pub(super) async fn probe(&self, options: &Options) {
+    /// Keeps checking that the API server responds; a 4xx status counts as a response. The watches cannot show that,
+    /// because after a loss of the network they look open for much longer.
+    pub(super) async fn probe(&self, options: &DashboardOptions) {
         loop {
             let response = options.client.get("/version").await;
             if response.err().is_none_or(|failure| matches!(failure.code, 400..500)) {
@@ -84,9 +94,9 @@ impl Cache {
         }
     }
 
-    /// Polls, because the Lease may have to be searched for.
-    pub(super) async fn follow_leader(&self, options: &Options) {
-        let Options { client, scope, lease, .. } = options;
+    /// Keeps `leader` up to date. It polls instead of watching, because the Lease may have to be searched for.
+    pub(super) async fn poll_leader(&self, options: &DashboardOptions) {
+        let DashboardOptions { client, scope, lease, .. } = options;
         loop {
             let leader = find_leader(client, scope, lease.as_ref(), options.now()).await;
             *self.leader() = leader.ok();
@@ -94,8 +104,9 @@ impl Cache {
         }
     }
 
-    /// Polls, so that `get` on the one ConfigMap is enough.
-    pub(super) async fn follow_links(&self, options: &Options) {
+    /// Keeps `links` up to date. It polls instead of watching, so that the user needs only the `get` permission on the
+    /// controller's ConfigMap.
+    pub(super) async fn poll_links(&self, options: &DashboardOptions) {
         loop {
             let links = read_links(&options.client, options.lease.as_ref()).await;
             *self.links() = links.map_err(|error| format!("{error:#}"));
@@ -104,25 +115,26 @@ impl Cache {
     }
 
     pub(super) fn links(&self) -> MutexGuard<'_, Result<Links, String>> {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner)
+        self.links.lock()
     }
 
     fn leader(&self) -> MutexGuard<'_, Option<Leader>> {
-        self.leader.lock().unwrap_or_else(PoisonError::into_inner)
+        self.leader.lock()
     }
 
-    pub(super) fn views<'a>(&'a self, options: &Options) -> Vec<View<'a>> {
+    pub(super) fn views<'a>(&'a self, options: &DashboardOptions) -> Vec<PartitionView<'a>> {
         let view = |partition: &'a Partition| {
             let (cronjobs, jobs) = (partition.cronjobs.state(options), partition.jobs.state(options));
             let calendars = partition.calendars.state(options);
             let present = AsOf { now: options.now(), local: options.local };
-            View { partition, cronjobs, jobs, calendars, leader: self.leader().clone(), present }
+            PartitionView { partition, cronjobs, jobs, calendars, leader: self.leader().clone(), present }
         };
         self.partitions.iter().map(view).collect()
     }
 }
 
-impl View<'_> {
+impl PartitionView<'_> {
+    /// Whether a CronJob with this API group and key would belong to this partition.
     pub(super) fn covers(&self, group: &str, key: &ObjectKey) -> bool {
         self.group() == group && self.namespace().is_none_or(|name| *name == *key.namespace)
     }
@@ -136,7 +148,7 @@ impl View<'_> {
     }
 
     pub(super) fn is_loading(&self) -> bool {
-        [&self.cronjobs, &self.jobs, &self.calendars].contains(&&State::Loading)
+        [&self.cronjobs, &self.jobs, &self.calendars].contains(&&FeedState::Loading)
     }
 
     pub(super) fn is_stale(&self) -> bool {
@@ -147,35 +159,37 @@ impl View<'_> {
         self.cronjobs.stale_since().into_iter().chain(self.jobs.stale_since()).min()
     }
 
-    pub(super) fn as_of(&self, subject: &Subject) -> AsOf {
-        let now = known_until(self.present.now, self.stale_since(), subject.cronjob.status.last_schedule_time);
+    /// The time and the default time zone with which to evaluate this CronJob. See [`known_until`].
+    pub(super) fn as_of(&self, snapshot: &CronJobSnapshot) -> AsOf {
+        let now = known_until(self.present.now, self.stale_since(), snapshot.cronjob.status.last_schedule_time);
         AsOf { now, ..self.present }
     }
 
-    /// When the outage began, if it affects a CronJob here.
+    /// Since when the controller has had no leader, if that affects a CronJob in this partition.
     pub(super) fn no_leader_since(&self) -> Option<WallTime> {
         let since = self.leader.as_ref()?.absent_since()?;
         self.partition.cronjobs.store.list().iter().any(|cronjob| cronjob.is_unattended_since(since)).then_some(since)
     }
 
+    /// Whether this partition has an adopted CronJob although the controller's Lease was not found.
     pub(super) fn lacks_installation(&self) -> bool {
         let is_adopted = |cronjob: &Arc<CronJobRecord>| cronjob.adoption == Adoption::Marked;
         self.leader == Some(Leader::NoLease) && self.partition.cronjobs.store.list().iter().any(is_adopted)
     }
 
-    /// The number of CronJobs and Jobs received.
+    /// The number of CronJobs and Jobs received so far, which the loading page shows.
     pub(super) fn received(&self) -> usize {
         self.partition.cronjobs.store.len() + self.partition.jobs.store.len()
     }
 
-    /// The CronJobs and Jobs that cannot be decoded.
+    /// The kind and name of each CronJob and Job that cannot be decoded.
     pub(super) fn undecodable(&self) -> impl Iterator<Item = String> {
         let cronjobs = self.partition.cronjobs.store.unreadable_keys().into_iter().map(|key| format!("CronJob {key}"));
         cronjobs.chain(self.partition.jobs.store.unreadable_keys().into_iter().map(|key| format!("Job {key}")))
     }
 
-    pub(super) fn subjects(&self) -> impl Iterator<Item = Subject> {
-        self.subjects_in(None)
+    pub(super) fn snapshots(&self) -> impl Iterator<Item = CronJobSnapshot> {
+        self.snapshots_in(None)
     }
 
     pub(super) fn cronjobs_in(&self, namespace: Option<&Arc<str>>) -> Vec<Arc<CronJobRecord>> {
@@ -183,21 +197,22 @@ impl View<'_> {
         namespace.map_or_else(|| store.list(), |namespace| store.in_namespace(namespace))
     }
 
-    pub(super) fn subjects_in(&self, namespace: Option<&Arc<str>>) -> impl Iterator<Item = Subject> {
-        self.cronjobs_in(namespace).into_iter().filter_map(|cronjob| self.subject(cronjob))
+    pub(super) fn snapshots_in(&self, namespace: Option<&Arc<str>>) -> impl Iterator<Item = CronJobSnapshot> {
+        self.cronjobs_in(namespace).into_iter().filter_map(|cronjob| self.snapshot(cronjob))
     }
 
-    pub(super) fn find(&self, key: &ObjectKey) -> Option<Subject> {
-        self.subject(self.partition.cronjobs.store.get(key)?)
+    pub(super) fn find(&self, key: &ObjectKey) -> Option<CronJobSnapshot> {
+        self.snapshot(self.partition.cronjobs.store.get(key)?)
     }
 
-    fn subject(&self, cronjob: Arc<CronJobRecord>) -> Option<Subject> {
+    /// Combines `cronjob` with its Jobs and its calendar. Returns `None` while CronJobs cannot be read.
+    fn snapshot(&self, cronjob: Arc<CronJobRecord>) -> Option<CronJobSnapshot> {
         let Partition { jobs, calendars, .. } = self.partition;
         let calendar = |key| calendars.store.get(&key).unwrap_or_else(|| Arc::new(Calendar::missing(key)));
         let mut children = jobs.store.children(&cronjob.uid);
-        // An owner reference holds only within a namespace.
+        // An owner reference is valid only within one namespace.
         children.retain(|job| job.key().namespace == cronjob.key.namespace);
-        self.cronjobs.is_readable().then(|| Subject {
+        self.cronjobs.is_readable().then(|| CronJobSnapshot {
             jobs: self.jobs.is_readable().then_some(children),
             calendar: cronjob.calendar().filter(|_| self.calendars.is_readable()).map(calendar),
             cronjob,
@@ -207,8 +222,11 @@ impl View<'_> {
     }
 }
 
-/// The time at which to judge a CronJob. It stays at the last contact, so that unseen runs do not count as overdue. After
-/// an outage, a CronJob can be newer than that while other objects are still being listed.
+/// The time at which to evaluate a CronJob's health.
+///
+/// While the cache is stale, this is the last contact with the API server, so that runs which the cache has not seen do
+/// not count as overdue. After an outage, the CronJob may be up to date while other objects are still being listed. The
+/// time is therefore advanced to its `status.lastScheduleTime`, though never beyond `now`.
 fn known_until(now: WallTime, stale_since: Option<WallTime>, last_scheduled: Option<WallTime>) -> WallTime {
     stale_since.map_or(now, |since| since.max(last_scheduled.unwrap_or(since)).min(now))
 }

@@ -1,4 +1,5 @@
-//! The geometry of the chart of starts per minute.
+//! Computes the overview's chart of how many runs start in each minute of the next 24 hours. `templates/chart.html`
+//! draws it as SVG.
 
 use std::cmp::Reverse;
 
@@ -11,17 +12,18 @@ pub(super) const MINUTES: usize = 24 * 60;
 const PEAKS: usize = 5;
 
 pub(super) struct Chart {
-    /// The top of the y axis; even, so that the middle line has a whole number.
+    /// The value at the top of the y axis. It is even, so that the middle grid line has a whole number.
     pub(super) top: u32,
     pub(super) total: u64,
     /// An SVG path with one vertical line per minute, in a box of [`MINUTES`] by `top`.
     pub(super) path: String,
-    /// Every second full hour.
+    /// The labels of the x axis, one at each even hour of local time.
     pub(super) ticks: Vec<Point>,
-    /// The busiest minutes; of equal ones, the earliest.
+    /// The minutes with the most starts. Among equal ones, the earliest come first.
     pub(super) peaks: Vec<Point>,
 }
 
+/// One minute of the chart.
 #[derive(Clone, Copy)]
 pub(super) struct Point {
     index: u32,
@@ -30,7 +32,7 @@ pub(super) struct Point {
 }
 
 impl Chart {
-    /// `counts` begins with the current minute.
+    /// `counts` has the number of starts in each minute, beginning with the current one.
     pub(super) fn new(counts: &[u32], times: Times) -> Self {
         let first = times.now.duration_trunc(TimeDelta::minutes(1)).unwrap_or(times.now);
         let point = |(index, &count): (u32, _)| Point { index, at: first + TimeDelta::minutes(index.into()), count };
@@ -39,14 +41,14 @@ impl Chart {
         let is_tick = |point: &Point| times.civil(&point.at).num_seconds_from_midnight().is_multiple_of(2 * 3600);
         let ticks = points.clone().filter(is_tick).collect();
         let mut peaks: Vec<_> = points.filter(|point| point.count > 0).collect();
-        // A single start stays visible beside a peak of thousands.
+        // A minimum height of 2 % keeps a single start visible beside a peak of thousands.
         let path = peaks.iter().map(|point| format!("M{} {top}v-{}", point.index, point.count.max(top / 50))).collect();
         peaks.sort_by_key(|point| Reverse(point.count));
         peaks.truncate(PEAKS);
         Self { top, total: counts.iter().copied().map(u64::from).sum(), path, ticks, peaks }
     }
 
-    /// The position and the count of each horizontal line.
+    /// The y position and the value of each horizontal grid line.
     pub(super) fn grid(&self) -> [(&str, u32); 3] {
         [("0%", self.top), ("50%", self.top / 2), ("100%", 0)]
     }
@@ -62,6 +64,7 @@ impl Point {
     }
 }
 
+/// Rounds `highest` up to a round, even number.
 fn axis_top(highest: u32) -> u32 {
     let step = 10_u32.pow((highest / 2).max(1).ilog10()).max(2);
     highest.max(1).next_multiple_of(step)

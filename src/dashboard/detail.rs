@@ -1,4 +1,7 @@
-//! The page of one CronJob. It shows nothing of the Job template, whose variables and arguments can hold secrets.
+//! The dashboard's page of one CronJob: its health, an explanation of one run with that run's Job, and its past and
+//! next runs. [`page`] computes the data for `templates/detail.html`.
+//!
+//! The page shows nothing of the Job template, whose environment variables and arguments can hold secrets.
 
 use askama::Template;
 use axum::response::Response;
@@ -6,7 +9,7 @@ use futures::future::OptionFuture;
 use http::StatusCode;
 
 use super::app::App;
-use super::coordination::{Coordination, snapshot};
+use super::coordination::{Coordination, namespace_snapshot};
 use super::days::DayChart;
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
@@ -14,13 +17,13 @@ use super::job::JobPanel;
 use super::trend::{Durations, Figure, caption, figures, series};
 use crate::client::Invocation;
 use crate::model::{ObjectKey, WallTime};
-use crate::query::{Controller, Explanation, Run, Subject, Summary, text};
+use crate::query::{Controller, CronJobSnapshot, CronJobSummary, Explanation, Run, text};
 
 const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
 
-/// The run that the URL asks about.
-pub(super) struct Choice {
+/// The run that the URL selects, by its scheduled time or by the name of its Job.
+pub(super) struct RunSelection {
     pub(super) at: Option<WallTime>,
     pub(super) job: Option<String>,
 }
@@ -30,8 +33,11 @@ pub(super) struct Choice {
 struct Detail<'a> {
     frame: Frame,
     path: String,
+    /// Formats the commands that the page suggests.
     invocation: &'a Invocation,
+    /// Whether the request has the token, without which container logs and output are hidden.
     has_token: bool,
+    /// The statistics at the top of the page.
     figures: [Figure; 4],
     coordination: Coordination,
     days: Option<DayChart>,
@@ -39,58 +45,70 @@ struct Detail<'a> {
     job: Option<JobPanel<'a>>,
     /// Whether the run had a Job that no longer exists.
     is_job_deleted: bool,
-    summary: &'a Summary,
+    summary: &'a CronJobSummary,
     explanation: &'a Explanation,
-    /// The time that the URL asks about.
+    /// The scheduled time that the URL selects.
     at: Option<WallTime>,
+    /// Whether Pods and Events are still being read.
     awaits_evidence: bool,
     runs: &'a [Run],
     omitted_runs: usize,
     next: Vec<WallTime>,
+    /// The labels and values of the "Details" card.
     facts: Vec<(&'static str, String)>,
 }
 
-pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice, has_token: bool) -> Response {
+pub(super) async fn page(
+    app: &App,
+    group: &str,
+    key: &ObjectKey,
+    selection: RunSelection,
+    has_token: bool,
+) -> Response {
     let mut views = app.cache.views(&app.options);
-    let snapshot = snapshot(&views, Some(&key.namespace), &app.options);
+    let neighbours = namespace_snapshot(&views, Some(&key.namespace), &app.options);
     views.retain(|view| view.covers(group, key));
-    let found =
-        views.iter().find_map(|view| view.find(key).map(|subject| (view.as_of(&subject), subject.among(&snapshot))));
-    let zone = found.as_ref().map_or(app.options.local, |(as_of, subject)| subject.zone(*as_of));
+    let found = views
+        .iter()
+        .find_map(|view| view.find(key).map(|snapshot| (view.as_of(&snapshot), snapshot.among(&neighbours))));
+    let zone = found.as_ref().map_or(app.options.local, |(as_of, snapshot)| snapshot.zone(*as_of));
     let frame = Frame::new(&app.options, &views, zone);
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
-    let Some((as_of, subject)) = found else {
+    let Some((as_of, snapshot)) = found else {
         let text = format!("{key} ({group}) does not exist, or is outside this dashboard’s scope: {}.", frame.scope);
         return frame.message(StatusCode::NOT_FOUND, "CronJob not found", &text);
     };
-    let evidence = app.evidence.of_cronjob(&app.options, &subject).latest().await;
+    let evidence = app.evidence.of_cronjob(&app.options, &snapshot).latest().await;
     let awaits_evidence = evidence.is_none();
     let evidence = evidence.unwrap_or_default();
-    let (runs, invocation) = (subject.runs(as_of, &evidence), &app.options.client.invocation);
-    let named = choice.job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(&name)));
-    let at = named.map(|run| run.scheduled_time).or(choice.at);
-    let mut explanation = subject.explain(as_of, at, &evidence).with_invocation(invocation);
-    if let Some(run) = named.filter(|run| explanation.run.as_ref().is_none_or(|it| it.job != run.job)) {
-        // The advice is about another run of the same time.
+    let (runs, invocation) = (snapshot.runs(as_of, &evidence), &app.options.client.invocation);
+    let selected_run = selection.job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(&name)));
+    let at = selected_run.map(|run| run.scheduled_time).or(selection.at);
+    let mut explanation = snapshot.explain(as_of, at, &evidence).with_invocation(invocation);
+    if let Some(run) =
+        selected_run.filter(|run| explanation.run.as_ref().is_none_or(|explained| explained.job != run.job))
+    {
+        // `explain` chose another run with the same scheduled time, so its advice does not apply to the selected one.
         (explanation.run, explanation.advice) = (Some(run.clone()), Vec::new());
     }
+    // If the advice is about an earlier problem, the page shows that run instead of the newest one.
     if std::mem::take(&mut explanation.is_about_last_problem) {
         explanation.run = explanation.last_problem.take();
     }
     match &*app.cache.links() {
         Ok(links) => {
             explanation.links =
-                subject.links(links, explanation.active.as_ref().or(explanation.run.as_ref()), as_of.now)
+                snapshot.links(links, explanation.active.as_ref().or(explanation.run.as_ref()), as_of.now)
         }
         Err(error) => explanation.notes.push(error.clone()),
     }
     let (run, past) = (explanation.run.as_ref(), explanation.cron_job.last_30_days.as_ref());
-    let job = run.and_then(|run| subject.job(run.job.as_ref().or(run.blocked_by.as_ref())?));
-    let read = job.map(|job| app.evidence.of_job(&app.options, &subject, job));
-    let job_facts = OptionFuture::from(read.as_ref().map(|read| read.latest())).await.flatten();
-    let series = series(&subject, &runs);
+    let job = run.and_then(|run| snapshot.job(run.job.as_ref().or(run.blocked_by.as_ref())?));
+    let read = job.map(|job| app.evidence.of_job(&app.options, &snapshot, job));
+    let job_evidence = OptionFuture::from(read.as_ref().map(|read| read.latest())).await.flatten();
+    let series = series(&snapshot, &runs);
     let figures = figures(&runs, &series, past);
     let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
     let page = Detail {
@@ -100,24 +118,24 @@ pub(super) async fn page(app: &App, group: &str, key: &ObjectKey, choice: Choice
         has_token,
         figures,
         days: past.and_then(|past| DayChart::new(past, None)),
-        coordination: Coordination::new(&subject, &snapshot, as_of),
+        coordination: Coordination::new(&snapshot, &neighbours, as_of),
         durations: Durations::new(&series),
-        job: job.zip(job_facts.as_deref()).map(|(job, facts)| JobPanel::new(job, facts, as_of.now)),
-        is_job_deleted: job.is_none() && subject.jobs.is_some() && run.is_some_and(|run| run.job.is_some()),
+        job: job.zip(job_evidence.as_deref()).map(|(job, evidence)| JobPanel::new(job, evidence, as_of.now)),
+        is_job_deleted: job.is_none() && snapshot.jobs.is_some() && run.is_some_and(|run| run.job.is_some()),
         summary: &explanation.cron_job,
         explanation: &explanation,
         at,
-        awaits_evidence: awaits_evidence || (job.is_some() && job_facts.is_none()),
+        awaits_evidence: awaits_evidence || (job.is_some() && job_evidence.is_none()),
         runs,
         omitted_runs: omitted.len(),
-        next: subject.starts(as_of).take(NEXT_RUNS).collect(),
-        facts: facts(&subject, &explanation.cron_job),
+        next: snapshot.starts(as_of).take(NEXT_RUNS).collect(),
+        facts: facts(&snapshot, &explanation.cron_job),
     };
     respond(StatusCode::OK, &page)
 }
 
-fn facts(subject: &Subject, summary: &Summary) -> Vec<(&'static str, String)> {
-    let spec = &subject.cronjob.spec;
+fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary) -> Vec<(&'static str, String)> {
+    let spec = &snapshot.cronjob.spec;
     let controller = match summary.controller {
         _ if summary.observed => "another controller, observed".to_owned(),
         Controller::Other => "another controller".to_owned(),
@@ -128,7 +146,7 @@ fn facts(subject: &Subject, summary: &Summary) -> Vec<(&'static str, String)> {
         ("Concurrency", format!("{:?}", spec.policy)),
         ("Starting deadline", spec.starting_deadline_s.map_or_else(|| "none".to_owned(), text::duration)),
     ];
-    facts.extend(subject.cronjob.calendar().map(|key| ("Calendar", key.name.to_string())));
+    facts.extend(snapshot.cronjob.calendar().map(|key| ("Calendar", key.name.to_string())));
     facts.extend([("Controller", controller), ("API", summary.api_version.to_owned())]);
     facts
 }
@@ -141,27 +159,32 @@ impl Detail<'_> {
         format!("{:.1}%", (100.0 * share).max(2.0))
     }
 
+    /// Whether `run` is the run that the page explains, or a range of skipped runs that includes it.
     fn is_shown(&self, run: &Run) -> bool {
         let shown = self.explanation.run.as_ref();
-        shown.is_some_and(|it| it.job == run.job && (run.scheduled_time..=run.last_time()).contains(&it.scheduled_time))
+        shown.is_some_and(|shown| {
+            shown.job == run.job && (run.scheduled_time..=run.last_time()).contains(&shown.scheduled_time)
+        })
     }
 
-    /// The output of `run`, unless one of its attempts shows the same.
+    /// The last container output of `run`, unless the Job's panel shows the same text for one of its Pods.
     fn own_output<'r>(&self, run: &'r Run) -> Option<&'r str> {
         run.output().filter(|output| !self.has_token || self.job.as_ref().is_none_or(|job| !job.shows(output)))
     }
 
+    /// Whether the explained run has no Job, so that the Job's panel shows the Job that blocks it.
     fn shows_blocker(&self) -> bool {
         self.explanation.run.as_ref().is_some_and(|run| run.job.is_none())
     }
 
+    /// The command that prints the logs of `job`.
     fn logs_command(&self, job: &str) -> String {
-        let Summary { namespace, name, api_version, .. } = self.summary;
+        let CronJobSummary { namespace, name, api_version, .. } = self.summary;
         let api = if *api_version == "batch/v1" { "" } else { " --api volcano" };
         self.invocation.own(&format!("logs {name} -n {namespace}{api} --job {job}"))
     }
 
-    /// Whether the cause of the health already says this about the newest run.
+    /// Whether the page explains the newest run, and the CronJob's health message already contains `message`.
     fn repeats_cause(&self, message: &str) -> bool {
         self.at.is_none() && self.summary.message.as_ref().is_some_and(|cause| cause.contains(message))
     }

@@ -1,34 +1,42 @@
-//! Events and Pods for the pages that are open. They are read in the background, so a slow API server does not hold up
-//! a page, and reused, so an open page costs few requests.
+//! Reads and caches the Pods and Events that explain failed and stuck runs, which `crate::query` calls [`Evidence`].
+//!
+//! They are not watched, but listed for the dashboard pages that are open. Each read runs in the background, so that a
+//! slow API server does not delay the page. Its result is reused, so that a page that keeps refreshing costs few
+//! requests.
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, timeout_at};
 
-use super::Options;
+use super::DashboardOptions;
 use super::app::App;
 use super::tasks::Tasks;
 use crate::model::{JobObject, Uid};
 use crate::query::logs::Pods;
-use crate::query::{AsOf, Evidence, Subject};
+use crate::query::{AsOf, CronJobSnapshot, Evidence};
+use crate::util::lock::Mutex;
 
-/// How long pages wait for a read.
+/// For how long after the start of a read a page waits for its result.
 const WAIT: Duration = Duration::from_millis(400);
+/// A result is read again at this age, even if its CronJob or Job has not changed.
 const REFRESH_AFTER: Duration = Duration::from_secs(10);
+/// A read is removed from the cache at this age.
 const FORGET_AFTER: Duration = Duration::from_secs(120);
 
 pub(super) struct EvidenceCache {
     overview: Reads<(), Evidence>,
     cronjobs: Reads<Uid, Evidence>,
-    jobs: Reads<Uid, JobFacts>,
+    jobs: Reads<Uid, JobEvidence>,
 }
 
-pub(super) struct JobFacts {
+/// What is read for the Job that a CronJob's page shows.
+pub(super) struct JobEvidence {
     pub(super) evidence: Evidence,
+    /// The Job's Pods, from which the list of container logs is derived.
     pub(super) pods: Pods,
 }
 
@@ -37,49 +45,59 @@ impl EvidenceCache {
         Self { overview: Reads::new(tasks), cronjobs: Reads::new(tasks), jobs: Reads::new(tasks) }
     }
 
-    /// For the CronJobs whose history does not store causes.
+    /// The evidence for the overview. It covers only the CronJobs whose run history does not store the causes already.
     pub(super) fn of_all(&self, app: Arc<App>) -> Arc<Read<Evidence>> {
         self.overview.get(app.options.clock.mono(), (), "", async move {
             let as_of = AsOf { now: app.options.now(), local: app.options.local };
-            let subjects: Vec<_> = (app.cache.views(&app.options).iter())
-                .flat_map(|view| view.subjects())
-                .filter(|subject| subject.needs_evidence(as_of))
+            let snapshots: Vec<_> = (app.cache.views(&app.options).iter())
+                .flat_map(|view| view.snapshots())
+                .filter(|snapshot| snapshot.needs_evidence(as_of))
                 .collect();
-            Evidence::read_many(&app.options.client, &subjects, as_of).await
+            Evidence::read_many(&app.options.client, &snapshots, as_of).await
         })
     }
 
-    pub(super) fn of_cronjob(&self, options: &Options, subject: &Subject) -> Arc<Read<Evidence>> {
-        let (client, own, cronjob) = (options.client.clone(), subject.clone(), &subject.cronjob);
+    pub(super) fn of_cronjob(&self, options: &DashboardOptions, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {
+        let (client, owned_snapshot, cronjob) = (options.client.clone(), snapshot.clone(), &snapshot.cronjob);
         let now = options.now();
         let read = async move {
-            let mut evidence = Evidence::read(&client, &own).await;
-            evidence.find_outdated_jobs(&client, &own, now).await;
+            let mut evidence = Evidence::read(&client, &owned_snapshot).await;
+            evidence.find_outdated_jobs(&client, &owned_snapshot, now).await;
             evidence
         };
         self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, read)
     }
 
-    pub(super) fn of_job(&self, options: &Options, subject: &Subject, job: &Arc<JobObject>) -> Arc<Read<JobFacts>> {
-        let (client, cronjob, own) = (options.client.clone(), subject.cronjob.clone(), job.clone());
+    pub(super) fn of_job(
+        &self,
+        options: &DashboardOptions,
+        snapshot: &CronJobSnapshot,
+        job: &Arc<JobObject>,
+    ) -> Arc<Read<JobEvidence>> {
+        let (client, cronjob, owned_job) = (options.client.clone(), snapshot.cronjob.clone(), job.clone());
         let now = options.now();
         self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, async move {
-            let (evidence, pods) =
-                futures::join!(Evidence::read_job(&client, &cronjob, &own, now), Pods::read(&client, &cronjob, &own));
-            JobFacts { evidence, pods: pods.unwrap_or_default() }
+            let (evidence, pods) = futures::join!(
+                Evidence::read_job(&client, &cronjob, &owned_job, now),
+                Pods::read(&client, &cronjob, &owned_job)
+            );
+            JobEvidence { evidence, pods: pods.unwrap_or_default() }
         })
     }
 }
 
+/// The latest read for each key.
 struct Reads<K, T> {
     by_key: Mutex<HashMap<K, Arc<Read<T>>>>,
     tasks: Tasks,
 }
 
+/// One background read, which is in flight or has finished.
 pub(super) struct Read<T> {
     started: Instant,
-    /// The object's resource version at that time.
+    /// The resource version of the CronJob or Job when the read started.
     version: Box<str>,
+    /// The result of the previous read, which pages show until this one has finished.
     previous: Option<Arc<T>>,
     result: SetOnce<Arc<T>>,
 }
@@ -89,7 +107,8 @@ impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
         Self { by_key: Mutex::default(), tasks: tasks.clone() }
     }
 
-    /// Starts `fetch`, unless a read is in flight or current.
+    /// Returns the read for `key` if it is in flight, or if it is recent and was made at this resource `version`.
+    /// Otherwise it spawns `fetch` and returns that new read.
     fn get(
         &self,
         now: Instant,
@@ -97,7 +116,7 @@ impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
         version: &str,
         fetch: impl Future<Output = T> + Send + 'static,
     ) -> Arc<Read<T>> {
-        let mut reads = self.by_key.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reads = self.by_key.lock();
         reads.retain(|_, read| now < read.started + FORGET_AFTER);
         let last = reads.get(&key);
         let previous = last.and_then(|read| read.result.get().cloned());
@@ -115,7 +134,8 @@ impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
 }
 
 impl<T> Read<T> {
-    /// The newest result after a short wait; `None` while the first read is in flight.
+    /// Waits briefly for the result, and falls back to the previous one. Returns `None` while the first read is in
+    /// flight.
     pub(super) async fn latest(&self) -> Option<Arc<T>> {
         let result = timeout_at(self.started + WAIT, self.result.wait()).await;
         result.ok().or(self.previous.as_ref()).cloned()

@@ -1,34 +1,39 @@
-//! One watched collection, and how current its cache is.
+//! A [`Feed`] is a reflector for one collection, such as the Jobs of a namespace, together with the time at which its
+//! store was last known to be current. The dashboard uses that time to warn that a page is stale.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 
-use super::Options;
+use super::DashboardOptions;
 use super::tasks::Tasks;
 use crate::api::DecodeError;
 use crate::cluster::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store};
 use crate::latest::Latest;
 use crate::model::WallTime;
 
-/// Longer than a routine reconnect of a watch plus the interval of the probes.
+/// A store that has not been confirmed for this long is stale. It is longer than a routine reconnect of a watch plus
+/// the interval of `Cache::probe`.
 const STALE_AFTER: Duration = Duration::from_secs(6);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum FeedState {
+    /// The initial list has not finished.
     Loading,
     Live,
+    /// The store has data, but was last known to be current at `since`.
     Stale {
         since: WallTime,
         error: Option<String>,
     },
+    /// The user lacks the RBAC permissions to list or watch the collection.
     Forbidden(String),
-    /// It has not been listed, for another reason than permissions.
+    /// The initial list has failed for a reason other than permissions.
     Failed(String),
 }
 
-impl State {
+impl FeedState {
     pub(super) fn is_readable(&self) -> bool {
         matches!(self, Self::Live | Self::Stale { .. })
     }
@@ -47,21 +52,21 @@ pub(super) struct Feed<T> {
 
 impl<T: Cached> Feed<T> {
     pub(super) fn start(
-        options: &Options,
+        options: &DashboardOptions,
         tasks: &Tasks,
         path: &str,
         decode: impl Fn(&str) -> Result<T, DecodeError> + Send + Sync + 'static,
     ) -> Self {
         let confirmed = Arc::new(Latest::new(options.now()));
-        let (listed, own) = (confirmed.clone(), options.clone());
-        let reflector = Reflector::of_text(
+        let (sink_confirmed, sink_options) = (confirmed.clone(), options.clone());
+        let reflector = Reflector::with_text_decoder(
             options.client.streams.clone(),
             options.clock.clone(),
             ReflectorOptions::new(path, path, options.seed),
             decode,
             move |change: Change<T>| {
                 if matches!(change, Change::Synced | Change::Relisted) {
-                    listed.set(own.now());
+                    sink_confirmed.set(sink_options.now());
                 }
             },
             &ReflectorMetrics::register(&mut Registry::default()),
@@ -71,22 +76,23 @@ impl<T: Cached> Feed<T> {
         feed
     }
 
-    /// The API server has responded, so a watch that is open and quiet has nothing to report.
+    /// Records that the API server has just responded to a probe. If the watch is open, the absence of watch events
+    /// then means that the store is current.
     pub(super) fn on_contact(&self, now: WallTime) {
         if self.health.report().phase == Phase::Watching {
             self.confirmed.set(now);
         }
     }
 
-    pub(super) fn state(&self, options: &Options) -> State {
+    pub(super) fn state(&self, options: &DashboardOptions) -> FeedState {
         let since = self.confirmed.get();
-        // Wall time, because the monotonic clock stands still while a laptop sleeps.
+        // The age is measured in wall time, because the monotonic clock stops while a laptop sleeps.
         let age = options.clock.lasting((options.now() - since).to_std().unwrap_or_default());
         match self.health.report().trouble {
-            Some(error) if self.health.is_forbidden() => State::Forbidden(error),
-            error if !self.store.has_synced() => error.map_or(State::Loading, State::Failed),
-            error if age > STALE_AFTER => State::Stale { since, error },
-            _ => State::Live,
+            Some(error) if self.health.is_forbidden() => FeedState::Forbidden(error),
+            error if !self.store.has_synced() => error.map_or(FeedState::Loading, FeedState::Failed),
+            error if age > STALE_AFTER => FeedState::Stale { since, error },
+            _ => FeedState::Live,
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The state of the overview, which lives in its URL.
+//! The filters, sort order, time zone and page number of the dashboard's overview. They are stored only in the query
+//! string of its URL, which [`Filter`] parses and builds.
 
 use std::cmp::Ordering;
 
@@ -6,9 +7,10 @@ use chrono::{DateTime, Datelike, Timelike};
 
 use super::html::rfc3339;
 use crate::model::WallTime;
-use crate::query::{Health, Summary};
+use crate::query::{CronJobSummary, Health};
 use crate::schedule::Zone;
 
+/// The health states, in the order of their filter links.
 const HEALTHS: [Health; 11] = [
     Health::Failing,
     Health::Invalid,
@@ -28,11 +30,12 @@ pub(super) struct Filter {
     pub(super) search: String,
     pub(super) namespace: String,
     pub(super) health: Option<HealthFilter>,
-    /// Only CronJobs that start in this minute.
+    /// If set, only CronJobs that start a run in this minute are listed.
     pub(super) minute: Option<WallTime>,
     pub(super) sort: Sort,
+    /// The time zone in which the page shows times.
     pub(super) zone: Option<Zone>,
-    /// Counted from 0; the URL counts from 1.
+    /// The page number, counted from 0. In the URL it is counted from 1.
     pub(super) page: usize,
 }
 
@@ -75,6 +78,7 @@ fn invalid(name: &str, value: &str, expected: &str) -> String {
 }
 
 impl Filter {
+    /// Parses a query string, and ignores unknown parameters. The error is a message for the user.
     pub(super) fn parse(query: Option<&str>) -> Result<Self, String> {
         let mut filter = Self::default();
         for (name, value) in parameters(query) {
@@ -87,7 +91,7 @@ impl Filter {
                     filter.health = Some(health.ok_or_else(|| expected("unhealthy, or a health such as failing"))?);
                 }
                 "minute" => {
-                    filter.minute = parse_time(&name, &value)?.with_second(0).and_then(|it| it.with_nanosecond(0))
+                    filter.minute = parse_time(&name, &value)?.with_second(0).and_then(|time| time.with_nanosecond(0))
                 }
                 "sort" => {
                     let key = value.strip_prefix('-').unwrap_or(&value);
@@ -106,7 +110,7 @@ impl Filter {
         Ok(filter)
     }
 
-    /// The parameters that links set, and that the search form has to pass on.
+    /// The parameters that have no input in the search form. The form passes them on as hidden fields.
     pub(super) fn hidden(&self) -> Vec<(&'static str, String)> {
         let sign = if self.sort.descending { "-" } else { "" };
         let values = [
@@ -117,7 +121,8 @@ impl Filter {
         values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
-    /// The URL after `change`, which starts from the first page.
+    /// Returns the URL of the overview after `change` is applied to this filter. It leads to the first page, unless
+    /// `change` sets another.
     pub(super) fn link(&self, change: impl FnOnce(&mut Self)) -> String {
         let mut next = Self { page: 0, ..self.clone() };
         change(&mut next);
@@ -130,10 +135,10 @@ impl Filter {
         if query.is_empty() { "/".to_owned() } else { format!("/?{query}") }
     }
 
-    /// A predicate for the namespace and the search words.
-    pub(super) fn matcher(&self) -> impl Fn(&Summary) -> bool {
+    /// Returns a predicate that tests whether a CronJob matches the namespace filter and all search words.
+    pub(super) fn matcher(&self) -> impl Fn(&CronJobSummary) -> bool {
         let words: Vec<_> = self.search.split_whitespace().map(str::to_lowercase).collect();
-        move |Summary { namespace, name, schedule, message, cause, .. }| {
+        move |CronJobSummary { namespace, name, schedule, message, cause, .. }| {
             let has_words = || {
                 let (message, cause) = (message.as_deref().unwrap_or_default(), cause.as_deref().unwrap_or_default());
                 let text = format!("{namespace}/{name} {schedule} {cause} {message}").to_lowercase();
@@ -164,6 +169,7 @@ impl HealthFilter {
 impl Column {
     pub(super) const ALL: [Self; 5] = [Self::Health, Self::Name, Self::Schedule, Self::Last, Self::Next];
 
+    /// The column's name in the `sort` parameter.
     pub(super) fn key(self) -> &'static str {
         match self {
             Self::Health => "health",
@@ -186,12 +192,13 @@ impl Column {
 }
 
 impl Sort {
-    /// A total order, so that pages do not overlap. Missing times come last in both directions.
-    pub(super) fn compare(self, a: &Summary, b: &Summary) -> Ordering {
+    /// Orders two rows. Ties are broken by name, so that the order is total and pages do not overlap. Rows without a
+    /// time come last in both directions.
+    pub(super) fn compare(self, a: &CronJobSummary, b: &CronJobSummary) -> Ordering {
         let directed = |order: Ordering| if self.descending { order.reverse() } else { order };
         let times = |a: Option<WallTime>, b: Option<WallTime>| a.is_none().cmp(&b.is_none()).then(directed(a.cmp(&b)));
-        let last = |summary: &Summary| summary.last_run.as_ref().map(|run| run.scheduled_time);
-        let urgency = |summary: &Summary| {
+        let last = |summary: &CronJobSummary| summary.last_run.as_ref().map(|run| run.scheduled_time);
+        let urgency = |summary: &CronJobSummary| {
             let has_failed = summary.last_run.as_ref().is_some_and(|run| run.outcome.is_failure());
             (summary.health != Health::Failing, summary.health, !has_failed)
         };

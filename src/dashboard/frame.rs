@@ -1,30 +1,34 @@
-//! What every page shows around its content: the cluster, the scope, the time and what cannot be read.
+//! The data for `templates/frame.html`, the layout around every dashboard page. Its header shows the cluster, the
+//! watched namespaces, the time and the state of the caches. Below that are notices about outages and unreadable
+//! objects.
 
 use askama::Template;
 use axum::response::Response;
 use http::StatusCode;
 
-use super::Options;
-use super::cache::View;
-use super::feed::State;
+use super::DashboardOptions;
+use super::cache::PartitionView;
+use super::feed::FeedState;
 use super::html::{Times, grouped, respond};
 use crate::api::wire;
 use crate::query::text::NO_LEASE;
 use crate::schedule::Zone;
 
 /// How many undecodable objects a notice names.
-const NAMED: usize = 5;
+const MAX_NAMED_OBJECTS: usize = 5;
 
 pub(super) struct Frame {
     pub(super) cluster: String,
+    /// The watched namespaces, API and label selector, as text.
     pub(super) scope: String,
     pub(super) times: Times,
-    pub(super) status: Status,
+    pub(super) status: CacheStatus,
     pub(super) notices: Vec<Notice>,
 }
 
+/// The combined state of all watches.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Status {
+pub(super) enum CacheStatus {
     Loading {
         received: usize,
     },
@@ -36,10 +40,11 @@ pub(super) enum Status {
     Failed,
 }
 
+/// A warning at the top of the page.
 pub(super) struct Notice {
     pub(super) title: String,
     pub(super) text: String,
-    /// The API server's or the transport's message.
+    /// The error message from the API server or from the connection.
     pub(super) error: Option<String>,
 }
 
@@ -53,15 +58,21 @@ struct Message<'a> {
 }
 
 impl Frame {
-    pub(super) fn new(options: &Options, views: &[View<'_>], zone: Zone) -> Self {
+    pub(super) fn new(options: &DashboardOptions, views: &[PartitionView<'_>], zone: Zone) -> Self {
         let times = Times { now: options.now(), zone };
-        let notices = no_leader(views, times)
+        let notices = no_leader_notice(views, times)
             .into_iter()
-            .chain(stale(views, times))
-            .chain(unreadable(views))
-            .chain(undecodable(views))
+            .chain(stale_notice(views, times))
+            .chain(unreadable_notices(views))
+            .chain(undecodable_notice(views))
             .collect();
-        Self { cluster: options.cluster.clone(), scope: scope(options), times, status: Status::of(views), notices }
+        Self {
+            cluster: options.cluster.clone(),
+            scope: describe_scope(options),
+            times,
+            status: CacheStatus::of(views),
+            notices,
+        }
     }
 
     /// A page with nothing but a message.
@@ -70,43 +81,43 @@ impl Frame {
         respond(code, &Message { frame: self, title, text, links_home })
     }
 
-    /// The page to show while there are no CronJobs to read.
+    /// Returns the page to show instead of the requested one while CronJobs are loading or cannot be read.
     pub(super) fn placeholder(&self) -> Option<Response> {
         Some(match self.status {
-            Status::Live | Status::Stale => return None,
-            Status::Loading { received } => {
+            CacheStatus::Live | CacheStatus::Stale => return None,
+            CacheStatus::Loading { received } => {
                 let text = format!("Objects received so far: {}.", grouped(received));
                 self.message(StatusCode::SERVICE_UNAVAILABLE, "Loading CronJobs and Jobs", &text)
             }
-            Status::Forbidden => self.message(
+            CacheStatus::Forbidden => self.message(
                 StatusCode::FORBIDDEN,
                 "No permission to read CronJobs",
                 "The dashboard uses your own credentials. It continues as soon as you have the permission.",
             ),
-            Status::Failed => {
+            CacheStatus::Failed => {
                 self.message(StatusCode::BAD_GATEWAY, "CronJobs are unavailable", "The dashboard keeps trying.")
             }
         })
     }
 }
 
-impl Status {
-    pub(super) fn of(views: &[View<'_>]) -> Self {
+impl CacheStatus {
+    pub(super) fn of(views: &[PartitionView<'_>]) -> Self {
         let readable = || views.iter().filter(|view| view.cronjobs.is_readable());
-        if views.iter().any(View::is_loading) {
-            Self::Loading { received: views.iter().map(View::received).sum() }
-        } else if readable().any(View::is_stale) {
+        if views.iter().any(PartitionView::is_loading) {
+            Self::Loading { received: views.iter().map(PartitionView::received).sum() }
+        } else if readable().any(PartitionView::is_stale) {
             Self::Stale
         } else if views.is_empty() || readable().next().is_some() {
             Self::Live
-        } else if views.iter().all(|view| matches!(view.cronjobs, State::Forbidden(_))) {
+        } else if views.iter().all(|view| matches!(view.cronjobs, FeedState::Forbidden(_))) {
             Self::Forbidden
         } else {
             Self::Failed
         }
     }
 
-    /// The label and the tone.
+    /// The text and the CSS class of the status badge.
     pub(super) fn badge(self) -> (&'static str, &'static str) {
         match self {
             Self::Loading { .. } => ("Loading", "busy"),
@@ -122,7 +133,7 @@ impl Status {
     }
 }
 
-fn place(namespaces: Option<Vec<&str>>) -> String {
+fn describe_namespaces(namespaces: Option<Vec<&str>>) -> String {
     match namespaces.as_deref() {
         None => "all namespaces".to_owned(),
         Some([name]) => format!("namespace {name}"),
@@ -130,18 +141,18 @@ fn place(namespaces: Option<Vec<&str>>) -> String {
     }
 }
 
-fn scope(options: &Options) -> String {
-    let mut parts = vec![place(options.scope.namespaces.iter().map(Option::as_deref).collect())];
+fn describe_scope(options: &DashboardOptions) -> String {
+    let mut parts = vec![describe_namespaces(options.scope.namespaces.iter().map(Option::as_deref).collect())];
     parts.extend(options.scope.api.map(|flavor| wire(flavor).api_version.to_owned()));
     parts.extend(options.selector.clone());
     parts.join(" · ")
 }
 
-fn no_leader(views: &[View<'_>], times: Times) -> Option<Notice> {
-    if views.iter().any(View::lacks_installation) {
+fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
+    if views.iter().any(PartitionView::lacks_installation) {
         return Some(Notice { title: "No leader.".to_owned(), text: format!("{NO_LEASE}."), error: None });
     }
-    let since = views.iter().find_map(View::no_leader_since)?;
+    let since = views.iter().find_map(PartitionView::no_leader_since)?;
     Some(Notice {
         title: format!("No leader since {}.", times.absolute(&since)),
         text: "cronjob-controller is down. Its CronJobs start no runs, and its Jobs may look active after their Pods have ended.".to_owned(),
@@ -149,10 +160,10 @@ fn no_leader(views: &[View<'_>], times: Times) -> Option<Notice> {
     })
 }
 
-fn stale(views: &[View<'_>], times: Times) -> Option<Notice> {
+fn stale_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
     let states = views.iter().filter(|view| view.cronjobs.is_readable()).flat_map(|view| [&view.cronjobs, &view.jobs]);
     let (since, error) = states
-        .filter_map(|state| if let State::Stale { since, error } = state { Some((since, error)) } else { None })
+        .filter_map(|state| if let FeedState::Stale { since, error } = state { Some((since, error)) } else { None })
         .min()?;
     Some(Notice {
         title: "Disconnected from the API server.".to_owned(),
@@ -161,7 +172,7 @@ fn stale(views: &[View<'_>], times: Times) -> Option<Notice> {
     })
 }
 
-fn unreadable(views: &[View<'_>]) -> impl Iterator<Item = Notice> {
+fn unreadable_notices(views: &[PartitionView<'_>]) -> impl Iterator<Item = Notice> {
     views.iter().filter_map(|view| {
         let (resource, state, effect) = if view.cronjobs.is_readable() {
             ("jobs", &view.jobs, "Results of runs may be unknown.")
@@ -169,25 +180,25 @@ fn unreadable(views: &[View<'_>]) -> impl Iterator<Item = Notice> {
             ("cronjobs", &view.cronjobs, "They are not shown.")
         };
         let (error, advice) = match state {
-            State::Forbidden(error) => {
+            FeedState::Forbidden(error) => {
                 (error, "Ask for list and watch permissions, or restart with -n NAMESPACE where you have them.")
             }
-            State::Failed(error) => (error, "Retrying."),
+            FeedState::Failed(error) => (error, "Retrying."),
             _ => return None,
         };
-        let place = place(view.namespace().map(|name| vec![name]));
+        let namespaces = describe_namespaces(view.namespace().map(|name| vec![name]));
         Some(Notice {
-            title: format!("Cannot read {resource}.{} in {place}.", view.group()),
+            title: format!("Cannot read {resource}.{} in {namespaces}.", view.group()),
             text: format!("{effect} {advice}"),
             error: Some(error.clone()),
         })
     })
 }
 
-fn undecodable(views: &[View<'_>]) -> Option<Notice> {
-    let mut names: Vec<_> = views.iter().flat_map(View::undecodable).collect();
-    if names.len() > NAMED {
-        let more = names.drain(NAMED..).count();
+fn undecodable_notice(views: &[PartitionView<'_>]) -> Option<Notice> {
+    let mut names: Vec<_> = views.iter().flat_map(PartitionView::undecodable).collect();
+    if names.len() > MAX_NAMED_OBJECTS {
+        let more = names.drain(MAX_NAMED_OBJECTS..).count();
         names.push(format!("and {} more", grouped(more)));
     }
     let title = "Objects that cannot be decoded are not shown:".to_owned();

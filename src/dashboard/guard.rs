@@ -1,4 +1,5 @@
-//! Checks and headers for every request. The server holds the user's credentials, so other web sites must not reach it.
+//! The middleware that protects every request to the dashboard. The server holds the user's cluster credentials, so
+//! other web sites that are open in the browser must not be able to reach it.
 
 use axum::extract::Request;
 use axum::middleware::Next;
@@ -19,6 +20,8 @@ const HEADERS: [(&str, &str); 6] = [
     ("x-content-type-options", "nosniff"),
 ];
 
+/// Rejects a request whose `Host` is not loopback or whose method is not GET or HEAD, and adds the security headers to
+/// every response.
 pub(super) async fn guard(request: Request, next: Next) -> Response {
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
     let response = if !host.is_some_and(is_loopback) {
@@ -31,7 +34,8 @@ pub(super) async fn guard(request: Request, next: Next) -> Response {
     (HEADERS, response).into_response()
 }
 
-/// Defeats DNS rebinding. Any port is accepted, because a tunnel may change it.
+/// Whether the `Host` header names the loopback interface. This check defeats DNS rebinding. Any port is accepted,
+/// because a tunnel may change it.
 fn is_loopback(host: &str) -> bool {
     let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost", "[::1]"].iter().any(|known| name.eq_ignore_ascii_case(known))

@@ -1,4 +1,5 @@
-//! Escaping and formatting for the templates.
+//! Helpers for the dashboard's templates: HTML escaping, the CSS classes of states, and the formatting of times,
+//! numbers and links.
 
 use std::fmt;
 
@@ -6,16 +7,15 @@ use askama::Template;
 use axum::response::{Html, IntoResponse, Response};
 use chrono::{NaiveDateTime, SecondsFormat, TimeDelta};
 use http::StatusCode;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::escape;
 use crate::model::WallTime;
-use crate::query::{Health, Outcome, Run, Source, Summary, text};
+use crate::query::{CronJobSummary, Health, Run, RunOutcome, RunSource, text};
 use crate::schedule::Zone;
+use crate::util::escape;
+use crate::util::percent;
 
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
-
-/// Escapes HTML, and makes control and bidirectional characters visible. `askama.toml` applies it to every value.
+/// Escapes HTML, and makes bidirectional and control characters visible, except line feeds and tabs. `askama.toml`
+/// applies it to every value.
 #[derive(Clone, Copy)]
 pub(super) struct Escaper;
 
@@ -32,9 +32,9 @@ pub(super) fn respond(status: StatusCode, page: &impl Template) -> Response {
     }
 }
 
-/// Presentation of a value that is shown as a badge.
+/// A state that is shown as a badge. Its *tone* is one of the CSS classes `good`, `bad`, `warn`, `busy` and `idle`.
 pub(super) trait Tone {
-    /// The CSS class that gives it a color and a shape.
+    /// The CSS class that gives the badge its color and shape.
     fn tone(&self) -> &'static str;
 }
 
@@ -50,7 +50,7 @@ impl Tone for Health {
     }
 }
 
-impl Tone for Outcome {
+impl Tone for RunOutcome {
     fn tone(&self) -> &'static str {
         match self {
             Self::Failed | Self::TimedOut => "bad",
@@ -62,9 +62,11 @@ impl Tone for Outcome {
     }
 }
 
+/// Methods that the templates call on a [`Run`].
 pub(super) trait RunText {
+    /// Whether the run has no record, and was concluded from the CronJob's current spec and status.
     fn is_inferred(&self) -> bool;
-    /// The query that selects it on its CronJob's page.
+    /// The query string that selects the run on its CronJob's page.
     fn link(&self) -> String;
     fn duration(&self) -> Option<String>;
     fn delay(&self) -> Option<String>;
@@ -72,17 +74,14 @@ pub(super) trait RunText {
 
 impl RunText for Run {
     fn link(&self) -> String {
-        // A requested run can share its time with a scheduled one.
-        let job = self
-            .job
-            .as_ref()
-            .filter(|_| self.request.is_some())
-            .map(|job| format!("&job={}", utf8_percent_encode(job, RESERVED)));
+        // A manual run or a backfill can have the same time as a scheduled run, so its link also names the Job.
+        let job =
+            self.job.as_ref().filter(|_| self.request.is_some()).map(|job| format!("&job={}", percent::encode(job)));
         format!("?at={}{}", rfc3339(&self.scheduled_time), job.unwrap_or_default())
     }
 
     fn is_inferred(&self) -> bool {
-        self.source == Source::Inferred
+        self.source == RunSource::Inferred
     }
 
     fn duration(&self) -> Option<String> {
@@ -106,29 +105,31 @@ impl Times {
         text::time(*at, self.zone)
     }
 
-    /// In whole minutes from one minute on, so that the page does not tick everywhere.
+    /// Formats `at` relative to now, as in `2m ago`. From one minute on it uses whole minutes, so that most times on
+    /// the page do not change with every refresh.
     pub(super) fn relative(&self, at: &WallTime) -> String {
         let minutes = (*at - self.now).num_minutes();
         text::relative(if minutes == 0 { *at } else { self.now + TimeDelta::minutes(minutes) }, self.now)
     }
 
-    /// Without the zone, and with the year only if that is not obvious.
+    /// Formats `at` without the time zone, and with the year only if it is 180 days or more from now.
     pub(super) fn short(&self, at: &WallTime) -> String {
         let is_near = (*at - self.now).num_days().abs() < 180;
         self.civil(at).format(if is_near { "%a %-d %b %H:%M" } else { "%-d %b %Y %H:%M" }).to_string()
     }
 
+    /// Converts `at` to the local date and time in the page's time zone.
     pub(super) fn civil(&self, at: &WallTime) -> NaiveDateTime {
         at.checked_add_signed(TimeDelta::seconds(self.zone.offset_s(*at).into())).unwrap_or(*at).naive_utc()
     }
 }
 
-pub(super) fn cronjob_path(group: &str, summary: &Summary) -> String {
+pub(super) fn cronjob_path(group: &str, summary: &CronJobSummary) -> String {
     path_of(group, &summary.namespace, &summary.name)
 }
 
 pub(super) fn path_of(group: &str, namespace: &str, name: &str) -> String {
-    let [namespace, name] = [namespace, name].map(|it| utf8_percent_encode(it, RESERVED));
+    let [namespace, name] = [namespace, name].map(percent::encode);
     format!("/cronjobs/{group}/{namespace}/{name}")
 }
 
@@ -136,7 +137,7 @@ pub(super) fn rfc3339(at: &WallTime) -> String {
     at.to_rfc3339_opts(SecondsFormat::Secs, true)
 }
 
-/// `number` with thousands separators.
+/// Formats `number` with thousands separators.
 pub(super) fn grouped(number: impl fmt::Display) -> String {
     let mut digits = number.to_string();
     for index in (1..digits.len().saturating_sub(2)).rev().step_by(3) {
@@ -150,11 +151,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_as_short_as_they_can_be() {
+    fn times_omit_seconds_and_years_that_are_not_needed() {
         let times = Times { now: "2026-03-01T10:00:00Z".parse().unwrap(), zone: Zone::fixed(3600) };
         let after = |seconds| times.now + TimeDelta::seconds(seconds);
-        assert_eq!([-150, 59, 3725].map(|it| times.relative(&after(it))), ["2m ago", "in 59s", "in 1h2m"]);
-        assert_eq!([0, 365 * 86_400].map(|it| times.short(&after(it))), ["Sun 1 Mar 11:00", "1 Mar 2027 11:00"]);
+        assert_eq!([-150, 59, 3725].map(|seconds| times.relative(&after(seconds))), ["2m ago", "in 59s", "in 1h2m"]);
+        assert_eq!(
+            [0, 365 * 86_400].map(|seconds| times.short(&after(seconds))),
+            ["Sun 1 Mar 11:00", "1 Mar 2027 11:00"]
+        );
     }
 
     #[test]

@@ -1,38 +1,41 @@
-//! The attempts, events and logs of the Job that a CronJob's page shows.
+//! The data for `templates/job.html` and `templates/events.html`: the Pods, Events and container logs of the Job that a
+//! CronJob's page shows. Each Pod of the Job is one *attempt*.
 
 use std::sync::Arc;
 
-use super::evidence::JobFacts;
+use super::evidence::JobEvidence;
 use crate::model::{Diagnosis, JobObject, WallTime};
-use crate::query::logs::{Containers, Log};
-use crate::query::{Attempt, Event, PodStage, text};
+use crate::query::logs::{ContainerLog, Containers};
+use crate::query::{PodAttempt, PodStage, StoredEvent, text};
 
-const MOST_ATTEMPTS: usize = 20;
-const MOST_EVENTS: usize = 30;
-const MOST_LOGS: usize = 100;
+const MAX_ATTEMPTS: usize = 20;
+const MAX_EVENTS: usize = 30;
+const MAX_LOGS: usize = 100;
 
 pub(super) struct JobPanel<'a> {
     job: &'a JobObject,
     now: WallTime,
     pub(super) name: Arc<str>,
-    /// The newest ones, oldest first.
-    pub(super) attempts: &'a [Arc<Attempt>],
+    /// The newest attempts, oldest first.
+    pub(super) attempts: &'a [Arc<PodAttempt>],
     pub(super) omitted_attempts: usize,
-    /// Newest first.
-    pub(super) events: Vec<Arc<Event>>,
-    pub(super) logs: Vec<Log>,
-    /// The one that is open at first.
-    pub(super) default_log: Option<Log>,
-    /// What could not be read.
+    /// The Events about the Job and its Pods, newest first.
+    pub(super) events: Vec<Arc<StoredEvent>>,
+    /// The container logs that the user can choose from.
+    pub(super) logs: Vec<ContainerLog>,
+    /// The log that is selected when the page opens.
+    pub(super) default_log: Option<ContainerLog>,
+    /// Messages about the objects that could not be read.
     pub(super) failures: &'a [String],
 }
 
 impl<'a> JobPanel<'a> {
-    pub(super) fn new(job: &'a JobObject, JobFacts { evidence, pods }: &'a JobFacts, now: WallTime) -> Self {
+    pub(super) fn new(job: &'a JobObject, JobEvidence { evidence, pods }: &'a JobEvidence, now: WallTime) -> Self {
         let (attempts, mut logs) = (evidence.attempts(job), pods.logs(&Containers::All));
-        let (omitted, attempts) = attempts.split_at(attempts.len().saturating_sub(MOST_ATTEMPTS));
-        logs.drain(..logs.len().saturating_sub(MOST_LOGS));
+        let (omitted, attempts) = attempts.split_at(attempts.len().saturating_sub(MAX_ATTEMPTS));
+        logs.drain(..logs.len().saturating_sub(MAX_LOGS));
         let default_log = pods.default_log(job);
+        // The default log stays in the list even if it is older than the newest `MAX_LOGS`.
         logs.splice(..0, default_log.clone().filter(|log| !logs.contains(log)));
         Self {
             job,
@@ -47,21 +50,31 @@ impl<'a> JobPanel<'a> {
         }
     }
 
-    /// The newest Warnings, or the newest other events.
-    pub(super) fn newest_events(&self, are_warnings: bool) -> Vec<&Event> {
-        self.events.iter().map(|event| &**event).filter(|it| it.is_warning == are_warnings).take(MOST_EVENTS).collect()
+    /// The newest Events of type Warning, or the newest of the other types.
+    pub(super) fn newest_events(&self, are_warnings: bool) -> Vec<&StoredEvent> {
+        self.events
+            .iter()
+            .map(|event| &**event)
+            .filter(|event| event.is_warning == are_warnings)
+            .take(MAX_EVENTS)
+            .collect()
     }
 
+    /// Whether `output` is the termination message of one of the listed attempts.
     pub(super) fn shows(&self, output: &str) -> bool {
-        self.attempts.iter().filter_map(|it| self.cause(it)?.termination_message).any(|own| *own == *output)
+        self.attempts
+            .iter()
+            .filter_map(|attempt| self.cause(attempt)?.termination_message)
+            .any(|message| *message == *output)
     }
 
-    pub(super) fn cause(&self, attempt: &Attempt) -> Option<Diagnosis> {
+    /// What keeps the Pod from starting or ending, or else why it failed.
+    pub(super) fn cause(&self, attempt: &PodAttempt) -> Option<Diagnosis> {
         attempt.obstacle(self.job, &self.events, self.now).or_else(|| attempt.failure(&self.events))
     }
 
-    /// The label and the tone.
-    pub(super) fn badge(&self, attempt: &Attempt) -> (&'static str, &'static str) {
+    /// The text and the CSS class of the attempt's badge.
+    pub(super) fn badge(&self, attempt: &PodAttempt) -> (&'static str, &'static str) {
         match (attempt.stage, self.cause(attempt)) {
             _ if attempt.has_succeeded() => ("Succeeded", "good"),
             (PodStage::Succeeded | PodStage::Failed, _) => ("Failed", "bad"),
@@ -74,15 +87,15 @@ impl<'a> JobPanel<'a> {
         }
     }
 
-    pub(super) fn duration(&self, attempt: &Attempt) -> Option<String> {
+    pub(super) fn duration(&self, attempt: &PodAttempt) -> Option<String> {
         Some(text::duration((attempt.ended? - attempt.started?).num_seconds()))
     }
 
-    pub(super) fn is_default(&self, log: &Log) -> bool {
+    pub(super) fn is_default(&self, log: &ContainerLog) -> bool {
         self.default_log.as_ref() == Some(log)
     }
 
-    pub(super) fn label(&self, log: &Log) -> String {
+    pub(super) fn label(&self, log: &ContainerLog) -> String {
         let restart = if log.restart > 0 { format!(" · restart {}", log.restart) } else { String::new() };
         format!("{} · {}{restart}", log.container, log.pod)
     }

@@ -1,4 +1,11 @@
-//! The read-only web page. `query` judges health and runs; this module caches objects, serves HTTP and renders.
+//! The dashboard: a read-only web page of CronJobs and their runs, served on the loopback interface with the user's own
+//! credentials. `crate::query` determines health and runs. This module caches the objects, serves HTTP and renders
+//! HTML.
+//!
+//! Begin with [`Dashboard`], which binds the port and starts the background tasks. `routes` maps the URLs to the two
+//! pages, `overview` and `detail`, whose askama templates are in `templates/`. The pages read CronJobs and Jobs from
+//! `cache`, and Pods and Events from `evidence`. `guard` and `token` restrict access. The script `assets/live.js`
+//! fetches the open page again every few seconds.
 
 mod app;
 mod cache;
@@ -32,37 +39,42 @@ use self::app::App;
 use self::tasks::Tasks;
 use self::token::Token;
 use crate::api::wire;
-use crate::client::{Client, Scope, encoded};
+use crate::client::{Client, CommandScope};
 use crate::clock::Clock;
 use crate::model::{Flavor, ObjectKey, WallTime};
 use crate::schedule::Zone;
+use crate::util::percent;
 
 #[derive(Clone)]
-pub(crate) struct Options {
+pub(crate) struct DashboardOptions {
     pub(crate) client: Client,
-    /// What the page calls the cluster.
+    /// The name of the cluster, as the page shows it.
     pub(crate) cluster: String,
-    pub(crate) scope: Scope,
+    /// The namespaces and APIs to watch.
+    pub(crate) scope: CommandScope,
     /// A label selector for CronJobs.
     pub(crate) selector: Option<String>,
-    /// The controller's Lease; `None` to look for it.
+    /// The controller's leader election Lease. With `None`, the dashboard searches for it.
     pub(crate) lease: Option<ObjectKey>,
     /// The zone of CronJobs without `spec.timeZone`.
     pub(crate) local: Zone,
     pub(crate) clock: Clock,
     /// How far the API server's clock is ahead of `clock`.
     pub(crate) skew: TimeDelta,
+    /// The seed for the reflectors' random numbers.
     pub(crate) seed: u64,
 }
 
-impl Options {
+impl DashboardOptions {
+    /// The current time by the API server's clock.
     fn now(&self) -> WallTime {
         self.clock.wall() + self.skew
     }
 }
 
+/// A dashboard that has bound its port and is ready to [`serve`](Self::serve).
 pub(crate) struct Dashboard {
-    options: Options,
+    options: DashboardOptions,
     flavors: Vec<Flavor>,
     listener: TcpListener,
     address: SocketAddr,
@@ -71,7 +83,7 @@ pub(crate) struct Dashboard {
 
 impl Dashboard {
     /// Listens on the first of `ports` that is free on loopback.
-    pub(crate) async fn bind(options: Options, ports: &[u16]) -> anyhow::Result<Self> {
+    pub(crate) async fn bind(options: DashboardOptions, ports: &[u16]) -> anyhow::Result<Self> {
         let flavors = options.scope.flavors(&options.client).await?;
         check_selector(&options, &flavors).await?;
         let addresses: Vec<_> = ports.iter().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port))).collect();
@@ -85,7 +97,7 @@ impl Dashboard {
         format!("http://{}/", self.address)
     }
 
-    /// The address that also unlocks logs.
+    /// The URL with the token that gives access to container logs and output.
     pub(crate) fn url_with_token(&self) -> String {
         format!("{}#token={}", self.url(), self.token.text)
     }
@@ -97,17 +109,18 @@ impl Dashboard {
         tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
         tasks.spawn(async move {
             let App { cache, options, .. } = &*app;
-            futures::join!(cache.probe(options), cache.follow_leader(options), cache.follow_links(options))
+            futures::join!(cache.probe(options), cache.poll_leader(options), cache.poll_links(options))
         });
         tasks.wait().await;
     }
 }
 
-/// Fails if the API server rejects the selector. Other failures can pass, so the page reports them.
-async fn check_selector(options: &Options, flavors: &[Flavor]) -> anyhow::Result<()> {
+/// Fails if the API server rejects the label selector with 400. Other errors may be temporary, so they are left for the
+/// page to report.
+async fn check_selector(options: &DashboardOptions, flavors: &[Flavor]) -> anyhow::Result<()> {
     let (Some(selector), Some(flavor)) = (&options.selector, flavors.first()) else { return Ok(()) };
     let path = wire(*flavor).cronjobs_path(options.scope.namespaces.first().and_then(Option::as_deref));
-    match options.client.get(&format!("{path}?limit=1&labelSelector={}", encoded(selector))).await {
+    match options.client.get(&format!("{path}?limit=1&labelSelector={}", percent::encode(selector))).await {
         Err(failure) if failure.code == 400 => anyhow::bail!("invalid --selector: {}", failure.message),
         _ => Ok(()),
     }

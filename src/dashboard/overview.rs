@@ -1,4 +1,5 @@
-//! The page of all CronJobs.
+//! The dashboard's overview page: a table of all CronJobs with their health, which can be filtered, sorted and paged,
+//! and charts of past and upcoming runs. [`page`] computes the data for `templates/overview.html`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,14 +11,14 @@ use http::StatusCode;
 
 use super::app::App;
 use super::chart::{Chart, MINUTES};
-use super::coordination::snapshot;
+use super::coordination::namespace_snapshot;
 use super::days::DayChart;
 use super::filter::{Column, Filter, HealthFilter, Sort};
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
-use crate::query::{AsOf, Evidence, PastDays, Subject, Summary, starts_per_minute};
+use crate::query::{AsOf, CronJobSnapshot, CronJobSummary, Evidence, PastDays, starts_per_minute};
 use crate::schedule::Zone;
 
 const PAGE_SIZE: usize = 50;
@@ -27,31 +28,36 @@ const PAGE_SIZE: usize = 50;
 struct Overview<'a> {
     frame: Frame,
     filter: Filter,
+    /// The number of CronJobs before any filter is applied.
     total: usize,
-    /// The counts of the headline, which follow the same filters as `counts`.
+    /// The number of CronJobs that match all filters but that for health. The headline shows it with `unhealthy`.
     found: usize,
+    /// How many of `found` are unhealthy.
     unhealthy: usize,
     namespaces: BTreeSet<Arc<str>>,
     local: Zone,
-    /// The zones to choose from, besides `local`.
+    /// The time zones that the user can choose, besides `local`.
     zones: BTreeSet<&'static str>,
-    counts: Vec<Count>,
+    counts: Vec<HealthCount>,
     chart: Chart,
     days: Option<DayChart>,
+    /// The number of CronJobs that match all filters, on all pages.
     matches: usize,
+    /// The rows of the current page, each with its recent runs.
     rows: Vec<(&'a Row, Strip)>,
 }
 
 struct Row {
     group: &'static str,
-    subject: Subject,
+    snapshot: CronJobSnapshot,
     as_of: AsOf,
-    summary: Summary,
+    summary: CronJobSummary,
 }
 
-/// A link that filters by health.
-struct Count {
+/// A link that filters by one health state, with the number of CronJobs in that state.
+struct HealthCount {
     label: String,
+    /// The CSS class of the state. The links "All" and "Unhealthy" have none.
     tone: Option<&'static str>,
     count: usize,
     link: String,
@@ -64,11 +70,12 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
-    let (mut all, snapshot) = (Vec::new(), snapshot(&views, None, &app.options));
+    let neighbours = namespace_snapshot(&views, None, &app.options);
+    let mut all = Vec::new();
     for view in &views {
-        all.extend(view.subjects().map(|subject| {
-            let (as_of, subject) = (view.as_of(&subject), subject.among(&snapshot));
-            Row { group: view.group(), summary: subject.summary(as_of, evidence), subject, as_of }
+        all.extend(view.snapshots().map(|snapshot| {
+            let (as_of, snapshot) = (view.as_of(&snapshot), snapshot.among(&neighbours));
+            Row { group: view.group(), summary: snapshot.summary(as_of, evidence), snapshot, as_of }
         }));
     }
     if all.is_empty() {
@@ -79,30 +86,31 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
         return frame.message(StatusCode::OK, "No CronJobs", &text);
     }
 
-    // The chart selects the minute and the counts select the health, so each ignores its own filter.
+    // The user selects a minute in the chart and a health state in the counts. Each of the two ignores its own filter,
+    // so that it keeps showing the other choices.
     let as_of = AsOf { now: frame.times.now, local };
     let mut rows: Vec<_> = {
         let is_found = filter.matcher();
         all.iter().filter(|row| is_found(&row.summary)).collect()
     };
     let has_health = |row: &Row| filter.health.is_none_or(|health| health.matches(row.summary.health));
-    let charted: Vec<_> = rows.iter().filter(|row| has_health(row)).map(|row| row.subject.clone()).collect();
+    let charted: Vec<_> = rows.iter().filter(|row| has_health(row)).map(|row| row.snapshot.clone()).collect();
     let chart = Chart::new(&starts_per_minute(&charted, as_of, MINUTES), frame.times);
-    rows.retain(|row| filter.minute.is_none_or(|minute| starts_in(&row.subject, minute, as_of)));
+    rows.retain(|row| filter.minute.is_none_or(|minute| starts_in(&row.snapshot, minute, as_of)));
     let counts = counts(&rows, &filter);
     let (found, unhealthy) = (rows.len(), rows.iter().filter(|row| row.summary.health.is_unhealthy()).count());
     rows.retain(|row| has_health(row));
     rows.sort_by(|a, b| filter.sort.compare(&a.summary, &b.summary));
     filter.page = filter.page.min(rows.len().saturating_sub(1) / PAGE_SIZE);
 
-    let chosen = (!filter.namespace.is_empty()).then(|| filter.namespace.as_str().into());
+    let selected_namespace = (!filter.namespace.is_empty()).then(|| filter.namespace.as_str().into());
     let zones = all.iter().filter_map(|row| Zone::load(&row.summary.time_zone, local).ok());
-    let strip = |row: &Row| Strip::new(&series(&row.subject, &row.subject.runs(row.as_of, evidence)));
+    let strip = |row: &Row| Strip::new(&series(&row.snapshot, &row.snapshot.runs(row.as_of, evidence)));
     let page = Overview {
         total: all.len(),
         found,
         unhealthy,
-        namespaces: all.iter().map(|row| row.summary.namespace.clone()).chain(chosen).collect(),
+        namespaces: all.iter().map(|row| row.summary.namespace.clone()).chain(selected_namespace).collect(),
         local,
         zones: zones
             .chain([Zone::UTC, frame.times.zone])
@@ -120,19 +128,22 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
     respond(StatusCode::OK, &page)
 }
 
+/// The chart of the past 30 days, summed over those `rows` that have a run history.
 fn days(rows: &[&Row], now: WallTime) -> Option<DayChart> {
     let counted = Vec::from_iter(rows.iter().filter_map(|row| row.summary.last_30_days.as_ref()));
     let note = || format!("{} of {} CronJobs have a run history", grouped(counted.len()), grouped(rows.len()));
     DayChart::new(&PastDays::sum(&counted, now), (counted.len() < rows.len()).then(note))
 }
 
-fn starts_in(subject: &Subject, minute: WallTime, as_of: AsOf) -> bool {
+/// Whether the CronJob has a future start within the minute that begins at `minute`.
+fn starts_in(snapshot: &CronJobSnapshot, minute: WallTime, as_of: AsOf) -> bool {
     let before = AsOf { now: as_of.now.max(minute - TimeDelta::seconds(1)), ..as_of };
-    subject.starts(before).find(|start| *start >= minute).is_some_and(|start| start < minute + TimeDelta::minutes(1))
+    snapshot.starts(before).find(|start| *start >= minute).is_some_and(|start| start < minute + TimeDelta::minutes(1))
 }
 
-fn counts(rows: &[&Row], filter: &Filter) -> Vec<Count> {
-    let count = |health: Option<HealthFilter>| Count {
+/// The health filter links. A state without CronJobs is left out unless it is selected.
+fn counts(rows: &[&Row], filter: &Filter) -> Vec<HealthCount> {
+    let count = |health: Option<HealthFilter>| HealthCount {
         label: health.map_or_else(|| "All".to_owned(), HealthFilter::label),
         tone: if let Some(HealthFilter::Is(health)) = health { Some(health.tone()) } else { None },
         count: rows.iter().filter(|row| health.is_none_or(|health| health.matches(row.summary.health))).count(),
@@ -144,11 +155,13 @@ fn counts(rows: &[&Row], filter: &Filter) -> Vec<Count> {
 }
 
 impl Overview<'_> {
+    /// The URL that sorts by `column`, in descending order if the table is in its ascending order already.
     fn sort_link(&self, column: &Column) -> String {
         let ascending = Sort { column: *column, descending: false };
         self.filter.link(|next| next.sort = Sort { descending: next.sort == ascending, ..ascending })
     }
 
+    /// The value of `aria-sort` for the header of `column`.
     fn sort_order(&self, column: &Column) -> Option<&'static str> {
         let order = if self.filter.sort.descending { "descending" } else { "ascending" };
         (self.filter.sort.column == *column).then_some(order)
@@ -162,7 +175,7 @@ impl Overview<'_> {
         self.filter.minute.is_some_and(|minute| minute <= self.frame.times.now)
     }
 
-    /// Selects the minute, or clears it if it is selected.
+    /// The URL that filters by the minute `at`, or that clears this filter if the minute is selected already.
     fn minute_link(&self, at: &WallTime) -> String {
         self.filter.link(|next| next.minute = (!self.is_minute(at)).then_some(*at))
     }
@@ -171,8 +184,8 @@ impl Overview<'_> {
         self.filter.link(|next| *next = Filter { zone: next.zone, sort: next.sort, ..Filter::default() })
     }
 
-    fn page_link(&self, step: isize) -> Option<String> {
-        let page = self.filter.page.checked_add_signed(step).filter(|page| page * PAGE_SIZE < self.matches)?;
+    fn page_link(&self, offset: isize) -> Option<String> {
+        let page = self.filter.page.checked_add_signed(offset).filter(|page| page * PAGE_SIZE < self.matches)?;
         Some(self.filter.link(|next| next.page = page))
     }
 

@@ -1,4 +1,5 @@
-//! The URLs.
+//! The dashboard's HTTP routes and their handlers: the overview, the page of one CronJob, container logs, `/readyz` and
+//! the static assets.
 
 use std::sync::Arc;
 
@@ -10,9 +11,9 @@ use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{HeaderMap, StatusCode};
 
 use super::app::App;
-use super::detail::Choice;
+use super::detail::RunSelection;
 use super::filter::{Filter, parameters, parse_time};
-use super::frame::{Frame, Status};
+use super::frame::{CacheStatus, Frame};
 use super::guard::guard;
 use super::{detail, feed, logs, overview};
 use crate::model::ObjectKey;
@@ -40,14 +41,16 @@ fn asset(content_type: &'static str, body: &'static str) -> MethodRouter<Arc<App
     get(move || async move { ([(CONTENT_TYPE, content_type)], body) })
 }
 
+/// Serves the overview.
 async fn list(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Response {
     let filter = match Filter::parse(query.as_deref()) {
         Ok(filter) => filter,
         Err(error) => return bad_request(&app, &error),
     };
-    let is_loading = Status::of(&app.cache.views(&app.options)).is_loading();
+    let is_loading = CacheStatus::of(&app.cache.views(&app.options)).is_loading();
     let evidence = if is_loading { None } else { app.evidence.of_all(app.clone()).latest().await };
-    // Judging thousands of CronJobs must not hold up the watches.
+    // Computing the health of thousands of CronJobs takes long enough to delay the watches, so it runs on another
+    // thread.
     tokio::task::spawn_blocking(move || overview::page(&app, filter, &evidence.unwrap_or_default()))
         .await
         .unwrap_or_else(|_panic| StatusCode::INTERNAL_SERVER_ERROR.into_response())
@@ -57,6 +60,7 @@ fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
     parameters(query).find_map(|(name, value)| (name == wanted).then_some(value))
 }
 
+/// Serves the page of one CronJob. The parameters `at` and `job` select a run.
 async fn cronjob(
     State(app): State<Arc<App>>,
     Path((group, namespace, name)): Path<(String, String, String)>,
@@ -66,13 +70,20 @@ async fn cronjob(
     let [at, job] = ["at", "job"].map(|name| parameter(query.as_deref(), name));
     match at.map(|value| parse_time("at", &value)).transpose() {
         Ok(at) => {
-            detail::page(&app, &group, &ObjectKey::new(namespace, name), Choice { at, job }, app.token.is_in(&headers))
-                .await
+            detail::page(
+                &app,
+                &group,
+                &ObjectKey::new(namespace, name),
+                RunSelection { at, job },
+                app.token.is_in(&headers),
+            )
+            .await
         }
         Err(error) => bad_request(&app, &error),
     }
 }
 
+/// Serves the end of a container's log. It requires the token.
 async fn log(
     State(app): State<Arc<App>>,
     Path((group, namespace, name)): Path<(String, String, String)>,
@@ -90,16 +101,18 @@ async fn log(
     let key = ObjectKey::new(namespace, name);
     let views = app.cache.views(&app.options);
     match views.iter().filter(|view| view.covers(&group, &key)).find_map(|view| view.find(&key)) {
-        Some(subject) => logs::tail(&app, &subject, &job, &id).await.into_response(),
+        Some(snapshot) => logs::tail(&app, &snapshot, &job, &id).await.into_response(),
         None => (StatusCode::NOT_FOUND, "CronJob not found.\n").into_response(),
     }
 }
 
-/// 200 while everything that the user may read is synced and current.
+/// Responds with 200 while the caches of everything that the user may read are synced and current, and otherwise with
+/// 503.
 async fn ready(State(app): State<Arc<App>>) -> (StatusCode, &'static str) {
     let views = app.cache.views(&app.options);
     let mut states = views.iter().flat_map(|view| [&view.cronjobs, &view.jobs]);
-    if Status::of(&views) == Status::Live && !states.any(|state| matches!(state, feed::State::Failed(_))) {
+    if CacheStatus::of(&views) == CacheStatus::Live && !states.any(|state| matches!(state, feed::FeedState::Failed(_)))
+    {
         (StatusCode::OK, "ok\n")
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, "not synced\n")

@@ -1,4 +1,4 @@
-//! Background tasks that end with the dashboard.
+//! Spawns the dashboard's background tasks, cancels them at shutdown and waits for them to end.
 
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;

@@ -1,7 +1,8 @@
-//! The secret that unlocks logs. Other users of the machine can reach the port, but cannot see the command's output.
+//! The random token that gives access to container logs in the dashboard. Other users of the machine can connect to the
+//! port, but cannot see the URL with the token that the command prints.
 //!
-//! It travels in the URL's fragment, which browsers do not send, and then in `Authorization`. A cookie would also go to
-//! every other port of the host.
+//! The token is in the fragment of that URL, which browsers do not send. The page's script then sends it in the
+//! `Authorization` header. A cookie would be unsafe, because browsers send it to every other port of the host too.
 
 use anyhow::anyhow;
 use http::HeaderMap;
@@ -12,6 +13,7 @@ use ring::rand::{SystemRandom, generate};
 pub(super) struct Token {
     pub(super) text: String,
     key: hmac::Key,
+    /// The HMAC of `text`. It exists only so that `hmac::verify` can compare tokens in constant time.
     tag: hmac::Tag,
 }
 
@@ -23,7 +25,7 @@ impl Token {
         Ok(Self { tag: hmac::sign(&key, text.as_bytes()), key, text })
     }
 
-    /// Compares in constant time.
+    /// Whether `headers` has this token as its bearer token. The comparison takes constant time.
     pub(super) fn is_in(&self, headers: &HeaderMap) -> bool {
         let given = headers.get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
         given.is_some_and(|given| hmac::verify(&self.key, given, self.tag.as_ref()).is_ok())

@@ -1,22 +1,24 @@
-//! Figures and small charts of a CronJob's past runs.
+//! Statistics and small charts of a CronJob's past runs: the strip of recent runs in a row of the overview, and the
+//! figures and the chart of durations on the CronJob's own page.
 
 use std::collections::BTreeMap;
 
 use super::html::Times;
-use crate::query::{Outcome, PastDays, Results, Run, Subject, text};
+use crate::query::{CronJobSnapshot, PastDays, Results, Run, RunOutcome, text};
 
 const STRIP_RUNS: usize = 12;
 const CHARTED_RUNS: usize = 60;
 
-/// The unbroken series in `runs`, newest first. The history also keeps an older failure, which would skew figures.
-pub(super) fn series<'a>(subject: &Subject, runs: &'a [Run]) -> Vec<&'a Run> {
-    let trimmed = subject.cronjob.history.get().trimmed_through;
-    // A backfill runs long after its scheduled time.
+/// Returns the most recent `runs`, newest first, back to where the run history has dropped entries. `runs` can also
+/// have an older failure, which the history keeps separately and which would skew the statistics.
+pub(super) fn series<'a>(snapshot: &CronJobSnapshot, runs: &'a [Run]) -> Vec<&'a Run> {
+    let trimmed = snapshot.cronjob.history.get().trimmed_through;
+    // A backfill runs long after its scheduled time, so for it and for a manual run the creation time counts.
     let time = |run: &Run| if run.request.is_some() { run.created() } else { run.last_time() };
     runs.iter().filter(|run| Some(time(run)) > trimmed).collect()
 }
 
-/// The newest runs, oldest first.
+/// The newest runs, oldest first, which the overview draws as a row of small marks.
 pub(super) struct Strip(pub(super) Vec<Run>);
 
 impl Strip {
@@ -24,7 +26,7 @@ impl Strip {
         Self(series.iter().take(STRIP_RUNS).rev().map(|run| Run::clone(run)).collect())
     }
 
-    /// The text alternative, as in `Recent runs: 1 Failed, 9 Succeeded`.
+    /// The text for screen readers, such as `Recent runs: 1 Failed, 9 Succeeded`.
     pub(super) fn label(&self) -> String {
         let mut counts = BTreeMap::<String, u64>::new();
         for run in &self.0 {
@@ -38,26 +40,29 @@ impl Strip {
 /// The tooltip of a run in a chart.
 pub(super) fn caption(run: &Run, times: &Times) -> String {
     let count = if run.count > 1 { format!(" ×{}", run.count) } else { String::new() };
-    let took = run.duration_seconds.map(|it| format!(", {}", text::duration(it.into()))).unwrap_or_default();
-    let why = run.message.as_ref().map(|it| format!("\n{it}")).unwrap_or_default();
+    let took = run.duration_seconds.map(|seconds| format!(", {}", text::duration(seconds.into()))).unwrap_or_default();
+    let why = run.message.as_ref().map(|message| format!("\n{message}")).unwrap_or_default();
     format!("{}: {}{count}{took}{why}", times.short(&run.scheduled_time), run.outcome_text())
 }
 
+/// One statistic at the top of a CronJob's page.
 pub(super) struct Figure {
     pub(super) label: &'static str,
     pub(super) value: Option<String>,
     pub(super) detail: String,
 }
 
-/// `runs` are those of the table, so each count includes what that shows.
+/// Computes the statistics. The counts are taken from `runs`, so that they agree with the page's table of runs, and the
+/// medians from `series`. The success rate covers the past 30 days if `past` is known.
 pub(super) fn figures(runs: &[Run], series: &[&Run], past: Option<&PastDays>) -> [Figure; 4] {
-    let count = |is_counted: fn(Outcome) -> bool| -> u64 {
+    let count = |is_counted: fn(RunOutcome) -> bool| -> u64 {
         runs.iter().filter(|run| is_counted(run.outcome)).map(|run| u64::from(run.count)).sum()
     };
-    let (succeeded, unknown) = (count(|it| it == Outcome::Succeeded), count(|it| it == Outcome::Unknown));
-    let listed = Results { succeeded, failed: count(Outcome::is_failure), ..Results::default() };
+    let succeeded = count(|outcome| outcome == RunOutcome::Succeeded);
+    let unknown = count(|outcome| outcome == RunOutcome::Unknown);
+    let listed = Results { succeeded, failed: count(RunOutcome::is_failure), ..Results::default() };
     let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
-    let successes = series.iter().filter(|run| run.outcome == Outcome::Succeeded);
+    let successes = series.iter().filter(|run| run.outcome == RunOutcome::Succeeded);
     [
         Figure {
             label: "Success rate",
@@ -71,7 +76,7 @@ pub(super) fn figures(runs: &[Run], series: &[&Run], past: Option<&PastDays>) ->
         median("Median startup", series.iter().filter_map(|run| run.start_seconds)),
         Figure {
             label: "Skipped",
-            value: Some(count(|it| it == Outcome::Skipped).to_string()),
+            value: Some(count(|outcome| outcome == RunOutcome::Skipped).to_string()),
             detail: format!("of {} on record", count(|_| true)),
         },
     ]
@@ -86,17 +91,17 @@ fn median(label: &'static str, seconds: impl Iterator<Item = u32>) -> Figure {
         value: middle.map(|(lower, upper)| text::duration((lower + upper) / 2)),
         detail: seconds
             .last()
-            .map_or_else(|| "none on record".to_owned(), |it| format!("longest {}", text::duration(*it))),
+            .map_or_else(|| "none on record".to_owned(), |longest| format!("longest {}", text::duration(*longest))),
     }
 }
 
-/// A bar for each run with a duration, oldest first.
+/// The chart of durations. It has a bar for each recent run whose duration is known, oldest first.
 pub(super) struct Durations<'a> {
     pub(super) bars: Vec<Bar<'a>>,
     pub(super) longest: String,
 }
 
-/// In percent of the chart.
+/// The bar of one run. Its position and size are in percent of the chart.
 pub(super) struct Bar<'a> {
     pub(super) run: &'a Run,
     pub(super) x: f64,

@@ -1,4 +1,8 @@
-//! One Pod of a Job, and what happened to it first.
+//! [`PodAttempt`]: one Pod of a Job, and the first thing that went wrong with it.
+//!
+//! A Pod's status loses information over time. For example, deleting a Pod overwrites why it was waiting. So each new
+//! version of a Pod is combined with what its earlier versions showed. An *obstacle* is a problem that keeps the Pod
+//! from starting or ending, but does not fail it.
 
 use std::sync::Arc;
 
@@ -7,8 +11,8 @@ use chrono::TimeDelta;
 use super::event::{CONTAINER_REASONS, SCHEDULING_REASONS, SETUP_REASONS};
 use super::probe::Probe;
 use super::sidecar::Lingering;
-use super::status::Status;
-use super::{Event, Instance, text};
+use super::status::PodView;
+use super::{Instance, StoredEvent, text};
 use crate::api::DecodeError;
 use crate::api::pod::WirePod;
 use crate::model::{COMPLETION_INDEX, Diagnosis, FailureKind, JobObject, Member, ObjectKey, Uid, WallTime};
@@ -18,7 +22,7 @@ const TASK_INDEX: &str = "volcano.sh/task-index";
 
 /// One Pod of a Job, reduced to what a diagnosis needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Attempt {
+pub(crate) struct PodAttempt {
     pub(crate) pod: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) resource_version: Box<str>,
@@ -26,49 +30,53 @@ pub(crate) struct Attempt {
     pub(crate) job_name: Box<str>,
     pub(crate) member: Member,
     pub(crate) stage: PodStage,
-    /// Its volumes and its network are ready.
+    /// Whether its volumes and its network are ready.
     is_set_up: bool,
-    /// When its deletion was first requested. The kubelet's final request overwrites that in the Pod.
+    /// When its deletion was first requested. The kubelet's final DELETE overwrites that time in the Pod.
     pub(crate) deleted: Option<WallTime>,
     /// The end of its grace period, while it is being deleted and has neither ended nor gone.
     pub(crate) grace_end: Option<WallTime>,
-    /// Only while it has a `grace_end`.
+    /// The name of its node. It is kept only while the Pod has a `grace_end`.
     pub(crate) node: Option<Box<str>>,
     pub(crate) created: Option<WallTime>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
     pub(crate) ended: Option<WallTime>,
     pub(crate) restarts: u32,
-    /// The container that is running, or was when the Pod was stopped, and since when.
+    /// The container that is running, or was when the Pod was stopped, and when it started.
     pub(crate) running: Option<(Box<str>, Option<WallTime>)>,
-    /// When it last made progress, or met the obstacle that it has now.
+    /// When it last made progress, or when its current obstacle began.
     pub(crate) since: Option<WallTime>,
-    /// The last obstacle that its status has shown since it made progress. The kubelet hides one while it retries.
+    /// The last obstacle that its status has shown since it made progress. The status shows none while the kubelet
+    /// retries.
     last_obstacle: Option<FailureKind>,
     /// How often it has failed.
     pub(crate) failures: u32,
-    pub(super) problem: Option<Box<Problem>>,
-    /// The first one. The kubelet clears the last state of a container that has succeeded.
-    setback: Option<Box<Diagnosis>>,
+    pub(super) problem: Option<Box<PodProblem>>,
+    /// The first failure that matters even if the Pod succeeds. It is kept here because the kubelet clears the
+    /// `lastState` of a container that has succeeded.
+    survived_failure: Option<Box<Diagnosis>>,
+    /// Set if a container keeps the Pod running after a main container has finished.
     pub(super) lingering: Option<Box<Lingering>>,
 }
 
 /// What the status of a Pod shows to be wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Problem {
+pub(super) struct PodProblem {
     pub(super) diagnosis: Diagnosis,
     pub(super) at: WallTime,
-    /// False for an obstacle, and for what a Pod has survived.
+    /// False for an obstacle, and for a failure that the Pod has survived.
     pub(super) is_failure: bool,
-    /// What may have made the kubelet stop the container that exited.
+    /// The probes and hooks that may have made the kubelet stop the container.
     pub(super) probes: Vec<Probe>,
-    /// The log that may say more.
+    /// Which of the container's logs may give more information.
     pub(super) log: Option<Instance>,
 }
 
+/// How far a Pod has come in its life cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PodStage {
-    /// A scheduling gate holds it, as Kueue does.
+    /// The Pod has a scheduling gate, such as the one that Kueue sets.
     Queued,
     /// No container has started.
     Starting,
@@ -77,59 +85,78 @@ pub(crate) enum PodStage {
     Failed,
 }
 
-impl Attempt {
+impl PodAttempt {
     pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
         WirePod::decode(text).map(|pod| Self::of(&pod, None, WallTime::UNIX_EPOCH))
     }
 
-    /// `earlier` is what was last known under the name of `pod`, and `now` is when the watch shows the change.
+    /// Reduces one version of a Pod. `earlier` is the last known state of the Pod with that name, and `now` is when the
+    /// watch event arrived.
     pub(crate) fn of(pod: &WirePod, earlier: Option<&Self>, now: WallTime) -> Self {
-        let (metadata, uid) = (&pod.metadata, pod.metadata.uid());
-        let earlier = earlier.filter(|earlier| earlier.uid == uid);
-        let status = Status::new(pod, earlier.and_then(|earlier| earlier.deleted));
-        let (stage, last_end) = (status.stage(), status.last_end());
+        let uid = pod.metadata.uid();
+        let Some(earlier) = earlier.filter(|earlier| earlier.uid == uid) else {
+            let view = PodView::new(pod, None);
+            return Self::of_version(uid, &view, view.problem().map(Box::new));
+        };
+
+        let view = PodView::new(pod, earlier.deleted);
+        let problem = match view.problem() {
+            Some(problem) => Some(Box::new(problem)),
+            None => earlier.problem.clone().filter(|problem| view.has_forgotten(problem)),
+        };
+        let mut attempt = Self::of_version(uid, &view, problem);
+        attempt.started = earlier.started.or(attempt.started);
+        if earlier.survived_failure.is_some() {
+            attempt.survived_failure.clone_from(&earlier.survived_failure);
+        }
+        if attempt.is_deleting() { attempt.deleted_after(earlier) } else { attempt.changed_after(earlier, now) }
+    }
+
+    /// The state that one version of a Pod shows by itself, given its `problem`.
+    fn of_version(uid: Uid, view: &PodView<'_>, problem: Option<Box<PodProblem>>) -> Self {
+        let metadata = &view.pod.metadata;
         let owner = metadata.controller().or_else(|| metadata.owners().next());
-        let (job, job_name) = owner.map(|it| (it.uid, it.name)).unwrap_or_default();
+        let (job, job_name) = owner.map(|owner| (owner.uid, owner.name)).unwrap_or_default();
         let index = metadata.annotation(COMPLETION_INDEX).or(metadata.annotation(TASK_INDEX));
-        let forgotten = || earlier?.problem.clone().filter(|problem| status.has_forgotten(problem));
-        let problem = status.problem().map(Box::new).or_else(forgotten);
-        let setback = problem.as_ref().map(|problem| &problem.diagnosis).filter(|it| it.is_setback());
-        let grace_end = metadata.deletion_time().filter(|_| stage < PodStage::Succeeded);
-        let attempt = Self {
-            setback: earlier.and_then(|earlier| earlier.setback.clone()).or_else(|| setback.cloned().map(Box::new)),
+        let member = Member {
+            task: metadata.annotation(TASK).map(text::head),
+            index: index.and_then(|index| index.parse().ok()),
+        };
+
+        let stage = view.stage();
+        let has_ended = stage >= PodStage::Succeeded;
+        let grace_end = if has_ended { None } else { metadata.deletion_time() };
+        let diagnosis = problem.as_ref().map(|problem| &problem.diagnosis);
+        let survived_failure = diagnosis.filter(|diagnosis| diagnosis.matters_if_survived()).cloned().map(Box::new);
+        let last_obstacle = diagnosis.map(|diagnosis| diagnosis.kind).filter(|kind| kind.is_obstacle());
+        Self {
             pod: metadata.key(),
             uid,
             resource_version: metadata.resource_version(),
             job,
             job_name,
-            member: Member {
-                task: metadata.annotation(TASK).map(text::head),
-                index: index.and_then(|index| index.parse().ok()),
-            },
+            member,
             stage,
-            is_set_up: status.is_set_up(),
-            deleted: status.deleted,
+            is_set_up: view.is_set_up(),
+            deleted: view.deleted,
             grace_end,
-            node: grace_end.and_then(|_| pod.spec.node_name.clone()),
+            node: if grace_end.is_some() { view.pod.spec.node_name.clone() } else { None },
             created: metadata.creation_time(),
-            started: earlier.and_then(|earlier| earlier.started).or(status.started()),
-            ended: last_end.filter(|_| stage >= PodStage::Succeeded),
-            restarts: status.restarts(),
-            running: status.running(),
-            since: status.last_progress(),
-            last_obstacle: problem.as_ref().map(|problem| problem.diagnosis.kind).filter(|kind| kind.is_obstacle()),
-            failures: status.failures(),
+            started: view.started(),
+            ended: if has_ended { view.last_end() } else { None },
+            restarts: view.restarts(),
+            running: view.running(),
+            since: view.last_progress(),
+            last_obstacle,
+            failures: view.failures(),
             problem,
-            lingering: Lingering::of(&status).map(Box::new),
-        };
-        match earlier {
-            Some(earlier) if attempt.is_deleting() => attempt.deleted_after(earlier),
-            Some(earlier) => attempt.changed_after(earlier, now),
-            None => attempt,
+            survived_failure,
+            lingering: Lingering::of(view).map(Box::new),
         }
     }
 
-    /// A Pod's status has no time for the start of an obstacle, nor for the removal of a scheduling gate.
+    /// Updates `since`. A Pod's status has no time for the start of an obstacle or the removal of a scheduling gate, so
+    /// the time of the watch event is used.
     fn changed_after(mut self, earlier: &Self, now: WallTime) -> Self {
         let has_progressed = self.since > earlier.since;
         let known_obstacle = if has_progressed { None } else { earlier.last_obstacle };
@@ -140,20 +167,24 @@ impl Attempt {
         self
     }
 
-    /// Stopping a Pod overwrites why it was waiting or had failed.
-    fn deleted_after(self, earlier: &Self) -> Self {
-        let says_more = earlier.problem.is_some() && !earlier.is_only_deleted() && self.is_only_deleted();
-        let had_ended = earlier.stage >= PodStage::Succeeded && (earlier.problem.is_some() || self.is_only_deleted());
-        Self {
-            running: if had_ended { earlier.running.clone() } else { earlier.running.clone().or(self.running) },
-            failures: self.failures.max(earlier.failures),
-            problem: if says_more || had_ended { earlier.problem.clone() } else { self.problem },
-            lingering: earlier.lingering.clone(),
-            ..self
+    /// Keeps what the `earlier` version showed, because stopping a Pod overwrites why it was waiting or had failed.
+    fn deleted_after(mut self, earlier: &Self) -> Self {
+        let had_problem = earlier.problem.is_some();
+        let deletion_hides_problem = had_problem && !earlier.is_only_deleted() && self.is_only_deleted();
+        let had_ended = earlier.stage >= PodStage::Succeeded && (had_problem || self.is_only_deleted());
+        if had_ended || deletion_hides_problem {
+            self.problem.clone_from(&earlier.problem);
         }
+        if had_ended || earlier.running.is_some() {
+            self.running.clone_from(&earlier.running);
+        }
+        self.failures = self.failures.max(earlier.failures);
+        self.lingering.clone_from(&earlier.lingering);
+        self
     }
 
-    /// Its state once it no longer exists. A list after a gap in the watch does not show when it was deleted.
+    /// Its state once it does not exist any more. If a relist finds it missing, the time of its deletion is unknown,
+    /// and `now` is used.
     pub(crate) fn gone(&self, now: WallTime) -> Self {
         Self { grace_end: None, deleted: self.deleted.or(Some(now)), ..self.clone() }
     }
@@ -166,13 +197,19 @@ impl Attempt {
         self.deleted.is_some()
     }
 
-    /// What its status shows, without events.
+    /// When the container in `running` started.
+    pub(super) fn running_since(&self) -> Option<WallTime> {
+        let (_, since) = self.running.as_ref()?;
+        *since
+    }
+
+    /// The kind of problem that its status shows, without considering events.
     pub(crate) fn kind(&self) -> Option<FailureKind> {
         self.problem.as_ref().map(|problem| problem.diagnosis.kind)
     }
 
-    /// Whether its status shows anything that may fail or hold up its Job.
-    pub(crate) fn is_troubled(&self) -> bool {
+    /// Whether its status shows anything that may fail its Job or keep it from finishing.
+    pub(crate) fn has_problem(&self) -> bool {
         self.problem.is_some() || self.is_lingering()
     }
 
@@ -180,12 +217,13 @@ impl Attempt {
         self.problem.as_ref().filter(|problem| problem.is_failure).map(|problem| problem.at)
     }
 
-    /// Whether nothing was wrong with it when it was deleted.
+    /// Whether it was deleted before it finished, and nothing else was wrong with it.
     pub(super) fn is_only_deleted(&self) -> bool {
         self.kind() == Some(FailureKind::PodDeleted)
     }
 
-    /// False if a container exited with 0 only because the Pod was stopped. The Job then counts it as failed.
+    /// Whether it has succeeded. That excludes a container that exited with 0 only because the Pod was stopped, which
+    /// the Job counts as a failure.
     pub(crate) fn has_succeeded(&self) -> bool {
         self.stage == PodStage::Succeeded && self.failed_at().is_none()
     }
@@ -195,7 +233,7 @@ impl Attempt {
         self.member == failed.member && self.created > failed.created && self.created >= failed.failed_at()
     }
 
-    /// The Job of a Pod that ended longer ago has been recorded.
+    /// Whether it has not ended, or did so in the last ten minutes. The run of an older Pod is assumed to be recorded.
     pub(crate) fn is_recent(&self, now: WallTime) -> bool {
         self.ended.is_none_or(|ended| now - ended < TimeDelta::minutes(10))
     }
@@ -204,30 +242,50 @@ impl Attempt {
         ObjectKey::new(self.pod.namespace.clone(), &*self.job_name)
     }
 
-    /// Why it has failed or was deleted, or what it has survived.
-    pub(crate) fn failure(&self, events: &[Arc<Event>]) -> Option<Diagnosis> {
-        let problem = self.problem.as_deref().filter(|problem| !problem.diagnosis.kind.is_obstacle())?;
-        let own = || Some(problem.diagnosis.clone()).filter(|it| problem.is_failure || it.is_setback());
-        Probe::kill(&self.uid, problem, events).or_else(own)
+    /// Why it has failed or was deleted, or which failure it has survived.
+    pub(crate) fn failure(&self, events: &[Arc<StoredEvent>]) -> Option<Diagnosis> {
+        let problem = self.problem.as_deref()?;
+        if problem.diagnosis.kind.is_obstacle() {
+            return None;
+        }
+        if let Some(probe_failure) = Probe::kill(&self.uid, problem, events) {
+            return Some(probe_failure);
+        }
+        if problem.is_failure || problem.diagnosis.matters_if_survived() {
+            Some(problem.diagnosis.clone())
+        } else {
+            None
+        }
     }
 
-    pub(super) fn setback(&self, events: &[Arc<Event>]) -> Option<Diagnosis> {
-        self.setback.as_deref().cloned().or_else(|| self.failure(events).filter(Diagnosis::is_setback))
+    /// A failure that is worth reporting even if the Job succeeds.
+    pub(super) fn survived_failure(&self, events: &[Arc<StoredEvent>]) -> Option<Diagnosis> {
+        match self.survived_failure.as_deref() {
+            Some(remembered) => Some(remembered.clone()),
+            None => self.failure(events).filter(Diagnosis::matters_if_survived),
+        }
     }
 
     /// What keeps it from starting or ending, or did when it was deleted.
-    pub(crate) fn obstacle(&self, job: &JobObject, events: &[Arc<Event>], now: WallTime) -> Option<Diagnosis> {
-        let own = self.problem.as_ref().map(|problem| &problem.diagnosis).filter(|it| it.kind.is_obstacle());
-        let lingering = || self.lingering.as_ref()?.diagnosis(job, self.failure(events));
-        let setup = || {
-            let is_waiting = self.started.is_none() && !self.is_set_up;
-            is_waiting.then(|| Event::setup_failure(self, events, self.deleted.unwrap_or(now))).flatten()
-        };
-        own.map(|cause| self.with_pull_error(cause, events)).or_else(lingering).or_else(setup)
+    pub(crate) fn obstacle(&self, job: &JobObject, events: &[Arc<StoredEvent>], now: WallTime) -> Option<Diagnosis> {
+        if let Some(problem) = &self.problem
+            && problem.diagnosis.kind.is_obstacle()
+        {
+            return Some(self.with_pull_error(&problem.diagnosis, events));
+        }
+        if let Some(lingering) = &self.lingering
+            && let Some(sidecar) = lingering.diagnosis(job, self.failure(events))
+        {
+            return Some(sidecar);
+        }
+        if self.started.is_some() || self.is_set_up {
+            return None;
+        }
+        StoredEvent::setup_failure(self, events, self.deleted.unwrap_or(now))
     }
 
-    /// While an older kubelet backs off, only an event says why the pull has failed.
-    fn with_pull_error(&self, cause: &Diagnosis, events: &[Arc<Event>]) -> Diagnosis {
+    /// Adds why an image pull failed. During `ImagePullBackOff`, an older kubelet reports that only in an event.
+    fn with_pull_error(&self, cause: &Diagnosis, events: &[Arc<StoredEvent>]) -> Diagnosis {
         let mut cause = cause.clone();
         if cause.kind == FailureKind::ImagePull
             && cause.message.is_none()
@@ -239,8 +297,9 @@ impl Attempt {
         cause
     }
 
-    /// When its [obstacle](Self::obstacle) began. Without a watch, only the Warnings show that.
-    pub(super) fn held_since(&self, events: &[Arc<Event>]) -> Option<WallTime> {
+    /// When its [obstacle](Self::obstacle) began. For a caller that does not watch the Pod, only the Warnings show
+    /// that.
+    pub(super) fn held_since(&self, events: &[Arc<StoredEvent>]) -> Option<WallTime> {
         let reasons: &[&str] = match self.kind() {
             Some(FailureKind::Unschedulable | FailureKind::MissingClaim) => &SCHEDULING_REASONS,
             Some(kind) if kind.is_obstacle() => &CONTAINER_REASONS,

@@ -1,22 +1,24 @@
-//! The Pods of one Job that have succeeded or been deleted, as far as a later diagnosis needs them.
+//! Remembers a few of a Job's Pods after they have succeeded or been deleted, because a later diagnosis of the Job may
+//! need them.
 
 use std::sync::Arc;
 
-use super::Attempt;
+use super::PodAttempt;
 use crate::model::WallTime;
 
 const MOST_PODS: usize = 8;
 
+/// Up to [`MOST_PODS`] succeeded or deleted Pods of one Job.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FormerPods {
-    pods: Vec<Arc<Attempt>>,
+    pods: Vec<Arc<PodAttempt>>,
     /// The Pod of the Job that failed first, even if it still exists. It decides which of `pods` are worth keeping.
-    first_failure: Option<Arc<Attempt>>,
+    first_failure: Option<Arc<PodAttempt>>,
 }
 
 impl FormerPods {
-    /// Takes in a new version of any Pod of the Job.
-    pub(crate) fn follow_failures(&mut self, pod: &Arc<Attempt>) {
+    /// Updates `first_failure`. Call it with each new version of any Pod of the Job.
+    pub(crate) fn follow_failures(&mut self, pod: &Arc<PodAttempt>) {
         self.first_failure.take_if(|first| first.uid == pod.uid);
         let Some(failed_at) = failure_time(pod) else { return };
         if self.first_failure.as_ref().is_none_or(|first| Some(failed_at) < first.failed_at()) {
@@ -24,9 +26,10 @@ impl FormerPods {
         }
     }
 
-    pub(crate) fn remember(&mut self, pod: Arc<Attempt>) {
+    /// Adds or updates a Pod that has succeeded or been deleted.
+    pub(crate) fn remember(&mut self, pod: Arc<PodAttempt>) {
         match self.pods.iter_mut().find(|known| known.uid == pod.uid) {
-            // Its later versions are decoded without the earlier ones.
+            // Later versions of a succeeded Pod are decoded without the earlier ones, and so show less.
             Some(known) if known.has_succeeded() => {}
             Some(known) => *known = pod,
             None => {
@@ -39,30 +42,32 @@ impl FormerPods {
         }
     }
 
-    /// The first Pod has the start time. After it come the first failure, what is known of its retries, and other failures.
+    /// The index of the Pod to forget. The Pod at index 0 always stays, because it has the Job's start time. Next in
+    /// importance are the first failure, its retries, other failures, and deleted Pods.
     fn least_needed(&self) -> usize {
         let known = self.pods.iter().chain(&self.first_failure);
-        let first = known.filter(|pod| failure_time(pod).is_some()).min_by_key(|pod| pod.failed_at());
-        let need = |pod: &Arc<Attempt>| {
-            let is_first = first.is_some_and(|first| first.uid == pod.uid);
-            let is_its_retry = first.is_some_and(|first| pod.replaces(first)) && !pod.is_only_deleted();
-            (is_first, is_its_retry, has_failed(pod), pod.is_only_deleted())
+        let first_failure = known.filter(|pod| failure_time(pod).is_some()).min_by_key(|pod| pod.failed_at());
+        let importance = |pod: &PodAttempt| {
+            let is_first_failure = first_failure.is_some_and(|first| first.uid == pod.uid);
+            let is_its_retry = first_failure.is_some_and(|first| pod.replaces(first)) && !pod.is_only_deleted();
+            (is_first_failure, is_its_retry, has_failed(pod), pod.is_only_deleted())
         };
-        (1..self.pods.len()).min_by_key(|index| need(&self.pods[*index])).unwrap_or(0)
+        (1..self.pods.len()).min_by_key(|index| importance(&self.pods[*index])).unwrap_or(0)
     }
 
-    /// These and the `current` Pods, each once.
-    pub(crate) fn with(&self, mut current: Vec<Arc<Attempt>>) -> Vec<Arc<Attempt>> {
-        let gone = Vec::from_iter(self.pods.iter().filter(|pod| current.iter().all(|it| it.uid != pod.uid)).cloned());
+    /// The remembered Pods that are not among the `current` ones, followed by those.
+    pub(crate) fn with(&self, mut current: Vec<Arc<PodAttempt>>) -> Vec<Arc<PodAttempt>> {
+        let mut gone = self.pods.clone();
+        gone.retain(|pod| current.iter().all(|other| other.uid != pod.uid));
         current.splice(..0, gone);
         current
     }
 }
 
-fn has_failed(pod: &Attempt) -> bool {
-    pod.is_troubled() && !pod.is_only_deleted() && !pod.has_succeeded()
+fn has_failed(pod: &PodAttempt) -> bool {
+    pod.has_problem() && !pod.is_only_deleted() && !pod.has_succeeded()
 }
 
-fn failure_time(pod: &Attempt) -> Option<WallTime> {
+fn failure_time(pod: &PodAttempt) -> Option<WallTime> {
     if has_failed(pod) { pod.failed_at() } else { None }
 }

@@ -1,24 +1,26 @@
-//! Which log explains a failure, and how its text becomes part of the cause. [`crate::query`] reads it.
+//! Decides which container log explains a failure, and adds its text to the diagnosis. [`crate::query`] sends the
+//! request for the log.
 
 use std::sync::Arc;
 
-use super::{Findings, output};
+use super::{JobFindings, output};
 use crate::model::{Diagnosis, FailureKind, Job, ObjectKey, Uid, UnreadLog, WallTime};
 
-/// The kubelet responds with status 200 and such a text if the container or its log file is removed.
+/// If the container or its log file was removed, the kubelet responds with status 200 and a body that begins like this.
 const KUBELET_ERRORS: [&str; 3] =
     ["unable to retrieve container logs for ", "failed to try resolving symlinks in path ", "failed to open log file "];
 
-/// Which start of a container has failed.
+/// Which instance of a container has failed. The kubelet keeps the logs of the current and the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Instance {
     Current,
     Previous,
-    /// The first, under `OnFailure`. The kubelet restarts it at once, so it may be the previous one by now.
+    /// The first instance under `restartPolicy: OnFailure`. The kubelet restarts it at once, so it may be the previous
+    /// one by the time that its log is read.
     First,
 }
 
-/// One failure of a container, whose log may say more than its Pod's status.
+/// One failure of a container whose log may give more information than its Pod's status.
 #[derive(Clone, Debug)]
 pub(crate) struct FailedContainer {
     pub(crate) job: Arc<str>,
@@ -28,21 +30,22 @@ pub(crate) struct FailedContainer {
     pub(crate) instance: Instance,
     pub(crate) failed_at: WallTime,
     exit_code: Option<i32>,
-    /// What the Pod's status has of the log.
+    /// The termination message in the Pod's status.
     termination_message: Option<Box<str>>,
 }
 
-/// What the log of a [`FailedContainer`] gave.
+/// The end of the log of a [`FailedContainer`], or why it could not be read.
 #[derive(Clone, Debug)]
 pub(crate) struct LogEnd {
     pub(crate) container: FailedContainer,
     pub(crate) output: Result<Box<str>, UnreadLog>,
 }
 
-impl Findings {
+impl JobFindings {
     /// The container that the cause is about, if its log is worth reading.
     pub(crate) fn failed_container(&self, job: &Job) -> Option<FailedContainer> {
-        let (cause, pod) = (self.cause.as_ref()?, self.pod.as_ref()?);
+        let cause = self.cause.as_ref()?;
+        let pod = self.pod.as_ref()?;
         if !has_log(cause) {
             return None;
         }
@@ -68,14 +71,14 @@ impl FailedContainer {
         (&self.pod_uid, &self.name, self.failed_at) == (&other.pod_uid, &other.name, other.failed_at)
     }
 
-    /// Whether both are attempts of one Job that failed alike.
+    /// Whether both are attempts of one Job in which the same container failed with the same exit code.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         (&self.job, &self.name, self.exit_code) == (&other.job, &other.name, other.exit_code)
     }
 }
 
 impl LogEnd {
-    /// The output in the body of a response for `pods/log`.
+    /// Extracts an excerpt from the body of a response for `pods/log`.
     pub(crate) fn output_of(body: &str) -> Result<Box<str>, UnreadLog> {
         if KUBELET_ERRORS.iter().any(|error| body.starts_with(error)) {
             return Err(UnreadLog::Gone);
@@ -83,7 +86,7 @@ impl LogEnd {
         output::of(body).ok_or(UnreadLog::Empty)
     }
 
-    /// Completes `cause`, if that is the failure of this container in the Job with the name `job`.
+    /// Adds the output to `cause`, if that is the failure of this container in the Job named `job`.
     pub(crate) fn add_to(&self, job: &str, cause: &mut Diagnosis) {
         let container = &self.container;
         let is_its_failure = *container.job == *job
@@ -93,7 +96,7 @@ impl LogEnd {
         if !is_its_failure {
             return;
         }
-        // A container that is being stopped writes on after the read.
+        // A container that is being stopped can write more after its log was read.
         let has_later_message =
             cause.termination_message.is_some() && cause.termination_message != container.termination_message;
         match &self.output {

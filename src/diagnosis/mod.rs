@@ -1,5 +1,9 @@
-//! Why a Job failed or makes no progress, as a pure function of the Job, its Pods and their events. The controller, the
-//! commands and the dashboard all use it.
+//! Finds out why a Job failed or makes no progress, as a pure function of the Job, its Pods and their events. The
+//! controller, the commands and the dashboard all use it.
+//!
+//! Begin with [`diagnose`], which returns [`JobFindings`]. Its input has one [`PodAttempt`] for each Pod. A cause is
+//! either a *failure*, such as a container that exited with an error, or an *obstacle*, which keeps the Job from
+//! finishing without failing it, such as an image that cannot be pulled.
 
 mod attempt;
 mod culprit;
@@ -14,172 +18,259 @@ mod text;
 
 use std::sync::Arc;
 
-pub(crate) use self::attempt::{Attempt, PodStage};
+pub(crate) use self::attempt::{PodAttempt, PodStage};
 pub(crate) use self::former::FormerPods;
 pub(crate) use self::log::{FailedContainer, Instance, LogEnd};
 pub(crate) use self::sidecar::{DEFAULT_CONTAINER, is_known_sidecar};
-pub(crate) use crate::model::Event;
-use crate::model::{Circumstance, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime};
+pub(crate) use crate::model::StoredEvent;
+use crate::model::{CauseDetail, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime};
 
-/// What the Pods of a Job show.
+/// What the Pods and events of a Job show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Findings {
-    /// Why it failed. For an unfinished Job: what holds it up, or else why its last attempt failed.
+pub(crate) struct JobFindings {
+    /// Why the Job failed. For an unfinished Job, this is its obstacle, or else why its last attempt failed.
     pub(crate) cause: Option<Diagnosis>,
     /// The Pod that `cause` is about.
-    pub(crate) pod: Option<Arc<Attempt>>,
-    /// Since when an obstacle has held up the unfinished Job.
+    pub(crate) pod: Option<Arc<PodAttempt>>,
+    /// When the obstacle of an unfinished Job began.
     pub(crate) held_since: Option<WallTime>,
-    /// When that obstacle ends although no object changes.
+    /// When that obstacle expires even if no object changes.
     pub(crate) expiry: Option<WallTime>,
-    /// An OOM kill, a disruption or a probe. Even a Job that succeeds after one may have left work undone.
-    pub(crate) setback: Option<Diagnosis>,
-    /// For an unfinished Job without a cause: the last Warning about it or one of its current Pods.
+    /// An OOM kill, a disruption or a failed probe. A Job that succeeds after one may still have left work undone.
+    pub(crate) survived_failure: Option<Diagnosis>,
+    /// For an unfinished Job without a cause, the last Warning about it or about one of its current Pods.
     pub(crate) warning: Option<Box<str>>,
-    /// When its first container started.
+    /// When the Job's first container started.
     pub(crate) started: Option<WallTime>,
 }
 
-/// `pods` are those of `job`, oldest first, and may include deleted ones. `events` are newest first.
-pub(crate) fn diagnose(job: &JobObject, pods: &[Arc<Attempt>], events: &[Arc<Event>], now: WallTime) -> Findings {
-    let case = job.progress.as_deref().map(|progress| Case { job, progress, pods, events, now });
-    let found = case.as_ref().and_then(Case::cause);
-    let needs_warning = found.is_none() && job.finish.is_none();
-    let setback = pods.iter().rev().find_map(|pod| Some(about(pod, pod.setback(events)?)));
-    Findings {
-        setback: setback.and_then(|it| it.cause),
-        warning: case.filter(|_| needs_warning).and_then(|case| case.last_warning()),
-        started: pods.iter().filter_map(|pod| pod.started).min(),
-        ..found.unwrap_or_default()
+impl JobFindings {
+    fn of_job(cause: Diagnosis) -> Self {
+        Self { cause: Some(cause), ..Self::default() }
+    }
+
+    fn of_pod(pod: &Arc<PodAttempt>, cause: Diagnosis) -> Self {
+        Self { pod: Some(pod.clone()), ..Self::of_job(Diagnosis { member: pod.member.clone(), ..cause }) }
+    }
+
+    /// Completes the findings about a Job that has failed or was aborted for this `reason`.
+    fn with_job_reason(mut self, reason: &str) -> Self {
+        if let Some(cause) = &mut self.cause {
+            cause.job_reason = Some(reason.into());
+        }
+        self.held_since = None;
+        self
     }
 }
 
-fn about(pod: &Arc<Attempt>, cause: Diagnosis) -> Findings {
-    Findings { pod: Some(pod.clone()), ..of_job(Diagnosis { member: pod.member.clone(), ..cause }) }
+/// Diagnoses `job`. Its `pods` must be oldest first, and may include deleted ones. `events` must be newest first.
+pub(crate) fn diagnose(
+    job: &JobObject,
+    pods: &[Arc<PodAttempt>],
+    events: &[Arc<StoredEvent>],
+    now: WallTime,
+) -> JobFindings {
+    let mut findings = JobFindings::default();
+    if let Some(progress) = job.progress.as_deref() {
+        let unsuccessful = UnsuccessfulJob { job, progress, pods, events, now };
+        if let Some(found) = unsuccessful.cause() {
+            findings = found;
+        } else if job.finish.is_none() {
+            findings.warning = unsuccessful.last_warning();
+        }
+    }
+    findings.survived_failure = newest_survived_failure(pods, events);
+    findings.started = pods.iter().filter_map(|pod| pod.started).min();
+    findings
 }
 
-fn of_job(cause: Diagnosis) -> Findings {
-    Findings { cause: Some(cause), ..Findings::default() }
+fn newest_survived_failure(pods: &[Arc<PodAttempt>], events: &[Arc<StoredEvent>]) -> Option<Diagnosis> {
+    for pod in pods.iter().rev() {
+        if let Some(failure) = pod.survived_failure(events) {
+            return Some(Diagnosis { member: pod.member.clone(), ..failure });
+        }
+    }
+    None
 }
 
-/// A Job that has not succeeded.
-struct Case<'a> {
+/// Whether the obstacles of deleted Pods count. They do once the Job has been stopped, because that deletes its Pods.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum DeletedPods {
+    Include,
+    Ignore,
+}
+
+/// A Job that has failed or is unfinished, with its Pods and events.
+struct UnsuccessfulJob<'a> {
     job: &'a JobObject,
     progress: &'a JobProgress,
-    pods: &'a [Arc<Attempt>],
-    events: &'a [Arc<Event>],
+    pods: &'a [Arc<PodAttempt>],
+    events: &'a [Arc<StoredEvent>],
     now: WallTime,
 }
 
-impl Case<'_> {
-    fn cause(&self) -> Option<Findings> {
+impl UnsuccessfulJob<'_> {
+    /// Chooses between a Pod's failure, an obstacle and the Job's own reason, depending on the Job's state.
+    fn cause(&self) -> Option<JobFindings> {
         let culprit = culprit::find(self.progress, self.pods);
-        let failure = culprit.as_ref().and_then(|it| self.failure(it.pod));
-        let is_own = |_: &Findings| culprit.as_ref().is_some_and(|it| !it.pod.is_only_deleted());
-        let (own, was_stopped) = (failure.clone().filter(is_own), |pod: &Attempt| pod.is_deleting());
-        let (reason, found) = match (self.progress.state, &self.progress.condition) {
+        let any_failure = culprit.as_ref().and_then(|culprit| self.failure(culprit.pod));
+        // The mere deletion of a Pod is often only the effect of stopping the Job, so an obstacle takes precedence.
+        let is_deletion = culprit.as_ref().is_some_and(|culprit| culprit.pod.is_only_deleted());
+        let real_failure = if is_deletion { None } else { any_failure.clone() };
+
+        match (self.progress.state, &self.progress.condition) {
             (JobState::Failed, Some((reason, _))) if **reason == *FailureKind::Deadline.as_str() => {
-                let unrecovered = own.filter(|_| culprit.is_some_and(|it| !it.has_recovered));
-                (&**reason, self.obstacle(was_stopped).or(unrecovered).unwrap_or_else(|| self.overrun()))
+                let has_recovered = culprit.is_some_and(|culprit| culprit.has_recovered);
+                let unrecovered_failure = if has_recovered { None } else { real_failure };
+                let found = self.obstacle(DeletedPods::Include).or(unrecovered_failure);
+                Some(found.unwrap_or_else(|| self.deadline_exceeded()).with_job_reason(reason))
             }
             (JobState::Failed, Some((reason, message))) => {
-                let found = own.or_else(|| self.obstacle(was_stopped)).or(failure);
-                (&**reason, found.unwrap_or_else(|| self.own_reason(message)))
+                let found = real_failure.or_else(|| self.obstacle(DeletedPods::Include)).or(any_failure);
+                Some(found.unwrap_or_else(|| self.own_reason(message)).with_job_reason(reason))
             }
             (JobState::Aborted, Some((_, message))) => {
-                let found = own.or_else(|| self.obstacle(was_stopped));
-                (Diagnosis::ABORTED, found.unwrap_or_else(|| self.own_reason(message)))
+                let found = real_failure.or_else(|| self.obstacle(DeletedPods::Include));
+                Some(found.unwrap_or_else(|| self.own_reason(message)).with_job_reason(Diagnosis::ABORTED))
             }
-            // Suspending a Job deletes its Pods.
-            (JobState::Held, Some(_)) => return None,
-            _ if self.job.deleting => return self.obstacle(was_stopped).or(own),
+            // Suspending a Job deletes its Pods, which is not a failure.
+            (JobState::Held, Some(_)) => None,
+            _ if self.job.deleting => self.obstacle(DeletedPods::Include).or(real_failure),
             _ => {
-                // A gang that lacks a failed Pod waits because of that failure.
-                let is_effect = |it: &Findings| own.is_some() && it.cause.as_ref().is_some_and(waits_for_gang);
-                return self.obstacle(|_| false).filter(|it| !is_effect(it)).or(failure);
+                let Some(obstacle) = self.obstacle(DeletedPods::Ignore) else { return any_failure };
+                // If one Pod of a gang has failed, the others wait only because of that failure.
+                let is_effect = real_failure.is_some() && obstacle.cause.as_ref().is_some_and(waits_for_gang);
+                if is_effect { any_failure } else { Some(obstacle) }
             }
-        };
-        let cause = found.cause.map(|cause| Diagnosis { job_reason: Some(reason.into()), ..cause });
-        Some(Findings { cause, held_since: None, ..found })
+        }
     }
 
-    /// No Pod shows a cause.
-    fn own_reason(&self, message: &str) -> Findings {
+    /// The `message` of the Job's own condition, for when no Pod shows a cause.
+    fn own_reason(&self, message: &str) -> JobFindings {
         let mut message = text::head(message);
         if let Some(warning) = self.last_warning() {
             message = format!("{message}. {warning}").into();
         }
-        of_job(Diagnosis { message: Some(message), ..FailureKind::JobFailed.into() })
+        JobFindings::of_job(Diagnosis { message: Some(message), ..FailureKind::JobFailed.into() })
     }
 
-    /// Quotes the newest Warning that no progress has followed.
+    fn newest_pod_creation(&self) -> Option<WallTime> {
+        self.pods.iter().filter_map(|pod| pod.created).max()
+    }
+
+    /// Quotes the newest Warning after which its Job or Pod has made no progress.
     fn last_warning(&self) -> Option<Box<str>> {
-        let newest_pod = self.pods.iter().filter_map(|pod| pod.created).max();
-        let is_current = |event: &Event| {
+        let newest_pod_creation = self.newest_pod_creation();
+        let is_current = |event: &StoredEvent| {
             if event.object == self.job.uid {
-                return Some(event.last) > newest_pod && !event.repeats_job_state();
+                return Some(event.last) > newest_pod_creation && !event.repeats_job_state();
             }
             let Some(pod) = self.pods.iter().find(|pod| pod.uid == event.object) else { return false };
-            let running_since = pod.running.as_ref().and_then(|(_, since)| *since);
-            pod.stage < PodStage::Succeeded && Some(event.last) >= pod.since && Some(event.last) > running_since
+            pod.stage < PodStage::Succeeded && Some(event.last) >= pod.since && Some(event.last) > pod.running_since()
         };
         let event = self.events.iter().find(|event| event.is_warning && is_current(event))?;
         Some(event.quoted())
     }
 
-    fn failure(&self, pod: &Arc<Attempt>) -> Option<Findings> {
+    /// Why `pod` failed, with the number of failed attempts.
+    fn failure(&self, pod: &Arc<PodAttempt>) -> Option<JobFindings> {
         let cause = pod.failure(self.events)?;
-        let counts = cause.kind != FailureKind::Deadline;
-        let attempts = if counts { culprit::attempts(self.progress, self.pods, pod) } else { 0 };
-        Some(about(pod, Diagnosis { attempts, ..cause }))
+        let is_deadline = cause.kind == FailureKind::Deadline;
+        let attempts = if is_deadline { 0 } else { culprit::attempts(self.progress, self.pods, pod) };
+        Some(JobFindings::of_pod(pod, Diagnosis { attempts, ..cause }))
     }
 
-    /// The deadline, and a container that it stopped.
-    fn overrun(&self) -> Findings {
-        let running = self.pods.iter().rev().find_map(|pod| Some((pod, pod.running.clone()?.0)));
-        let stopped = |(pod, name): (&Arc<Attempt>, _)| {
-            let stop = pod.problem.as_ref().filter(|_| pod.is_only_deleted());
-            let termination_message = stop.and_then(|it| it.diagnosis.termination_message.clone());
-            about(pod, Diagnosis { container: Some(name), termination_message, ..FailureKind::Deadline.into() })
-        };
-        running.map_or_else(|| of_job(FailureKind::Deadline.into()), stopped)
+    /// Names the deadline as the cause, with the container that was running when it passed.
+    fn deadline_exceeded(&self) -> JobFindings {
+        let mut cause = Diagnosis::from(FailureKind::Deadline);
+        for pod in self.pods.iter().rev() {
+            let Some((container, _)) = &pod.running else { continue };
+            cause.container = Some(container.clone());
+            if pod.is_only_deleted()
+                && let Some(deletion) = &pod.problem
+            {
+                cause.termination_message = deletion.diagnosis.termination_message.clone();
+            }
+            return JobFindings::of_pod(pod, cause);
+        }
+        JobFindings::of_job(cause)
     }
 
-    /// What keeps the current Pods from starting or ending, or the Job from having any. A deleted Pod needs `counts`.
-    fn obstacle(&self, counts: impl Fn(&Attempt) -> bool) -> Option<Findings> {
-        let is_current =
-            |pod: &&Arc<Attempt>| if pod.is_deleting() { counts(pod) } else { pod.stage < PodStage::Succeeded };
-        let current = || self.pods.iter().filter(is_current);
-        let obstacles = current().filter_map(|pod| Some((pod, pod.obstacle(self.job, self.events, self.now)?)));
-        let of_pod = obstacles.min_by_key(|(_, cause)| (waits_for_gang(cause), cause.kind.usually_heals()));
-        let lacks_pods = of_pod.as_ref().map_or(current().next().is_none(), |(_, cause)| waits_for_gang(cause));
-        let of_job = lacks_pods.then(|| self.creation(of_pod.is_some())).flatten();
-        of_job.or(of_pod.map(|(pod, cause)| Findings { held_since: pod.held_since(self.events), ..about(pod, cause) }))
+    /// What keeps the Job's current Pods from starting or ending, or keeps the Job from having any.
+    fn obstacle(&self, deleted: DeletedPods) -> Option<JobFindings> {
+        let mut has_current_pod = false;
+        let mut obstacles = Vec::new();
+        for pod in self.pods {
+            let is_current =
+                if pod.is_deleting() { deleted == DeletedPods::Include } else { pod.stage < PodStage::Succeeded };
+            if !is_current {
+                continue;
+            }
+            has_current_pod = true;
+            if let Some(cause) = pod.obstacle(self.job, self.events, self.now) {
+                obstacles.push((pod, cause));
+            }
+        }
+        if !has_current_pod {
+            return self.creation_failure(false);
+        }
+
+        // An obstacle that needs a user comes first, and a Pod that only waits for its gang comes last.
+        let (pod, cause) =
+            obstacles.into_iter().min_by_key(|(_, cause)| (waits_for_gang(cause), cause.kind.usually_heals()))?;
+        if waits_for_gang(&cause)
+            && let Some(found) = self.creation_failure(true)
+        {
+            return Some(found);
+        }
+        Some(JobFindings { held_since: pod.held_since(self.events), ..JobFindings::of_pod(pod, cause) })
     }
 
-    /// Why Pods are not created. `has_gang`: the Job's Pods only wait for further ones.
-    fn creation(&self, has_gang: bool) -> Option<Findings> {
+    /// Why the Job's Pods are not created. With `is_gang_incomplete`, it has some, which only wait for the others.
+    fn creation_failure(&self, is_gang_incomplete: bool) -> Option<JobFindings> {
         let has_had_pods = match self.progress.state {
-            JobState::NotReady | JobState::Running => !has_gang,
+            JobState::NotReady | JobState::Running => !is_gang_incomplete,
             JobState::Failed | JobState::Aborted => self.progress.failed_pods > 0,
             JobState::NoPod | JobState::Held => false,
         };
-        let newest_pod = self.pods.iter().filter_map(|pod| pod.created).max();
-        // A Volcano Job without Pods may be past a rejection, and waiting in its queue.
-        let expiry = |it: &Event| (it.is_warning && self.job.is_queued()).then(|| it.expiry(self.job.creation_time, 1));
-        let is_over = |it: &Event| expiry(it).is_some_and(|expiry| expiry <= self.now);
-        let is_current = |it: &&Arc<Event>| it.object == self.job.uid && Some(it.last) > newest_pod && !is_over(it);
-        let events = || self.events.iter().filter(|_| !has_had_pods).filter(is_current);
-        let cause = events().find_map(|event| event.rejection().or_else(|| event.refusal()))?;
-        let rejections = || events().filter(|event| event.rejection().is_some());
-        let (held_since, expiry) =
-            (rejections().map(|it| it.first).min(), rejections().filter_map(|it| expiry(it)).max());
-        Some(Findings { held_since, expiry, ..of_job(cause) })
+        if has_had_pods {
+            return None;
+        }
+        let mut events = self.current_job_events();
+        let cause = events.iter().find_map(|event| event.rejection().or_else(|| event.admission_failure()))?;
+        events.retain(|event| event.rejection().is_some());
+        Some(JobFindings {
+            held_since: events.iter().map(|rejection| rejection.first).min(),
+            expiry: events.iter().filter_map(|rejection| self.expiry_of(rejection)).max(),
+            ..JobFindings::of_job(cause)
+        })
+    }
+
+    /// The events about the Job itself that are newer than all its Pods and have not expired.
+    fn current_job_events(&self) -> Vec<&StoredEvent> {
+        let newest_pod_creation = self.newest_pod_creation();
+        let mut current: Vec<&StoredEvent> = Vec::new();
+        for event in self.events {
+            if event.object != self.job.uid || Some(event.last) <= newest_pod_creation {
+                continue;
+            }
+            if self.expiry_of(event).is_none_or(|expiry| expiry > self.now) {
+                current.push(event);
+            }
+        }
+        current
+    }
+
+    /// When an event about the Job stops counting. Only the Warnings of a queued Volcano Job expire: such a Job has no
+    /// Pods either way, so it may be past the rejection and simply waiting in its queue.
+    fn expiry_of(&self, event: &StoredEvent) -> Option<WallTime> {
+        if event.is_warning && self.job.is_queued() { Some(event.expiry(self.job.creation_time, 1)) } else { None }
     }
 }
 
+/// Whether the Pod is unschedulable only because of other Pods that must be scheduled together with it.
 fn waits_for_gang(cause: &Diagnosis) -> bool {
-    cause.circumstance == Some(Circumstance::Gang)
+    cause.detail == Some(CauseDetail::Gang)
 }
 
 #[cfg(test)]

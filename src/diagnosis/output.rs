@@ -1,4 +1,4 @@
-//! Turns what a container wrote into plain text of a size that can be stored and sent.
+//! Turns a container's log or termination message into plain text that is short enough to store and send.
 
 use serde_json::{Map, Value};
 
@@ -21,14 +21,16 @@ pub(super) fn of(text: &str) -> Option<Box<str>> {
     excerpt(lines.join("\n").trim_matches('\n'), OutputLimits::WHOLE_BYTES)
 }
 
-/// An escape sequence that does not end takes only the rest of its line with it.
+/// Strips escape sequences and control characters. It works on one line, so that an unterminated sequence cannot
+/// swallow the following lines.
 fn plain(line: &str) -> String {
     let text = anstream::adapter::strip_str(line).to_string();
     text.replace(|c: char| c.is_control() && c != '\t', "").trim_end().to_owned()
 }
 
-/// A line of a JSON log as text: the level, the message, the error, the other plain fields, and then any trace.
-/// Other JSON stays as it is, because a program may parse the termination message.
+/// Converts a line of a JSON log to text: the level, the message, the error, the other scalar fields, and then any
+/// stack trace. Returns `None` for other JSON, which must stay unchanged because a program may parse the termination
+/// message.
 fn log_record(line: &str) -> Option<String> {
     let mut fields: Map<String, Value> = serde_json::from_str(line).ok()?;
     let message = take(&mut fields, &MESSAGE_FIELDS)?;
@@ -79,7 +81,7 @@ mod tests {
 
     use super::*;
 
-    /// The sizes of the history's last failure, of Slack, and of `--store-termination-messages`.
+    /// The size limits of the last failure in the history, of a Slack message, and of `--store-termination-messages`.
     const SIZES: [usize; 3] = [OutputLimits::WHOLE_BYTES, 300, 200];
 
     fn assert_kept(log: &str, line: &str) {

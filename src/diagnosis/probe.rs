@@ -1,16 +1,19 @@
-//! Containers that the kubelet stopped because a probe or the postStart hook failed. Only events show that.
+//! Detects that the kubelet stopped a container because a probe or the postStart hook failed. The Pod's status shows
+//! only the exit code, so this needs the events.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::attempt::Problem;
+use super::attempt::PodProblem;
 use super::status::{SIGNALLED, SKEW};
 use super::text;
 use crate::api::pod::{Container, WirePod};
-use crate::model::{Circumstance, Diagnosis, Event, FailureKind, Uid};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, StoredEvent, Uid};
 
+/// Kubernetes' default for `failureThreshold`.
 const DEFAULT_THRESHOLD: u32 = 3;
+/// Kubernetes' default for `terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_S: i64 = 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,8 +24,8 @@ enum Kind {
 }
 
 impl Kind {
-    /// The result, if `event` is the kubelet's Warning of this kind.
-    fn result(self, event: &Event) -> Option<&str> {
+    /// The probe's output, if `event` is the kubelet's Warning that a probe of this kind failed.
+    fn result(self, event: &StoredEvent) -> Option<&str> {
         match (self, &*event.reason) {
             (Self::Liveness, "Unhealthy") => event.message.strip_prefix("Liveness probe failed:"),
             (Self::Startup, "Unhealthy") => event.message.strip_prefix("Startup probe failed:"),
@@ -32,59 +35,80 @@ impl Kind {
     }
 }
 
+/// A probe or hook whose failure makes the kubelet stop the container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Probe {
     kind: Kind,
     threshold: u32,
     grace_s: i64,
-    /// Its output is then the container's, and may hold secrets.
+    /// Whether it is an `exec` probe. Its output then comes from the container, and may hold secrets.
     runs_command: bool,
 }
 
 impl Probe {
+    /// The liveness probe, the startup probe and the postStart hook of `container`, as far as it has them.
     pub(super) fn all(pod: &WirePod, container: &Container) -> Vec<Self> {
-        let probes = [
+        let specs = [
             (Kind::Liveness, &container.liveness_probe, DEFAULT_THRESHOLD),
             (Kind::Startup, &container.startup_probe, DEFAULT_THRESHOLD),
             (Kind::PostStart, &container.lifecycle.post_start, 1),
         ];
-        let probes = probes.into_iter().filter_map(|(kind, probe, threshold)| {
-            let probe = probe.as_ref()?;
-            let grace_s = probe.termination_grace_period_seconds.or(pod.spec.termination_grace_period_seconds);
-            Some(Self {
+        let mut probes = Vec::new();
+        for (kind, spec, default_threshold) in specs {
+            let Some(spec) = spec else { continue };
+            let grace_s = spec.termination_grace_period_seconds.or(pod.spec.termination_grace_period_seconds);
+            probes.push(Self {
                 kind,
-                threshold: probe.failure_threshold.map_or(threshold, i32::unsigned_abs),
+                threshold: spec.failure_threshold.map_or(default_threshold, i32::unsigned_abs),
                 grace_s: grace_s.unwrap_or(DEFAULT_GRACE_S),
-                runs_command: probe.exec.is_some(),
-            })
-        });
-        probes.collect()
+                runs_command: spec.exec.is_some(),
+            });
+        }
+        probes
     }
 
-    /// The cause, if a probe failed just before the container of `problem` exited. Unless a signal ended the container, the
-    /// probe must also have reached its threshold: a startup probe fails in most starts.
-    pub(super) fn kill(pod: &Uid, problem: &Problem, events: &[Arc<Event>]) -> Option<Diagnosis> {
-        let (exit, ended) = (&problem.diagnosis, problem.at);
-        let is_about_it = |it: &&Arc<Event>| {
-            it.object == *pod && (it.container.is_none() || it.container == exit.container) && it.first - ended <= SKEW
-        };
-        problem.probes.iter().find_map(|probe| {
-            let failures = || events.iter().filter(is_about_it).filter_map(|it| Some((it, probe.kind.result(it)?)));
-            let stop = TimeDelta::try_seconds(probe.grace_s)?.checked_add(&SKEW)?;
-            let (_, result) = failures().next().filter(|(it, _)| ended - it.last <= stop)?;
-            let count = failures().map(|(it, _)| it.count).fold(0, u32::saturating_add);
-            let is_signalled = exit.exit_code.is_some_and(|code| SIGNALLED.contains(&code));
-            (count >= probe.threshold || is_signalled).then(|| probe.diagnosis(exit.clone(), result))
-        })
+    /// The cause, if one of its probes made the kubelet stop the container of `problem`. `events` must be newest first.
+    pub(super) fn kill(pod: &Uid, problem: &PodProblem, events: &[Arc<StoredEvent>]) -> Option<Diagnosis> {
+        problem.probes.iter().find_map(|probe| probe.as_cause(pod, problem, events))
+    }
+
+    /// The cause, if this probe failed just before the container exited.
+    fn as_cause(&self, pod: &Uid, problem: &PodProblem, events: &[Arc<StoredEvent>]) -> Option<Diagnosis> {
+        let exit = &problem.diagnosis;
+        let mut failures = Vec::new();
+        for event in events {
+            let is_about_container =
+                event.object == *pod && (event.container.is_none() || event.container == exit.container);
+            if is_about_container
+                && event.first - problem.at <= SKEW
+                && let Some(result) = self.kind.result(event)
+            {
+                failures.push((event, result));
+            }
+        }
+        let (newest, result) = failures.first().copied()?;
+        let longest_shutdown = TimeDelta::try_seconds(self.grace_s)?.checked_add(&SKEW)?;
+        if problem.at - newest.last > longest_shutdown {
+            return None;
+        }
+        // A startup probe fails a few times in most starts. So unless a signal ended the container, the probe must have
+        // reached its threshold.
+        let count = failures.iter().map(|(event, _)| event.count).fold(0, u32::saturating_add);
+        let is_signalled = exit.exit_code.is_some_and(|code| SIGNALLED.contains(&code));
+        if count < self.threshold && !is_signalled {
+            return None;
+        }
+        Some(self.diagnosis(exit.clone(), result))
     }
 
     fn diagnosis(&self, exit: Diagnosis, result: &str) -> Diagnosis {
-        let message = Some(text::tail(result)).filter(|it| !it.is_empty() && !self.runs_command);
-        let (kind, object, circumstance) = match self.kind {
+        let output = text::tail(result);
+        let message = if output.is_empty() || self.runs_command { None } else { Some(output) };
+        let (kind, object, detail) = match self.kind {
             Kind::Liveness => (FailureKind::ProbeFailed, Some("liveness".into()), None),
             Kind::Startup => (FailureKind::ProbeFailed, Some("startup".into()), None),
-            Kind::PostStart => (FailureKind::StartError, None, Some(Circumstance::PostStartHook)),
+            Kind::PostStart => (FailureKind::StartError, None, Some(CauseDetail::PostStartHook)),
         };
-        Diagnosis { kind, object, circumstance, message, ..exit }
+        Diagnosis { kind, object, detail, message, ..exit }
     }
 }

@@ -1,13 +1,17 @@
-//! Which containers do the work, and which only keep a Pod running.
+//! Detects a sidecar that keeps a Job's Pod running after the main container has finished.
+//!
+//! This is about sidecars in `spec.containers`, not native ones. Kubernetes does not mark them, so they are recognized
+//! by their names, by the annotation `kubectl.kubernetes.io/default-container`, or by their absence from the Job's
+//! template.
 
-use super::status::Status;
+use super::status::PodView;
 use super::text;
-use crate::api::pod::ContainerStatus;
+use crate::api::pod::{ContainerStatus, WirePod};
 use crate::model::{Diagnosis, FailureKind, JobObject, JobProgress, JobState};
 
 pub(crate) const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
-/// Words in the names of proxies and agents, between hyphens.
+/// Words that appear, between hyphens, in the container names of proxies and agents.
 const SIDECAR_WORDS: [&str; 15] = [
     "agent",
     "cloudsql",
@@ -26,62 +30,96 @@ const SIDECAR_WORDS: [&str; 15] = [
     "sidecar",
 ];
 
-/// The names that proxies give their own containers. These are no guess, wherever the container stands.
+/// The container names of well-known proxies. These are sidecars for certain, even in the first position.
 const PROXIES: [&str; 5] = ["cloud-sql-proxy", "cloudsql-proxy", "daprd", "istio-proxy", "linkerd-proxy"];
 
 pub(crate) fn is_known_sidecar(name: &str) -> bool {
     name.split('-').any(|word| SIDECAR_WORDS.contains(&word))
 }
 
-/// A container that runs on after a main container has finished.
+/// A container that keeps running after a main container has finished.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lingering {
     container: Box<str>,
-    /// The unfinished containers that are main containers too, unless they were injected.
+    /// The unfinished containers that count as main containers too, unless a webhook injected them.
     undecided: Vec<Box<str>>,
-    /// The containers in the order of the Pod's spec, and whether each runs. Empty if an annotation names the main one.
+    /// The containers in the order of the Pod's spec, and whether each is running. It is empty if the annotation names
+    /// the main container.
     order: Vec<(Box<str>, bool)>,
 }
 
 impl Lingering {
-    pub(super) fn of(status: &Status<'_>) -> Option<Self> {
-        let (pod, statuses) = (status.pod, &status.pod.status.container_statuses);
+    pub(super) fn of(view: &PodView<'_>) -> Option<Self> {
+        let pod = view.pod;
+        let statuses = &pod.status.container_statuses;
+        let running = statuses.iter().find(|status| status.state.running.is_some())?;
+
         let annotated = pod.metadata.annotation(DEFAULT_CONTAINER);
-        let annotated = annotated.filter(|name| statuses.iter().any(|it| *it.name == **name));
-        let are_all_known = statuses.iter().all(|it| is_known_sidecar(&it.name));
-        let only = annotated.or(pod.spec.containers.first().map(|it| &*it.name).filter(|_| are_all_known));
-        let main = || statuses.iter().filter(|it| only.map_or(!is_known_sidecar(&it.name), |name| *it.name == *name));
-        let has_finished = |it: &ContainerStatus| {
-            let end = it.state.terminated.as_ref().filter(|end| !status.was_stopped(end));
-            end.is_some_and(|end| end.exit_code == 0 || &*pod.spec.restart_policy == "Never")
-        };
-        let other = statuses.iter().find(|it| it.state.running.is_some()).filter(|_| main().any(has_finished))?;
-        let undecided = main().filter(|it| !has_finished(it)).map(|it| it.name.clone()).collect();
-        let is_running = |name: &str| statuses.iter().any(|it| *it.name == *name && it.state.running.is_some());
-        let containers = pod.spec.containers.iter().filter(|_| annotated.is_none());
-        let order = containers.map(|container| (container.name.clone(), is_running(&container.name))).collect();
-        Some(Self { container: other.name.clone(), undecided, order })
+        let annotated = annotated.filter(|name| statuses.iter().any(|status| *status.name == **name));
+        let main = main_containers(pod, annotated);
+        if !main.iter().any(|status| has_finished(view, status)) {
+            return None;
+        }
+        let unfinished = main.iter().filter(|status| !has_finished(view, status));
+        let undecided = unfinished.map(|status| status.name.clone()).collect();
+
+        let mut order = Vec::new();
+        if annotated.is_none() {
+            for container in &pod.spec.containers {
+                let is_running =
+                    statuses.iter().any(|status| status.name == container.name && status.state.running.is_some());
+                order.push((container.name.clone(), is_running));
+            }
+        }
+        Some(Self { container: running.name.clone(), undecided, order })
     }
 
-    /// Whether the template's first container still runs. It usually does the work, whatever words its name has.
+    /// Whether the template's first container is still running. That one usually does the work, whatever its name, so
+    /// it would only be a guess to call it a sidecar.
     fn is_guess(&self, progress: &JobProgress) -> bool {
         let first = self.order.iter().find(|(name, _)| !progress.lacks_container(name));
         first.is_some_and(|(name, is_running)| *is_running && !PROXIES.contains(&&**name))
     }
 
-    /// `failure` is that of the main container.
+    /// The cause `Sidecar`, unless a main container may still be working. `failure` is that of the main container.
     pub(super) fn diagnosis(&self, job: &JobObject, failure: Option<Diagnosis>) -> Option<Diagnosis> {
         let progress = job.progress.as_deref()?;
-        // That the Job had to be stopped is the evidence for a guess.
+        // A guess is accepted only once the Job has had to be stopped.
         let was_stopped = job.deleting || matches!(progress.state, JobState::Failed | JobState::Aborted);
         if self.is_guess(progress) && !was_stopped {
             return None;
         }
-        let failure = failure.filter(|it| it.exit_code.is_some());
-        self.undecided.iter().all(|name| progress.lacks_container(name)).then(|| Diagnosis {
+        let are_all_injected = self.undecided.iter().all(|name| progress.lacks_container(name));
+        if !are_all_injected {
+            return None;
+        }
+        let exit = failure.filter(|failure| failure.exit_code.is_some());
+        Some(Diagnosis {
             container: Some(self.container.clone()),
-            message: failure.map(|failure| text::head(&failure.to_string())),
+            message: exit.map(|exit| text::head(&exit.to_string())),
             ..FailureKind::Sidecar.into()
         })
     }
+}
+
+/// The containers that do the Pod's work: the `annotated` one, or else those whose names do not suggest a sidecar, or
+/// else the first.
+fn main_containers<'a>(pod: &'a WirePod, annotated: Option<&str>) -> Vec<&'a ContainerStatus> {
+    let statuses = &pod.status.container_statuses;
+    if let Some(name) = annotated {
+        return statuses.iter().filter(|status| *status.name == *name).collect();
+    }
+    let main: Vec<&ContainerStatus> = statuses.iter().filter(|status| !is_known_sidecar(&status.name)).collect();
+    if main.is_empty()
+        && let Some(first) = pod.spec.containers.first()
+    {
+        return statuses.iter().filter(|status| status.name == first.name).collect();
+    }
+    main
+}
+
+/// Whether the container has exited by itself and will not be restarted.
+fn has_finished(view: &PodView<'_>, status: &ContainerStatus) -> bool {
+    let Some(end) = &status.state.terminated else { return false };
+    !view.was_stopped(end) && (end.exit_code == 0 || &*view.pod.spec.restart_policy == "Never")
 }

@@ -1,41 +1,44 @@
-//! What one version of a Pod says.
+//! Interprets the status of one version of a Pod: how far the Pod has come, and what is wrong with it. Begin with
+//! [`PodView::problem`].
+//!
+//! A container was *stopped* if it terminated because its Pod was deleted. Its exit code then does not count as a
+//! failure.
 
 use chrono::TimeDelta;
 
-use super::attempt::{PodStage, Problem};
+use super::attempt::{PodProblem, PodStage};
 use super::probe::Probe;
 use super::{Instance, output, text};
 use crate::api::pod::{Condition, Container, ContainerStatus, Detail, Resources, WirePod};
-use crate::model::{Circumstance, Diagnosis, FailureKind, WallTime};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, WallTime, earlier_of};
 
-/// SIGKILL and SIGTERM.
+/// The exit codes after SIGKILL and SIGTERM.
 pub(super) const SIGNALLED: [i32; 2] = [137, 143];
-/// How much earlier than its deletion a Pod may seem to be stopped. The node has another clock, and the first request may
-/// have gone unseen.
+/// How much earlier than the deletion of its Pod a stopped container may seem to have ended. The node has another
+/// clock, and the watch may have missed the first DELETE.
 pub(super) const SKEW: TimeDelta = TimeDelta::seconds(5);
-/// The kubelet has stopped a container because of a restart rule of another.
+/// The kubelet has stopped a container because of another container's restart rule.
 const RESTARTING_ALL: &str = "RestartingAllContainers";
+/// The kubelet cannot find the container any more.
 const NOT_FOUND: &str = "ContainerStatusUnknown";
 const OOM_KILLED: &str = "OOMKilled";
 const BY_KUBELET: &str = "TerminationByKubelet";
-/// The kubelet copies up to 80 lines and 2,048 bytes of a log. A smaller message is the whole log, or the container's own.
+/// With `FallbackToLogsOnError`, the kubelet copies up to 80 lines and 2,048 bytes of the log into the termination
+/// message. A smaller message is either the whole log or one that the container wrote itself.
 const COPIED_LINES: usize = 80;
 const COPIED_BYTES: usize = 2000;
 
-pub(super) struct Status<'a> {
+/// One version of a Pod.
+pub(super) struct PodView<'a> {
     pub(super) pod: &'a WirePod,
-    /// A container that ends from then on was stopped.
+    /// When the Pod's deletion was requested. A container that ends from then on was stopped.
     pub(super) deleted: Option<WallTime>,
 }
 
-impl<'a> Status<'a> {
-    /// `deleted` is from an earlier version.
+impl<'a> PodView<'a> {
+    /// `deleted` is the time of the deletion request, if an earlier version of the Pod has shown it.
     pub(super) fn new(pod: &'a WirePod, deleted: Option<WallTime>) -> Self {
-        // A Pod that has ended gets no grace period, so what ended in that second was not stopped.
-        let grace_s = Some(pod.metadata.deletion_grace_s()).filter(|grace_s| *grace_s > 0).unwrap_or(-1);
-        let request =
-            |at: WallTime| TimeDelta::try_seconds(grace_s).and_then(|it| at.checked_sub_signed(it)).unwrap_or(at);
-        Self { pod, deleted: deleted.or(pod.metadata.deletion_time().map(request)) }
+        Self { pod, deleted: deleted.or_else(|| deletion_request_time(pod)) }
     }
 
     pub(super) fn stage(&self) -> PodStage {
@@ -43,7 +46,7 @@ impl<'a> Status<'a> {
             "Succeeded" => PodStage::Succeeded,
             "Failed" => PodStage::Failed,
             phase if phase == "Running" || self.started().is_some() => PodStage::Started,
-            _ if self.unscheduled().is_some_and(|it| &*it.reason == "SchedulingGated") => PodStage::Queued,
+            _ if self.unscheduled().is_some_and(is_gated) => PodStage::Queued,
             _ => PodStage::Starting,
         }
     }
@@ -52,13 +55,14 @@ impl<'a> Status<'a> {
         self.condition("PodReadyToStartContainers", "True").is_some()
     }
 
-    /// A container that never ran has the time zero.
+    /// When the first container started. A container that never ran has the Unix epoch as its start time.
     pub(super) fn started(&self) -> Option<WallTime> {
-        self.states().filter_map(|it| it.started_at).filter(|at| at.timestamp() > 0).min()
+        self.states().filter_map(|state| state.started_at).filter(|at| at.timestamp() > 0).min()
     }
 
+    /// When a container last terminated.
     pub(super) fn last_end(&self) -> Option<WallTime> {
-        self.states().filter_map(|it| it.finished_at).max()
+        self.states().filter_map(|state| state.finished_at).max()
     }
 
     /// When the Pod was created, was bound to a node or got its sandbox, or when a container ended.
@@ -68,167 +72,216 @@ impl<'a> Status<'a> {
         times.into_iter().flatten().max().max(self.last_end())
     }
 
+    /// The first container that is running, or was until the Pod was deleted, and when it started.
     pub(super) fn running(&self) -> Option<(Box<str>, Option<WallTime>)> {
-        self.workers().find_map(|it| {
-            let stopped = it.state.terminated.as_ref().filter(|end| self.was_stopped(end));
-            Some((it.name.clone(), it.state.running.as_ref().or(stopped)?.started_at))
-        })
+        for status in self.workers() {
+            let stopped = status.state.terminated.as_ref().filter(|end| self.was_stopped(end));
+            if let Some(state) = status.state.running.as_ref().or(stopped) {
+                return Some((status.name.clone(), state.started_at));
+            }
+        }
+        None
     }
 
     pub(super) fn restarts(&self) -> u32 {
-        self.workers().map(|it| it.restart_count.unsigned_abs()).fold(0, u32::saturating_add)
+        self.workers().map(|status| status.restart_count.unsigned_abs()).fold(0, u32::saturating_add)
     }
 
+    /// How often the Pod has failed: once for each restart after a failure, and once more if it is in a failed state.
     pub(super) fn failures(&self) -> u32 {
-        let restarts = self.workers().map(|it| match it.last_state.terminated.as_ref().map(|end| &*end.reason) {
-            Some(RESTARTING_ALL) => 0,
-            // The kubelet counts a restart that may not follow.
-            Some(NOT_FOUND) if it.state.running.is_none() => it.restart_count.unsigned_abs().saturating_sub(1),
-            _ => it.restart_count.unsigned_abs(),
-        });
-        let has_failed = |it: &ContainerStatus| match &it.state.terminated {
-            Some(end) => self.is_failure(end) && !self.was_stopped(end),
-            None => {
-                it.state.waiting.is_some() && it.last_state.terminated.as_ref().is_some_and(|end| self.is_failure(end))
-            }
-        };
-        let is_over = self.workers().any(has_failed) || self.disruption().is_some();
-        restarts.fold(is_over.into(), u32::saturating_add)
+        let restarts = self.workers().map(restarts_after_failure).fold(0, u32::saturating_add);
+        let is_failed_now = self.workers().any(|status| self.is_failed_now(status)) || self.disruption().is_some();
+        restarts.saturating_add(u32::from(is_failed_now))
     }
 
-    pub(super) fn problem(&self) -> Option<Problem> {
-        let was_cut_short = || self.deleted.is_some() && (self.running().is_some() || self.disruption().is_some());
-        if self.stage() == PodStage::Succeeded && !was_cut_short() {
-            let survived = self.disruption().or_else(|| self.any_oom_kill()).or_else(|| self.probed_exit());
-            return survived.map(|it| Problem { is_failure: false, ..it });
+    /// Whether the container has failed and has not been restarted yet.
+    fn is_failed_now(&self, status: &ContainerStatus) -> bool {
+        if let Some(end) = &status.state.terminated {
+            return self.is_failure(end) && !self.was_stopped(end);
         }
-        self.disruption()
-            .map(|it| self.with_last_output(it))
-            .or_else(|| self.statuses().find_map(|it| self.waiting(it)))
+        status.state.waiting.is_some() && status.last_state.terminated.as_ref().is_some_and(|end| self.is_failure(end))
+    }
+
+    /// What is wrong with the Pod. The checks are in the order of precedence.
+    pub(super) fn problem(&self) -> Option<PodProblem> {
+        if self.stage() == PodStage::Succeeded && !self.was_cut_short() {
+            let survived = self.disruption().or_else(|| self.any_oom_kill()).or_else(|| self.probed_exit())?;
+            return Some(PodProblem { is_failure: false, ..survived });
+        }
+        if let Some(disruption) = self.disruption() {
+            return Some(self.with_last_output(disruption));
+        }
+        self.statuses()
+            .find_map(|status| self.waiting(status))
             .or_else(|| self.termination(self.workers()))
             .or_else(|| self.scheduling())
             .or_else(|| self.failing_sidecar())
-            .or_else(|| {
-                Some(self.with_last_output(self.problem_at(Some(self.deleted?), FailureKind::PodDeleted.into())))
-            })
+            .or_else(|| self.deletion())
     }
 
-    /// Whether the container of `failure` has been restarted and has not ended since, but shows no last end. The kubelet
-    /// takes that from the dead container, which may have been removed.
-    pub(super) fn has_forgotten(&self, failure: &Problem) -> bool {
-        let status = self.workers().find(|it| Some(&it.name) == failure.diagnosis.container.as_ref());
+    /// Whether the Pod was deleted before it had finished its work.
+    fn was_cut_short(&self) -> bool {
+        self.deleted.is_some() && (self.running().is_some() || self.disruption().is_some())
+    }
+
+    fn deletion(&self) -> Option<PodProblem> {
+        let deleted = self.deleted?;
+        let problem = self.problem_at(Some(deleted), FailureKind::PodDeleted.into());
+        Some(self.with_last_output(problem))
+    }
+
+    /// Whether the status has lost an earlier `failure`: its container has been restarted and has not ended since, but
+    /// has no `lastState`. The kubelet takes that from the dead container, which may have been removed.
+    pub(super) fn has_forgotten(&self, failure: &PodProblem) -> bool {
+        let Some(name) = &failure.diagnosis.container else { return false };
+        let Some(status) = self.workers().find(|status| status.name == *name) else { return false };
         failure.is_failure
-            && status.is_some_and(|it| {
-                it.restart_count > 0 && it.state.terminated.is_none() && it.last_state.terminated.is_none()
-            })
+            && status.restart_count > 0
+            && status.state.terminated.is_none()
+            && status.last_state.terminated.is_none()
     }
 
-    /// Adds what a container had written when the whole Pod was stopped. With other reasons, the message is the kubelet's.
-    fn with_last_output(&self, mut problem: Problem) -> Problem {
-        let ends = self.workers().filter_map(|it| it.state.terminated.as_ref());
+    /// Adds the termination message of a container when the whole Pod was stopped. Only the reasons `Error` and
+    /// `OOMKilled` have the container's own output. With other reasons, the kubelet wrote the message.
+    fn with_last_output(&self, mut problem: PodProblem) -> PodProblem {
+        let ends = self.workers().filter_map(|status| status.state.terminated.as_ref());
         let mut stopped = ends.filter(|end| matches!(&*end.reason, "Error" | OOM_KILLED));
         problem.diagnosis.termination_message = stopped.find_map(|end| output::of(&end.message));
         problem
     }
 
-    /// Whether the deletion of the Pod brought a container to this, its current state.
+    /// Whether the deletion of the Pod caused `end`, which is the current state of one of its containers.
     pub(super) fn was_stopped(&self, end: &Detail) -> bool {
-        let skew = if SIGNALLED.contains(&end.exit_code) { SKEW } else { TimeDelta::zero() };
-        let is_later = |(ended, deleted): (WallTime, WallTime)| deleted - ended <= skew;
-        (&*end.reason != OOM_KILLED) && end.finished_at.zip(self.deleted).is_some_and(is_later)
+        let (Some(ended), Some(deleted)) = (end.finished_at, self.deleted) else { return false };
+        let tolerance = if SIGNALLED.contains(&end.exit_code) { SKEW } else { TimeDelta::zero() };
+        &*end.reason != OOM_KILLED && deleted - ended <= tolerance
     }
 
-    /// The kubelet reports every container of a deleted Pod as not found once it has removed them.
+    /// Whether a container's terminated state `end` is a failure of that container.
     fn is_failure(&self, end: &Detail) -> bool {
-        let is_later = end.finished_at.zip(self.deleted).is_some_and(|(ended, deleted)| ended >= deleted);
         match &*end.reason {
             RESTARTING_ALL => false,
+            // The kubelet reports every container of a deleted Pod as not found once it has removed them.
             NOT_FOUND => self.deleted.is_none(),
-            reason => end.exit_code != 0 && (reason == OOM_KILLED || !is_later),
+            OOM_KILLED => end.exit_code != 0,
+            _ => {
+                let is_after_deletion = self.deleted.is_some() && end.finished_at >= self.deleted;
+                end.exit_code != 0 && !is_after_deletion
+            }
         }
     }
 
-    /// Init containers come first.
+    /// The statuses of all containers, those of the init containers first.
     fn statuses(&self) -> impl Iterator<Item = &'a ContainerStatus> + use<'a> {
         self.pod.status.init_container_statuses.iter().chain(&self.pod.status.container_statuses)
     }
 
     fn states(&self) -> impl Iterator<Item = &Detail> {
-        self.statuses().flat_map(|it| [&it.state.running, &it.state.terminated, &it.last_state.terminated]).flatten()
+        self.statuses()
+            .flat_map(|status| [&status.state.running, &status.state.terminated, &status.last_state.terminated])
+            .flatten()
     }
 
-    /// All but the native sidecars, which are killed when the others have ended.
+    /// All containers except the native sidecars, which the kubelet kills when the others have ended.
     fn workers(&self) -> impl Iterator<Item = &ContainerStatus> {
         self.statuses().filter(|status| !self.pod.is_sidecar(status))
     }
 
     fn container(&self, name: &str) -> Option<&Container> {
-        self.pod.spec.init_containers.iter().chain(&self.pod.spec.containers).find(|it| *it.name == *name)
+        self.pod.spec.init_containers.iter().chain(&self.pod.spec.containers).find(|container| *container.name == *name)
     }
 
     fn condition(&self, kind: &str, status: &str) -> Option<&Condition> {
-        self.pod.status.conditions.iter().find(|it| *it.r#type == *kind && *it.status == *status)
+        self.pod.status.conditions.iter().find(|condition| *condition.r#type == *kind && *condition.status == *status)
     }
 
     fn unscheduled(&self) -> Option<&Condition> {
         self.condition("PodScheduled", "False")
     }
 
-    fn problem_at(&self, at: Option<WallTime>, diagnosis: Diagnosis) -> Problem {
+    /// A problem that began `at` that time. Without one, the last end of a container or the Pod's creation is used.
+    fn problem_at(&self, at: Option<WallTime>, diagnosis: Diagnosis) -> PodProblem {
         let at = at.filter(|at| at.timestamp() > 0).or(self.last_end().max(self.pod.metadata.creation_time()));
         let is_failure = !diagnosis.kind.is_obstacle();
-        Problem { at: at.unwrap_or_default(), is_failure, diagnosis, probes: Vec::new(), log: Some(Instance::Current) }
+        PodProblem {
+            at: at.unwrap_or_default(),
+            is_failure,
+            diagnosis,
+            probes: Vec::new(),
+            log: Some(Instance::Current),
+        }
     }
 
-    /// What stopped the whole Pod. The exit codes of its containers are only the effect.
-    fn disruption(&self) -> Option<Problem> {
+    /// What stopped the whole Pod, such as an eviction. The exit codes of its containers are then only the effect.
+    fn disruption(&self) -> Option<PodProblem> {
         let status = &self.pod.status;
-        // The condition is removed again if the eviction does not take place.
-        let has_effect = |it: &&Condition| {
-            self.deleted.is_some()
-                || &*status.phase == "Failed"
-                || &*status.phase == "Succeeded" && &*it.reason == BY_KUBELET
+        let condition = self.disruption_condition();
+        let (reason, message) = if status.reason.is_empty() {
+            let condition = condition?;
+            (&*condition.reason, &*condition.message)
+        } else {
+            (&*status.reason, &*status.message)
         };
-        let condition = self.condition("DisruptionTarget", "True").filter(has_effect);
-        let own = (!status.reason.is_empty()).then_some((&*status.reason, &*status.message));
-        let (reason, message) = own.or(condition.map(|it| (&*it.reason, &*it.message)))?;
         let diagnosis = match reason {
             "Preempting" | "PreemptionByScheduler" => with_message(FailureKind::Preempted, message),
-            "Evicted" if text::is_about_own_storage(message) => Diagnosis {
-                circumstance: Some(Circumstance::StorageLimit),
-                ..with_message(FailureKind::Evicted, message)
-            },
+            "Evicted" if text::is_about_own_storage(message) => {
+                Diagnosis { detail: Some(CauseDetail::StorageLimit), ..with_message(FailureKind::Evicted, message) }
+            }
             "Evicted" | "EvictionByEvictionAPI" | "DeletionByTaintManager" | "DeletionByDeviceTaintManager" => {
                 with_message(FailureKind::Evicted, message)
             }
             BY_KUBELET if message.starts_with("The node was low on") => with_message(FailureKind::Evicted, message),
             "DeadlineExceeded" => {
-                let killed =
-                    self.workers().find(|it| it.state.terminated.as_ref().is_some_and(|end| end.exit_code != 0));
-                Diagnosis {
-                    container: killed.map(|it| it.name.clone()),
-                    ..with_message(FailureKind::Deadline, message)
-                }
+                Diagnosis { container: self.killed_container(), ..with_message(FailureKind::Deadline, message) }
             }
             _ => Diagnosis {
-                circumstance: condition.map(|_| Circumstance::Disruption),
+                detail: condition.is_some().then_some(CauseDetail::Disruption),
                 ..with_message(FailureKind::PodFailed, &format!("{reason}: {message}"))
             },
         };
-        let began = condition.and_then(|it| it.last_transition_time).into_iter().chain(self.deleted).min();
+        let began = match condition.and_then(|condition| condition.last_transition_time) {
+            Some(marked) => Some(earlier_of(marked, self.deleted)),
+            None => self.deleted,
+        };
         Some(self.problem_at(began, diagnosis))
     }
 
-    fn scheduling(&self) -> Option<Problem> {
-        let message = &self.unscheduled().filter(|it| &*it.reason != "SchedulingGated")?.message;
+    /// The condition `DisruptionTarget`, if the disruption has taken place. Kubernetes sets the condition beforehand,
+    /// and removes it again if the eviction does not happen.
+    fn disruption_condition(&self) -> Option<&Condition> {
+        let condition = self.condition("DisruptionTarget", "True")?;
+        let has_taken_place = match &*self.pod.status.phase {
+            _ if self.deleted.is_some() => true,
+            "Failed" => true,
+            "Succeeded" => &*condition.reason == BY_KUBELET,
+            _ => false,
+        };
+        has_taken_place.then_some(condition)
+    }
+
+    /// The name of the first container that terminated with an error.
+    fn killed_container(&self) -> Option<Box<str>> {
+        let killed =
+            self.workers().find(|status| status.state.terminated.as_ref().is_some_and(|end| end.exit_code != 0))?;
+        Some(killed.name.clone())
+    }
+
+    /// Why the scheduler finds no node for the Pod.
+    fn scheduling(&self) -> Option<PodProblem> {
+        let condition = self.unscheduled()?;
+        if is_gated(condition) {
+            return None;
+        }
+        let message = &condition.message;
         let diagnosis = text::missing_object(message).unwrap_or_else(|| Diagnosis {
-            circumstance: text::scheduling_circumstance(message),
+            detail: text::scheduling_detail(message),
             ..with_message(FailureKind::Unschedulable, text::without_preemption(message))
         });
         Some(self.problem_at(None, diagnosis))
     }
 
-    fn waiting(&self, status: &ContainerStatus) -> Option<Problem> {
+    /// Why a container in the state `waiting` cannot start, if its reason is an error.
+    fn waiting(&self, status: &ContainerStatus) -> Option<PodProblem> {
         let waiting = status.state.waiting.as_ref()?;
         let message = (!waiting.message.is_empty()).then(|| text::tail(&waiting.message));
         let diagnosis = match &*waiting.reason {
@@ -239,9 +292,13 @@ impl<'a> Status<'a> {
             | "ImageInspectError"
             | "RegistryUnavailable"
             | "SignatureValidationFailed" => {
-                let object = self.container(&status.name).and_then(|it| it.image.as_deref()).map(text::head);
-                let message = object.as_ref().map_or(message, |image| text::pull_error(&waiting.message, image));
-                Diagnosis { object, message, ..FailureKind::ImagePull.into() }
+                let image =
+                    self.container(&status.name).and_then(|container| container.image.as_deref()).map(text::head);
+                let message = match &image {
+                    Some(image) => text::pull_error(&waiting.message, image),
+                    None => message,
+                };
+                Diagnosis { object: image, message, ..FailureKind::ImagePull.into() }
             }
             "CreateContainerConfigError" | "CreateContainerError" | "PreCreateHookError" => {
                 text::missing_object(&waiting.message)
@@ -249,46 +306,62 @@ impl<'a> Status<'a> {
             }
             "RunContainerError" | "PreStartHookError" => Diagnosis { message, ..FailureKind::StartError.into() },
             "PostStartHookError" => {
-                Diagnosis { message, circumstance: Some(Circumstance::PostStartHook), ..FailureKind::StartError.into() }
+                Diagnosis { message, detail: Some(CauseDetail::PostStartHook), ..FailureKind::StartError.into() }
             }
             _ => return None,
         };
         Some(self.problem_at(None, Diagnosis { container: Some(status.name.clone()), ..diagnosis }))
     }
 
-    /// The container that failed first, since the others may have failed because of it. An OOM kill wins a near tie.
-    fn termination<'b>(&self, statuses: impl Iterator<Item = &'b ContainerStatus>) -> Option<Problem> {
-        let ends = statuses.filter_map(|status| {
-            let now = status.state.terminated.as_ref().filter(|end| !self.was_stopped(end));
-            let has_succeeded = now.is_some_and(|end| end.exit_code == 0);
-            let mut ends = now.into_iter().chain(&status.last_state.terminated).filter(|_| !has_succeeded);
-            Some((status, ends.find(|end| self.is_failure(end))?))
-        });
-        let rank = |end: &Detail| {
-            let lead = if &*end.reason == OOM_KILLED { SKEW } else { TimeDelta::zero() };
-            (&*end.reason == NOT_FOUND, end.finished_at.and_then(|at| at.checked_sub_signed(lead)))
-        };
-        let (status, end) = ends.min_by_key(|(_, end)| rank(end))?;
+    /// The container among `statuses` that failed first, since the others may have failed because of it.
+    fn termination<'b>(&self, statuses: impl Iterator<Item = &'b ContainerStatus>) -> Option<PodProblem> {
+        let failures = statuses.filter_map(|status| Some((status, self.last_failure(status)?)));
+        let (status, end) = failures.min_by_key(|(_, end)| failure_order(end))?;
         Some(self.exit(status, end))
     }
 
-    /// The kernel may kill only a child process, and the container go on.
-    fn any_oom_kill(&self) -> Option<Problem> {
+    /// The state in which the container last failed, unless it has succeeded since.
+    fn last_failure<'b>(&self, status: &'b ContainerStatus) -> Option<&'b Detail> {
+        if let Some(end) = &status.state.terminated
+            && !self.was_stopped(end)
+        {
+            if end.exit_code == 0 {
+                return None;
+            }
+            if self.is_failure(end) {
+                return Some(end);
+            }
+        }
+        status.last_state.terminated.as_ref().filter(|end| self.is_failure(end))
+    }
+
+    /// An OOM kill in a Pod that has succeeded. The kernel may kill only a child process, so that the container
+    /// continues.
+    fn any_oom_kill(&self) -> Option<PodProblem> {
         self.workers().find_map(|status| {
             let mut ends = status.state.terminated.iter().chain(&status.last_state.terminated);
             Some(self.exit(status, ends.find(|end| &*end.reason == OOM_KILLED)?))
         })
     }
 
-    /// A container may exit with 0 when the kubelet stops it.
-    fn probed_exit(&self) -> Option<Problem> {
-        let probed =
-            self.workers().filter(|it| self.container(&it.name).is_some_and(|it| !Probe::all(self.pod, it).is_empty()));
-        probed.filter_map(|status| Some(self.exit(status, status.state.terminated.as_ref()?))).next()
+    /// The exit of a container that has a probe. It may have exited with 0 because the kubelet stopped it, which the
+    /// caller checks with the events.
+    fn probed_exit(&self) -> Option<PodProblem> {
+        for status in self.workers() {
+            if let Some(container) = self.container(&status.name)
+                && !Probe::all(self.pod, container).is_empty()
+                && let Some(end) = &status.state.terminated
+            {
+                return Some(self.exit(status, end));
+            }
+        }
+        None
     }
 
-    fn exit(&self, status: &ContainerStatus, end: &Detail) -> Problem {
-        let (name, container) = (&status.name, self.container(&status.name));
+    /// Interprets the terminated state `end` of a container.
+    fn exit(&self, status: &ContainerStatus, end: &Detail) -> PodProblem {
+        let name = &status.name;
+        let container = self.container(name);
         let exited = |kind: FailureKind| Diagnosis { exit_code: Some(end.exit_code), ..kind.into() };
         let diagnosis = match (&*end.reason, end.exit_code) {
             ("StartError" | "ContainerCannotRun", _) => {
@@ -296,11 +369,12 @@ impl<'a> Status<'a> {
                 Diagnosis { message, ..exited(FailureKind::StartError) }
             }
             (OOM_KILLED, _) => {
-                let (own, shared) =
-                    (container.and_then(|it| memory_limit(&it.resources)), memory_limit(&self.pod.spec.resources));
+                let container_limit = container.and_then(|container| memory_limit(&container.resources));
+                let pod_limit = memory_limit(&self.pod.spec.resources);
+                let has_only_pod_limit = container_limit.is_none() && pod_limit.is_some();
                 Diagnosis {
-                    circumstance: (own.is_none() && shared.is_some()).then_some(Circumstance::PodMemoryLimit),
-                    memory_limit: own.or(shared),
+                    detail: has_only_pod_limit.then_some(CauseDetail::PodMemoryLimit),
+                    memory_limit: container_limit.or(pod_limit),
                     termination_message: output::of(&end.message),
                     ..exited(FailureKind::OomKilled)
                 }
@@ -310,15 +384,19 @@ impl<'a> Status<'a> {
             }
             _ => Diagnosis { termination_message: output::of(&end.message), ..exited(FailureKind::Exit) },
         };
-        let probed = container.filter(|_| diagnosis.kind == FailureKind::Exit);
-        Problem {
+        let probes = match container {
+            Some(container) if diagnosis.kind == FailureKind::Exit => Probe::all(self.pod, container),
+            _ => Vec::new(),
+        };
+        PodProblem {
             log: self.log_of(status, end),
-            probes: probed.map(|container| Probe::all(self.pod, container)).unwrap_or_default(),
+            probes,
             ..self.problem_at(end.finished_at, Diagnosis { container: Some(name.clone()), ..diagnosis })
         }
     }
 
-    /// Which start of the container came to `end`; `None` if its log says no more than its termination message.
+    /// Which instance of the container terminated with `end`. Returns `None` if its log has nothing to add to its
+    /// termination message.
     fn log_of(&self, status: &ContainerStatus, end: &Detail) -> Option<Instance> {
         let message = &end.message;
         if !message.trim().is_empty() && message.len() < COPIED_BYTES && message.lines().count() < COPIED_LINES {
@@ -332,12 +410,48 @@ impl<'a> Status<'a> {
         Some(if restarts_at_once { Instance::First } else { Instance::Current })
     }
 
-    /// A native sidecar matters only while it keeps the main containers from starting.
-    fn failing_sidecar(&self) -> Option<Problem> {
+    /// The failure of a native sidecar. That matters only while it keeps the main containers from starting.
+    fn failing_sidecar(&self) -> Option<PodProblem> {
         let status = &self.pod.status;
-        let are_waiting = status.container_statuses.iter().all(|it| it.state.waiting.is_some());
-        self.termination(status.init_container_statuses.iter().filter(|it| are_waiting && it.state.waiting.is_some()))
+        if !status.container_statuses.iter().all(|main| main.state.waiting.is_some()) {
+            return None;
+        }
+        self.termination(status.init_container_statuses.iter().filter(|init| init.state.waiting.is_some()))
     }
+}
+
+/// When the deletion of `pod` was requested. Its `deletionTimestamp` is that time plus the grace period.
+fn deletion_request_time(pod: &WirePod) -> Option<WallTime> {
+    let deletion_time = pod.metadata.deletion_time()?;
+    // A Pod that has already ended gets no grace period. The request is then placed a second later, so that a container
+    // that ended in the same second does not count as stopped.
+    let grace_s = pod.metadata.deletion_grace_s();
+    let offset_s = if grace_s > 0 { grace_s } else { -1 };
+    let requested = TimeDelta::try_seconds(offset_s).and_then(|offset| deletion_time.checked_sub_signed(offset));
+    Some(requested.unwrap_or(deletion_time))
+}
+
+/// Whether the condition `PodScheduled` is false only because the Pod has a scheduling gate.
+fn is_gated(unscheduled: &Condition) -> bool {
+    &*unscheduled.reason == "SchedulingGated"
+}
+
+fn restarts_after_failure(status: &ContainerStatus) -> u32 {
+    let restarts = status.restart_count.unsigned_abs();
+    let Some(last_end) = &status.last_state.terminated else { return restarts };
+    match &*last_end.reason {
+        RESTARTING_ALL => 0,
+        // The kubelet has already counted a restart that may never happen.
+        NOT_FOUND if status.state.running.is_none() => restarts.saturating_sub(1),
+        _ => restarts,
+    }
+}
+
+/// Orders the failures of a Pod's containers by time. An OOM kill wins a near tie, and a lost container comes last.
+fn failure_order(end: &Detail) -> (bool, Option<WallTime>) {
+    let is_lost = &*end.reason == NOT_FOUND;
+    let head_start = if &*end.reason == OOM_KILLED { SKEW } else { TimeDelta::zero() };
+    (is_lost, end.finished_at.and_then(|at| at.checked_sub_signed(head_start)))
 }
 
 fn with_message(kind: FailureKind, message: &str) -> Diagnosis {

@@ -1,3 +1,6 @@
+//! Tests of [`diagnose`] on Pods and events that are written as JSON, and the builders that the submodules share. Times
+//! are seconds after the first Pod's creation.
+
 mod first;
 mod warnings;
 
@@ -15,7 +18,7 @@ fn time(second: u32) -> String {
     at(second).format("%FT%TZ").to_string()
 }
 
-/// `reason`: why it has failed.
+/// A Job that has failed for this `reason`, or an unfinished one.
 fn job(reason: Option<&str>) -> JobObject {
     let job = Job {
         key: ObjectKey::new("n", "j"),
@@ -52,6 +55,7 @@ fn job(reason: Option<&str>) -> JobObject {
     }
 }
 
+/// A Pod with one container, which is in the state `main`.
 fn pod(phase: &str, main: Value) -> Value {
     json!({
         "metadata": {"name": "p", "uid": "pod", "creationTimestamp": time(0)},
@@ -65,7 +69,7 @@ fn with(mut pod: Value, part: &str, field: &str, value: Value) -> Value {
     pod
 }
 
-/// Its deletion was requested at second 40.
+/// Marks `pod` as deleted. The request came at second 40, with a grace period of 2 seconds.
 fn deleted(pod: Value) -> Value {
     with(
         with(pod, "metadata", "deletionTimestamp", json!(time(42))),
@@ -87,20 +91,23 @@ fn waiting(reason: &str, message: &str) -> Value {
     json!({"waiting": {"reason": reason, "message": message}})
 }
 
-fn attempt(pod: &Value) -> Attempt {
-    Attempt::decode(&pod.to_string()).unwrap()
+fn attempt(pod: &Value) -> PodAttempt {
+    PodAttempt::decode(&pod.to_string()).unwrap()
 }
 
-fn event(object: &str, reason: &str, message: &str, count: u32) -> Arc<Event> {
-    let event = json!({"involvedObject": {"uid": object}, "reason": reason, "message": message, "count": count, "firstTimestamp": time(1)});
-    Event::decode(&event.to_string()).unwrap().into()
+fn event(object: &str, reason: &str, message: &str, count: u32) -> Arc<StoredEvent> {
+    let event = json!({"involvedObject": {"uid": object}, "reason": reason, "message": message, "count": count,
+        "firstTimestamp": time(1)});
+    StoredEvent::decode(&event.to_string()).unwrap().into()
 }
 
-fn sentence(reason: Option<&str>, pods: &[Value], events: &[Arc<Event>]) -> String {
+/// The diagnosed cause as users read it, or an empty string.
+fn sentence(reason: Option<&str>, pods: &[Value], events: &[Arc<StoredEvent>]) -> String {
     let pods: Vec<_> = pods.iter().map(attempt).map(Arc::new).collect();
     diagnose(&job(reason), &pods, events, at(10)).cause.map(|cause| cause.to_string()).unwrap_or_default()
 }
 
+/// The cause for a Job that has reached its backoff limit.
 fn failed(pods: &[Value]) -> String {
     sentence(Some("BackoffLimitExceeded"), pods, &[])
 }
@@ -123,7 +130,8 @@ fn a_native_sidecar_is_blamed_only_while_it_keeps_the_pod_from_starting() {
 
 #[test]
 fn restarts_and_pods_count_as_attempts_and_a_deleted_sibling_is_not_the_cause() {
-    let status = json!([{"name": "main", "restartCount": 2, "state": ended(137, "Error", 42), "lastState": ended(1, "Error", 20)}]);
+    let status = json!([{"name": "main", "restartCount": 2, "state": ended(137, "Error", 42),
+        "lastState": ended(1, "Error", 20)}]);
     let restarted = deleted(with(pod("Failed", json!({})), "status", "containerStatuses", status));
     assert_eq!(failed(&[restarted]), "Container main exited with code 1 (2 failed attempts)");
     let pods = [
@@ -170,7 +178,7 @@ fn a_disruption_wins_over_the_exit_codes_that_it_causes() {
 }
 
 #[test]
-fn obstacles_come_from_the_status_or_from_events() {
+fn the_status_or_an_event_shows_why_a_pod_does_not_start_or_end() {
     let creating = || pod("Pending", waiting("ContainerCreating", ""));
     let unscheduled = |reason: &str| {
         let message = "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available";
@@ -228,7 +236,7 @@ fn obstacles_come_from_the_status_or_from_events() {
 fn a_deadline_names_what_the_job_was_waiting_for() {
     let unknown = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
     let last = WirePod::decode(&deleted(pod("Failed", unknown)).to_string()).unwrap();
-    let last = Attempt::of(&last, Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))), at(42));
+    let last = PodAttempt::of(&last, Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))), at(42));
     let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[], at(50)).cause.unwrap();
     assert_eq!(cause.to_string(), "The Job exceeded its deadline. The image report:v9 cannot be pulled");
     let killed = deleted(pod("Failed", ended(137, "Error", 42)));

@@ -1,6 +1,6 @@
-//! Messages of the kubelet and the schedulers: what they mean, and a part that can be stored.
+//! Parses the messages of the kubelet and the schedulers, and shortens them so that they can be stored.
 
-use crate::model::{Circumstance, Diagnosis, FailureKind, shortened};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, shortened};
 
 const LONGEST_BYTES: usize = 200;
 
@@ -9,22 +9,27 @@ fn one_line(text: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// For messages that begin with the point.
+/// The start of `text` as one line, for messages that begin with what matters.
 pub(super) fn head(text: &str) -> Box<str> {
     shortened(one_line(text).trim_end_matches('.').to_owned(), LONGEST_BYTES).into()
 }
 
-/// For chains of wrapped errors, which end with the point.
+/// The end of `text` as one line, for chains of wrapped errors, which end with what matters.
 pub(super) fn tail(text: &str) -> Box<str> {
     let line = one_line(text);
     if line.len() <= LONGEST_BYTES {
         return line.into();
     }
     let rest = (line.len() - LONGEST_BYTES + 3..).find_map(|start| line.get(start..)).unwrap_or_default();
-    format!("...{}", rest.split_once(' ').filter(|(cut, _)| cut.len() < 40).map_or(rest, |(_, words)| words)).into()
+    let whole_words = match rest.split_once(' ') {
+        Some((cut_word, words)) if cut_word.len() < 40 => words,
+        _ => rest,
+    };
+    format!("...{whole_words}").into()
 }
 
-/// Why `image` cannot be pulled. The kubelet and the runtime wrap that in phrases that each name the image.
+/// Extracts why `image` cannot be pulled. The kubelet and the container runtime wrap that in phrases that only repeat
+/// the image's name.
 pub(super) fn pull_error(message: &str, image: &str) -> Option<Box<str>> {
     let mut parts = Vec::new();
     for part in message.split(": ") {
@@ -40,7 +45,8 @@ pub(super) fn pull_error(message: &str, image: &str) -> Option<Box<str>> {
     (!parts.is_empty()).then(|| tail(&parts.join(": ")))
 }
 
-/// Kubernetes reports a missing object only as the text of its `NotFound` error. Volcano has its own words for a claim.
+/// The missing Secret, ConfigMap, ServiceAccount or PersistentVolumeClaim that `message` names. Kubernetes reports one
+/// only as the text of a `NotFound` error, and Volcano has its own wording for a claim.
 pub(super) fn missing_object(message: &str) -> Option<Diagnosis> {
     let missing = |kind: FailureKind, name| Some(Diagnosis { object: Some(head(name)), ..kind.into() });
     if let Some((name, _)) = message.split_once("err: pvc ").and_then(|(_, rest)| rest.split_once(" is not found")) {
@@ -63,16 +69,23 @@ pub(super) fn is_about_own_storage(message: &str) -> bool {
         || message.contains("exceeded its local ephemeral storage limit")
 }
 
-pub(super) fn scheduling_circumstance(message: &str) -> Option<Circumstance> {
-    let waits_for_gang =
-        message.contains(" can possibly be assigned to ") || message.starts_with("pod group is not ready");
-    let is_unbound = message.contains("unbound immediate PersistentVolumeClaims");
-    waits_for_gang.then_some(Circumstance::Gang).or(is_unbound.then_some(Circumstance::UnboundClaim))
+/// Recognizes the scheduler messages that need their own advice.
+pub(super) fn scheduling_detail(message: &str) -> Option<CauseDetail> {
+    if message.contains(" can possibly be assigned to ") || message.starts_with("pod group is not ready") {
+        Some(CauseDetail::Gang)
+    } else if message.contains("unbound immediate PersistentVolumeClaims") {
+        Some(CauseDetail::UnboundClaim)
+    } else {
+        None
+    }
 }
 
-/// The scheduler appends why preemption does not help.
-pub(super) fn without_preemption(message: &str) -> &str {
-    [" no new claims to deallocate", " preemption:"]
-        .into_iter()
-        .fold(message, |it, rest| it.split(rest).next().unwrap_or(it))
+/// Removes the part in which the scheduler explains why preemption does not help.
+pub(super) fn without_preemption(mut message: &str) -> &str {
+    for marker in [" no new claims to deallocate", " preemption:"] {
+        if let Some((before, _)) = message.split_once(marker) {
+            message = before;
+        }
+    }
+    message
 }

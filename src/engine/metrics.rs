@@ -1,4 +1,4 @@
-//! What operators see of the actors.
+//! The `engine_*` Prometheus metrics: the number of actors, reconciles by result, panics and clock jumps.
 
 use std::sync::Arc;
 
@@ -16,15 +16,15 @@ struct Labels {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct StepLabels {
+struct ReconcileLabels {
     name: String,
-    result: StepResult,
+    result: ReconcileResult,
 }
 
-/// How a step ended, as a label value.
+/// How a reconcile ended, as the value of the label `result`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[expect(non_camel_case_types, reason = "the names are the label's values")]
-pub(super) enum StepResult {
+pub(super) enum ReconcileResult {
     done,
     failed,
     conflict,
@@ -33,11 +33,11 @@ pub(super) enum StepResult {
     cancelled,
 }
 
-impl StepResult {
+impl ReconcileResult {
     const ALL: [Self; 6] = [Self::done, Self::failed, Self::conflict, Self::gone, Self::panicked, Self::cancelled];
 }
 
-impl From<Outcome> for StepResult {
+impl From<Outcome> for ReconcileResult {
     fn from(outcome: Outcome) -> Self {
         match outcome {
             Outcome::Done => Self::done,
@@ -48,13 +48,13 @@ impl From<Outcome> for StepResult {
     }
 }
 
-/// The families of all supervisors of a process.
+/// The metric families that all supervisors of a process share.
 #[derive(Clone, Debug)]
 pub struct Metrics {
     actors: Family<Labels, Gauge>,
-    steps: Family<StepLabels, Counter>,
+    reconciles: Family<ReconcileLabels, Counter>,
     panicked_folds: Family<Labels, Counter>,
-    clock_steps: Family<Labels, Counter>,
+    clock_jumps: Family<Labels, Counter>,
     overlaps: Family<Labels, Counter>,
 }
 
@@ -63,15 +63,15 @@ impl Metrics {
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             actors: Family::default(),
-            steps: Family::default(),
+            reconciles: Family::default(),
             panicked_folds: Family::default(),
-            clock_steps: Family::default(),
+            clock_jumps: Family::default(),
             overlaps: Family::default(),
         };
         registry.register("engine_actors", "Actors, one per object", metrics.actors.clone());
-        registry.register("engine_steps", "Reconciles, by result", metrics.steps.clone());
+        registry.register("engine_steps", "Reconciles, by result", metrics.reconciles.clone());
         registry.register("engine_panicked_messages", "Messages that caused a panic", metrics.panicked_folds.clone());
-        registry.register("engine_clock_steps", "Wall clock jumps that reset the timers", metrics.clock_steps.clone());
+        registry.register("engine_clock_steps", "Wall clock jumps that reset the timers", metrics.clock_jumps.clone());
         registry.register(
             "engine_overlapping_steps",
             "Concurrent reconciles of one object; each is a bug",
@@ -80,17 +80,18 @@ impl Metrics {
         metrics
     }
 
-    /// The metrics of the supervisor called `name`. Its counters exist at zero from here on: `increase()` does not see a
-    /// counter's first step out of nothing, and an alert waits for the first panic.
+    /// Creates the metrics of the supervisor called `name`. Its counters are exported as zero at once, because
+    /// `increase()` misses the first increment of a series that did not exist, and an alert must fire on the first
+    /// panic.
     pub fn supervisor(&self, name: &str) -> EngineMetrics {
         let metrics = EngineMetrics { families: self.clone(), name: Arc::from(name) };
-        for result in StepResult::ALL {
-            drop(self.steps.get_or_create(&metrics.step_labels(result)));
+        for result in ReconcileResult::ALL {
+            drop(self.reconciles.get_or_create(&metrics.reconcile_labels(result)));
         }
         drop(self.panicked_folds.get_or_create(&metrics.labels()));
-        drop(self.clock_steps.get_or_create(&metrics.labels()));
+        drop(self.clock_jumps.get_or_create(&metrics.labels()));
         drop(self.overlaps.get_or_create(&metrics.labels()));
-        // A new one has none, whatever the one before had.
+        // Reset the gauge, which an earlier supervisor with this name may have set.
         metrics.set_actors(0);
         metrics
     }
@@ -108,16 +109,16 @@ impl EngineMetrics {
         self.families.actors.get_or_create(&self.labels()).set(i64::try_from(actors).unwrap_or(i64::MAX));
     }
 
-    pub(super) fn on_step(&self, result: StepResult) {
-        self.families.steps.get_or_create(&self.step_labels(result)).inc();
+    pub(super) fn on_reconcile(&self, result: ReconcileResult) {
+        self.families.reconciles.get_or_create(&self.reconcile_labels(result)).inc();
     }
 
     pub(super) fn on_panicked_fold(&self) {
         self.families.panicked_folds.get_or_create(&self.labels()).inc();
     }
 
-    pub(super) fn on_clock_step(&self) {
-        self.families.clock_steps.get_or_create(&self.labels()).inc();
+    pub(super) fn on_clock_jump(&self) {
+        self.families.clock_jumps.get_or_create(&self.labels()).inc();
     }
 
     pub(super) fn on_overlap(&self) {
@@ -128,8 +129,8 @@ impl EngineMetrics {
         Labels { name: self.name.to_string() }
     }
 
-    fn step_labels(&self, result: StepResult) -> StepLabels {
-        StepLabels { name: self.name.to_string(), result }
+    fn reconcile_labels(&self, result: ReconcileResult) -> ReconcileLabels {
+        ReconcileLabels { name: self.name.to_string(), result }
     }
 }
 

@@ -1,57 +1,60 @@
-//! What the engine asks of a controller, and what a controller tells the engine. All delays are wall time: where a clock runs
-//! faster, they are over sooner.
+//! The `Reconciler` trait that a controller implements, and the values that it exchanges with the engine.
+//!
+//! In these names, a *step* is one reconcile. All delays are wall time, so a scaled clock shortens them.
 
 use std::fmt::{Debug, Display};
 use std::future::Future;
 use std::hash::Hash;
 use std::time::Duration;
 
-use super::place::Place;
+use super::permits::Permit;
 use crate::model::WallTime;
 
-/// What the actors of one kind of object do; one value serves all of them.
+/// The logic of a controller. One value serves the actors of all its objects.
 pub trait Reconciler: Send + Sync + 'static {
-    /// Names an object; namespace and name.
+    /// Identifies an object, usually by namespace and name.
     type Key: Clone + Ord + Hash + Debug + Display + Send + Sync + 'static;
 
-    /// News about an object, for instance a watch event.
+    /// Information about an object, such as a watch event.
     type Message;
 
-    /// What was last heard about an object. It lives as long as the actor and persists between steps, so that
-    /// [`Reconciler::fold`] can compare old and new. The latest news wins: it holds facts, not a list of messages.
+    /// The merged messages about an object. It lives as long as the actor and persists between reconciles, so that
+    /// [`Reconciler::fold`] can compare old and new. It holds the latest facts rather than a list of messages.
     type Mailbox: Default + Send + Sync + 'static;
 
-    /// What a step takes with it from the mailbox.
+    /// The input of one reconcile, which [`Reconciler::collect`] copies from the mailbox.
     type Mail: Send;
 
-    /// What an actor knows by itself: own last writes, compiled schedule, what it said. A step must leave it sound at each
-    /// await, since it may be dropped there; after a panic it is thrown away and made anew.
+    /// What an actor keeps between reconciles, such as its last writes, its parsed schedule and the events that it has
+    /// emitted. It must be consistent at every await, because a reconcile can be cancelled there. After a panic it is
+    /// replaced by a new one.
     type State: Send + Sync + 'static;
 
-    /// The tenant of a key, for instance [`super::stable_hash`] of its namespace: tenants take turns.
+    /// The tenant of a key, for example the [`super::stable_hash`] of its namespace. Tenants are served round-robin.
     fn tenant(key: &Self::Key) -> u64;
 
-    /// Puts news into the mailbox and says when a step is wanted. Called under the lock of the actor's cell, by whoever
-    /// sends: short, without I/O, and without a call back into the supervisor.
+    /// Merges a message into the mailbox, and returns when the object should be reconciled. It runs on the sender's
+    /// thread under the actor's lock, so it must be short, do no I/O and not call the supervisor.
     fn fold(&self, key: &Self::Key, mailbox: &mut Self::Mailbox, message: Self::Message, now: WallTime) -> Wake;
 
-    /// What a step that begins now takes with it. It reads the mailbox and takes nothing out, so a step that dies loses no
-    /// news. Called under the lock of the actor's cell.
+    /// Returns the input for a reconcile that is about to start. It leaves the mailbox unchanged, so a reconcile that
+    /// fails loses no message. It runs under the actor's lock.
     fn collect(&self, key: &Self::Key, mailbox: &Self::Mailbox) -> Self::Mail;
 
-    /// When an object is due, or has been since, that no actor has stepped yet: orders the first steps after a
-    /// [take-over](super::Supervisor::take_over) and arms their timers. `None`, or a panic: not by itself. An estimate will do; the step
-    /// decides.
+    /// Estimates when an object that has not been reconciled yet is due, which may be in the past. After a
+    /// [failover](super::Supervisor::take_over), this orders the first reconciles and sets their timers. `None`, or a
+    /// panic, means that the object has no due time. An estimate is enough, because the reconcile decides.
     fn due(&self, key: &Self::Key, mail: &Self::Mail, now: WallTime) -> Option<WallTime>;
 
-    /// The state of an actor before its first step, and after a panic.
+    /// Creates the state of an actor, before its first reconcile and after a panic.
     fn new_state(&self, key: &Self::Key) -> Self::State;
 
-    /// A step panicked, and this is what it leaves; for whoever counts something there.
+    /// Receives the state that is discarded after a reconcile has panicked, for example to correct gauges that count
+    /// it.
     fn discard(&self, _state: Self::State) {}
 
-    /// Looks at everything and does what is to be done. News that arrives meanwhile stays in the mailbox and leads to
-    /// another step.
+    /// Reconciles one object. A message that arrives in the meantime is merged into the mailbox and causes another
+    /// reconcile.
     fn step(
         &self,
         key: &Self::Key,
@@ -61,66 +64,67 @@ pub trait Reconciler: Send + Sync + 'static {
     ) -> impl Future<Output = Next> + Send;
 }
 
-/// When a message wants a step.
+/// When to reconcile an object after a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wake {
-    /// As soon as there is a place for a step.
+    /// As soon as the concurrency limit allows.
     Now,
-    /// When everything that is due has had its turn: the object was merely listed again. Until the supervisor is opened,
-    /// `Now` means this.
+    /// With low priority, after all keys that are due, because the object was only listed. Until the supervisor is
+    /// opened, `Now` is treated like this.
     Listed,
-    /// After this delay. A key has one delay, the earliest asked for; a later one is dropped.
+    /// After this delay. A key has only one delay, and the earliest wins.
     After(Duration),
 }
 
-/// What a step gets from the engine.
+/// What the engine passes to a reconcile.
 #[derive(Debug)]
 pub struct StepContext {
-    /// Wall time at the start of the step.
+    /// The wall time at the start of the reconcile.
     pub now: WallTime,
-    pub(super) place: Place,
+    pub(super) permit: Permit,
 }
 
 impl StepContext {
-    /// Says that what is left of this step is less urgent than what other steps may begin with: one of them begins in its place, while
-    /// this one goes on. Without this, steps whose records wait behind the runs of others would keep those runs from starting.
+    /// Declares that the rest of this reconcile is not urgent. It continues, but stops counting against
+    /// [`Options::concurrent_steps`](super::Options::concurrent_steps), so that another one can start. Otherwise,
+    /// reconciles that wait to write a status could keep the Jobs of other objects from being created.
     pub fn give_way(&self) {
-        self.place.give_way();
+        self.permit.move_to_background();
     }
 }
 
-/// What a step returns.
+/// The result of a reconcile, which decides when its key is requeued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Next {
-    /// How the step went.
+    /// Whether the reconcile succeeded.
     pub outcome: Outcome,
-    /// When the object is due again. After [`Outcome::Done`], `None` means never by itself; after a failure it means that
-    /// the instant known before still stands.
+    /// When the object must be reconciled again. After [`Outcome::Done`], `None` means only on a message. After a
+    /// failure, `None` keeps the previous due time.
     pub due: Option<WallTime>,
 }
 
-/// How a step went.
+/// How a reconcile ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Everything is as it should be; earlier failures are forgotten.
+    /// The reconcile succeeded, which resets the key's backoff.
     Done,
-    /// Something did not work.
+    /// The reconcile failed.
     Failed(Retry),
-    /// The object does not exist any more. If nothing was heard about it since the step began, the actor goes with every
-    /// trace; otherwise it steps again.
+    /// The object was deleted. The actor and its queue entries are removed, unless a message has arrived since the
+    /// reconcile began. In that case it is reconciled again.
     Gone,
 }
 
-/// When a failed step is tried again. In every case a due instant in the future still wakes the actor.
+/// When a failed reconcile is retried. In every case, the key is also requeued for a due time in the future.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// After the limiter's wait.
+    /// After the rate limiter's delay.
     Backoff,
-    /// After the limiter's wait; the object was not as new as thought.
+    /// Like `Backoff`, for a write that was based on a stale object. The metrics count it separately.
     Conflict,
-    /// After this long, because the server said so; zero counts as `Backoff`.
+    /// After the delay that the server asked for. Zero is treated as `Backoff`.
     After(Duration),
-    /// At the due instant, or on news about the object.
+    /// At the next due time, or on the next message.
     AtNextDue,
 }
 
@@ -132,17 +136,17 @@ impl Retry {
 }
 
 impl Next {
-    /// All is well; due again at `due`.
+    /// A success. The object is reconciled again at `due`.
     pub fn done(due: Option<WallTime>) -> Self {
         Self { outcome: Outcome::Done, due }
     }
 
-    /// Failed; the due instant known before still stands unless `due` replaces it.
+    /// A failure. If `due` is `None`, the previous due time is kept.
     pub fn failed(retry: Retry, due: Option<WallTime>) -> Self {
         Self { outcome: Outcome::Failed(retry), due }
     }
 
-    /// The object does not exist any more.
+    /// The object was deleted.
     pub fn gone() -> Self {
         Self { outcome: Outcome::Gone, due: None }
     }

@@ -1,4 +1,7 @@
-//! The supervisor: routes messages to actors and keys to shards, runs the steps, ends them.
+//! The `Supervisor`, which delivers messages to actors, runs their reconciles and shuts them down.
+//!
+//! Keys are spread over shards. Each shard has a work queue, a set of permits that limits concurrency, and one worker
+//! that spawns a task for each reconcile. In the public names, a *step* is one reconcile.
 
 use std::ops::Add;
 use std::sync::Arc;
@@ -9,31 +12,32 @@ use chrono::TimeDelta;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::cell::{Cells, Name};
+use super::actors::{Actors, SharedKey};
 use super::metrics::EngineMetrics;
-use super::place::{Place, Places};
+use super::permits::{Permit, Permits};
 use super::reconciler::{Reconciler, Wake};
 use super::stable_hash;
 use crate::clock::Clock;
 use crate::latest::Latest;
 use crate::workqueue::{self, Class, Guard, Queue, QueueMetrics, RateLimiterConfig};
 
-/// How many steps that have given way may wait for the rest of their requests, over all shards. Each takes some five kilobytes with
-/// what it holds; beyond this many, one begins when another has ended.
-const STEPS_BEHIND: usize = 32_768;
+/// How many reconciles may continue in the background after `StepContext::give_way`, over all shards. Each needs about
+/// five kilobytes. Beyond this number, they keep their foreground permits until others have ended.
+const MAX_BACKGROUND_RECONCILES: usize = 32_768;
 
-/// How a supervisor is made.
+/// The settings of a supervisor.
 pub struct Options {
-    /// Both clocks.
+    /// The source of wall time and monotonic time.
     pub clock: Clock,
     /// How many queues the keys are spread over; 0 counts as 1.
     pub shards: usize,
-    /// How many steps may run at a time, over all shards, without those that have [given way](super::StepContext::give_way); at least
-    /// one per shard. An eighth more may, of tenants that have few.
+    /// How many reconciles may run concurrently over all shards, and at least one per shard. Those that have [given
+    /// way](super::StepContext::give_way) do not count. An additional eighth is reserved for tenants that have few
+    /// reconciles running.
     pub concurrent_steps: usize,
-    /// Waits between attempts of a key.
+    /// Decides the backoff after a failed reconcile.
     pub rate_limiter: RateLimiterConfig,
-    /// For the jitter of the limiters.
+    /// The seed for the jitter of the rate limiters.
     pub seed: u64,
     /// The `workqueue_*` metrics and the name that all shards share.
     pub queue_metrics: Option<(workqueue::Metrics, String)>,
@@ -42,7 +46,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Four shards, 256 steps at a time, the default limiter, seed 0, no metrics.
+    /// Four shards, 256 concurrent reconciles, the default rate limiter, seed 0 and no metrics.
     pub fn new(clock: Clock) -> Self {
         Self {
             clock,
@@ -56,10 +60,10 @@ impl Options {
     }
 }
 
-/// How much of everything a supervisor holds; all zero once every object is gone.
+/// How many actors and queued keys a supervisor holds. All are zero once every object is deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Actors.
+    /// The number of actors.
     pub cells: usize,
     /// Sums over the queues of all shards.
     pub queues: workqueue::Counts,
@@ -73,44 +77,44 @@ impl Add for Counts {
     }
 }
 
-/// The actors of one kind of object, and who runs them. Clones share them.
+/// Holds and runs the actors of one controller. Clones share them.
 pub struct Supervisor<K: Reconciler> {
     pub(super) engine: Arc<Engine<K>>,
 }
 
-/// What senders, steps and the watch on the clock share.
+/// What the clones of a supervisor and its tasks share.
 pub(super) struct Engine<K: Reconciler> {
     pub(super) reconciler: K,
     pub(super) clock: Clock,
-    pub(super) cells: Cells<K>,
+    pub(super) actors: Actors<K>,
     /// One per shard.
-    queues: Box<[Queue<Name<K>>]>,
+    queues: Box<[Queue<SharedKey<K>>]>,
     /// One per shard.
-    places: Box<[Places]>,
+    permits: Box<[Permits]>,
     pub(super) metrics: Option<EngineMetrics>,
-    /// Whether steps may run.
+    /// Whether keys are enqueued and reconciles may run.
     pub(super) phase: Latest<Phase>,
-    /// [`Clock::drift`] before the first timer was armed.
+    /// The value of [`Clock::drift`] before the first timer was set.
     pub(super) drift_at_start: Latest<TimeDelta>,
-    /// Steps cut off in the middle: the budget of a shutdown was spent, or the term was lost.
-    cut_off: AtomicUsize,
+    /// The number of reconciles that were aborted, because the shutdown timeout expired or leadership was lost.
+    aborted: AtomicUsize,
 }
 
-/// How steps end: no new ones after `stop`, and those in flight are dropped at `cut`.
+/// The two stages of a shutdown: no reconcile starts after `stop`, and `abort` drops those that are still running.
 #[derive(Clone)]
-struct Ends {
+struct Shutdown {
     stop: CancellationToken,
-    cut: CancellationToken,
+    abort: CancellationToken,
 }
 
-/// How far a supervisor is. It goes from the first to the last, or directly from the second to the last.
+/// The phase of a supervisor. It starts in `Syncing`. With leader election it goes through all three in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Messages are folded and nothing else: no key is queued, no timer armed.
+    /// Messages are only merged into mailboxes. No key is enqueued, and no timer is set.
     StandingBy,
-    /// What messages want is queued; nothing steps yet.
-    Warming,
-    /// Steps run.
+    /// Keys are enqueued, but no reconcile starts yet.
+    Syncing,
+    /// Reconciles run.
     Open,
 }
 
@@ -121,7 +125,8 @@ impl<K: Reconciler> Clone for Supervisor<K> {
 }
 
 impl<K: Reconciler> Supervisor<K> {
-    /// A supervisor without actors. It takes messages at once, and steps when it runs and is opened.
+    /// Creates a supervisor without actors. It accepts messages at once, but reconciles only when it is
+    /// [running](Self::run) and has been [opened](Self::open).
     pub fn new(reconciler: K, options: Options) -> Self {
         let Options { clock, shards, concurrent_steps, rate_limiter, seed, queue_metrics, metrics } = options;
         let shards = shards.max(1);
@@ -129,21 +134,21 @@ impl<K: Reconciler> Supervisor<K> {
             Queue::new(workqueue::Options {
                 clock: clock.clone(),
                 limiter: rate_limiter.build(seed.wrapping_add(shard as u64)),
-                tenant_of: |name: &Name<K>| K::tenant(name),
+                tenant_of: |name: &SharedKey<K>| K::tenant(name),
                 metrics: queue_metrics.as_ref().map(|(metrics, name)| -> QueueMetrics { metrics.queue(name) }),
             })
         };
         let engine = Engine {
             reconciler,
-            cells: Cells::new(metrics.clone()),
+            actors: Actors::new(metrics.clone()),
             queues: (0..shards).map(queue).collect(),
-            places: (0..shards)
-                .map(|_| Places::new(concurrent_steps.div_ceil(shards), STEPS_BEHIND.div_ceil(shards)))
+            permits: (0..shards)
+                .map(|_| Permits::new(concurrent_steps.div_ceil(shards), MAX_BACKGROUND_RECONCILES.div_ceil(shards)))
                 .collect(),
             metrics,
-            phase: Latest::new(Phase::Warming),
+            phase: Latest::new(Phase::Syncing),
             drift_at_start: Latest::new(clock.drift()),
-            cut_off: AtomicUsize::new(0),
+            aborted: AtomicUsize::new(0),
             clock,
         };
         Self { engine: Arc::new(engine) }
@@ -154,41 +159,44 @@ impl<K: Reconciler> Supervisor<K> {
         &self.engine.reconciler
     }
 
-    /// Folds news about `key` into its actor's mailbox and wakes the actor as [`Reconciler::fold`] says.
+    /// Merges a message into the mailbox of `key`, and enqueues the key as [`Reconciler::fold`] requests. The actor is
+    /// created if it does not exist.
     pub fn send(&self, key: K::Key, message: K::Message) {
         let engine = &*self.engine;
         let now = engine.clock.wall();
-        engine.cells.fold(&engine.reconciler, key, message, now, |key, wake| engine.wake(key, wake));
+        engine.actors.fold(&engine.reconciler, key, message, now, |key, wake| engine.enqueue(key, wake));
     }
 
-    /// Lets steps run: what they look at has synced. Keys that were sent before come first come first served, behind
-    /// whatever is due.
+    /// Lets reconciles start. Call it once the caches have synced. The keys that were enqueued before have low
+    /// priority: they keep their order, behind all keys that are due.
     pub fn open(&self) {
         self.engine.phase.set(Phase::Open);
     }
 
-    /// How much of everything there is.
+    /// How many actors and queued keys there are.
     pub fn counts(&self) -> Counts {
         let queues = self.engine.queues.iter().map(Queue::counts).fold(workqueue::Counts::default(), Add::add);
-        Counts { cells: self.engine.cells.len(), queues }
+        Counts { cells: self.engine.actors.len(), queues }
     }
 
-    /// Runs the actors until `stop`; then takes no new work, lets the steps in flight finish within `budget`, and cuts off
-    /// those that do not. How many were cut off. Dropping this future ends everything at once. Run it once.
+    /// Runs the actors until `stop` is cancelled. Running reconciles then have `budget` to finish, and no new one
+    /// starts. Returns the number of reconciles that had to be aborted. Dropping this future aborts them all at once.
+    /// Call it only once.
     pub async fn run(&self, stop: CancellationToken, budget: Duration) -> usize {
         self.run_until_cut(stop, budget, CancellationToken::new()).await
     }
 
-    /// The same; `cut` ends everything at once, and what was in flight is dropped when this returns.
+    /// Like [`Supervisor::run`], but cancelling `cut` aborts all reconciles at once, for example when leadership is
+    /// lost. Their futures have been dropped when this returns.
     pub async fn run_until_cut(&self, stop: CancellationToken, budget: Duration, cut: CancellationToken) -> usize {
         let tasks = TaskTracker::new();
         let cut = cut.child_token();
-        let _ends_with_this_future = cut.clone().drop_guard();
+        let _abort_on_drop = cut.clone().drop_guard();
         let stop = stop.child_token();
-        let _stops_with_this_future = stop.clone().drop_guard();
-        for (queue, places) in self.engine.queues.iter().zip(self.engine.places.iter()) {
-            let ends = Ends { stop: stop.clone(), cut: cut.clone() };
-            tasks.spawn(Arc::clone(&self.engine).work(queue.clone(), places.clone(), tasks.clone(), ends));
+        let _stop_on_drop = stop.clone().drop_guard();
+        for (queue, permits) in self.engine.queues.iter().zip(self.engine.permits.iter()) {
+            let shutdown = Shutdown { stop: stop.clone(), abort: cut.clone() };
+            tasks.spawn(Arc::clone(&self.engine).run_worker(queue.clone(), permits.clone(), tasks.clone(), shutdown));
             let (queue, stop) = (queue.clone(), stop.clone());
             tasks.spawn(async move { stop.run_until_cancelled(queue.keep_gauges()).await });
         }
@@ -202,18 +210,18 @@ impl<K: Reconciler> Supervisor<K> {
         cut.run_until_cancelled(tokio::time::timeout(budget, tasks.wait())).await;
         cut.cancel();
         tasks.wait().await;
-        self.engine.cut_off.load(Ordering::Relaxed)
+        self.engine.aborted.load(Ordering::Relaxed)
     }
 }
 
 impl<K: Reconciler> Engine<K> {
     /// The queue of the shard of `key`.
-    pub(super) fn queue_of(&self, key: &K::Key) -> &Queue<Name<K>> {
+    pub(super) fn queue_of(&self, key: &K::Key) -> &Queue<SharedKey<K>> {
         &self.queues[shard_of(key, self.queues.len())]
     }
 
-    /// Asks for the step that a message wants; runs under the lock of the actor's cell.
-    fn wake(&self, key: &Name<K>, wake: Wake) {
+    /// Enqueues `key` as a message has requested. This runs under the actor's lock.
+    fn enqueue(&self, key: &SharedKey<K>, wake: Wake) {
         let (queue, phase) = (self.queue_of(key), self.phase.get());
         match wake {
             _ if phase == Phase::StandingBy => {}
@@ -223,48 +231,57 @@ impl<K: Reconciler> Engine<K> {
         }
     }
 
-    /// The worker of a shard: begins one step after the other, as places are free, until it is told to stop.
-    async fn work(self: Arc<Self>, queue: Queue<Name<K>>, places: Places, tasks: TaskTracker, ends: Ends) {
-        ends.stop.run_until_cancelled(self.phase.wait_for(|phase| *phase == Phase::Open)).await;
+    /// The worker of one shard. Until shutdown, it spawns a reconcile whenever there is a key and a permit for it.
+    async fn run_worker(
+        self: Arc<Self>,
+        queue: Queue<SharedKey<K>>,
+        permits: Permits,
+        tasks: TaskTracker,
+        shutdown: Shutdown,
+    ) {
+        shutdown.stop.run_until_cancelled(self.phase.wait_for(|phase| *phase == Phase::Open)).await;
         loop {
             // A queue that is never empty must not keep the other tasks of this thread from running.
             tokio::task::coop::consume_budget().await;
-            let next = ends.stop.run_until_cancelled(next_step::<K>(&queue, &places)).await;
-            let Some(Some((place, key))) = next else { return };
-            let (engine, ends) = (Arc::clone(&self), ends.clone());
-            tasks.spawn(async move { engine.run_step(key, place, &ends).await });
+            let next = shutdown.stop.run_until_cancelled(next_key::<K>(&queue, &permits)).await;
+            let Some(Some((permit, key))) = next else { return };
+            let (engine, shutdown) = (Arc::clone(&self), shutdown.clone());
+            tasks.spawn(async move { engine.run_reconcile(key, permit, &shutdown).await });
         }
     }
 
-    /// One step, from the key to its return; `cut` ends it in the middle.
-    async fn run_step(&self, key: Guard<Name<K>>, place: Place, ends: &Ends) {
+    /// Runs one reconcile unless it is aborted, and then marks the key as done in its queue.
+    async fn run_reconcile(&self, key: Guard<SharedKey<K>>, permit: Permit, shutdown: &Shutdown) {
         tokio::select! {
             biased;
-            () = ends.cut.cancelled() => {
-                self.cut_off.fetch_add(1, Ordering::Relaxed);
+            () = shutdown.abort.cancelled() => {
+                self.aborted.fetch_add(1, Ordering::Relaxed);
                 tracing::warn!(key = %*key, "reconcile cancelled");
             }
-            () = self.visit(&key, place) => {}
+            () = self.reconcile_key(&key, permit) => {}
         }
     }
 }
 
-/// The next key for which there is a place, and the place.
-async fn next_step<K: Reconciler>(queue: &Queue<Name<K>>, places: &Places) -> Option<(Place, Guard<Name<K>>)> {
+/// Waits for a key whose tenant can get a permit, and returns both. Returns `None` once the queue is shut down.
+async fn next_key<K: Reconciler>(
+    queue: &Queue<SharedKey<K>>,
+    permits: &Permits,
+) -> Option<(Permit, Guard<SharedKey<K>>)> {
     loop {
         tokio::select! {
             biased;
-            key = queue.get_of(|tenant| places.admit(tenant)), if !places.are_full() => {
+            key = queue.get_of(|tenant| permits.admits(tenant)), if !permits.are_full() => {
                 let key = key?;
-                return Some((places.begin(K::tenant(&key)), key));
+                return Some((permits.acquire(K::tenant(&key)), key));
             }
-            () = places.freed() => {}
+            () = permits.freed() => {}
         }
     }
 }
 
-/// The shard of a key: a pure function of the key and the number of shards. It uses bits of the hash that hash tables
-/// neither choose a bucket by nor compare, so that the tables inside a shard stay well filled.
+/// The shard of a key, which depends only on the key and the number of shards. It uses bits of the hash that hash
+/// tables use neither for the bucket nor for comparison, so that the tables within a shard stay evenly filled.
 pub(super) fn shard_of<T: std::hash::Hash>(key: &T, shards: usize) -> usize {
     let shards = shards.max(1) as u64;
     ((stable_hash(key) >> 20) % shards) as usize

@@ -1,7 +1,12 @@
-//! The fuzz target `decision`: decodes stored objects of either API, reconciles them twice and applies the patches.
+//! The fuzz target `decision`: it decodes stored objects of either API, reconciles the CronJob twice, applies the
+//! patches, and asserts invariants on every request.
 //!
-//! Input, by lines: a head (`k` or `v` for the API, the time in UTC seconds, and digits that choose the response to each
-//! request, the last one first), the CronJob, the CronJob before an edit, and any number of Jobs and calendars.
+//! The input has one item on each line:
+//! - A header: `k` or `v` for the API, the Unix time, and digits that choose the response to each request, starting
+//!   with the last digit.
+//! - The CronJob as JSON.
+//! - The CronJob before an edit.
+//! - Any number of Jobs and calendar ConfigMaps.
 
 use std::sync::Arc;
 
@@ -21,76 +26,86 @@ use crate::model::{
 use crate::monitor::{Monitor, MonitorState};
 use crate::plan::{CronJobObject, Plan, RunId};
 use crate::reconcile::{
-    Context, Edit, JobCache, Memory, Reconcile, Request, Response, Settings, on_cronjob_added, on_cronjob_updated,
-    on_job_added, on_job_updated,
+    Context, Edit, JobCache, Memory, Reconcile, ReconcileRequest, ReconcileResponse, Settings, on_cronjob_added,
+    on_cronjob_updated, on_job_added, on_job_updated,
 };
 use crate::schedule::Zone;
 
-/// Runs one input.
+/// Runs the fuzz target on one input, and panics if an invariant is violated.
 pub fn run(input: &[u8]) {
     let Ok(text) = str::from_utf8(input) else { return };
     let mut lines = text.split('\n');
-    let Some((settings, now, fates)) = lines.next().and_then(head) else { return };
+    let Some((settings, now, response_digits)) = lines.next().and_then(parse_header) else { return };
     let (flavor, line) = (settings.flavor, lines.next().unwrap_or_default());
-    let Some(cronjob) = sound(decode_cronjob_object(line)) else { return };
-    // serde also reads a struct from an array, and skips values that it could not parse.
+    let Some(cronjob) = check_decoded(decode_cronjob_object(line)) else { return };
+    // serde also decodes a struct from an array, and skips values that it could not parse. Such input cannot be patched
+    // as JSON.
     let Ok(json @ Value::Object(_)) = serde_json::from_str(line) else { return };
     if ["metadata", "status"].iter().any(|field| json[field].is_array()) {
         return;
     }
-    let before = lines.next().and_then(|line| sound(decode_cronjob_object(line)));
+    let before = lines.next().and_then(|line| check_decoded(decode_cronjob_object(line)));
     let (calendars, jobs): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains("ConfigMap"));
     let objects: Vec<_> =
-        jobs.into_iter().filter_map(|line| sound(decode_job_object(flavor, line))).map(Arc::new).collect();
+        jobs.into_iter().filter_map(|line| check_decoded(decode_job_object(flavor, line))).map(Arc::new).collect();
     let jobs = objects.iter().map(|object| object.job.clone()).collect();
     let beside_built_in = cronjob.adoption == Adoption::Marked || cronjob.observed.is_some();
     let edit = before.as_ref().and_then(|old| Edit::between(old, &cronjob, Zone::UTC, now)).map(Arc::new);
     let context = || Context {
         edit: edit.clone(),
-        calendar: calendars.iter().find_map(|line| sound(decode_calendar(line))).map(Arc::new),
+        calendar: calendars.iter().find_map(|line| check_decoded(decode_calendar(line))).map(Arc::new),
         selector: if beside_built_in { CronJobSelector::MANAGED } else { CronJobSelector::default() },
         history_size: Some(history_size),
         reads_history: true,
         writes_history: true,
         ..Context::default()
     };
-    let mut scene = Scene { flavor, cronjob: Arc::new(cronjob), json, jobs, objects, fates: fates.bytes().collect() };
-    scene.announce(settings, before.as_deref(), now);
+    let mut case = FuzzCase {
+        flavor,
+        cronjob: Arc::new(cronjob),
+        json,
+        jobs,
+        objects,
+        response_digits: response_digits.bytes().collect(),
+    };
+    case.run_watch_handlers(settings, before.as_deref(), now);
     let (mut memory, mut monitor) = (Memory::default(), MonitorState::default());
     for _ in 0..2 {
-        scene.reconcile(settings, context(), &mut memory, &mut monitor, now);
+        case.reconcile(settings, context(), &mut memory, &mut monitor, now);
     }
 }
 
-fn head(line: &str) -> Option<(Settings, DateTime<Utc>, &str)> {
+fn parse_header(line: &str) -> Option<(Settings, DateTime<Utc>, &str)> {
     let mut words = line.split(' ');
     let flavor = match words.next()? {
         "k" => Flavor::Kubernetes,
         "v" => Flavor::Volcano,
         _ => return None,
     };
-    // Beyond it the API has no times to write.
+    // Later scheduled times could fall beyond the year 9999, which RFC 3339 cannot express.
     let now = DateTime::from_timestamp(words.next()?.parse().ok()?, 0).filter(|now| now.year() < 9990)?;
     Some((Settings { flavor, local_zone: Zone::UTC }, now, words.next().unwrap_or_default()))
 }
 
-/// What could be read. What could not says which object and which field.
-fn sound<T>(decoded: Result<T, DecodeError>) -> Option<T> {
+/// Returns the decoded value, if any. Asserts that a decoding error names the offending field.
+fn check_decoded<T>(decoded: Result<T, DecodeError>) -> Option<T> {
     decoded.map_err(|error| assert!(error.to_string().contains(": field ") && !error.field.is_empty(), "{error}")).ok()
 }
 
-struct Scene {
+/// The objects of one fuzz input, which serve as both the cache and the API server.
+struct FuzzCase {
     flavor: Flavor,
     cronjob: Arc<CronJobObject>,
     json: Value,
     jobs: Vec<Arc<Job>>,
     /// The same Jobs, as the monitor reads them.
     objects: Vec<Arc<JobObject>>,
-    /// How each call is answered, the next one last.
-    fates: Vec<u8>,
+    /// One digit for each request, taken from the end. Up to `4` the request succeeds, and [`Self::respond`] has the
+    /// errors.
+    response_digits: Vec<u8>,
 }
 
-impl JobCache for Scene {
+impl JobCache for FuzzCase {
     fn children(&self, owner: &Uid) -> Vec<Arc<Job>> {
         let owned = |job: &&Arc<Job>| job.controller.as_ref().is_some_and(|controller| controller.uid == *owner);
         self.jobs.iter().filter(owned).cloned().collect()
@@ -101,9 +116,9 @@ impl JobCache for Scene {
     }
 }
 
-impl Scene {
-    /// The watch brings everything.
-    fn announce(&self, settings: Settings, before: Option<&CronJob>, now: DateTime<Utc>) {
+impl FuzzCase {
+    /// Runs the watch event handlers on all objects, to check that they do not panic.
+    fn run_watch_handlers(&self, settings: Settings, before: Option<&CronJob>, now: DateTime<Utc>) {
         let _added = on_cronjob_added(&self.cronjob);
         if let Some(before) = before {
             let _updated = on_cronjob_updated(settings, before, &self.cronjob, now);
@@ -125,7 +140,7 @@ impl Scene {
         now: DateTime<Utc>,
     ) {
         let calendar = context.calendar.clone();
-        let (mut fates, mut json) = (std::mem::take(&mut self.fates), self.json.clone());
+        let (mut response_digits, mut json) = (std::mem::take(&mut self.response_digits), self.json.clone());
         let (mut live, mut response, mut requests) = (self.cronjob.clone(), None, 0);
         let (selector, jobs) = (context.selector, self.objects.clone());
         let sources = FixedSources { flavor: self.flavor, selector, jobs, delivered: Default::default(), now };
@@ -134,27 +149,30 @@ impl Scene {
         while let Some(request) = sources.next_request(&mut reconcile, &mut monitor, response.take()) {
             requests += 1;
             assert!(requests <= self.most_requests(), "{requests} requests");
-            if let Request::CreateJob(job) = &request {
+            if let ReconcileRequest::CreateJob(job) = &request {
                 let plan = Plan::of(reconcile.base().clone().into(), calendar.clone(), Zone::UTC, now);
                 self.check_creation(job, &plan, now);
             }
-            let fate = fates.pop().unwrap_or(b'0');
-            if fate <= b'4' {
+            let digit = response_digits.pop().unwrap_or(b'0');
+            if digit <= b'4' {
                 patch(&mut json, &request);
                 live = stored(&json, &request).unwrap_or(live);
             }
-            response = Some(self.respond(&request, fate, &live));
+            response = Some(self.respond(&request, digit, &live));
         }
         sources.finish(&mut reconcile, &monitor);
         drop(reconcile);
-        (self.fates, self.json, self.cronjob) = (fates, json, live);
+        (self.response_digits, self.json, self.cronjob) = (response_digits, json, live);
     }
 
-    /// Three for each Job and active entry, one for each request, and a few more.
+    /// An upper bound for one reconcile: three requests for each Job and each entry of `status.active`, one for each
+    /// manually requested run, and a few more.
     fn most_requests(&self) -> usize {
         3 * (self.jobs.len() + self.cronjob.status.active.len() + 1) + self.cronjob.policy().requests.len() + 12
     }
 
+    /// Asserts that creating `job` is allowed by the CronJob's spec and policies, and that the Job gets its owner
+    /// reference.
     fn check_creation(&self, job: &NewJob, plan: &Plan, now: DateTime<Utc>) {
         let base = plan.cronjob();
         let request = base.policy().requests.iter().find(|request| Some(&request.id) == job.request.as_ref());
@@ -162,8 +180,9 @@ impl Scene {
         assert!(!overlaps || request.is_some_and(|request| request.force), "Forbid, and a run starts beside another");
         assert!(!base.deleting && plan.errors().next().is_none() && job.at <= now, "nothing starts here");
         if request.is_none() {
-            let is_allowed =
-                plan.timetable().is_ok_and(|it| it.exclusion(job.at).is_none() && it.start_time(job.at) <= now);
+            let is_allowed = plan
+                .pending_runs()
+                .is_ok_and(|runs| runs.exclusion(job.at).is_none() && runs.start_time(job.at) <= now);
             assert!(is_allowed && !base.spec.suspend && *job.name == RunId::Scheduled(job.at).job_name(base));
         }
         assert!(self.created(job).is_some_and(|job| self.is_own(&job)), "a Job without its owner");
@@ -171,11 +190,12 @@ impl Scene {
 
     fn created(&self, job: &NewJob) -> Option<Arc<Job>> {
         let body = new_job_body(self.flavor, job, None);
-        let created = sound(decode_job(self.flavor, str::from_utf8(&body).ok()?))?;
+        let created = check_decoded(decode_job(self.flavor, str::from_utf8(&body).ok()?))?;
         Some(Arc::new(Job { key: ObjectKey::new(job.cronjob.key.namespace.clone(), created.key.name), ..created }))
     }
 
-    /// Whether a Job runs that is ours in every respect, and that the status names.
+    /// Whether a running Job has a complete controller reference to `base` and is listed in its `status.active`. It is
+    /// false if the input has duplicate uids.
     fn runs_as_recorded(&self, base: &CronJob) -> bool {
         let group = wire(self.flavor).group;
         let is_child = |job: &Job| {
@@ -188,25 +208,26 @@ impl Scene {
         };
         let named = |job: &Job| base.status.active.iter().any(|reference| reference.uid == job.uid);
         let mut uids = std::collections::BTreeSet::new();
-        let told_apart = self.jobs.iter().all(|job| uids.insert(&job.uid));
-        told_apart && self.jobs.iter().any(|job| job.finish.is_none() && is_child(job) && named(job))
+        let uids_are_unique = self.jobs.iter().all(|job| uids.insert(&job.uid));
+        uids_are_unique && self.jobs.iter().any(|job| job.finish.is_none() && is_child(job) && named(job))
     }
 
     fn is_own(&self, job: &Job) -> bool {
         job.controller.as_ref().is_some_and(|owner| owner.uid == self.cronjob.uid)
     }
 
-    fn respond(&self, request: &Request, fate: u8, live: &Arc<CronJobObject>) -> Response {
-        let (code, reason) = match fate {
+    fn respond(&self, request: &ReconcileRequest, digit: u8, live: &Arc<CronJobObject>) -> ReconcileResponse {
+        let (code, reason) = match digit {
             ..=b'4' => {
-                let job = |found: Option<Arc<Job>>| Response::Job(found.ok_or_else(|| failure(404, "NotFound")));
+                let job =
+                    |found: Option<Arc<Job>>| ReconcileResponse::Job(found.ok_or_else(|| failure(404, "NotFound")));
                 return match request {
-                    Request::DeleteJob { .. } => Response::Deleted(Ok(())),
-                    Request::GetJob { key } => job(self.get(key)),
+                    ReconcileRequest::DeleteJob { .. } => ReconcileResponse::Deleted(Ok(())),
+                    ReconcileRequest::GetJob { key } => job(self.get(key)),
                     // A webhook may return anything.
-                    Request::CreateJob(_) if fate == b'4' => job(self.jobs.first().cloned()),
-                    Request::CreateJob(new) => job(self.created(new)),
-                    _ => Response::CronJob(Ok(live.clone())),
+                    ReconcileRequest::CreateJob(_) if digit == b'4' => job(self.jobs.first().cloned()),
+                    ReconcileRequest::CreateJob(new) => job(self.created(new)),
+                    _ => ReconcileResponse::CronJob(Ok(live.clone())),
                 };
             }
             b'5' => (0, ""),
@@ -215,15 +236,15 @@ impl Scene {
             b'8' => (409, "Conflict"),
             _ => (500, "InternalError"),
         };
-        failed(request, ApiFailure { namespace_terminating: fate == b'9', ..failure(code, reason) })
+        failed(request, ApiFailure { namespace_terminating: digit == b'9', ..failure(code, reason) })
     }
 }
 
-/// The CronJob after a patch. It must hold what was to be written, as far as whole seconds go.
-fn stored(json: &Value, request: &Request) -> Option<Arc<CronJobObject>> {
+/// Decodes the CronJob after a patch, and asserts that it has the written status, with times compared in whole seconds.
+fn stored(json: &Value, request: &ReconcileRequest) -> Option<Arc<CronJobObject>> {
     let (base, status, has_history) = match request {
-        Request::PatchStatus { base, status, history } => (base, status, history.is_some()),
-        Request::PatchHistory { base, .. } => (base, &base.status, true),
+        ReconcileRequest::PatchStatus { base, status, history } => (base, status, history.is_some()),
+        ReconcileRequest::PatchHistory { base, .. } => (base, &base.status, true),
         _ => return None,
     };
     assert!(status.last_schedule_time >= base.status.last_schedule_time, "lastScheduleTime moved back");

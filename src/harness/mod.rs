@@ -1,8 +1,11 @@
-//! Tests and fuzz targets that need private items. Only `cargo test` and `cargo fuzz` compile it.
+//! Tests and fuzz targets that need private items. Only `cargo test` and `cargo fuzz` compile this module.
+//!
+//! [`decision`] fuzzes the CronJob reconcile. `interruptions` tests it under crashes and lost requests, against the API
+//! server model in `server`. Both run it together with the monitor through `monitored`.
 
-#[cfg(test)]
-mod cuts;
 pub mod decision;
+#[cfg(test)]
+mod interruptions;
 mod monitored;
 #[cfg(test)]
 mod server;
@@ -11,7 +14,7 @@ use serde_json::Value;
 
 use crate::api::{history_patch, status_and_history_patch};
 use crate::model::ApiFailure;
-use crate::reconcile::{Request, Response};
+use crate::reconcile::{ReconcileRequest, ReconcileResponse};
 
 /// The fuzz target `annotations`.
 #[cfg(fuzzing)]
@@ -29,19 +32,22 @@ fn failure(code: u16, reason: &str) -> ApiFailure {
     ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
 }
 
-fn failed(request: &Request, failure: ApiFailure) -> Response {
+/// The response of the right type for a `request` that ends in `failure`.
+fn failed(request: &ReconcileRequest, failure: ApiFailure) -> ReconcileResponse {
     match request {
-        Request::GetJob { .. } | Request::CreateJob(_) => Response::Job(Err(failure)),
-        Request::DeleteJob { .. } => Response::Deleted(Err(failure)),
-        _ => Response::CronJob(Err(failure)),
+        ReconcileRequest::GetJob { .. } | ReconcileRequest::CreateJob(_) => ReconcileResponse::Job(Err(failure)),
+        ReconcileRequest::DeleteJob { .. } => ReconcileResponse::Deleted(Err(failure)),
+        _ => ReconcileResponse::CronJob(Err(failure)),
     }
 }
 
 /// Applies the merge patch that the controller sends for `request`, if it sends one.
-fn patch(cronjob: &mut Value, request: &Request) {
+fn patch(cronjob: &mut Value, request: &ReconcileRequest) {
     let body = match request {
-        Request::PatchStatus { base, status, history } => status_and_history_patch(base, status, history.as_deref()),
-        Request::PatchHistory { base, history } => history_patch(base, history),
+        ReconcileRequest::PatchStatus { base, status, history } => {
+            status_and_history_patch(base, status, history.as_deref())
+        }
+        ReconcileRequest::PatchHistory { base, history } => history_patch(base, history),
         _ => return,
     };
     json_patch::merge(cronjob, &serde_json::from_slice(&body).unwrap_or_default());

@@ -1,20 +1,23 @@
-//! Runs a reconcile together with its monitor, on fixed Jobs and with one receiver that accepts everything.
+//! A test driver that runs a CronJob reconcile together with its monitor, on a fixed set of Jobs and with one receiver
+//! that accepts every notification.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::failure;
-use crate::diagnosis::{FailedContainer, Findings};
+use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::model::{
-    CronJobSelector, Flavor, Job, JobObject, NotificationKind, ObjectKey, OutputLimits, Recipient, Route, Uid, WallTime,
+    CronJobSelector, Flavor, Job, JobObject, NotificationKind, NotificationRoute, ObjectKey, OutputLimits, Recipient,
+    Uid, WallTime,
 };
-use crate::monitor::{Effect, Monitor, Reading, Sources, announcements};
+use crate::monitor::{Effect, LiveObjects, Monitor, Sources, announcements};
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, CronJobRecord, Evidence, Subject, Watch};
-use crate::reconcile::{Progress, Reconcile, Request, Response};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, Watch};
+use crate::reconcile::{Reconcile, ReconcileProgress, ReconcileRequest, ReconcileResponse};
 use crate::schedule::Zone;
 
+/// The monitor's [`Sources`] for tests: there are no Pods, events, logs or outages.
 pub(super) struct FixedSources {
     pub(super) flavor: Flavor,
     pub(super) selector: CronJobSelector,
@@ -25,38 +28,39 @@ pub(super) struct FixedSources {
 }
 
 impl FixedSources {
-    /// Like [`Reconcile::next_request`]. Each confirmation agrees with the caches at once.
+    /// Advances the reconcile to its next request, and runs the monitor along the way. A read that the monitor requests
+    /// to confirm the caches is served at once, and always agrees with them.
     pub(super) fn next_request(
         &self,
         reconcile: &mut Reconcile<'_>,
         monitor: &mut Monitor<'_>,
-        mut response: Option<Response>,
-    ) -> Option<Request> {
+        mut response: Option<ReconcileResponse>,
+    ) -> Option<ReconcileRequest> {
         loop {
             let progress = reconcile.advance(response.take());
-            monitor.follow(&mut reconcile.history_handle());
+            monitor.handle_notices(&mut reconcile.history_handle());
             match progress {
-                Progress::Request(request) => return Some(request),
-                Progress::Done => return None,
-                Progress::Decided => {}
+                ReconcileProgress::Request(request) => return Some(request),
+                ReconcileProgress::Done => return None,
+                ReconcileProgress::Decided => {}
             }
             for effect in monitor.assess(&mut reconcile.history_handle()) {
                 let Effect::Confirm(confirmation) = effect else { continue };
                 let read = |key| self.cached_job(key).ok_or_else(|| failure(404, "NotFound"));
                 let jobs = confirmation.jobs.iter().map(read).collect();
-                confirmation.store(Reading { version: Ok(reconcile.base().resource_version.clone()), jobs });
+                confirmation.store(LiveObjects { version: Ok(reconcile.base().resource_version.clone()), jobs });
             }
         }
     }
 
-    /// Ends a reconcile that is done. Returns the keys of the notifications that it sends.
+    /// Finishes a reconcile that has no more requests. Returns the keys of the notifications that it would send.
     pub(super) fn finish(&self, reconcile: &mut Reconcile<'_>, monitor: &Monitor<'_>) -> Vec<String> {
         reconcile.finish();
         let mut handle = reconcile.history_handle();
         monitor.summary(&mut handle);
         let Some(assessment) = monitor.announceable() else { return Vec::new() };
-        let (subject, evidence) = self.subject(handle.current(), handle.calendar());
-        let content = subject.notifications(self.as_of(self.now), &evidence, assessment);
+        let (snapshot, evidence) = self.snapshot(handle.current(), handle.calendar());
+        let content = snapshot.notifications(self.as_of(self.now), &evidence, assessment);
         announcements(&handle).iter().map(|announcement| content(announcement).key.to_string()).collect()
     }
 }
@@ -66,12 +70,12 @@ impl Sources for FixedSources {
         AsOf { now, local: Zone::UTC }
     }
 
-    fn subject(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (Subject, Evidence) {
+    fn snapshot(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (CronJobSnapshot, Evidence) {
         let is_child = |job: &&Arc<JobObject>| job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid);
         let jobs = self.jobs.iter().filter(is_child).cloned().collect();
         let controller = cronjob.role(self.selector).into();
         let cronjob = Arc::new(CronJobRecord::of(self.flavor, cronjob, controller));
-        (Subject { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours: None }, Evidence::default())
+        (CronJobSnapshot { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours: None }, Evidence::default())
     }
 
     fn watch(&self, _cronjob: &Uid) -> Option<Watch> {
@@ -90,7 +94,7 @@ impl Sources for FixedSources {
         self.jobs.iter().find(|known| known.uid == job.uid).cloned()
     }
 
-    fn findings(&self, job: &JobObject) -> Findings {
+    fn findings(&self, job: &JobObject) -> JobFindings {
         Evidence::default().findings(job, self.now)
     }
 
@@ -106,9 +110,9 @@ impl Sources for FixedSources {
         OutputLimits::new(cronjob.policy().keep_output, false)
     }
 
-    fn route(&self, _cronjob: &CronJobObject) -> Route {
+    fn route(&self, _cronjob: &CronJobObject) -> NotificationRoute {
         let all = NotificationKind::ALL.iter().copied().collect();
-        Route(vec![Recipient { name: "all".into(), runs: all, changes: all, alerts: all }])
+        NotificationRoute(vec![Recipient { name: "all".into(), runs: all, changes: all, alerts: all }])
     }
 
     fn is_settled(&self, key: &str) -> bool {

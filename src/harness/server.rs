@@ -1,4 +1,5 @@
-//! A model of the API server with one CronJob. It asserts what must hold for every request.
+//! A model of the API server with one CronJob and its Jobs, for tests. It asserts that no Job is created twice or
+//! beyond the concurrency limit, and that `lastScheduleTime` never moves back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use crate::api::{decode_cronjob_object, decode_job_object, new_job_body};
 use crate::model::{Finish, Flavor, Job, JobObject, NewJob, ObjectKey, Policy, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::finalizer::can_release_run;
-use crate::reconcile::{JobCache, Request, Response};
+use crate::reconcile::{JobCache, ReconcileRequest, ReconcileResponse};
 
 pub(super) struct Server {
     pub(super) flavor: Flavor,
@@ -22,8 +23,8 @@ pub(super) struct Server {
     version: u64,
 }
 
-/// What the watches have shown.
-pub(super) struct Cache {
+/// A snapshot of the server's objects, which stands in for the controller's caches.
+pub(super) struct CacheSnapshot {
     pub(super) cronjob: Arc<CronJobObject>,
     pub(super) jobs: Vec<Arc<JobObject>>,
     version: u64,
@@ -39,12 +40,14 @@ impl Server {
         self.jobs.values().filter(|job| job.finish.is_none() && !job.deleting)
     }
 
+    /// Completes the first running Job, if there is one.
     pub(super) fn finish_one(&mut self, now: WallTime) {
         let Some(name) = self.running().next().map(|job| job.key.name.clone()) else { return };
         let job = self.change(&name).unwrap();
         (job.finish, job.succeeded, job.completion_time) = (Some(Finish::Complete), true, Some(now));
     }
 
+    /// Gives the Job a new `resourceVersion`, and returns it for modification.
     fn change(&mut self, name: &str) -> Option<&mut Job> {
         let job = Arc::make_mut(&mut self.jobs.get_mut(name)?.job);
         self.version += 1;
@@ -52,25 +55,26 @@ impl Server {
         Some(job)
     }
 
-    pub(super) fn apply(&mut self, request: &Request, now: WallTime) -> Response {
+    /// Serves one request. Deleted Jobs then disappear, unless the run finalizer still has to keep them.
+    pub(super) fn apply(&mut self, request: &ReconcileRequest, now: WallTime) -> ReconcileResponse {
         let missing = || failure(404, "NotFound");
         let response = match request {
-            Request::GetCronJob { .. } => Response::CronJob(Ok(self.cronjob.clone())),
-            Request::GetJob { key } => {
-                Response::Job(self.jobs.get(&key.name).map(|it| it.job.clone()).ok_or_else(missing))
+            ReconcileRequest::GetCronJob { .. } => ReconcileResponse::CronJob(Ok(self.cronjob.clone())),
+            ReconcileRequest::GetJob { key } => {
+                ReconcileResponse::Job(self.jobs.get(&key.name).map(|object| object.job.clone()).ok_or_else(missing))
             }
-            Request::DeleteJob { key, .. } => {
-                Response::Deleted(self.change(&key.name).map(|job| job.deleting = true).ok_or_else(missing))
+            ReconcileRequest::DeleteJob { key, .. } => {
+                ReconcileResponse::Deleted(self.change(&key.name).map(|job| job.deleting = true).ok_or_else(missing))
             }
-            Request::CreateJob(job) if self.jobs.contains_key(&*job.name) => {
+            ReconcileRequest::CreateJob(job) if self.jobs.contains_key(&*job.name) => {
                 failed(request, failure(409, "AlreadyExists"))
             }
-            Request::CreateJob(job) => Response::Job(Ok(self.create(job, now))),
-            Request::PatchStatus { base, .. } | Request::PatchHistory { base, .. } => {
+            ReconcileRequest::CreateJob(job) => ReconcileResponse::Job(Ok(self.create(job, now))),
+            ReconcileRequest::PatchStatus { base, .. } | ReconcileRequest::PatchHistory { base, .. } => {
                 if base.resource_version != self.cronjob.resource_version {
                     return failed(request, failure(409, "Conflict"));
                 }
-                Response::CronJob(Ok(self.patch(request)))
+                ReconcileResponse::CronJob(Ok(self.patch(request)))
             }
         };
         self.jobs
@@ -91,7 +95,7 @@ impl Server {
         Arc::new(job.clone())
     }
 
-    fn patch(&mut self, request: &Request) -> Arc<CronJobObject> {
+    fn patch(&mut self, request: &ReconcileRequest) -> Arc<CronJobObject> {
         let (before, last) = (self.json.clone(), self.cronjob.status.last_schedule_time);
         patch(&mut self.json, request);
         if self.json != before {
@@ -103,13 +107,13 @@ impl Server {
         self.cronjob.clone()
     }
 
-    pub(super) fn cache(&self) -> Cache {
+    pub(super) fn cache(&self) -> CacheSnapshot {
         let jobs = self.jobs.values().map(|job| Arc::new(job.clone())).collect();
-        Cache { cronjob: self.cronjob.clone(), jobs, version: self.version }
+        CacheSnapshot { cronjob: self.cronjob.clone(), jobs, version: self.version }
     }
 }
 
-impl JobCache for Cache {
+impl JobCache for CacheSnapshot {
     fn children(&self, _: &Uid) -> Vec<Arc<Job>> {
         self.jobs.iter().map(|object| object.job.clone()).collect()
     }

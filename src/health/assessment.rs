@@ -1,69 +1,79 @@
-//! The result of [`assess`](super::assess).
+//! The result of [`assess`](super::assess): an [`Assessment`], with a [`HealthReason`] for each thing that is wrong
+//! with the CronJob.
 
 use std::sync::Arc;
 
 use super::Run;
-use crate::model::{Condition, Health, History, Kinds, NotificationKind, RunKey, SuccessClock, Suspension, WallTime};
+use crate::model::{
+    Health, History, IncidentCondition, Kinds, NotificationKind, RunKey, SuccessClock, Suspension, WallTime,
+};
 
 /// Why a CronJob is not `Healthy`.
 #[derive(Clone, Debug)]
-pub(crate) struct Concern {
+pub(crate) struct HealthReason {
     pub(crate) health: Health,
     pub(crate) message: String,
-    /// The diagnosis in one word.
+    /// The diagnosis in one word, such as `OOMKilled`.
     pub(crate) cause: Option<String>,
     /// The run that it is about.
     pub(crate) run: RunKey,
-    /// The run with a Job that is the reason.
+    /// The run whose Job causes the problem. For a run that cannot start, this is the run that blocks it.
     pub(crate) job: Option<Box<Run>>,
-    /// When the run failed, or met its obstacle.
+    /// When the run failed or got stuck.
     pub(crate) began: WallTime,
-    /// It is over, and only the rules for a problem that returns keep it.
+    /// Whether the problem is gone, and is listed only because it has been recurring.
     pub(crate) is_over: bool,
-    /// A user has suspended or paused the CronJob since it began.
+    /// Whether a user has suspended or paused the CronJob since the problem began. It then fires no alert.
     pub(crate) is_acknowledged: bool,
 }
 
-/// One condition of an incident as it is now.
+/// The current state of one of the two conditions of an incident.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Finding {
-    /// Most urgent first, and the acknowledged ones last. Empty if the condition does not hold.
-    pub(super) concerns: Vec<Concern>,
-    /// See [`Condition::needs`].
+pub(crate) struct ConditionState {
+    /// The most urgent reason comes first, and the acknowledged ones last. It is empty if the condition does not hold.
+    pub(super) reasons: Vec<HealthReason>,
+    /// See [`IncidentCondition::needs`].
     pub(super) needs: u8,
 }
 
+/// The health of a CronJob at one time.
 #[derive(Clone, Debug)]
 pub(crate) struct Assessment {
-    /// `None` if it is healthy.
-    pub(crate) shown: Option<Concern>,
+    /// The reason that users are shown, or `None` if the CronJob is healthy.
+    pub(crate) shown: Option<HealthReason>,
     /// The suspension or the pause that is in effect.
-    pub(crate) stop: Option<Concern>,
-    pub(super) problem: Finding,
-    pub(super) behind: Finding,
+    pub(crate) stop: Option<HealthReason>,
+    /// Failed, missed or stuck runs.
+    pub(super) problem: ConditionState,
+    /// A missed deadline of `succeed-within`.
+    pub(super) behind: ConditionState,
     /// The run that cannot start or does not end.
-    pub(crate) stuck: Option<Concern>,
+    pub(crate) stuck: Option<HealthReason>,
     /// The newest success.
     pub(super) success: Option<RunKey>,
-    /// The newest run with a result has succeeded.
+    /// Whether the newest run with a result has succeeded.
     pub(crate) has_succeeded: bool,
-    /// The newest time that `spec.suspend` keeps from starting, and its start time.
+    /// The newest scheduled time that `spec.suspend` keeps from starting, and when that run would have started.
     pub(crate) suspended_run: Option<(WallTime, WallTime)>,
-    /// What the history should store, like `success_clock`.
+    /// The new value of [`History::suspension`].
     pub(crate) suspension: Option<Suspension>,
+    /// The new value of [`History::success_clock`].
     pub(crate) success_clock: Option<SuccessClock>,
-    /// Only the status shows the last success. It may be that of an older run, whose end a stale cache lacks.
+    /// Whether only `status.lastSuccessfulTime` shows the last success. It may belong to an older run whose end is
+    /// missing from a stale cache.
     pub(super) has_unexplained_success: bool,
-    /// The Jobs that the concerns or such a success rest on.
+    /// The Jobs that the reasons, or an unexplained success, depend on. The monitor reads them from the API server to
+    /// rule out a stale cache.
     pub(crate) decisive_jobs: Vec<Arc<str>>,
+    /// The time by which the next success is expected.
     pub(crate) success_expected: Option<WallTime>,
-    /// When it may change although no object does.
+    /// When the assessment may change even if no object does.
     pub(crate) look_again_at: Option<WallTime>,
 }
 
-impl Concern {
-    /// The run that its notification names. For a run that waits, that is the one in its way.
-    pub(crate) fn subject(&self) -> RunKey {
+impl HealthReason {
+    /// The run that a notification of this reason names. For a run that cannot start, that is the run that blocks it.
+    pub(crate) fn notified_run(&self) -> RunKey {
         match &self.job {
             Some(run) if self.health.kind() == NotificationKind::Stuck => run.key(),
             _ => self.run.clone(),
@@ -96,38 +106,41 @@ impl Concern {
     }
 }
 
-impl Finding {
-    pub(super) fn unacknowledged(&self) -> &[Concern] {
-        &self.concerns[..self.concerns.partition_point(|concern| !concern.is_acknowledged)]
+impl ConditionState {
+    pub(super) fn unacknowledged(&self) -> &[HealthReason] {
+        &self.reasons[..self.reasons.partition_point(|reason| !reason.is_acknowledged)]
     }
 }
 
 impl Assessment {
     pub(crate) fn health(&self) -> Health {
-        self.shown.as_ref().map_or(Health::Healthy, |concern| concern.health)
+        self.shown.as_ref().map_or(Health::Healthy, |reason| reason.health)
     }
 
-    /// With the acknowledged ones.
-    pub(crate) fn concerns(&self) -> impl Iterator<Item = &Concern> {
-        self.problem.concerns.iter().chain(&self.behind.concerns)
+    /// All reasons, including the acknowledged ones.
+    pub(crate) fn reasons(&self) -> impl Iterator<Item = &HealthReason> {
+        self.problem.reasons.iter().chain(&self.behind.reasons)
     }
 
-    /// The conditions of `history` whose alerts fire, each with its most urgent concern.
+    /// The conditions of the stored incident whose alerts fire, each with its most urgent reason.
     pub(crate) fn alerts<'a>(
         &'a self,
         history: &'a History,
         now: WallTime,
-    ) -> impl Iterator<Item = (&'a Condition, &'a Concern)> {
+    ) -> impl Iterator<Item = (&'a IncidentCondition, &'a HealthReason)> {
         let incident = history.incident();
-        let both = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)].into_iter();
-        both.filter_map(|(condition, finding)| condition.as_ref().zip(finding.unacknowledged().first()))
-            .filter(move |(condition, _)| condition.is_open(now))
+        let conditions = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)];
+        conditions.into_iter().filter_map(move |(stored, state)| {
+            let condition = stored.as_ref()?;
+            let most_urgent = state.unacknowledged().first()?;
+            condition.is_open(now).then_some((condition, most_urgent))
+        })
     }
 
-    /// The kinds of its concerns, and of the conditions of `history` that have not ended.
+    /// The notification kinds of all reasons, and of the stored conditions that are still open.
     pub(crate) fn open_problems(&self, history: &History, now: WallTime) -> Kinds {
         let open = history.incident().conditions().filter(|condition| condition.is_open(now));
         let stored = open.flat_map(|condition| condition.kinds.iter());
-        self.concerns().map(|concern| concern.health.kind()).chain(stored).collect()
+        self.reasons().map(|reason| reason.health.kind()).chain(stored).collect()
     }
 }

@@ -1,187 +1,295 @@
-//! Brings the stored incident in line with an assessment, and announces what that changes.
+//! Updates the incident in a CronJob's run history from an [`Assessment`], and queues a notification for each change.
+//!
+//! An incident has two conditions that open and end independently: `problem` (failed, missed or stuck runs) and
+//! `behind` (a missed deadline of `succeed-within`). Begin with [`advance`].
 
 use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
 use super::results::FLAPS_WITHIN;
-use super::{Assessment, Concern, Finding, GRACE};
+use super::{Assessment, ConditionState, GRACE, HealthReason};
 use crate::model::{
-    Announcement, Condition, Health, History, Incident, NotificationKind, Route, RunKey, Stuck, WallTime,
+    Announcement, Health, History, Incident, IncidentCondition, NotificationKind, NotificationRoute, RunKey, Stuck,
+    WallTime, earlier_of,
 };
 
+/// The shortest time between two notifications to one receiver about an open condition.
 const REMINDER_AFTER: TimeDelta = TimeDelta::hours(1);
 
-/// What [`advance`] makes of a history.
-pub(crate) struct Change {
+/// The new values that [`advance`] computes for a history.
+pub(crate) struct IncidentChange {
     pub(crate) incident: Incident,
     pub(crate) unsent: Vec<Announcement>,
-    /// When an announcement is due although the assessment stays the same.
+    /// When a further notification is due even if the assessment stays the same.
     pub(crate) look_again_at: Option<WallTime>,
     failures_in_a_row: u32,
     now: WallTime,
 }
 
-/// The incident and the unsent notifications that follow from `assessment`.
-pub(crate) fn advance(history: &History, assessment: &Assessment, route: &Route, now: WallTime) -> Change {
-    let (now, unsent, failures_in_a_row) = (now.trunc_subsecs(0), history.unsent.clone(), history.consecutive_failures);
-    let mut change = Change { incident: Incident::NONE, unsent, look_again_at: None, failures_in_a_row, now };
+/// Returns the incident and the unsent notifications that follow from `assessment`.
+pub(crate) fn advance(
+    history: &History,
+    assessment: &Assessment,
+    route: &NotificationRoute,
+    now: WallTime,
+) -> IncidentChange {
+    let mut change = IncidentChange {
+        incident: Incident::NONE,
+        unsent: history.unsent.clone(),
+        look_again_at: None,
+        failures_in_a_row: history.consecutive_failures,
+        now: now.trunc_subsecs(0),
+    };
     let mut incident = history.incident().clone();
     change.upgrade(&mut incident, route);
-    let ended = [(&mut incident.problem, &assessment.problem), (&mut incident.behind, &assessment.behind)]
-        .map(|(condition, finding)| change.follow(condition, finding, assessment));
-    change.follow_stuck(&mut incident, assessment, route);
-    for (condition, finding) in
-        [(&mut incident.problem, &assessment.problem), (&mut incident.behind, &assessment.behind)]
-    {
-        if let Some(condition) = condition.as_mut().filter(|it| it.is_open(now)) {
-            change.announce_problem(condition, finding.unacknowledged(), route);
-        }
+
+    let ended_problem = change.update_condition(&mut incident.problem, &assessment.problem, assessment);
+    let ended_behind = change.update_condition(&mut incident.behind, &assessment.behind, assessment);
+    change.update_stuck(&mut incident, assessment, route);
+
+    if let Some(problem) = &mut incident.problem {
+        change.announce_problem(problem, assessment.problem.unacknowledged(), route);
     }
-    if let Some(condition) = ended.into_iter().flatten().next() {
-        change.announce_recovery(&mut incident, &condition, assessment, route);
+    if let Some(behind) = &mut incident.behind {
+        change.announce_problem(behind, assessment.behind.unacknowledged(), route);
     }
-    change.unsent.retain(|it| route.of(it.kind, it.to.as_deref()).next().is_some());
-    Change { incident, ..change }
+    if let Some(ended) = ended_problem.or(ended_behind) {
+        change.announce_recovery(&mut incident, &ended, assessment, route);
+    }
+    change.unsent.retain(|announcement| has_receiver(announcement, route));
+    IncidentChange { incident, ..change }
+}
+
+fn has_receiver(announcement: &Announcement, route: &NotificationRoute) -> bool {
+    route.of(announcement.kind, announcement.to.as_deref()).next().is_some()
+}
+
+/// The receivers that get `kind`, whether for each run or for changes of the incident.
+fn subscribers(kind: NotificationKind, route: &NotificationRoute) -> Vec<Arc<str>> {
+    let recipients =
+        route.0.iter().filter(|recipient| recipient.runs.contains(kind) || recipient.changes.contains(kind));
+    recipients.map(|recipient| recipient.name.clone()).collect()
+}
+
+fn is_unended(condition: Option<&IncidentCondition>) -> bool {
+    condition.is_some_and(|condition| condition.ended.is_none())
 }
 
 impl Incident {
-    /// Without the conditions that ended too long ago to flap. Dropping them is worth no request.
+    /// A copy without the conditions that ended too long ago to flap. Dropping those is not worth an API request of its
+    /// own.
     pub(crate) fn without_old(&self, now: WallTime) -> Self {
-        let is_recent = |it: &Condition| it.ended.is_none_or(|ended| (now - ended).abs() < FLAPS_WITHIN);
-        let [problem, behind] = [&self.problem, &self.behind].map(|it| it.clone().filter(is_recent));
-        Self { problem, behind, stuck: self.stuck.clone() }
+        let is_recent = |condition: &IncidentCondition| match condition.ended {
+            Some(ended) => (now - ended).abs() < FLAPS_WITHIN,
+            None => true,
+        };
+        Self {
+            problem: self.problem.clone().filter(is_recent),
+            behind: self.behind.clone().filter(is_recent),
+            stuck: self.stuck.clone(),
+        }
+    }
+
+    /// Whether `receiver` was notified of a condition that has ended, and of none that has not.
+    fn has_ended_for(&self, receiver: &Arc<str>) -> bool {
+        let mut has_ended = false;
+        for condition in self.conditions() {
+            let was_notified = condition.notified.as_ref().is_some_and(|names| names.contains(receiver));
+            if !was_notified {
+                continue;
+            }
+            if condition.ended.is_none() {
+                return false;
+            }
+            has_ended = true;
+        }
+        has_ended
     }
 }
 
-impl Change {
-    /// Release 0.3.0 sent each notification to every receiver that wanted its kind.
-    fn upgrade(&mut self, incident: &mut Incident, route: &Route) {
-        let wanting = |kind| {
-            let all = route.0.iter().filter(|it| it.runs.contains(kind) || it.changes.contains(kind));
-            Some(all.map(|it| it.name.clone()).collect())
-        };
-        for announcement in self.unsent.iter_mut().filter(|it| it.time.is_none()) {
-            (announcement.time, announcement.to) = (Some(self.now), wanting(announcement.kind));
+impl IncidentChange {
+    /// Fills in the fields that release 0.3.0 did not store. That release sent each notification to every receiver that
+    /// subscribed to its kind.
+    fn upgrade(&mut self, incident: &mut Incident, route: &NotificationRoute) {
+        for announcement in &mut self.unsent {
+            if announcement.time.is_none() {
+                announcement.time = Some(self.now);
+                announcement.to = Some(subscribers(announcement.kind, route));
+            }
         }
-        if let Some(problem) = incident.problem.as_mut().filter(|it| it.notified.is_none()) {
-            (problem.notified, problem.notified_at) = (wanting(problem.health.kind()), self.now);
+        if let Some(problem) = &mut incident.problem
+            && problem.notified.is_none()
+        {
+            problem.notified = Some(subscribers(problem.health.kind(), route));
+            problem.notified_at = self.now;
         }
     }
 
-    /// Opens, updates or ends one condition. Returns it if it has ended now.
-    fn follow(
+    /// Opens, updates or ends the `stored` condition. Returns a copy of it if this call ended it.
+    fn update_condition(
         &mut self,
-        slot: &mut Option<Condition>,
-        finding: &Finding,
+        stored: &mut Option<IncidentCondition>,
+        state: &ConditionState,
         assessment: &Assessment,
-    ) -> Option<Condition> {
-        let (now, is_unended) = (self.now, slot.as_ref().is_some_and(|it| it.ended.is_none()));
-        let Some(first) = finding.concerns.first() else {
-            slot.take_if(|it| is_unended && it.since > now);
-            let condition = slot.as_mut().filter(|it| is_unended && assessment.shows_end_of(it))?;
-            condition.ended = Some(now);
-            return Some(condition.clone());
-        };
-        // A calendar or an upstream may be applied a moment after the CronJob that needs it.
-        let since = if first.health == Health::Invalid { now + GRACE } else { now };
-        if !is_unended && !first.is_acknowledged {
-            let notified = slot.take().and_then(|ended| ended.notified).or(Some(Vec::new()));
-            *slot = Some(Condition {
-                needs: finding.needs,
-                notified,
-                ..Condition::new(first.health, first.run.clone(), since)
+    ) -> Option<IncidentCondition> {
+        let Some(most_urgent) = state.reasons.first() else { return self.end_condition(stored, assessment) };
+        // A user may apply a calendar or an upstream CronJob a moment after the CronJob that refers to it.
+        let since = if most_urgent.health == Health::Invalid { self.now + GRACE } else { self.now };
+        if !is_unended(stored.as_ref()) {
+            if most_urgent.is_acknowledged {
+                return None;
+            }
+            let notified = stored.take().and_then(|ended| ended.notified).unwrap_or_default();
+            *stored = Some(IncidentCondition {
+                needs: state.needs,
+                notified: Some(notified),
+                ..IncidentCondition::new(most_urgent.health, most_urgent.run.clone(), since)
             });
         }
-        let condition = slot.as_mut().filter(|it| it.ended.is_none())?;
-        let newest = finding.concerns.iter().rev().max_by_key(|it| it.run.at)?;
-        condition.has_news |= newest.run.at > condition.run.at || first.health.kind() != condition.health.kind();
+
+        let condition = stored.as_mut()?;
+        // Of several reasons about the newest run, this takes the most urgent.
+        let newest = state.reasons.iter().rev().max_by_key(|reason| reason.run.at)?;
+        if newest.run.at > condition.run.at || most_urgent.health.kind() != condition.health.kind() {
+            condition.has_unreported_change = true;
+        }
         if newest.run.at >= condition.run.at {
             condition.run = newest.run.clone();
         }
-        condition.health = first.health;
-        condition.kinds = condition.kinds.iter().chain(finding.concerns.iter().map(|it| it.health.kind())).collect();
-        // Times in the future come from a wrong clock.
-        (condition.since, condition.run.at) = (condition.since.min(since), condition.run.at.min(now));
+        condition.health = most_urgent.health;
+        for reason in &state.reasons {
+            condition.kinds = condition.kinds.with(reason.health.kind());
+        }
+        // A stored time in the future comes from a wrong clock.
+        condition.since = condition.since.min(since);
+        condition.run.at = condition.run.at.min(self.now);
         condition.notified_at = condition.notified_at.min(since);
         self.look_again(condition.since);
         None
     }
 
-    fn follow_stuck(&mut self, incident: &mut Incident, assessment: &Assessment, route: &Route) {
-        let is_due = incident.problem.as_ref().is_none_or(|it| it.since <= self.now);
-        let concern = assessment.stuck.as_ref().filter(|_| is_due);
-        let stuck = concern.map(|concern| {
-            let cause = concern.job.as_ref().and_then(|run| run.cause.clone()).map(Arc::new);
-            let job = concern.job.as_ref().and_then(|run| run.job.clone());
-            let since = job.is_some().then(|| concern.began.trunc_subsecs(0));
-            Stuck { at: concern.subject().at, job, since, cause }
-        });
-        if let Some(concern) = concern.filter(|concern| incident.stuck.is_none() && !concern.is_acknowledged)
-            && route.of(NotificationKind::Stuck, None).next().is_some()
-        {
-            self.unsent.push(self.announcement(NotificationKind::Stuck, concern.subject()));
+    /// Handles a `stored` condition for which there is no current reason. Returns a copy of it if this call ended it.
+    fn end_condition(
+        &self,
+        stored: &mut Option<IncidentCondition>,
+        assessment: &Assessment,
+    ) -> Option<IncidentCondition> {
+        let condition = stored.as_mut()?;
+        if condition.ended.is_some() {
+            return None;
         }
-        // The wording changes with each retry of the kubelet.
-        let gist = |it: &Stuck| (it.job.clone(), it.cause.as_ref().map(|cause| cause.kind));
-        if incident.stuck.as_ref().map(gist) != stuck.as_ref().map(gist) {
-            incident.stuck = stuck;
+        if condition.since > self.now {
+            // Its alert has not fired yet, so there is no recovery to report.
+            *stored = None;
+            return None;
+        }
+        if !assessment.shows_end_of(condition) {
+            return None;
+        }
+        condition.ended = Some(self.now);
+        Some(condition.clone())
+    }
+
+    /// Stores which run is stuck. If none was before, notifies the receivers that get `stuck` for each run.
+    fn update_stuck(&mut self, incident: &mut Incident, assessment: &Assessment, route: &NotificationRoute) {
+        let Some(reason) = &assessment.stuck else {
+            incident.stuck = None;
+            return;
+        };
+        let is_alert_delayed = incident.problem.as_ref().is_some_and(|problem| problem.since > self.now);
+        if is_alert_delayed {
+            incident.stuck = None;
+            return;
+        }
+        let is_subscribed = route.of(NotificationKind::Stuck, None).next().is_some();
+        if incident.stuck.is_none() && !reason.is_acknowledged && is_subscribed {
+            self.unsent.push(self.announcement(NotificationKind::Stuck, reason.notified_run()));
+        }
+        let stuck = stuck_run(reason);
+        if !incident.stuck.as_ref().is_some_and(|stored| is_same_problem(stored, &stuck)) {
+            incident.stuck = Some(stuck);
         }
     }
 
-    /// Each receiver hears of a condition once. Chat, which gets no event for each run, is reminded if there is news.
-    fn announce_problem(&mut self, condition: &mut Condition, concerns: &[Concern], route: &Route) {
+    /// Notifies each receiver once of an open condition. A receiver that gets no notification for each run, such as
+    /// chat, also gets a reminder if the condition has changed since.
+    fn announce_problem(
+        &mut self,
+        condition: &mut IncidentCondition,
+        reasons: &[HealthReason],
+        route: &NotificationRoute,
+    ) {
+        if !condition.is_open(self.now) {
+            return;
+        }
+        let remind_at = condition.notified_at + REMINDER_AFTER;
+        let has_changed = condition.has_unreported_change && condition.health != Health::Behind;
         let notified = condition.notified.get_or_insert_default();
-        notified.retain(|name| route.0.iter().any(|it| it.name == *name));
-        let reminder = condition.notified_at + REMINDER_AFTER;
-        let has_news = condition.has_news && condition.health != Health::Behind;
-        let mut informed = Vec::new();
-        for concern in concerns {
-            let kind = concern.health.kind();
+        notified.retain(|name| route.0.iter().any(|recipient| recipient.name == *name));
+
+        let mut notified_now: Vec<Arc<str>> = Vec::new();
+        for reason in reasons {
+            let kind = reason.health.kind();
             let mut to = Vec::new();
-            for recipient in route.0.iter().filter(|it| it.changes.contains(kind) && !informed.contains(&it.name)) {
-                let needs_reminder = has_news && !recipient.runs.contains(kind);
-                if !notified.contains(&recipient.name) || needs_reminder && reminder <= self.now {
+            for recipient in &route.0 {
+                if !recipient.changes.contains(kind) || notified_now.contains(&recipient.name) {
+                    continue;
+                }
+                let is_new = !notified.contains(&recipient.name);
+                let needs_reminder = has_changed && !recipient.runs.contains(kind);
+                if is_new || (needs_reminder && remind_at <= self.now) {
                     to.push(recipient.name.clone());
                 } else if needs_reminder {
-                    self.look_again(reminder);
+                    self.look_again(remind_at);
                 }
             }
-            informed.extend(to.iter().cloned());
-            self.send(self.announcement(kind, concern.subject()), kind, to, route);
+            notified_now.extend(to.iter().cloned());
+            self.send(self.announcement(kind, reason.notified_run()), kind, to, route);
         }
-        if !informed.is_empty() {
-            (condition.notified_at, condition.has_news) = (self.now, false);
-            informed.retain(|name| !notified.contains(name));
-            notified.append(&mut informed);
+        if notified_now.is_empty() {
+            return;
         }
+        notified_now.retain(|name| !notified.contains(name));
+        notified.append(&mut notified_now);
+        condition.notified_at = self.now;
+        condition.has_unreported_change = false;
     }
 
-    /// Tells the receivers that know of no other open condition.
+    /// Reports the recovery to the receivers that were not also notified of a condition that is still open.
     fn announce_recovery(
         &mut self,
         incident: &mut Incident,
-        ended: &Condition,
+        ended: &IncidentCondition,
         assessment: &Assessment,
-        route: &Route,
+        route: &NotificationRoute,
     ) {
-        let knows = |name: &Arc<str>, is_over: bool| {
-            let mut conditions = incident.conditions().filter(|it| it.ended.is_some() == is_over);
-            conditions.any(|it| it.notified.iter().flatten().any(|known| known == name))
+        let kind = NotificationKind::Recovered;
+        let mut recovered_for: Vec<Arc<str>> = Vec::new();
+        let mut to = Vec::new();
+        for recipient in route.0.iter().filter(|recipient| incident.has_ended_for(&recipient.name)) {
+            recovered_for.push(recipient.name.clone());
+            if recipient.changes.contains(kind) {
+                to.push(recipient.name.clone());
+            }
+        }
+        let run = match &assessment.success {
+            Some(success) if success.at >= ended.run.at => success.clone(),
+            _ => ended.run.clone(),
         };
-        let names = route.0.iter().filter(|it| knows(&it.name, true) && !knows(&it.name, false));
-        let (all, kind) = (Vec::from_iter(names.clone().map(|it| it.name.clone())), NotificationKind::Recovered);
-        let to = names.filter(|it| it.changes.contains(kind)).map(|it| it.name.clone()).collect();
-        let success = assessment.success.clone().filter(|success| success.at >= ended.run.at);
-        let run = success.unwrap_or(ended.run.clone());
-        // While the other condition is open, a success is still only a success.
-        let replaces =
-            if incident.conditions().all(|it| it.ended.is_some()) { NotificationKind::Succeeded } else { kind };
+        // The recovery replaces the run's `succeeded` notification only if no condition is still open.
+        let have_all_ended = incident.conditions().all(|condition| condition.ended.is_some());
+        let replaces = if have_all_ended { NotificationKind::Succeeded } else { kind };
         self.send(self.announcement(kind, run), replaces, to, route);
-        for slot in [&mut incident.problem, &mut incident.behind] {
-            slot.iter_mut().filter_map(|it| it.notified.as_mut()).for_each(|it| it.retain(|name| !all.contains(name)));
-            // A corrected mistake says nothing about the runs that follow.
-            slot.take_if(|it| it.ended.is_some() && it.health == Health::Invalid);
+
+        for stored in [&mut incident.problem, &mut incident.behind] {
+            if let Some(condition) = stored.as_mut()
+                && let Some(notified) = &mut condition.notified
+            {
+                notified.retain(|name| !recovered_for.contains(name));
+            }
+            // A corrected configuration error must not make a later failure count as flapping.
+            stored.take_if(|condition| condition.ended.is_some() && condition.health == Health::Invalid);
         }
     }
 
@@ -189,43 +297,79 @@ impl Change {
         Announcement::new(kind, run, self.failures_in_a_row, self.now)
     }
 
-    /// Sends `change` in place of the event of the same run that has the kind `replaces`, so that a run has one event.
-    fn send(&mut self, change: Announcement, replaces: NotificationKind, mut to: Vec<Arc<str>>, route: &Route) {
+    /// Queues `change` for the receivers in `to`. If a per-run notification of the kind `replaces` is queued for the
+    /// same run, `change` replaces it and goes to its receivers too, so that a run has only one notification.
+    fn send(
+        &mut self,
+        change: Announcement,
+        replaces: NotificationKind,
+        mut to: Vec<Arc<str>>,
+        route: &NotificationRoute,
+    ) {
         if to.is_empty() {
             return;
         }
-        let is_same = |it: &Announcement| it.kind == replaces && it.run.is_same(&change.run) && it.to.is_none();
-        if let Some(index) = self.unsent.iter().position(is_same) {
+        let is_replaced =
+            |queued: &Announcement| queued.kind == replaces && queued.run.is_same(&change.run) && queued.to.is_none();
+        if let Some(index) = self.unsent.iter().position(is_replaced) {
             self.unsent.remove(index);
-            let others =
-                Vec::from_iter(route.of(replaces, None).map(|it| it.name.clone()).filter(|it| !to.contains(it)));
+            let per_run_receivers = route.of(replaces, None).map(|recipient| recipient.name.clone());
+            let others: Vec<_> = per_run_receivers.filter(|name| !to.contains(name)).collect();
             to.extend(others);
         }
         self.unsent.push(Announcement { to: Some(to), ..change });
     }
 
     fn look_again(&mut self, at: WallTime) {
-        self.look_again_at = self.look_again_at.into_iter().chain((at > self.now).then_some(at)).min();
+        if at > self.now {
+            self.look_again_at = Some(earlier_of(at, self.look_again_at));
+        }
     }
 }
 
+/// What the incident stores about the stuck run of `reason`.
+fn stuck_run(reason: &HealthReason) -> Stuck {
+    let mut stuck = Stuck { at: reason.notified_run().at, job: None, since: None, cause: None };
+    if let Some(run) = &reason.job {
+        stuck.job = run.job.clone();
+        stuck.cause = run.cause.clone().map(Arc::new);
+    }
+    if stuck.job.is_some() {
+        stuck.since = Some(reason.began.trunc_subsecs(0));
+    }
+    stuck
+}
+
+/// Ignores the message, because its wording changes with each retry of the kubelet.
+fn is_same_problem(one: &Stuck, other: &Stuck) -> bool {
+    let kind = |stuck: &Stuck| stuck.cause.as_ref().map(|cause| cause.kind);
+    one.job == other.job && kind(one) == kind(other)
+}
+
 impl Assessment {
-    /// Whether a condition that does not hold has ended. A suspension, a wait or a deleted Job only hides it.
-    fn shows_end_of(&self, condition: &Condition) -> bool {
-        self.success.as_ref().is_some_and(|success| success.at >= condition.run.at)
-            || self.health() == Health::Healthy && condition.health != Health::Behind
+    /// Whether a condition without a current reason has really ended. A suspension, a wait or a deleted Job only hides
+    /// it.
+    fn shows_end_of(&self, condition: &IncidentCondition) -> bool {
+        if self.success.as_ref().is_some_and(|success| success.at >= condition.run.at) {
+            return true;
+        }
+        self.health() == Health::Healthy && condition.health != Health::Behind
     }
 
-    /// Whether it would open, end or hide a condition for a reason that a stale cache also shows.
-    pub(crate) fn suspects(&self, incident: &Incident) -> bool {
-        let is_absence = |it: &Concern| !matches!(it.health, Health::Failing | Health::Invalid);
-        let both = [(&incident.problem, &self.problem), (&incident.behind, &self.behind)];
-        both.into_iter().any(|(stored, finding)| {
-            match (stored.as_ref().filter(|it| it.ended.is_none()), finding.concerns.first()) {
-                (None, Some(concern)) => is_absence(concern) && !concern.is_acknowledged,
-                (Some(_), None) => self.has_unexplained_success,
-                _ => false,
-            }
-        })
+    /// Whether this assessment would open, end or hide a condition of `incident` because of something that a stale
+    /// cache would also show.
+    pub(crate) fn may_rest_on_stale_cache(&self, incident: &Incident) -> bool {
+        self.is_change_uncertain(incident.problem.as_ref(), &self.problem)
+            || self.is_change_uncertain(incident.behind.as_ref(), &self.behind)
+    }
+
+    fn is_change_uncertain(&self, stored: Option<&IncidentCondition>, state: &ConditionState) -> bool {
+        if is_unended(stored) {
+            return state.reasons.is_empty() && self.has_unexplained_success;
+        }
+        let Some(most_urgent) = state.reasons.first() else { return false };
+        // All other states mean that something has not happened, which a stale cache suggests too.
+        let is_certain = matches!(most_urgent.health, Health::Failing | Health::Invalid);
+        !is_certain && !most_urgent.is_acknowledged
     }
 }

@@ -1,10 +1,13 @@
-//! Whether a CronJob is all right. The commands, the dashboard, the metrics and the notifications all ask [`assess`].
+//! Decides whether a CronJob is healthy. The commands, the dashboard, the metrics and the notifications all use
+//! [`assess`], which turns the [`Facts`] about a CronJob and its [`Run`]s into an [`Assessment`].
 //!
 //! - It does no I/O and reads no clock.
-//! - It states what is true now. Runs count in scheduled order, whenever their results arrive.
+//! - It states what is true now. Runs count in the order of their scheduled times, no matter when their results arrive.
 //! - Only [`advance`] turns an assessment into notifications.
 //!
-//! Begin with [`assess`]. Each of its steps is a method of [`Facts`], in the file for its subject.
+//! Begin with [`assess`]. It calls methods of [`Facts`], which are grouped by topic: `stop` (suspensions and pauses),
+//! `starts` (runs that do not start), `progress` (Jobs that do not end), `results` (failed and missed runs) and `owed`
+//! (the annotation `succeed-within`).
 
 mod assessment;
 mod incident;
@@ -22,45 +25,51 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use self::assessment::Finding;
-pub(crate) use self::assessment::{Assessment, Concern};
-pub(crate) use self::incident::{Change, advance};
+use self::assessment::ConditionState;
+pub(crate) use self::assessment::{Assessment, HealthReason};
+pub(crate) use self::incident::{IncidentChange, advance};
 pub(crate) use self::progress::Active;
-pub(crate) use self::run::{Outcome, Run, Source, display_as_serialized};
+pub(crate) use self::run::{Run, RunOutcome, RunSource, display_as_serialized};
 use self::stop::Stop;
-use crate::model::{Health, History, WallTime};
-use crate::plan::{Agenda, CronJobObject, InvalidSchedule, Plan};
+use crate::model::{Health, History, WallTime, earlier_of};
+use crate::plan::{CronJobObject, InvalidSchedule, PendingRuns, Plan};
 use crate::schedule::Zone;
 
-/// How long a due run may wait. It covers a failover and a small clock skew.
+/// How long a due run may wait before that is a problem. It covers a leader failover and a small clock skew.
 pub(crate) const GRACE: TimeDelta = TimeDelta::minutes(1);
 
-/// How long the kubelets get after an outage to report what has happened during it.
+/// How long the kubelets get after a control plane outage to report what happened during it.
 const KUBELETS_REPORT_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
 /// What is known about one CronJob.
 pub(crate) struct Facts<'a> {
-    /// With all its annotations. `plan` has only those that the controller in charge applies.
+    /// The CronJob with all its annotations. `plan` has only those that the controller in charge applies.
     pub(crate) cronjob: &'a CronJobObject,
     pub(crate) plan: &'a Plan,
-    /// Only the times after `runs` are pending in it.
-    pub(crate) agenda: Result<&'a Agenda, &'a InvalidSchedule>,
-    /// The runs that have left a trace, newest first.
+    /// The CronJob's scheduled times. Only those after the newest of `runs` count as pending.
+    pub(crate) pending_runs: Result<&'a PendingRuns, &'a InvalidSchedule>,
+    /// The runs that the history, a Job, an event or the status shows, newest first.
     pub(crate) runs: &'a [Run],
-    /// The newest scheduled time, if it has passed without a trace.
-    pub(crate) pending: Option<&'a Run>,
-    /// Oldest first.
+    /// The run of the newest scheduled time that has passed, if it is not among `runs`.
+    pub(crate) unrecorded: Option<&'a Run>,
+    /// The runs whose Jobs have not ended, oldest first.
     pub(crate) active: Vec<Active<'a>>,
-    /// See [`History::succeeded_with`].
+    /// The latest scheduled time that has a success; see [`History::succeeded_with`].
     pub(crate) succeeded: Option<WallTime>,
+    /// Whether this controller starts the runs.
     pub(crate) is_ours: bool,
+    /// Whether another controller starts the runs, and this one records them.
     pub(crate) is_observed: bool,
-    /// Its Jobs show that another controller has other scheduled times than `agenda`.
+    /// Whether another controller creates the Jobs at other times than `pending_runs` has, as it does in another time
+    /// zone.
     pub(crate) has_other_times: bool,
+    /// Whether `spec.startingDeadlineSeconds: 0` keeps the built-in controller from starting any run.
     pub(crate) has_zero_deadline: bool,
+    /// The field manager that set `spec.suspend`.
     pub(crate) suspended_by: Option<&'a str>,
-    /// `spec.suspend` was true by then.
+    /// A time at which `spec.suspend` was already true.
     pub(crate) suspended_at: Option<WallTime>,
+    /// When this controller lost its leader, if it has none now.
     pub(crate) no_leader_since: Option<WallTime>,
     /// When the control plane was last down, as far as the caller knows.
     pub(crate) outage_end: Option<WallTime>,
@@ -68,6 +77,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) now: WallTime,
 }
 
+/// Assesses the health of a CronJob at `facts.now`.
 pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     let incident = facts.history().incident();
     let mut timer = Timer::new(facts.now);
@@ -80,9 +90,9 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     let clock = facts.success_clock(&stop);
     let behind = facts.behind(clock.as_ref(), problems.first(), &stop, &mut timer);
 
-    let problem = facts.finding(problems, incident.problem.as_ref(), &stop, &mut timer);
-    let behind = facts.finding(Vec::from_iter(behind), incident.behind.as_ref(), &stop, &mut timer);
-    let worst = worst_concern(&behind, &problem);
+    let problem = facts.condition_state(problems, incident.problem.as_ref(), &stop, &mut timer);
+    let behind = facts.condition_state(Vec::from_iter(behind), incident.behind.as_ref(), &stop, &mut timer);
+    let worst = worst_reason(&behind, &problem);
 
     Assessment {
         shown: facts.shown(worst, delay, &stop),
@@ -94,7 +104,7 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
         success_expected: facts.success_expected(clock.as_ref(), &stop),
         success_clock: clock.map(|clock| clock.state),
         suspension: stop.suspension,
-        stop: stop.concern,
+        stop: stop.reason,
         look_again_at: timer.next,
         problem,
         behind,
@@ -102,12 +112,12 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     }
 }
 
-/// The most urgent concern that is not acknowledged. One that is over comes last.
-fn worst_concern<'f>(behind: &'f Finding, problem: &'f Finding) -> Option<&'f Concern> {
-    behind.unacknowledged().iter().chain(problem.unacknowledged()).min_by_key(|concern| concern.is_over)
+/// The most urgent reason that no user has acknowledged. A problem that is already over comes last.
+fn worst_reason<'f>(behind: &'f ConditionState, problem: &'f ConditionState) -> Option<&'f HealthReason> {
+    behind.unacknowledged().iter().chain(problem.unacknowledged()).min_by_key(|reason| reason.is_over)
 }
 
-/// Remembers the next limit that has not passed.
+/// Compares time limits with `now`, and remembers the earliest one that is still ahead. The assessment may change then.
 struct Timer {
     now: WallTime,
     next: Option<WallTime>,
@@ -120,7 +130,7 @@ impl Timer {
 
     fn has_passed(&mut self, limit: WallTime) -> bool {
         if limit > self.now {
-            self.next = Some(self.next.map_or(limit, |next| next.min(limit)));
+            self.next = Some(earlier_of(limit, self.next));
         }
         limit <= self.now
     }
@@ -131,12 +141,13 @@ impl Facts<'_> {
         self.cronjob.history.get()
     }
 
-    /// The runs without the requested ones.
+    /// The runs without manual runs and backfills, newest first.
     fn scheduled(&self) -> impl DoubleEndedIterator<Item = &Run> {
         self.runs.iter().filter(|run| run.request.is_none())
     }
 
-    /// When an alarm with this `limit` is due. After an outage, a new one waits for the kubelets.
+    /// When a problem with this time `limit` is reported. After a control plane outage the Pod statuses are stale, so a
+    /// problem that is not `is_raised` yet waits until the kubelets have reported.
     fn alarm_time(&self, limit: WallTime, is_raised: bool) -> WallTime {
         match self.outage_end {
             Some(end) if !is_raised => limit.max(end + KUBELETS_REPORT_WITHIN),
@@ -144,44 +155,47 @@ impl Facts<'_> {
         }
     }
 
-    /// Whether a run that reaches its `limit` is stuck now.
+    /// Whether a run that has until `limit` to make progress counts as stuck now.
     fn is_stuck_after(&self, limit: WallTime, timer: &mut Timer) -> bool {
         timer.has_passed(self.alarm_time(limit, self.history().incident().stuck.is_some()))
     }
 
     /// The run that cannot start or does not end.
-    fn stuck(&self, delay: Option<&Concern>, stop: &Stop, timer: &mut Timer) -> Option<Concern> {
-        let mut concern = if let Some(invalid) = self.invalid() {
+    fn stuck(&self, delay: Option<&HealthReason>, stop: &Stop, timer: &mut Timer) -> Option<HealthReason> {
+        let mut reason = if let Some(invalid) = self.invalid() {
             invalid
-        } else if let Some(held_up) = self.held_up(stop, timer) {
-            held_up
+        } else if let Some(stuck_job) = self.stuck_job(stop, timer) {
+            stuck_job
         } else if let Some(delay) = delay.filter(|delay| delay.health.is_unhealthy()) {
             delay.clone()
         } else {
             self.piling_up(timer)?
         };
-        concern.is_acknowledged = stop.acknowledges(&concern);
-        Some(concern)
+        reason.is_acknowledged = stop.acknowledges(&reason);
+        Some(reason)
     }
 
     /// The failed, missed and stuck runs, most urgent first.
-    fn problems(&self, stuck: Option<&Concern>, stop: &Stop) -> Vec<Concern> {
+    fn problems(&self, stuck: Option<&HealthReason>, stop: &Stop) -> Vec<HealthReason> {
         let mut problems = self.failures(stop.resumed);
         let Some(stuck) = stuck else { return problems };
         // A stuck run does not hide the failure of a later one.
-        let is_later_failure = |other: &Concern| {
+        let is_later_failure = |other: &HealthReason| {
             stuck.health == Health::Blocked && other.health == Health::Failing && other.run.at > stuck.run.at
         };
-        let index = problems.iter().position(is_later_failure).map_or(0, |failure| failure + 1);
+        let index = match problems.iter().position(is_later_failure) {
+            Some(failure) => failure + 1,
+            None => 0,
+        };
         problems.insert(index, stuck.clone());
         problems
     }
 
-    /// The concern that gives the CronJob its health.
-    fn shown(&self, worst: Option<&Concern>, delay: Option<Concern>, stop: &Stop) -> Option<Concern> {
-        if let Some(stopped) = &stop.concern {
+    /// The reason that determines the CronJob's health, or `None` if it is healthy.
+    fn shown(&self, worst: Option<&HealthReason>, delay: Option<HealthReason>, stop: &Stop) -> Option<HealthReason> {
+        if let Some(stopped) = &stop.reason {
             let Some(worst) = worst else { return Some(stopped.clone()) };
-            let mut shown = self.counted(worst);
+            let mut shown = self.with_failure_count(worst);
             shown.message = format!("{}. {}", shown.message, stopped.message);
             return Some(shown);
         }
@@ -189,19 +203,26 @@ impl Facts<'_> {
             return Some(general);
         }
         if let Some(worst) = worst {
-            return Some(self.counted(worst));
+            return Some(self.with_failure_count(worst));
         }
         delay.or_else(|| self.starting()).or_else(|| self.unknown())
     }
 
-    /// The Jobs that the concerns, or a success that only the status shows, rest on.
-    fn decisive_jobs(&self, stuck: Option<&Concern>, behind: &Finding, problem: &Finding) -> Vec<Arc<str>> {
-        let mut runs: Vec<&Run> =
-            stuck.into_iter().chain(&behind.concerns).filter_map(|concern| concern.job.as_deref()).collect();
-        if !behind.concerns.is_empty() || !problem.concerns.is_empty() {
+    /// The names of the Jobs whose state the assessment depends on. See [`Assessment::decisive_jobs`].
+    fn decisive_jobs(
+        &self,
+        stuck: Option<&HealthReason>,
+        behind: &ConditionState,
+        problem: &ConditionState,
+    ) -> Vec<Arc<str>> {
+        let mut runs: Vec<&Run> = Vec::new();
+        for reason in stuck.into_iter().chain(&behind.reasons) {
+            runs.extend(reason.job.as_deref());
+        }
+        if !behind.reasons.is_empty() || !problem.reasons.is_empty() {
             runs.extend(self.active.last().map(|newest| newest.run));
         }
-        runs.retain(|run| run.outcome == Outcome::Running);
+        runs.retain(|run| run.outcome == RunOutcome::Running);
         if self.unexplained_success().is_some() {
             runs.extend(self.active.first().map(|oldest| oldest.run));
             runs.extend(self.scheduled().find(|run| run.job.is_some()));

@@ -1,44 +1,58 @@
-//! Whether the active Jobs of a CronJob make progress. Every started run has a limit.
+//! Decides whether the active Jobs of a CronJob make progress.
+//!
+//! An active run has up to three time limits: for its Pods to start, for them to terminate, and for the whole run. It
+//! is stuck once it passes one of them. An *obstacle* is a diagnosed cause that keeps a Job from finishing without
+//! failing it, such as an image that cannot be pulled.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{Concern, Facts, GRACE, Outcome, Run, Stop, Timer, text};
-use crate::diagnosis::{Attempt, PodStage};
-use crate::model::{FailureKind, Health, JobObject, JobState, WallTime};
+use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
+use crate::diagnosis::{PodAttempt, PodStage};
+use crate::model::{FailureKind, Health, JobObject, JobState, WallTime, later_of};
 
-/// How long an obstacle that needs a person may hold up a Job. Many pass within seconds after all.
+/// The limit for an obstacle that usually needs a user to act. It is not zero, because many clear within seconds.
 const PERSON_NEEDED_AFTER: TimeDelta = TimeDelta::seconds(45);
-/// How long a Pod may take to start otherwise. It covers a new node and an image pull.
+/// The limit for any other delay in starting a Pod. It covers adding a node and pulling an image.
 const STARTUP: TimeDelta = TimeDelta::minutes(5);
 /// How long a failed Job may wait for its Pods, and a Pod may outlast its grace period.
 const SHUTDOWN: TimeDelta = TimeDelta::minutes(2);
-/// A run hangs once it has taken this long, and [`HUNG_FACTOR`] times the longest of [`ENOUGH`] or more successes.
+/// A run counts as hung once it has taken this long, and also [`HUNG_FACTOR`] times as long as the longest recent
+/// success.
 const HUNG_AFTER: TimeDelta = TimeDelta::hours(1);
 const HUNG_FACTOR: i32 = 10;
-const ENOUGH: usize = 3;
-/// With this many active runs of which none ends, they are piling up.
+/// How many successful runs are needed to know the usual duration.
+const FEWEST_SUCCESSES: usize = 3;
+/// Runs pile up if this many are active and none of them ends.
 const PILE: usize = 3;
 
 /// A run whose Job has not ended.
 pub(crate) struct Active<'a> {
     pub(crate) run: &'a Run,
     pub(crate) job: Option<&'a JobObject>,
-    /// `None` if they were not read.
-    pub(crate) pods: Option<&'a [Arc<Attempt>]>,
-    /// Since when the obstacle in the cause of `run` has lasted.
+    /// The Job's Pods, or `None` if they were not read.
+    pub(crate) pods: Option<&'a [Arc<PodAttempt>]>,
+    /// When the obstacle in `run.cause` began.
     pub(crate) held_since: Option<WallTime>,
-    /// When it ends by itself.
+    /// When that obstacle expires, unless its Warning is repeated.
     pub(crate) expiry: Option<WallTime>,
 }
 
-/// When an active run counts as stuck.
+/// Several scheduled runs that are active at once.
+pub(crate) struct Pile<'a> {
+    pub(crate) oldest: &'a Run,
+    pub(crate) count: usize,
+    /// When the oldest run counts as stuck.
+    pub(crate) limit: WallTime,
+}
+
+/// A time limit of an active run. The run counts as stuck from `end` on.
 struct Limit {
     /// When the problem that it measures began.
     began: WallTime,
     end: WallTime,
-    /// `None` if the message of the run says it all.
+    /// What to add to the run's own message, if anything.
     why: Option<String>,
 }
 
@@ -47,7 +61,7 @@ impl Limit {
         Some(Self { began, end: began.checked_add_signed(length)?, why: None })
     }
 
-    /// The run is no problem before `end`.
+    /// A limit before which the run has no problem at all.
     fn at(end: WallTime, why: String) -> Self {
         Self { began: end, end, why: Some(why) }
     }
@@ -58,56 +72,71 @@ impl Active<'_> {
         self.job.and_then(JobObject::state)
     }
 
-    fn pods(&self) -> impl Iterator<Item = &Arc<Attempt>> {
+    fn pods(&self) -> impl Iterator<Item = &Arc<PodAttempt>> {
         self.pods.into_iter().flatten()
     }
 
+    /// Whether the run has a cause other than a deleted Pod, and no Pod that is running.
     fn waits_after_failure(&self) -> bool {
         self.run.cause.as_ref().is_some_and(|cause| cause.kind != FailureKind::PodDeleted)
             && self.pods.is_some()
             && self.pods().all(|pod| pod.stage != PodStage::Started || pod.is_deleting())
     }
 
+    /// Whether the Job has no Pod, and none has failed.
     fn lacks_pod(&self) -> bool {
-        let progress = self.job.and_then(|job| job.progress.as_deref());
-        progress.is_some_and(|it| it.state == JobState::NoPod && it.failed_pods == 0) && self.pods().next().is_none()
+        let Some(progress) = self.job.and_then(|job| job.progress.as_deref()) else { return false };
+        progress.state == JobState::NoPod && progress.failed_pods == 0 && self.pods().next().is_none()
+    }
+
+    /// Whether nothing shows what the Job is doing. A Job without a ready Pod may be working in an init container,
+    /// which only its Pods would show.
+    fn is_state_unknown(&self) -> bool {
+        self.lacks_pod() || (self.state() == Some(JobState::NotReady) && self.pods.is_none())
+    }
+
+    /// Whether this is a scheduled run whose Job is neither suspended nor queued.
+    fn can_pile_up(&self) -> bool {
+        self.run.request.is_none() && self.state().is_some_and(|state| state != JobState::Held)
     }
 }
 
 impl Facts<'_> {
+    /// The durations of the successful runs.
     fn durations(&self) -> impl Iterator<Item = TimeDelta> {
-        let successes = self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded);
-        successes.filter_map(|run| run.duration_seconds).map(|seconds| TimeDelta::seconds(seconds.into()))
+        self.successes().filter_map(|run| run.duration_seconds).map(|seconds| TimeDelta::seconds(seconds.into()))
     }
 
     pub(super) fn longest_success(&self) -> Option<TimeDelta> {
         self.durations().max()
     }
 
-    /// The oldest active run that has passed one of its limits, preferring one that is not acknowledged.
-    pub(super) fn held_up(&self, stop: &Stop, timer: &mut Timer) -> Option<Concern> {
+    /// The oldest active run that has passed one of its limits. A run that no user has acknowledged is preferred.
+    pub(super) fn stuck_job(&self, stop: &Stop, timer: &mut Timer) -> Option<HealthReason> {
         let mut acknowledged = None;
         for active in &self.active {
             let Some(limit) = self.passed_limit(active, timer) else { continue };
-            let Some(mut concern) = self.about_active(active.run, Health::Blocked, limit.why) else { continue };
-            concern.began = limit.began;
-            if !stop.acknowledges(&concern) {
-                return Some(concern);
+            let Some(mut reason) = self.about_active(active.run, Health::Blocked, limit.why) else { continue };
+            reason.began = limit.began;
+            if !stop.acknowledges(&reason) {
+                return Some(reason);
             }
-            acknowledged.get_or_insert(concern);
+            acknowledged.get_or_insert(reason);
         }
         acknowledged
     }
 
     fn passed_limit(&self, active: &Active<'_>, timer: &mut Timer) -> Option<Limit> {
         if let Some(expiry) = active.expiry {
+            // This only sets the timer.
             timer.has_passed(expiry);
         }
         let limits = [self.start_limit(active), Self::stop_limit(active), self.run_limit(active)];
         limits.into_iter().flatten().find(|limit| self.is_stuck_after(limit.end, timer))
     }
 
-    /// Whether the active Job with this name does its work, and has not taken so long that it seems to hang.
+    /// Whether the active Job with this name is merely slow: it is working, and has not taken so long that it seems to
+    /// hang.
     pub(crate) fn only_overruns(&self, job: &str) -> bool {
         let Some(active) = self.active.iter().find(|active| active.run.job.as_deref() == Some(job)) else {
             return false;
@@ -121,7 +150,7 @@ impl Facts<'_> {
             && self.passed_limit(active, &mut Timer::new(self.now)).is_none()
     }
 
-    /// The limit for whatever keeps its Pods from starting, or from ending once their work is done.
+    /// The limit for whatever keeps the run's Pods from starting, or from ending once their work is done.
     fn start_limit(&self, active: &Active<'_>) -> Option<Limit> {
         let run = active.run;
         let obstacle = run.cause.as_ref().filter(|cause| cause.kind.is_obstacle());
@@ -131,32 +160,38 @@ impl Facts<'_> {
             None => Self::startup_limit(active),
         };
         let Some(stored) = self.history().stuck(run.job.as_deref()?) else { return limit };
-        // A stuck Job stays stuck while one obstacle follows another.
-        let goes_on = match active.pods {
-            _ if limit.is_some() => true,
-            None => stored.cause.is_some() || active.state() == Some(JobState::NotReady),
-            // As when a user resumes an aborted Job.
-            Some(_) => stored.cause.is_some() && active.waits_after_failure(),
+
+        // A Job that is stored as stuck stays stuck while one obstacle follows another.
+        let is_still_stuck = if limit.is_some() {
+            true
+        } else if active.pods.is_none() {
+            stored.cause.is_some() || active.state() == Some(JobState::NotReady)
+        } else {
+            // This happens when a user resumes an aborted Volcano Job, for example.
+            stored.cause.is_some() && active.waits_after_failure()
         };
-        goes_on.then(|| Limit { began: stored.since.unwrap_or(run.created()), end: self.now, why: None })
+        if !is_still_stuck {
+            return None;
+        }
+        Some(Limit { began: stored.since.unwrap_or(run.created()), end: self.now, why: None })
     }
 
     fn obstacle_limit(&self, active: &Active<'_>, kind: FailureKind) -> Option<Limit> {
         let created = active.run.created();
-        let mut began = active.held_since.unwrap_or(created).max(created);
+        let mut began = later_of(created, active.held_since);
         if kind == FailureKind::Sidecar {
-            // The other container may have work of its own, as it had in earlier runs.
+            // The remaining container may have work of its own, so allow twice the duration of earlier runs.
             began = began.max(created + self.longest_success().unwrap_or_default() * 2);
         }
         Limit::after(began, if kind.usually_heals() { STARTUP } else { PERSON_NEEDED_AFTER })
     }
 
-    /// For a Job without a Pod, or a Pod that does not start, when nothing shows why.
+    /// The limit for a Job without a Pod, or a Pod that does not start, if nothing shows why.
     fn startup_limit(active: &Active<'_>) -> Option<Limit> {
         if active.lacks_pod() {
             // A suspended Job gets a new start time when it is resumed.
             let started = active.job.and_then(|job| job.start_time);
-            return Limit::after(started.into_iter().fold(active.run.created(), WallTime::max), STARTUP);
+            return Limit::after(later_of(active.run.created(), started), STARTUP);
         }
         if active.state() != Some(JobState::NotReady) {
             return None;
@@ -165,32 +200,43 @@ impl Facts<'_> {
         Limit::after(starting.filter_map(|pod| pod.since).min()?, STARTUP)
     }
 
+    /// The limit for Pods that should have terminated. An aborted Volcano Job is stuck at once.
     fn stop_limit(active: &Active<'_>) -> Option<Limit> {
+        const JOB_HAS_FAILED: &str = "The Job has failed, but its Pods do not end";
+        const POD_IS_TERMINATING: &str = "A Pod is still terminating after its grace period";
+
         let progress = active.job?.progress.as_deref()?;
         if progress.state == JobState::Aborted {
             let began = progress.since.unwrap_or(active.run.created());
             return Some(Limit { began, end: WallTime::MIN_UTC, why: None });
         }
-        let failing = progress.since.filter(|_| progress.state == JobState::Failed);
-        let failing = failing.map(|since| (since, "The Job has failed, but its Pods do not end"));
-        let terminating = active.pods().filter_map(|pod| pod.grace_end).min();
-        let terminating = terminating.map(|end| (end, "A Pod is still terminating after its grace period"));
-        let (since, why) = failing.into_iter().chain(terminating).min()?;
+        let failed_since = if progress.state == JobState::Failed { progress.since } else { None };
+        let first_grace_end = active.pods().filter_map(|pod| pod.grace_end).min();
+        let (since, why) = match (failed_since, first_grace_end) {
+            (Some(failed_since), Some(grace_end)) if failed_since < grace_end => (failed_since, JOB_HAS_FAILED),
+            (Some(failed_since), None) => (failed_since, JOB_HAS_FAILED),
+            (_, Some(grace_end)) => (grace_end, POD_IS_TERMINATING),
+            (None, None) => return None,
+        };
         Some(Limit { why: Some(why.to_owned()), ..Limit::after(since, SHUTDOWN)? })
     }
 
+    /// The limit for the whole run: the annotation `max-duration`, or else one that is derived from recent runs.
     fn run_limit(&self, active: &Active<'_>) -> Option<Limit> {
         let policy = self.cronjob.policy();
-        let job = active.job.filter(|job| job.is_queued() || job.state() != Some(JobState::Held))?;
-        if let Some(limit) = policy.max_duration {
-            // Our controller deletes the Job instead, unless a user created it.
-            let end = active.run.created().checked_add_signed(if self.is_ours { limit + GRACE } else { limit })?;
-            return Some(Limit::at(
-                end,
-                format!("The run exceeds max-duration ({})", text::duration(limit.num_seconds())),
-            ));
+        let job = active.job?;
+        let is_suspended = job.state() == Some(JobState::Held) && !job.is_queued();
+        if is_suspended {
+            return None;
         }
-        if policy.succeed_within.is_some() || job.is_queued() || self.durations().count() < ENOUGH {
+        if let Some(max_duration) = policy.max_duration {
+            // This controller gets time to delete the Job at that limit. It does so unless a user created the Job.
+            let allowed = if self.is_ours { max_duration + GRACE } else { max_duration };
+            let end = active.run.created().checked_add_signed(allowed)?;
+            let why = format!("The run exceeds max-duration ({})", text::duration(max_duration.num_seconds()));
+            return Some(Limit::at(end, why));
+        }
+        if policy.succeed_within.is_some() || job.is_queued() || self.durations().count() < FEWEST_SUCCESSES {
             return None;
         }
         let usual = self.longest_success()?;
@@ -199,43 +245,56 @@ impl Facts<'_> {
         Some(Limit::at(end, format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()))))
     }
 
-    /// A Pod that waits for a node or its volumes.
-    pub(super) fn starting(&self) -> Option<Concern> {
-        let waits = |it: &&Active<'_>| it.run.cause.as_ref().is_some_and(|cause| cause.kind.usually_heals());
-        self.about_active(self.active.iter().find(waits)?.run, Health::Waiting, None)
+    /// The reason `Waiting`, if a Pod waits for a node or for its volumes.
+    pub(super) fn starting(&self) -> Option<HealthReason> {
+        let is_waiting = |run: &Run| run.cause.as_ref().is_some_and(|cause| cause.kind.usually_heals());
+        let active = self.active.iter().find(|active| is_waiting(active.run))?;
+        self.about_active(active.run, Health::Waiting, None)
     }
 
-    /// A Job without a ready Pod may be working in an init container. Only its Pods show that.
-    pub(super) fn unknown(&self) -> Option<Concern> {
-        let is_unseen =
-            |it: &&Active<'_>| it.lacks_pod() || it.state() == Some(JobState::NotReady) && it.pods.is_none();
-        let unseen = self.active.iter().filter(is_unseen).find(|it| it.run.created() + GRACE < self.now);
-        self.unknown_result().or_else(|| self.about_active(unseen?.run, Health::Unknown, None))
+    /// The reason `Unknown`, if the last result or the state of an active Job cannot be determined.
+    pub(super) fn unknown(&self) -> Option<HealthReason> {
+        if let Some(reason) = self.unknown_result() {
+            return Some(reason);
+        }
+        let active =
+            self.active.iter().find(|active| active.is_state_unknown() && active.run.created() + GRACE < self.now)?;
+        self.about_active(active.run, Health::Unknown, None)
     }
 
-    fn about_active(&self, run: &Run, health: Health, why: Option<String>) -> Option<Concern> {
-        let (job, age) = (run.job.as_ref()?, text::relative(run.created(), self.now));
-        let message = Vec::from_iter(why.iter().chain(&run.message).map(String::as_str)).join(". ");
-        Some(Concern::about(health, format!("{message} (Job {job}, created {age})"), run))
+    /// A reason whose message has `why`, the run's own message, and the name and age of its Job.
+    fn about_active(&self, run: &Run, health: Health, why: Option<String>) -> Option<HealthReason> {
+        let job = run.job.as_ref()?;
+        let age = text::relative(run.created(), self.now);
+        let message = text::sentences([why, run.message.clone()]).unwrap_or_default();
+        Some(HealthReason::about(health, format!("{message} (Job {job}, created {age})"), run))
     }
 
-    /// Runs may overlap by design, so this needs an oldest run that takes far longer than the last successes did.
-    pub(crate) fn pile(&self) -> Option<(&Run, usize, WallTime)> {
-        let is_working =
-            |it: &&Active<'_>| it.run.request.is_none() && it.state().is_some_and(|it| it != JobState::Held);
-        let mut active = self.active.iter().filter(is_working);
-        let (oldest, count) = (active.next()?.run, 1 + active.count());
-        let has_ended = |run: &Run| {
-            run.scheduled_time > oldest.scheduled_time && run.job.is_some() && run.outcome != Outcome::Running
+    /// The active runs, if there are [`PILE`] or more and no run after the oldest has ended.
+    pub(crate) fn pile(&self) -> Option<Pile<'_>> {
+        let mut piling = self.active.iter().filter(|active| active.can_pile_up());
+        let oldest = piling.next()?.run;
+        let count = 1 + piling.count();
+        let is_later_and_ended = |run: &Run| {
+            run.scheduled_time > oldest.scheduled_time && run.job.is_some() && run.outcome != RunOutcome::Running
         };
-        let limit = oldest.created() + self.longest_success().map_or(HUNG_AFTER, |usual| usual * 2);
-        (count >= PILE && !self.scheduled().any(has_ended)).then_some((oldest, count, limit))
+        if count < PILE || self.scheduled().any(is_later_and_ended) {
+            return None;
+        }
+        // Runs may overlap by design, so the oldest is stuck only once it takes far longer than recent runs did.
+        let allowed = self.longest_success().map_or(HUNG_AFTER, |usual| usual * 2);
+        Some(Pile { oldest, count, limit: oldest.created() + allowed })
     }
 
-    pub(super) fn piling_up(&self, timer: &mut Timer) -> Option<Concern> {
-        let (oldest, count, _) = self.pile().filter(|(.., limit)| self.is_stuck_after(*limit, timer))?;
-        let (job, age) = (oldest.job.as_ref()?, text::relative(oldest.created(), self.now));
+    /// The reason `Blocked`, if runs pile up and the oldest has passed its limit.
+    pub(super) fn piling_up(&self, timer: &mut Timer) -> Option<HealthReason> {
+        let Pile { oldest, count, limit } = self.pile()?;
+        if !self.is_stuck_after(limit, timer) {
+            return None;
+        }
+        let job = oldest.job.as_ref()?;
+        let age = text::relative(oldest.created(), self.now);
         let message = format!("{count} runs are active and none of them ends (oldest: Job {job}, created {age})");
-        Some(Concern::about(Health::Blocked, message, oldest))
+        Some(HealthReason::about(Health::Blocked, message, oldest))
     }
 }

@@ -1,14 +1,19 @@
-//! What the results of the runs say, and when a problem that has returned is over.
+//! Derives health from the results of a CronJob's runs, and decides when a recurring problem is over.
+//!
+//! A success *repairs* all failed and missed runs with earlier scheduled times. A problem *flaps* if it returns soon
+//! after it ended. One success is then not enough to end it.
 
 use chrono::TimeDelta;
 
-use super::{Concern, Facts, Finding, GRACE, Outcome, Run, Stop, Timer, text};
-use crate::model::{Condition, Health, NotificationKind, Policy, Reason, WallTime};
+use super::{ConditionState, Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
+use crate::model::{Health, IncidentCondition, NotificationKind, Policy, Reason, WallTime};
 
-/// A problem that returns this soon flaps.
+/// A problem flaps if it returns within this time after it ended.
 pub(super) const FLAPS_WITHIN: TimeDelta = TimeDelta::hours(1);
+/// How many successes in a row end a problem that flaps.
 const FLAPPING_NEEDS: u8 = 3;
-/// The end of a run is known to the second, by another clock than that of its scheduled time.
+/// The tolerance for the end of a run, which is known only to the second and comes from another clock than its
+/// scheduled time.
 const ROUNDING: TimeDelta = TimeDelta::seconds(5);
 
 fn describe(run: &Run) -> &str {
@@ -16,171 +21,207 @@ fn describe(run: &Run) -> &str {
 }
 
 impl Facts<'_> {
-    /// The runs that succeeded, failed or were missed, newest first. Ranges of skips do not overlap scheduled runs, but
-    /// can contain manual ones.
+    /// The runs that succeeded, failed or were missed, newest first. They are sorted again by their last time, because
+    /// a range of skips can contain a manual run.
     pub(super) fn results(&self) -> impl Iterator<Item = &Run> {
-        let mut runs =
-            Vec::from_iter(self.runs.iter().filter(|it| it.outcome == Outcome::Succeeded || it.is_problem()));
+        let mut runs: Vec<&Run> =
+            self.runs.iter().filter(|run| run.outcome == RunOutcome::Succeeded || run.is_problem()).collect();
         runs.sort_by_key(|run| std::cmp::Reverse(run.last_time()));
         runs.into_iter()
     }
 
-    /// Newest first.
+    /// The successful runs, newest first.
     pub(super) fn successes(&self) -> impl Iterator<Item = &Run> {
-        self.runs.iter().filter(|run| run.outcome == Outcome::Succeeded)
+        self.runs.iter().filter(|run| run.outcome == RunOutcome::Succeeded)
     }
 
     /// Whether the newest run with a result has succeeded.
     pub(super) fn has_succeeded(&self) -> bool {
         match self.results().next() {
-            Some(newest) => newest.outcome == Outcome::Succeeded,
+            Some(newest) => newest.outcome == RunOutcome::Succeeded,
             None => self.succeeded.is_some(),
         }
     }
 
-    /// The end of a success that only the status shows, as when its Job is gone.
+    /// Returns `status.lastSuccessfulTime` if no known run accounts for it, as when the Job has been deleted.
     pub(super) fn unexplained_success(&self) -> Option<WallTime> {
-        let last_end = self.successes().filter_map(Run::ended).max();
-        self.cronjob.status.last_successful_time.filter(|at| Some(*at - ROUNDING) > last_end)
+        let at = self.cronjob.status.last_successful_time?;
+        let last_known_end = self.successes().filter_map(Run::ended).max();
+        if Some(at - ROUNDING) > last_known_end { Some(at) } else { None }
     }
 
-    /// No failure or miss up to this time counts, and no time up to it is owed.
+    /// The time up to which successes have repaired all failed and missed runs.
     pub(super) fn repaired(&self) -> Option<WallTime> {
-        // The status cannot stand for the newest run, which has its own trace.
-        let newest = self.runs.iter().filter(|run| !run.is_deliberate()).map(Run::last_time).max();
-        let unknown = self.unexplained_success().zip(newest).map(|(at, newest)| at.min(newest - TimeDelta::seconds(1)));
-        self.successes().map(|run| run.scheduled_time).max().max(self.succeeded).max(unknown)
+        let newest_success = self.successes().map(|run| run.scheduled_time).max();
+        newest_success.max(self.succeeded).max(self.repaired_by_status())
+    }
+
+    /// The time up to which a success counts that only the status shows.
+    fn repaired_by_status(&self) -> Option<WallTime> {
+        let success = self.unexplained_success()?;
+        // That success cannot belong to the newest run, which has a record of its own.
+        let newest = self.runs.iter().filter(|run| !run.is_skipped_by_user()).map(Run::last_time).max()?;
+        Some(success.min(newest - TimeDelta::seconds(1)))
     }
 
     /// The newest failure and the newest miss that no success has repaired, the newer one first.
-    pub(super) fn failures(&self, resumed: Option<WallTime>) -> Vec<Concern> {
+    pub(super) fn failures(&self, resumed: Option<WallTime>) -> Vec<HealthReason> {
         let repaired = self.repaired();
-        // Another controller records no skip, and its run may only be late.
-        let is_lost = |run: &&Run| {
-            !self.is_ours && run.is_problem() && self.first_unstarted(resumed).is_some_and(|it| it.1 + GRACE < self.now)
-        };
-        let open = self.pending.filter(is_lost).into_iter().chain(self.results());
-        let open = open.take_while(|run| run.outcome != Outcome::Succeeded && Some(run.last_time()) > repaired);
-        let mut concerns: Vec<Concern> =
-            Vec::from_iter(self.paused_after_failures().or_else(|| self.always_replaced()));
-        for run in open {
-            let health = if run.outcome == Outcome::Skipped { Health::Missed } else { Health::Failing };
-            if concerns.iter().all(|it| it.health != health) {
-                concerns.push(Concern::about(health, describe(run), run));
+        let mut reasons: Vec<HealthReason> = Vec::new();
+        reasons.extend(self.paused_after_failures().or_else(|| self.always_replaced()));
+        for run in self.unrecorded_miss(resumed).into_iter().chain(self.results()) {
+            if run.outcome == RunOutcome::Succeeded || Some(run.last_time()) <= repaired {
+                break;
+            }
+            let health = if run.outcome == RunOutcome::Skipped { Health::Missed } else { Health::Failing };
+            if reasons.iter().all(|reason| reason.health != health) {
+                reasons.push(HealthReason::about(health, describe(run), run));
             }
         }
-        concerns
+        reasons
     }
 
-    /// Adds the failures in a row to the message. Notifications have a field for them.
-    pub(super) fn counted(&self, concern: &Concern) -> Concern {
-        let mut concern = concern.clone();
-        if let (Health::Failing, count @ 2..) = (concern.health, self.history().consecutive_failures) {
-            concern.message = format!("{count} failures in a row. {}", concern.message);
+    /// The newest run, if another controller has missed it. That controller records no skips, and it gets [`GRACE`] in
+    /// case it is only late.
+    fn unrecorded_miss(&self, resumed: Option<WallTime>) -> Option<&Run> {
+        let run = self.unrecorded?;
+        if self.is_ours || !run.is_problem() {
+            return None;
         }
-        concern
+        let unstarted = self.first_unstarted(resumed)?;
+        if unstarted.due_since + GRACE < self.now { Some(run) } else { None }
     }
 
-    fn paused_after_failures(&self) -> Option<Concern> {
-        let since = self.history().paused.filter(|_| self.plan.cronjob().is_paused_after_failures())?;
+    /// Adds the number of failures in a row to the message. Notifications do not need this, because they have a field
+    /// for it.
+    pub(super) fn with_failure_count(&self, reason: &HealthReason) -> HealthReason {
+        let mut reason = reason.clone();
+        let count = self.history().consecutive_failures;
+        if reason.health == Health::Failing && count >= 2 {
+            reason.message = format!("{count} failures in a row. {}", reason.message);
+        }
+        reason
+    }
+
+    /// The reason `Failing`, if the annotation `pause-after-failures` has paused the CronJob.
+    fn paused_after_failures(&self) -> Option<HealthReason> {
+        let since = self.history().paused?;
+        if !self.plan.cronjob().is_paused_after_failures() {
+            return None;
+        }
         let message = text::cause(&Reason::Failures.into(), true);
         Some(match self.runs.iter().find(|run| run.outcome.is_failure()) {
-            Some(run) => Concern::about(Health::Failing, format!("{message}. {}", describe(run)), run),
-            None => Concern::new(Health::Failing, message, since),
+            Some(run) => HealthReason::about(Health::Failing, format!("{message}. {}", describe(run)), run),
+            None => HealthReason::new(Health::Failing, message, since),
         })
     }
 
-    /// Another controller leaves no trace of the Jobs that it replaces.
-    fn always_replaced(&self) -> Option<Concern> {
+    /// The reason `Failing`, if `concurrencyPolicy: Replace` seems to delete every Job before it finishes. Another
+    /// controller leaves no record of such Jobs, so the sign is two or more scheduled times without a result before the
+    /// active run.
+    fn always_replaced(&self) -> Option<HealthReason> {
         if self.cronjob.spec.policy != Policy::Replace || self.is_ours || self.is_observed {
             return None;
         }
         let mut runs = self.scheduled();
-        let running = runs.next().filter(|run| run.outcome == Outcome::Running)?;
-        let known = runs.next().map(Run::last_time).max(self.cronjob.status.last_successful_time);
-        let known = known.max(self.cronjob.creation_time)?;
-        let at = self.agenda.ok()?.times_after(known).nth(1).filter(|second| *second < running.scheduled_time)?;
+        let newest = runs.next()?;
+        if newest.outcome != RunOutcome::Running {
+            return None;
+        }
+        let previous_run = runs.next().map(Run::last_time);
+        let last_known = previous_run.max(self.cronjob.status.last_successful_time).max(self.cronjob.creation_time)?;
+        let second_without_result = self.pending_runs.ok()?.times_after(last_known).nth(1)?;
+        if second_without_result >= newest.scheduled_time {
+            return None;
+        }
         let message = "Its previous runs show no result; concurrencyPolicy Replace may be deleting them unfinished";
-        Some(Concern::new(Health::Failing, message, at))
+        Some(HealthReason::new(Health::Failing, message, second_without_result))
     }
 
-    /// The newest run that has ended, if its result cannot be seen.
-    pub(super) fn unknown_result(&self) -> Option<Concern> {
-        let last = self.runs.iter().find(|run| run.job.is_some() && run.outcome != Outcome::Running)?;
-        let is_unknown = last.outcome == Outcome::Unknown && Some(last.scheduled_time) > self.repaired();
-        is_unknown.then(|| Concern::about(Health::Unknown, describe(last), last))
+    /// The reason `Unknown`, if the newest run that has ended has no known result.
+    pub(super) fn unknown_result(&self) -> Option<HealthReason> {
+        let last = self.runs.iter().find(|run| run.job.is_some() && run.outcome != RunOutcome::Running)?;
+        let is_unknown = last.outcome == RunOutcome::Unknown && Some(last.scheduled_time) > self.repaired();
+        is_unknown.then(|| HealthReason::about(Health::Unknown, describe(last), last))
     }
 
-    /// Combines the `concerns` of one condition with its `stored` state.
-    pub(super) fn finding(
+    /// Combines the current `reasons` for one condition of the incident with its `stored` state.
+    pub(super) fn condition_state(
         &self,
-        mut concerns: Vec<Concern>,
-        stored: Option<&Condition>,
+        mut reasons: Vec<HealthReason>,
+        stored: Option<&IncidentCondition>,
         stop: &Stop,
         timer: &mut Timer,
-    ) -> Finding {
-        let needs = stored.map_or(0, |stored| self.successes_needed(stored, concerns.first()));
+    ) -> ConditionState {
+        let needs = stored.map_or(0, |stored| self.successes_needed(stored, reasons.first()));
         if needs >= FLAPPING_NEEDS {
-            for concern in &mut concerns {
-                concern.message += &format!(
+            for reason in &mut reasons {
+                reason.message += &format!(
                     ". It flaps, so it counts as recovered after {needs} successes in a row, or an hour after one"
                 );
             }
         }
         if let Some(stored) = stored
-            && concerns.is_empty()
+            && reasons.is_empty()
             && stored.ended.is_none()
             && stored.health != Health::Invalid
         {
-            concerns.extend(self.unfinished(stored, timer));
+            reasons.extend(self.reason_to_stay_open(stored, timer));
         }
-        for concern in &mut concerns {
-            concern.is_acknowledged = stop.acknowledges(concern);
+        for reason in &mut reasons {
+            reason.is_acknowledged = stop.acknowledges(reason);
         }
-        concerns.sort_by_key(|concern| concern.is_acknowledged);
-        Finding { concerns, needs }
+        reasons.sort_by_key(|reason| reason.is_acknowledged);
+        ConditionState { reasons, needs }
     }
 
-    /// See [`Condition::needs`]. `current` is the most urgent concern of the `stored` condition.
-    fn successes_needed(&self, stored: &Condition, current: Option<&Concern>) -> u8 {
+    /// The new value of [`IncidentCondition::needs`]. `current` is the most urgent reason for the `stored` condition.
+    fn successes_needed(&self, stored: &IncidentCondition, current: Option<&HealthReason>) -> u8 {
         let Some(ended) = stored.ended else { return stored.needs };
         let Some(current) = current else { return 0 };
         if self.now - ended >= FLAPS_WITHIN || current.health == Health::Invalid {
             return 0;
         }
-        // A run that is stuck again has to succeed. Its failure needs that anyway.
+        // If the same run is stuck again, that is not flapping, but the run has to succeed to end the condition.
         if current.run.at > stored.run.at { FLAPPING_NEEDS } else { 1 }
     }
 
-    /// What keeps a condition open whose problem is not there now.
-    fn unfinished(&self, stored: &Condition, timer: &mut Timer) -> Option<Concern> {
+    /// What keeps a condition open although its problem is absent at the moment.
+    fn reason_to_stay_open(&self, stored: &IncidentCondition, timer: &mut Timer) -> Option<HealthReason> {
         let last_problem = self.runs.iter().find(|run| run.is(&stored.run) && run.is_problem());
         let message = if self.always_overruns(stored) {
             "Its runs take longer than the time to the next run, and concurrencyPolicy is Forbid".to_owned()
         } else {
             self.missing_successes(stored, last_problem, timer)?
         };
-        Some(Concern {
+        Some(HealthReason {
             cause: last_problem.and_then(Run::cause_kind).map(str::to_owned),
             run: stored.run.clone(),
             is_over: true,
-            ..Concern::new(stored.health, message, stored.run.at)
+            ..HealthReason::new(stored.health, message, stored.run.at)
         })
     }
 
-    /// Whether runs were held up, and the newest successes would hold up the next ones too.
-    fn always_overruns(&self, stored: &Condition) -> bool {
-        let has_blocked =
+    /// Whether runs were missed or stuck, and the last two successes took so long that it will happen again.
+    fn always_overruns(&self, stored: &IncidentCondition) -> bool {
+        let was_blocked =
             stored.kinds.contains(NotificationKind::Missed) || stored.kinds.contains(NotificationKind::Stuck);
-        let newest: Vec<_> = self.results().filter(|run| run.outcome == Outcome::Succeeded).take(2).collect();
-        has_blocked
-            && newest.first().is_some_and(|run| run.ended() >= Some(stored.run.at))
-            && newest.iter().all(|run| self.has_overrun(run))
+        if !was_blocked {
+            return false;
+        }
+        let successes: Vec<&Run> = self.results().filter(|run| run.outcome == RunOutcome::Succeeded).take(2).collect();
+        let Some(newest) = successes.first() else { return false };
+        newest.ended() >= Some(stored.run.at) && successes.iter().all(|run| self.has_overrun(run))
     }
 
-    /// Says what a problem that has returned still needs to end. `None` if it has ended.
-    fn missing_successes(&self, stored: &Condition, last_problem: Option<&Run>, timer: &mut Timer) -> Option<String> {
-        let counts = |run: &&Run| run.outcome == Outcome::Succeeded && run.scheduled_time >= stored.run.at;
+    /// Describes what a recurring problem still needs in order to end. Returns `None` if it has ended.
+    fn missing_successes(
+        &self,
+        stored: &IncidentCondition,
+        last_problem: Option<&Run>,
+        timer: &mut Timer,
+    ) -> Option<String> {
+        let counts = |run: &&Run| run.outcome == RunOutcome::Succeeded && run.scheduled_time >= stored.run.at;
         let streak: Vec<_> = self.results().take_while(counts).collect();
         if streak.len() >= stored.needs.into() {
             return None;
@@ -192,7 +233,8 @@ impl Facts<'_> {
         if stored.needs < FLAPPING_NEEDS {
             return Some("A run was stuck more than once, and has not succeeded yet".to_owned());
         }
-        let (count, needs) = (streak.len(), stored.needs);
+        let count = streak.len();
+        let needs = stored.needs;
         let mut message =
             format!("It flaps, and has {count} of the {needs} successes in a row that it needs to recover early");
         if let Some(run) = last_problem {
@@ -201,10 +243,14 @@ impl Facts<'_> {
         Some(message)
     }
 
-    /// Whether `run` would have held up the next one even if it had started on time.
+    /// Whether `run` would have blocked the next one even if it had started on time.
     fn has_overrun(&self, run: &Run) -> bool {
-        let next = self.agenda.ok().and_then(|agenda| agenda.times_after(run.scheduled_time).next());
-        let end = run.duration_seconds.map(|seconds| run.scheduled_time + TimeDelta::seconds(seconds.into()));
-        self.cronjob.spec.policy == Policy::Forbid && run.request.is_none() && next.is_some() && end > next
+        if self.cronjob.spec.policy != Policy::Forbid || run.request.is_some() {
+            return false;
+        }
+        let Ok(pending_runs) = self.pending_runs else { return false };
+        let Some(next) = pending_runs.times_after(run.scheduled_time).next() else { return false };
+        let Some(duration_s) = run.duration_seconds else { return false };
+        run.scheduled_time + TimeDelta::seconds(duration_s.into()) > next
     }
 }

@@ -1,4 +1,5 @@
-//! A run as the commands show it and the assessment reads it. Its serialized form is part of `-o json` and `-o yaml`.
+//! [`Run`]: one run of a CronJob, as the commands show it and the health assessment reads it. Its serialized form is
+//! part of the output of `-o json` and `-o yaml`.
 
 use std::sync::Arc;
 
@@ -8,8 +9,9 @@ use serde::Serialize;
 use crate::api::WireDiagnosis;
 use crate::model::{Diagnosis, Reason, RunKey, WallTime, unix_minutes};
 
+/// The current state of a run, or its final result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) enum Outcome {
+pub(crate) enum RunOutcome {
     /// Its start time has not come.
     Upcoming,
     /// It is due and can still start.
@@ -23,14 +25,14 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-/// What a statement about a run rests on.
+/// Where the information about a run comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Source {
+pub(crate) enum RunSource {
     History,
     Job,
     Event,
-    /// Concluded from the current spec and status.
+    /// It was inferred from the current spec and status.
     Inferred,
 }
 
@@ -42,36 +44,40 @@ pub(crate) struct Run {
     /// The last scheduled time of a range.
     pub(crate) through: Option<WallTime>,
     pub(crate) count: u32,
+    /// Whether the range was too long to count all its scheduled times.
     pub(crate) count_is_lower_bound: bool,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: RunOutcome,
     /// One word, such as `Forbid` or `BackoffLimitExceeded`.
     pub(crate) reason: Option<String>,
     /// The reason as a sentence.
     pub(crate) message: Option<String>,
     pub(crate) job: Option<Arc<str>>,
+    /// The Job that keeps or kept the run from starting.
     pub(crate) blocked_by: Option<Arc<str>>,
-    /// The upstream that it waits or waited for, then the one that this waits for, and so on.
+    /// The upstream CronJob (annotation `after`) that the run waits or waited for, then the one that this upstream
+    /// waits for, and so on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) waits_for: Vec<Arc<str>>,
-    /// In one word, what is wrong with the last of them or with the holders of its pool.
+    /// In one word, what is wrong with the last of those upstreams, or with the Jobs that fill the run's pool.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) root_cause: Option<String>,
-    /// When the outage began that keeps or kept it from starting.
+    /// When the controller outage began that keeps or kept the run from starting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,
     /// The id of a manual run or a backfill.
     pub(crate) request: Option<Arc<str>>,
+    /// From the scheduled time to the creation of the Job.
     pub(crate) delay_seconds: Option<u32>,
-    /// Until now, if it is running.
+    /// From the creation of the Job to its end, or until now if it is running.
     pub(crate) duration_seconds: Option<u32>,
     /// From the creation of the Job to the start of its first container.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) start_seconds: Option<u32>,
-    /// Why it failed. If it is running: what holds it up, or why its last attempt failed.
+    /// Why the run failed. For a running one, what keeps it from making progress, or why its last attempt failed.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_cause")]
     pub(crate) cause: Option<Diagnosis>,
-    pub(crate) source: Source,
-    /// Its outcome is `Running`, but no container has started.
+    pub(crate) source: RunSource,
+    /// Whether the outcome is `Running` although no container has started.
     #[serde(skip)]
     pub(crate) is_pending: bool,
 }
@@ -84,24 +90,23 @@ impl Run {
     /// The reason of a run whose Job was stuck, and was deleted.
     pub(crate) const DELETED_STUCK: &str = "DeletedWhileStuck";
 
-    pub(crate) fn new(scheduled_time: WallTime, outcome: Outcome, source: Source) -> Self {
-        let (through, reason, message, job, blocked_by, request, delay_seconds, duration_seconds) = Default::default();
+    pub(crate) fn new(scheduled_time: WallTime, outcome: RunOutcome, source: RunSource) -> Self {
         Self {
             scheduled_time,
-            through,
+            through: None,
             count: 1,
             count_is_lower_bound: false,
             outcome,
-            reason,
-            message,
-            job,
-            blocked_by,
+            reason: None,
+            message: None,
+            job: None,
+            blocked_by: None,
             waits_for: Vec::new(),
             root_cause: None,
             no_leader_since: None,
-            request,
-            delay_seconds,
-            duration_seconds,
+            request: None,
+            delay_seconds: None,
+            duration_seconds: None,
             start_seconds: None,
             cause: None,
             source,
@@ -109,7 +114,8 @@ impl Run {
         }
     }
 
-    /// Its outcome for people. JSON keeps `Running` for a Job whose Pods have not started.
+    /// The outcome as users see it. For a Job whose Pods have not started this is `Pending`, while JSON keeps
+    /// `Running`.
     pub(crate) fn outcome_text(&self) -> String {
         if self.is_pending { "Pending".to_owned() } else { self.outcome.to_string() }
     }
@@ -118,18 +124,18 @@ impl Run {
         self.through.unwrap_or(self.scheduled_time)
     }
 
-    /// Scheduled times in the same minute are the same run.
+    /// Whether `at` is this run's time or lies in this range. Scheduled times in the same minute are the same run.
     pub(crate) fn covers(&self, at: WallTime) -> bool {
         (unix_minutes(self.scheduled_time)..=unix_minutes(self.last_time())).contains(&unix_minutes(at))
     }
 
-    /// For a range, that of its last time.
+    /// The key of the run. A range has the key of its last run.
     pub(crate) fn key(&self) -> RunKey {
-        let job = self.request.as_ref().and(self.job.clone());
+        let job = if self.request.is_some() { self.job.clone() } else { None };
         RunKey { at: self.last_time(), request: self.request.clone(), job }
     }
 
-    /// Whether it is the run with this `key`, or a range that has it.
+    /// Whether this is the run with this `key`, or a range that contains it.
     pub(crate) fn is(&self, key: &RunKey) -> bool {
         if self.through.is_some() { key.request.is_none() && self.covers(key.at) } else { self.key().is_same(key) }
     }
@@ -145,11 +151,13 @@ impl Run {
 
     /// When its Job ended, if that is known.
     pub(crate) fn ended(&self) -> Option<WallTime> {
-        let duration_s = self.duration_seconds.filter(|_| self.outcome != Outcome::Running)?;
-        Some(self.created() + TimeDelta::seconds(duration_s.into()))
+        if self.outcome == RunOutcome::Running {
+            return None;
+        }
+        Some(self.created() + TimeDelta::seconds(self.duration_seconds?.into()))
     }
 
-    /// The kind of its cause, if that says more than the Job does.
+    /// The kind of its cause, if that gives more information than the Job's own status.
     pub(crate) fn cause_kind(&self) -> Option<&'static str> {
         self.cause.as_ref().filter(|cause| cause.is_specific()).map(|cause| cause.kind.as_str())
     }
@@ -166,7 +174,10 @@ impl Run {
 
     /// Why it has no Job, if it has none.
     pub(crate) fn skip_reason(&self) -> Option<Reason> {
-        self.reason.as_deref().filter(|_| self.job.is_none()).and_then(Reason::parse)
+        if self.job.is_some() {
+            return None;
+        }
+        Reason::parse(self.reason.as_deref()?)
     }
 
     /// Whether it waits for other CronJobs, and nothing is known to be wrong with them.
@@ -175,25 +186,27 @@ impl Run {
     }
 
     pub(crate) fn is_waiting_for_others(&self) -> bool {
-        self.outcome == Outcome::Waiting && self.skip_reason().is_some_and(Reason::is_coordination)
+        self.outcome == RunOutcome::Waiting && self.skip_reason().is_some_and(Reason::is_coordination)
     }
 
-    /// Whether a user asked for it not to start.
-    pub(crate) fn is_deliberate(&self) -> bool {
-        self.skip_reason().is_some_and(Reason::is_wanted)
+    /// Whether a user asked for it not to start: with a policy annotation, a suspension or an edit of the schedule.
+    pub(crate) fn is_skipped_by_user(&self) -> bool {
+        self.skip_reason().is_some_and(Reason::by_user)
     }
 
+    /// Whether it failed or was missed.
     pub(crate) fn is_problem(&self) -> bool {
-        self.outcome.is_failure() || self.outcome == Outcome::Skipped && !self.is_deliberate()
+        self.outcome.is_failure() || (self.outcome == RunOutcome::Skipped && !self.is_skipped_by_user())
     }
 }
 
-impl Outcome {
+impl RunOutcome {
     pub(crate) fn is_failure(self) -> bool {
         matches!(self, Self::Failed | Self::TimedOut | Self::Replaced)
     }
 }
 
+/// Implements `Display` for enums without fields, so that they print as they serialize.
 macro_rules! display_as_serialized {
     ($($name:ty),*) => {$(
         impl std::fmt::Display for $name {
@@ -206,4 +219,4 @@ macro_rules! display_as_serialized {
 
 pub(crate) use display_as_serialized;
 
-display_as_serialized!(Outcome, Source);
+display_as_serialized!(RunOutcome, RunSource);

@@ -1,68 +1,90 @@
-//! Whether the runs of a CronJob can start, and do.
+//! Decides whether a CronJob's runs can start, and whether a due run has waited too long for its Job.
 
 use chrono::TimeDelta;
 
-use super::{Concern, Facts, GRACE, Outcome, Run, Stop, Timer, text};
-use crate::model::{Health, RunKey, WallTime};
+use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
+use crate::model::{Health, RunKey, WallTime, earlier_of, later_of};
 use crate::plan::Budget;
 
-/// Objects may be read well after `now` was taken.
+/// How far `status.lastScheduleTime` may be ahead of `now`. The CronJob may have been read well after `now` was taken.
 const AHEAD: TimeDelta = TimeDelta::minutes(30);
 
+/// The oldest scheduled run that has not started.
+pub(super) struct Unstarted {
+    pub(super) scheduled_time: WallTime,
+    /// Its start time, or the end of a suspension if that is later.
+    pub(super) due_since: WallTime,
+}
+
 impl Facts<'_> {
-    /// A concern about no particular run.
-    pub(super) fn general(&self, health: Health, message: impl Into<String>) -> Concern {
+    /// A reason that is about the CronJob as a whole, and not about one run.
+    pub(super) fn general(&self, health: Health, message: impl Into<String>) -> HealthReason {
         let at = self.cronjob.status.last_schedule_time.or(self.cronjob.creation_time).unwrap_or(self.now);
-        Concern::new(health, message, at)
+        HealthReason::new(health, message, at)
     }
 
-    pub(super) fn outage(&self) -> Option<Concern> {
+    /// The reason `Blocked`, if this controller has no leader.
+    pub(super) fn outage(&self) -> Option<HealthReason> {
         Some(self.general(Health::Blocked, text::no_leader(self.no_leader_since?, self.now, self.zone)))
     }
 
-    pub(super) fn invalid(&self) -> Option<Concern> {
-        let message = match self.agenda {
-            Err(error) => error.in_field(),
-            _ if self.has_zero_deadline => {
-                "spec.startingDeadlineSeconds is 0, so the built-in controller starts no run".to_owned()
-            }
-            _ if self.cronjob.status.last_schedule_time > Some(self.now + AHEAD) => {
-                "status.lastScheduleTime is in the future; no run starts before it".to_owned()
-            }
-            _ => self.plan.errors().next()?.to_string(),
+    /// The reason `Invalid`, if the spec, the status or an annotation lets no run start.
+    pub(super) fn invalid(&self) -> Option<HealthReason> {
+        let message = if let Err(error) = self.pending_runs {
+            error.in_field()
+        } else if self.has_zero_deadline {
+            "spec.startingDeadlineSeconds is 0, so the built-in controller starts no run".to_owned()
+        } else if self.cronjob.status.last_schedule_time > Some(self.now + AHEAD) {
+            "status.lastScheduleTime is in the future; no run starts before it".to_owned()
+        } else {
+            self.plan.errors().next()?.to_string()
         };
         Some(self.general(Health::Invalid, message))
     }
 
-    /// A due run that has not started. It is `Waiting` until no run has started for [`GRACE`].
-    pub(super) fn delay(&self, stop: &Stop, timer: &mut Timer) -> Option<Concern> {
+    /// Describes a due run that has not started. It is `Waiting` at first, and `Blocked` or `Overdue` once no run has
+    /// started for [`GRACE`].
+    pub(super) fn delay(&self, stop: &Stop, timer: &mut Timer) -> Option<HealthReason> {
         if stop.is_in_effect() {
             return None;
         }
-        let newest =
-            self.pending.or(self.scheduled().next()).filter(|run| run.job.is_none() && !run.is_deliberate())?;
-        let message = newest.message.clone()?;
+        let newest = self.unrecorded.or(self.scheduled().next())?;
+        if newest.job.is_some() || newest.is_skipped_by_user() {
+            return None;
+        }
+        let mut message = newest.message.clone()?;
         if newest.is_routine_wait() {
-            return Some(Concern::about(Health::Waiting, message, newest));
+            return Some(HealthReason::about(Health::Waiting, message, newest));
         }
-        let (at, since) = self.first_unstarted(stop.resumed).filter(|(at, _)| *at <= newest.last_time())?;
-        let lasts = self.is_stuck_after(since + GRACE + TimeDelta::milliseconds(1), timer);
-        let blocker = self.active.iter().map(|it| it.run).find(|run| run.job == newest.blocked_by);
-        if newest.skip_reason().is_some() && (newest.outcome == Outcome::Waiting || blocker.is_some()) {
-            let health = if lasts { Health::Blocked } else { Health::Waiting };
-            let message = match blocker.and_then(|run| self.state_of_blocker(run)) {
-                Some(state) => format!("{message}. {state}"),
-                None => message,
-            };
-            let concern = Concern::about(health, message, blocker.unwrap_or(newest));
-            return Some(Concern { run: RunKey::scheduled(at), ..concern });
+        let Unstarted { scheduled_time, due_since } = self.first_unstarted(stop.resumed)?;
+        if scheduled_time > newest.last_time() {
+            return None;
         }
-        // Our controller would have recorded a skip.
-        let is_overdue = self.pending.is_some() && (newest.outcome == Outcome::Waiting || self.is_ours);
-        let message = format!("A run was due {}, and none has started", text::relative(since, self.now));
-        (lasts && is_overdue).then(|| Concern::new(Health::Overdue, message, at))
+        let is_late = self.is_stuck_after(due_since + GRACE + TimeDelta::milliseconds(1), timer);
+
+        let blocker = self.active.iter().map(|active| active.run).find(|run| run.job == newest.blocked_by);
+        let is_waiting = newest.outcome == RunOutcome::Waiting;
+        if newest.skip_reason().is_some() && (is_waiting || blocker.is_some()) {
+            if let Some(blocker) = blocker
+                && let Some(state) = self.state_of_blocker(blocker)
+            {
+                message = format!("{message}. {state}");
+            }
+            let health = if is_late { Health::Blocked } else { Health::Waiting };
+            let reason = HealthReason::about(health, message, blocker.unwrap_or(newest));
+            return Some(HealthReason { run: RunKey::scheduled(scheduled_time), ..reason });
+        }
+
+        // If this controller had skipped the run, it would have recorded that.
+        let is_overdue = is_late && self.unrecorded.is_some() && (is_waiting || self.is_ours);
+        if !is_overdue {
+            return None;
+        }
+        let message = format!("A run was due {}, and none has started", text::relative(due_since, self.now));
+        Some(HealthReason::new(Health::Overdue, message, scheduled_time))
     }
 
+    /// A sentence about the active `run` that keeps later ones from starting.
     fn state_of_blocker(&self, run: &Run) -> Option<String> {
         if self.only_overruns(run.job.as_deref()?) {
             return Some("That Job is running, and overruns the interval of the schedule".to_owned());
@@ -77,16 +99,27 @@ impl Facts<'_> {
         })
     }
 
-    /// The first scheduled time after the last run with a Job or a deliberate skip, and since when it could have started.
-    pub(super) fn first_unstarted(&self, resumed: Option<WallTime>) -> Option<(WallTime, WallTime)> {
-        let agenda = self.agenda.ok()?;
-        let last = self.scheduled().find(|run| run.job.is_some() || run.is_deliberate()).map(|run| run.last_time());
-        let edited =
-            self.history().cutoff.map(|(cutoff, _)| cutoff.pending.map_or(cutoff.at, |at| at - TimeDelta::seconds(1)));
-        let after = last.max(edited).max(self.succeeded).or(self.cronjob.creation_time)?;
-        // The agenda leaves out the last recorded time.
+    /// The first scheduled time after the last run that had a Job or that a user had skipped.
+    pub(super) fn first_unstarted(&self, resumed: Option<WallTime>) -> Option<Unstarted> {
+        let pending_runs = self.pending_runs.ok()?;
+        let last_handled =
+            self.scheduled().find(|run| run.job.is_some() || run.is_skipped_by_user()).map(Run::last_time);
+        let after = last_handled.max(self.dropped_by_edit()).max(self.succeeded).or(self.cronjob.creation_time)?;
+        // `pending_runs` leaves out the last recorded time, so the recorded runs are searched too.
         let recorded = self.scheduled().map(|run| run.scheduled_time).rfind(|at| *at > after);
-        let at = recorded.into_iter().chain(agenda.nth_run_after(after, 0, &mut Budget::full())).min()?;
-        Some((at, resumed.into_iter().fold(agenda.start_time(at), WallTime::max)))
+        let scheduled_time = match pending_runs.nth_run_after(after, 0, &mut Budget::full()) {
+            Some(planned) => earlier_of(planned, recorded),
+            None => recorded?,
+        };
+        Some(Unstarted { scheduled_time, due_since: later_of(pending_runs.start_time(scheduled_time), resumed) })
+    }
+
+    /// The time up to which no run starts because the schedule was edited.
+    fn dropped_by_edit(&self) -> Option<WallTime> {
+        let (cutoff, _) = self.history().cutoff?;
+        Some(match cutoff.pending {
+            Some(still_due) => still_due - TimeDelta::seconds(1),
+            None => cutoff.at,
+        })
     }
 }

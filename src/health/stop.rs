@@ -1,57 +1,63 @@
-//! Suspensions and pauses. They acknowledge what has happened before them, and stop the clocks of later runs.
+//! How suspensions and pauses affect health.
+//!
+//! A *stop* is `spec.suspend`, the deletion of the CronJob, or one of the annotations `pause-until`, `not-before` and
+//! `not-after`. It *acknowledges* the problems that began before it, so that their alerts resolve. Its duration does
+//! not count as a delay of later runs.
 
 use chrono::SubsecRound;
 
-use super::{Concern, Facts, Run, Timer, text};
+use super::{Facts, HealthReason, Run, Timer, text};
 use crate::model::{Health, Reason, Suspension, WallTime};
 
-/// How users have stopped the scheduled runs, now or in the past.
+/// The current or the most recent stop of a CronJob's scheduled runs.
 pub(super) struct Stop {
-    /// `None` unless they are stopped now.
-    pub(super) concern: Option<Concern>,
-    /// The current or the last one.
+    /// `Suspended` or `Paused`, or `None` if the runs are not stopped now.
+    pub(super) reason: Option<HealthReason>,
+    /// The period of the current or the most recent stop.
     pub(super) suspension: Option<Suspension>,
-    /// The stored one, if `suspension` has just replaced it.
+    /// The period that the history stores, if `suspension` has just replaced it.
     pub(super) previous: Option<Suspension>,
-    /// When `suspension` ended; now if it goes on. Delays count from then.
+    /// When `suspension` ended, or the current time if it continues. Delays count from then.
     pub(super) resumed: Option<WallTime>,
+    /// Problems that began up to this time are acknowledged.
     acknowledged_through: Option<WallTime>,
 }
 
 impl Stop {
     pub(super) fn is_in_effect(&self) -> bool {
-        self.concern.is_some()
+        self.reason.is_some()
     }
 
-    pub(super) fn acknowledges(&self, concern: &Concern) -> bool {
-        let Some(stopped) = &self.concern else { return false };
-        match concern.health {
-            // A pause ends by itself, and the runs after it would not start.
+    pub(super) fn acknowledges(&self, reason: &HealthReason) -> bool {
+        let Some(stopped) = &self.reason else { return false };
+        match reason.health {
+            // A pause ends by itself, and the runs after it would not start, so only a suspension acknowledges this.
             Health::Invalid => stopped.health == Health::Suspended,
-            // Its clock stands still, so it began earlier.
+            // The clock of `succeed-within` stands still during a stop, so this problem began before it.
             Health::Behind => true,
-            _ => Some(concern.began) <= self.acknowledged_through,
+            _ => Some(reason.began) <= self.acknowledged_through,
         }
     }
 }
 
 impl Facts<'_> {
     pub(super) fn stop(&self, timer: &mut Timer) -> Stop {
+        // This sets the timer for the end of a pause even if the CronJob is also suspended.
         let pause = self.pause(timer);
         match self.suspension().or(pause) {
-            Some(concern) => self.current_stop(concern),
+            Some(reason) => self.current_stop(reason),
             None => self.past_stop(),
         }
     }
 
-    fn current_stop(&self, concern: Concern) -> Stop {
+    fn current_stop(&self, reason: HealthReason) -> Stop {
         let (since, previous) = match self.history().suspension {
             Some(Suspension { since, until: None }) => (since.min(self.now), None),
             ended => (self.suspended_at.unwrap_or(self.now).min(self.now), ended),
         };
         let since = since.trunc_subsecs(0);
         Stop {
-            concern: Some(concern),
+            reason: Some(reason),
             suspension: Some(Suspension { since, until: None }),
             previous,
             resumed: Some(self.now),
@@ -61,10 +67,10 @@ impl Facts<'_> {
 
     fn past_stop(&self) -> Stop {
         let mut stop =
-            Stop { concern: None, suspension: None, previous: None, resumed: None, acknowledged_through: None };
+            Stop { reason: None, suspension: None, previous: None, resumed: None, acknowledged_through: None };
         let Some(Suspension { since, until }) = self.history().suspension else { return stop };
         stop.suspension = Some(Suspension { since, until: until.or(Some(self.now.trunc_subsecs(0))) });
-        // The end may not be stored yet.
+        // The history may not have the end yet. The first Job after the suspension then stands for it.
         let resumed = until.or_else(|| self.first_start_after(since)).unwrap_or(self.now);
         stop.resumed = Some(resumed.min(self.now));
         stop
@@ -75,17 +81,21 @@ impl Facts<'_> {
         started.map(Run::created).filter(|created| *created > time).min()
     }
 
-    fn suspension(&self) -> Option<Concern> {
-        let message = match self.suspended_by {
-            _ if self.cronjob.deleting => "It is being deleted".to_owned(),
-            Some(manager) => format!("spec.suspend was set by {manager}"),
-            None => self.cronjob.spec.suspend.then(|| "spec.suspend is true".to_owned())?,
+    fn suspension(&self) -> Option<HealthReason> {
+        let message = if self.cronjob.deleting {
+            "It is being deleted".to_owned()
+        } else if let Some(manager) = self.suspended_by {
+            format!("spec.suspend was set by {manager}")
+        } else if self.cronjob.spec.suspend {
+            "spec.suspend is true".to_owned()
+        } else {
+            return None;
         };
         Some(self.general(Health::Suspended, message))
     }
 
-    fn pause(&self, timer: &mut Timer) -> Option<Concern> {
-        let (reason, until) = self.agenda.ok()?.bound(self.now)?;
+    fn pause(&self, timer: &mut Timer) -> Option<HealthReason> {
+        let (reason, until) = self.pending_runs.ok()?.bound(self.now)?;
         let message = match reason {
             Reason::NotAfter => "The time in the annotation not-after has passed".to_owned(),
             _ if timer.has_passed(until) => return None,
@@ -96,10 +106,10 @@ impl Facts<'_> {
 
     /// See [`Assessment::suspended_run`](super::Assessment::suspended_run).
     pub(super) fn suspended_run(&self) -> Option<(WallTime, WallTime)> {
-        let newest = self.pending.or(self.scheduled().next())?;
+        let newest = self.unrecorded.or(self.scheduled().next())?;
         if !self.cronjob.spec.suspend || newest.skip_reason() != Some(Reason::Suspended) {
             return None;
         }
-        Some((newest.last_time(), self.agenda.ok()?.start_time(newest.last_time())))
+        Some((newest.last_time(), self.pending_runs.ok()?.start_time(newest.last_time())))
     }
 }

@@ -1,4 +1,5 @@
-//! The rules of [`assess`], as a table. The CronJob is hourly, and was created at 00:30.
+//! Table tests of [`assess`]. Each row has a name, a CronJob with its runs, the current time and the expected health.
+//! The CronJob is hourly, and was created at 00:30.
 
 use serde_json::{Value, json};
 
@@ -11,39 +12,41 @@ fn at(time: &str) -> WallTime {
     format!("2026-03-02T{time}{seconds}Z").parse().unwrap()
 }
 
+/// Builds a CronJob, its stored run history and its runs.
 #[derive(Clone)]
 struct Case {
     spec: Value,
     annotations: Value,
     history: Value,
-    /// Newest first, each with when its obstacle began.
+    /// The runs, newest first, each with the time at which it got stuck.
     runs: Vec<(Run, Option<WallTime>)>,
     outage_end: Option<WallTime>,
 }
 
 impl Case {
-    /// The run of 07:00 has succeeded.
+    /// A CronJob whose run of 07:00 has succeeded.
     fn new() -> Self {
         let history = json!({"v": 1, "uid": "u", "runs": []});
         let spec = json!({"schedule": "0 * * * *"});
         Self { spec, annotations: json!({}), history, runs: Vec::new(), outage_end: None }
-            .run("07:00", Outcome::Succeeded)
+            .run("07:00", RunOutcome::Succeeded)
     }
 
-    /// A run that takes five minutes.
-    fn run(mut self, time: &str, outcome: Outcome) -> Self {
+    /// Adds a run that takes five minutes.
+    fn run(mut self, time: &str, outcome: RunOutcome) -> Self {
         let (job, duration_seconds) = (Some(format!("c-{time}").into()), Some(300));
-        self.runs.insert(0, (Run { job, duration_seconds, ..Run::new(at(time), outcome, Source::Job) }, None));
+        self.runs.insert(0, (Run { job, duration_seconds, ..Run::new(at(time), outcome, RunSource::Job) }, None));
         self
     }
 
-    fn by_hand(self, time: &str, outcome: Outcome) -> Self {
+    /// Adds a manual run.
+    fn by_hand(self, time: &str, outcome: RunOutcome) -> Self {
         let mut case = self.run(time, outcome);
         case.runs[0].0.request = Some("manual".into());
         case
     }
 
-    /// The newest run has this obstacle from `time` on.
+    /// Makes the newest run stuck from `time` on, for a cause of this `kind`.
     fn held(mut self, kind: FailureKind, time: &str) -> Self {
         self.runs[0].0.cause = Some(kind.into());
         self.runs[0].1 = Some(at(time));
@@ -52,7 +55,7 @@ impl Case {
 
     fn skip(mut self, time: &str, reason: Reason) -> Self {
         let reason = Some(reason.as_str().to_owned());
-        self.runs.insert(0, (Run { reason, ..Run::new(at(time), Outcome::Skipped, Source::History) }, None));
+        self.runs.insert(0, (Run { reason, ..Run::new(at(time), RunOutcome::Skipped, RunSource::History) }, None));
         self
     }
 
@@ -66,6 +69,7 @@ impl Case {
         self
     }
 
+    /// Sets a field of the history annotation.
     fn stored(mut self, field: &str, value: Value) -> Self {
         self.history[field] = value;
         self
@@ -87,11 +91,12 @@ impl Case {
     fn assess(&self, now: &str) -> Assessment {
         let mut annotations = self.annotations.clone();
         annotations["cronjob-controller.dev/history"] = self.history.to_string().into();
-        let metadata = json!({"namespace": "n", "name": "c", "uid": "u", "creationTimestamp": at("00:30"), "annotations": annotations});
+        let metadata = json!({"namespace": "n", "name": "c", "uid": "u", "creationTimestamp": at("00:30"),
+            "annotations": annotations});
         let cronjob = decode_cronjob_object(&json!({"metadata": metadata, "spec": self.spec}).to_string()).unwrap();
         let plan = Plan::of(Arc::new(cronjob.clone()), None, Zone::UTC, at(now));
         let runs: Vec<_> = self.runs.iter().map(|(run, _)| run.clone()).collect();
-        let running = self.runs.iter().rev().filter(|(run, _)| run.outcome == Outcome::Running);
+        let running = self.runs.iter().rev().filter(|(run, _)| run.outcome == RunOutcome::Running);
         let active = running.map(|(run, held_since)| Active {
             run,
             job: None,
@@ -102,9 +107,9 @@ impl Case {
         assess(&Facts {
             cronjob: &cronjob,
             plan: &plan,
-            agenda: plan.timetable(),
+            pending_runs: plan.pending_runs(),
             runs: &runs,
-            pending: None,
+            unrecorded: None,
             active: active.collect(),
             succeeded: None,
             is_ours: true,
@@ -129,11 +134,11 @@ fn expect_health(table: &[(&str, Case, &str, Health)]) {
 }
 
 fn failed() -> Case {
-    Case::new().run("08:00", Outcome::Failed)
+    Case::new().run("08:00", RunOutcome::Failed)
 }
 
 fn running() -> Case {
-    Case::new().run("08:00", Outcome::Running)
+    Case::new().run("08:00", RunOutcome::Running)
 }
 
 #[test]
@@ -141,28 +146,33 @@ fn the_newest_result_decides() {
     expect_health(&[
         ("a success", Case::new(), "07:30", Health::Healthy),
         ("a failure", failed(), "08:30", Health::Failing),
-        ("a repair by hand", failed().by_hand("08:10", Outcome::Succeeded), "08:30", Health::Healthy),
-        ("a repair that still runs", failed().by_hand("08:10", Outcome::Running), "08:12", Health::Failing),
+        ("a repair by hand", failed().by_hand("08:10", RunOutcome::Succeeded), "08:30", Health::Healthy),
+        ("a repair that still runs", failed().by_hand("08:10", RunOutcome::Running), "08:12", Health::Failing),
         ("a miss", Case::new().skip("08:00", Reason::Deadline), "08:30", Health::Missed),
         ("a skip by policy", Case::new().skip("08:00", Reason::Calendar), "08:30", Health::Healthy),
         ("a skip after a failure", failed().skip("09:00", Reason::Calendar), "09:30", Health::Failing),
-        ("a deleted Job", Case::new().run("08:00", Outcome::Unknown), "08:30", Health::Unknown),
+        ("a deleted Job", Case::new().run("08:00", RunOutcome::Unknown), "08:30", Health::Unknown),
         ("an invalid schedule", Case::new().schedule("soon"), "08:30", Health::Invalid),
         ("31 February", Case::new().schedule("0 0 31 2 *"), "08:30", Health::Healthy),
     ]);
 }
 
 #[test]
-fn a_suspension_acknowledges_only_the_past() {
+fn a_suspension_silences_only_problems_that_began_before_it() {
     let stuck = || running().held(FailureKind::ImagePull, "08:00");
-    let stuck_again = stuck().by_hand("08:20", Outcome::Running).held(FailureKind::MissingSecret, "08:20");
+    let stuck_again = stuck().by_hand("08:20", RunOutcome::Running).held(FailureKind::MissingSecret, "08:20");
     expect_health(&[
         ("an earlier failure", failed().suspended("08:06"), "08:30", Health::Suspended),
         ("a run that fails later", failed().suspended("08:02"), "08:30", Health::Failing),
-        ("a manual failure", failed().suspended("08:06").by_hand("08:10", Outcome::Failed), "08:30", Health::Failing),
+        (
+            "a manual failure",
+            failed().suspended("08:06").by_hand("08:10", RunOutcome::Failed),
+            "08:30",
+            Health::Failing,
+        ),
         (
             "a manual repair",
-            failed().suspended("08:02").by_hand("08:10", Outcome::Succeeded),
+            failed().suspended("08:02").by_hand("08:10", RunOutcome::Succeeded),
             "08:30",
             Health::Suspended,
         ),
@@ -175,7 +185,7 @@ fn a_suspension_acknowledges_only_the_past() {
 }
 
 #[test]
-fn a_limit_counts_from_the_start_of_its_obstacle() {
+fn the_time_limit_of_a_stuck_pod_counts_from_when_it_got_stuck() {
     let no_image = || running().held(FailureKind::ImagePull, "08:01:10");
     let no_node = || running().held(FailureKind::Unschedulable, "08:10");
     expect_health(&[
@@ -187,7 +197,7 @@ fn a_limit_counts_from_the_start_of_its_obstacle() {
 }
 
 #[test]
-fn succeed_within_pauses_and_does_not_restart() {
+fn a_suspension_extends_the_succeed_within_deadline_and_nothing_restarts_it() {
     let owing = || failed().within("20m");
     let twice = || {
         let clock = json!({"after": at("00:30"), "owed": at("08:00"), "paused": 240});
@@ -212,7 +222,7 @@ fn succeed_within_pauses_and_does_not_restart() {
     let mut again = owing().was_suspended("08:06", "08:10");
     again.spec["suspend"] = true.into();
     assert_eq!(again.assess("08:15").success_clock.unwrap().paused_s, 240);
-    assert_eq!(twice().by_hand("08:21", Outcome::Succeeded).assess("08:30").success_clock.unwrap().paused_s, 0);
+    assert_eq!(twice().by_hand("08:21", RunOutcome::Succeeded).assess("08:30").success_clock.unwrap().paused_s, 0);
 }
 
 #[test]
@@ -220,8 +230,8 @@ fn flapping_ends_with_three_successes_or_an_hour_after_one() {
     let condition =
         json!({"health": "Failing", "since": at("08:05"), "at": at("08:00"), "kinds": ["failed"], "needs": 3});
     let flapping = || failed().schedule("0 8 * * *").stored("problem", condition.clone());
-    let repaired = || flapping().by_hand("08:10", Outcome::Succeeded);
-    let thrice = repaired().by_hand("08:20", Outcome::Succeeded).by_hand("08:30", Outcome::Succeeded);
+    let repaired = || flapping().by_hand("08:10", RunOutcome::Succeeded);
+    let thrice = repaired().by_hand("08:20", RunOutcome::Succeeded).by_hand("08:30", RunOutcome::Succeeded);
     expect_health(&[
         ("no success", flapping(), "12:00", Health::Failing),
         ("one success", repaired(), "09:14:59", Health::Failing),
@@ -232,7 +242,7 @@ fn flapping_ends_with_three_successes_or_an_hour_after_one() {
 }
 
 #[test]
-fn a_new_alarm_waits_a_minute_after_an_outage() {
+fn a_new_timeout_is_reported_only_a_minute_after_a_control_plane_outage() {
     let slow = || running().within("90s").after_outage("08:02:10");
     let stuck = || running().held(FailureKind::ImagePull, "08:00").after_outage("08:02:10");
     let raised = json!({"health": "Behind", "since": at("08:01:30"), "at": at("08:00"), "kinds": ["behind"]});

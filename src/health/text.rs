@@ -1,8 +1,8 @@
-//! Times, durations and causes as text.
+//! Formats times, durations and the causes of skipped runs for the messages that users read.
 
 use chrono::TimeDelta;
 
-use crate::model::{Cause, Reason, WallTime};
+use crate::model::{Reason, SkipCause, WallTime};
 use crate::schedule::Zone;
 
 pub(crate) const NO_LEASE: &str = "No Lease of cronjob-controller was found. Unless it runs without leader election or \
@@ -10,12 +10,23 @@ pub(crate) const NO_LEASE: &str = "No Lease of cronjob-controller was found. Unl
 
 pub(crate) const API_SERVER_DOWN: &str = "The API server was down or unreachable";
 
-/// The two largest units, as in `3h5m`.
+/// Formats a duration with its two largest units, as in `3h5m`. The sign is ignored.
 pub(crate) fn duration(seconds: i64) -> String {
     let s = seconds.unsigned_abs();
     let parts = [(s / 86_400, 'd'), (s / 3600 % 24, 'h'), (s / 60 % 60, 'm'), (s % 60, 's')];
-    let shown = parts.iter().skip_while(|(count, _)| *count == 0).take(2).filter(|(count, _)| *count > 0);
-    shown.map(|(count, unit)| format!("{count}{unit}")).reduce(|all, part| all + &part).unwrap_or_else(|| "0s".into())
+    let Some(largest) = parts.iter().position(|(count, _)| *count > 0) else { return "0s".into() };
+    let mut text = String::new();
+    for (count, unit) in parts.into_iter().skip(largest).take(2) {
+        if count > 0 {
+            text += &format!("{count}{unit}");
+        }
+    }
+    text
+}
+
+/// Joins the sentences that exist, which have no full stops of their own. Returns `None` if there is none.
+pub(crate) fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> {
+    parts.into_iter().flatten().reduce(|first, second| format!("{first}. {second}"))
 }
 
 pub(crate) fn relative(at: WallTime, now: WallTime) -> String {
@@ -23,12 +34,13 @@ pub(crate) fn relative(at: WallTime, now: WallTime) -> String {
     if at > now { format!("in {span}") } else { format!("{span} ago") }
 }
 
-/// As in `Mon 2026-03-02 02:00 +01:00`. Seconds appear unless they are zero.
+/// Formats a time as in `Mon 2026-03-02 02:00 +01:00`. Seconds appear unless they are zero.
 pub(crate) fn time(at: WallTime, zone: Zone) -> String {
     let offset_s = zone.offset_s(at);
     let local = at.checked_add_signed(TimeDelta::seconds(offset_s.into())).unwrap_or(at);
     let local = local.format(if at.timestamp() % 60 == 0 { "%a %F %R" } else { "%a %F %T" });
-    let (sign, minutes) = (if offset_s < 0 { '-' } else { '+' }, offset_s.abs() / 60);
+    let sign = if offset_s < 0 { '-' } else { '+' };
+    let minutes = offset_s.abs() / 60;
     if offset_s == 0 {
         format!("{local} UTC")
     } else {
@@ -36,14 +48,14 @@ pub(crate) fn time(at: WallTime, zone: Zone) -> String {
     }
 }
 
-/// The outage that lasts until `now`.
+/// Describes a controller outage that lasts until `now`.
 pub(crate) fn no_leader(since: WallTime, now: WallTime, zone: Zone) -> String {
     let (since, ago) = (time(since, zone), relative(since, now));
     format!("No leader since {since} ({ago}): cronjob-controller is down, so its CronJobs start no runs")
 }
 
-/// `is_current` selects the present tense.
-pub(crate) fn cause(cause: &Cause, is_current: bool) -> String {
+/// Describes why a run does not start, or did not. `is_current` selects the present tense.
+pub(crate) fn cause(cause: &SkipCause, is_current: bool) -> String {
     let is = if is_current { "is" } else { "was" };
     if let Some(since) = cause.no_leader_since {
         return format!("cronjob-controller {is} down, with no leader since {}", time(since, Zone::UTC));

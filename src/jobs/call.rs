@@ -1,4 +1,5 @@
-//! What a step asks of the API server, what it is answered, and what it comes to in the end.
+//! The inputs and outputs of one reconcile (a "step") of a Job: the API requests that it returns ([`Call`]), the
+//! responses that it takes ([`Answer`]), and its result ([`Outcome`]) with the numbers for the metrics ([`Tally`]).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,69 +11,70 @@ use crate::model::{
     PodFailureAction, Uid,
 };
 
-/// One request that a step wants sent.
+/// An API request that the caller must send for the reconcile to continue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
-    /// GET the Job itself, not from a cache. Answered by [`Answer::Job`].
+    /// GET the Job from the API server, bypassing the cache. The response is an [`Answer::Job`].
     GetJob {
-        /// Which one.
+        /// The namespace and name of the Job.
         key: ObjectKey,
     },
-    /// List Pods, not from a cache and not from the server's (no resource version). Answered by [`Answer::Pods`].
+    /// LIST Pods without a `resourceVersion`, which asks the API server for the most recent data. The response is an
+    /// [`Answer::Pods`].
     ListPods {
-        /// Of which namespace.
+        /// The namespace to list.
         namespace: Arc<str>,
-        /// Which Pods.
+        /// The label selector of the list.
         selector: LabelSelector,
     },
-    /// POST a Pod. Answered by [`Answer::Pod`] with what the server stored.
+    /// POST a Pod. The response is an [`Answer::Pod`] with the created object.
     CreatePod {
-        /// Its Job, whose template makes the body.
+        /// The Job from whose `spec.template` the request body is built.
         job: Arc<BatchJob>,
-        /// What the body has beyond the template.
+        /// What to add to the template.
         additions: PodAdditions,
     },
-    /// Strategic merge PATCH of a Pod. Answered by [`Answer::Pod`] with what the server stored.
+    /// PATCH a Pod with a strategic merge patch. The response is an [`Answer::Pod`] with the updated object.
     PatchPod {
-        /// Which one.
+        /// The namespace and name of the Pod.
         key: ObjectKey,
-        /// What is changed. Nothing else is.
+        /// The change to make.
         patch: PodPatch,
     },
-    /// DELETE a Pod, gracefully, if it still has this uid. Answered by [`Answer::Deleted`].
+    /// DELETE a Pod gracefully. The response is an [`Answer::Deleted`].
     DeletePod {
-        /// Which one.
+        /// The namespace and name of the Pod.
         key: ObjectKey,
-        /// `metadata.uid` of the Pod.
+        /// The uid precondition, so that another Pod with the same name is not deleted.
         uid: Uid,
     },
-    /// Write the status of the Job. Answered by [`Answer::Job`] with what the server stored.
+    /// PATCH the status of the Job. The response is an [`Answer::Job`] with the updated object.
     PatchStatus {
-        /// The copy that was decided on: its resource version makes the write conditional.
+        /// The copy of the Job that was reconciled. The write is conditional on its `resourceVersion`.
         base: Arc<BatchJob>,
-        /// The status to write, whole.
+        /// The complete new status.
         status: Box<BatchJobStatus>,
     },
 }
 
-/// What a [`Call::PatchPod`] changes.
+/// What a [`Call::PatchPod`] changes. Each patch applies only if the Pod still has the given uid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PodPatch {
-    /// No tracking finalizer, if the Pod still has this uid; other finalizers stay.
+    /// Removes the tracking finalizer, and leaves other finalizers in place.
     Untrack {
         /// `metadata.uid` of the Pod.
         uid: Uid,
-        /// Only if it still has this `metadata.resourceVersion`, too; `None`: whatever has become of it.
+        /// If set, the patch is also conditional on this `metadata.resourceVersion`.
         version: Option<Box<str>>,
     },
-    /// A controller reference to the Job and the tracking finalizer, if the Pod still has this uid.
+    /// Adds a controller owner reference to the Job, and the tracking finalizer.
     Adopt {
-        /// The reference.
+        /// The owner reference to add.
         owner: OwnerReference,
         /// `metadata.uid` of the Pod.
         uid: Uid,
     },
-    /// No reference to the Job and no tracking finalizer, if the Pod still has this uid.
+    /// Removes the owner reference to the Job, and the tracking finalizer.
     Release {
         /// `metadata.uid` of the Job.
         job: Uid,
@@ -81,20 +83,20 @@ pub enum PodPatch {
     },
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// To GetJob and PatchStatus.
+    /// The response to [`Call::GetJob`] or [`Call::PatchStatus`].
     Job(Result<Arc<BatchJob>, ApiFailure>),
-    /// To ListPods.
+    /// The response to [`Call::ListPods`].
     Pods(Result<PodList, ApiFailure>),
-    /// To CreatePod and PatchPod.
+    /// The response to [`Call::CreatePod`] or [`Call::PatchPod`].
     Pod(Result<Arc<Pod>, ApiFailure>),
-    /// To DeletePod.
+    /// The response to [`Call::DeletePod`].
     Deleted(Result<(), ApiFailure>),
 }
 
-/// A list of Pods as the server has them.
+/// A list of Pods from the API server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodList {
     /// `metadata.resourceVersion` of the list.
@@ -103,65 +105,67 @@ pub struct PodList {
     pub pods: Vec<Arc<Pod>>,
 }
 
-/// What [`super::Step::advance`] says.
+/// What [`super::Step::advance`] returns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Next {
-    /// Send all of these, at once or in any order, and come back with the answers. Never empty.
+    /// Send all of these requests, concurrently or in any order, and pass each response to [`super::Step::answer`].
+    /// Never empty.
     Calls(Vec<Call>),
-    /// The step is over.
+    /// The reconcile has finished.
     Done(Box<Outcome>),
 }
 
-/// What a step came to.
+/// The result of one reconcile.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// When to look again though nothing is heard: a deadline, or the end of a back-off. At least a second for the latter.
+    /// The delay after which to reconcile again even without a watch event, such as for `activeDeadlineSeconds` or the
+    /// end of a backoff. For a backoff it is at least a second.
     pub requeue: Option<Duration>,
-    /// What went wrong, if the step failed.
+    /// The error, if the reconcile failed.
     pub error: Option<StepError>,
-    /// What is to be told about the Job, in order, unless it was [taken](super::Step::take_events) before.
+    /// The events to emit on the Job, in order, except those that were already [taken](super::Step::take_events).
     pub events: Vec<EventContent>,
-    /// What is to be counted.
+    /// The numbers to add to the metrics.
     pub tally: Tally,
 }
 
-/// Why a step failed. It is tried again after the key's back-off.
+/// Why a reconcile failed. It is retried after the work queue's backoff for the key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct StepError {
-    /// The peer's text.
+    /// The error message, worded as in Kubernetes' Job controller.
     pub text: Box<str>,
-    /// The copy decided on was stale, and a newer one is on its way.
+    /// Whether a request got a 409 Conflict: the cached object was stale, and the watch will deliver a newer version.
     pub conflict: bool,
-    /// How long the server asked us to wait at least.
+    /// The minimum delay that the API server requested with `Retry-After`.
     pub retry_after: Option<Duration>,
 }
 
 impl StepError {
-    /// What stands in the way though no call failed.
+    /// An error that does not come from a failed request.
     pub(super) fn new(text: String) -> Self {
         Self { text: text.into(), conflict: false, retry_after: None }
     }
 
-    /// A failed call, with the peer's words for what it was for.
+    /// The error for a failed request. `what` is the prefix that Kubernetes' Job controller puts before the message.
     pub(super) fn of(what: &str, failure: &ApiFailure) -> Self {
         let text = format!("{what}{}", failure.message).into();
         Self { text, conflict: failure.is_conflict(), retry_after: failure.retry_after }
     }
 }
 
-/// Whether what a patch or a deletion meant is gone, says the server. Another object may have its name by now: then a patch that carries
-/// the uid is refused as if it were to change that.
+/// Whether `failure` means that the object of a patch or a deletion no longer exists. If another object has taken its
+/// name, the API server rejects a patch that carries the old uid with a 422, as an attempt to change `metadata.uid`.
 pub(crate) fn target_is_gone(failure: &ApiFailure) -> bool {
     let would_change_uid = failure.code == 422 && failure.message.contains("metadata.uid: Invalid value");
     failure.is_not_found() || failure.is_other_uid() || would_change_uid
 }
 
-/// Numbers for the metrics of one step.
+/// The numbers that one reconcile adds to the Job controller's metrics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// What the step did, for the metrics of syncs; `None` where there was nothing to look at.
+    /// What the reconcile did, for the sync metrics. `None` if it skipped the Job, for example a finished one.
     pub action: Option<Action>,
     /// Pods whose success was counted, `job_pods_finished_total`.
     pub pods_succeeded: i32,
@@ -177,22 +181,22 @@ pub struct Tally {
     pub pods_created: u32,
     /// `job_pods_creation_total` of status failed.
     pub pods_not_created: u32,
-    /// `reason` of both.
+    /// The `reason` label of `job_pods_creation_total`.
     pub creation_reason: Option<CreationReason>,
-    /// `jobs_finished_total`: whether it is Complete, and the reason.
+    /// For `jobs_finished_total`, if the Job finished: whether it is Complete, and the reason of its condition.
     pub finished: Option<(bool, Box<str>)>,
 }
 
-/// `action` of the metrics of syncs.
+/// The `action` label of the sync metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// The number of Pods was not looked at.
+    /// The reconcile did not try to adjust the number of Pods.
     Reconciling,
-    /// There were as many Pods as wanted.
+    /// No Pod had to be created or deleted at this time.
     Tracking,
     /// Pods were created.
     PodsCreated,
-    /// Pods were deleted for being too many.
+    /// Surplus Pods were deleted.
     PodsDeleted,
 }
 
@@ -208,14 +212,14 @@ impl Action {
     }
 }
 
-/// `reason` of `job_pods_creation_total`.
+/// The `reason` label of `job_pods_creation_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CreationReason {
-    /// Nothing failed before, and nothing is being deleted.
+    /// No Pod has failed, and none is terminating.
     New,
-    /// After failures, where a Pod being deleted is replaced, and beside Pods that are being deleted.
+    /// A Pod has failed or is terminating, and `RecreateFailed` does not apply.
     RecreateTerminatingOrFailed,
-    /// After failures, where only a Pod that ended is replaced.
+    /// A Pod has failed, and the Job replaces only Pods that have terminated (`podReplacementPolicy: Failed`).
     RecreateFailed,
 }
 

@@ -1,5 +1,6 @@
-//! Whose Pod it is. A Job's Pods carry its uid in their controller reference and match its selector; one that matches and has no
-//! controller is adopted, one that does not match any more is released.
+//! Decides which Pods belong to a Job, like Kubernetes' `ControllerRefManager`. A Job's Pods have its uid in their
+//! controller owner reference and match its selector. A Pod that matches and has no controller is adopted, and one that
+//! no longer matches is released.
 
 use std::sync::Arc;
 
@@ -8,18 +9,19 @@ use crate::model::{ApiFailure, BatchJob, Pod};
 /// What a Job does with a Pod of its namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Claim {
-    /// It is one of its own.
+    /// The Pod belongs to the Job.
     Keep,
-    /// It becomes one, if the Job still exists.
+    /// The Job adopts the Pod, after a GET has confirmed that the Job still exists.
     Adopt,
-    /// It was one, and is given up.
+    /// The Job controls the Pod but no longer selects it, so it removes its owner reference.
     Release,
-    /// It is none of its business.
+    /// The Job ignores the Pod.
     Leave,
 }
 
-/// What the Job does with the Pod. A Job that is being deleted neither adopts nor releases, but frees whatever it controls (rule
-/// `going-job-frees-all`); a Pod that is being deleted is not adopted, nor one that never ends (rule `adopts-only-what-ends`).
+/// Decides what the Job does with the Pod. A Job that is being deleted neither adopts nor releases. It keeps every Pod
+/// that it controls, in order to remove their finalizers (rule `going-job-frees-all`). A Pod is not adopted if it is
+/// being deleted, or has `restartPolicy: Always` (rule `adopts-only-what-ends`).
 pub(super) fn claim(pod: &Pod, job: &BatchJob) -> Claim {
     if pod.key.namespace != job.key.namespace {
         return Claim::Leave;
@@ -34,8 +36,8 @@ pub(super) fn claim(pod: &Pod, job: &BatchJob) -> Claim {
     }
 }
 
-/// Why the Job, as the server shows it, must not adopt anything; `None` if it may.
-pub(super) fn adoption_hindrance(job: &BatchJob, live: &Result<Arc<BatchJob>, ApiFailure>) -> Option<String> {
+/// Why the Job must not adopt Pods, given `live`, the response to a GET of it. `None` if it may.
+pub(super) fn adoption_obstacle(job: &BatchJob, live: &Result<Arc<BatchJob>, ApiFailure>) -> Option<String> {
     match live {
         Err(failure) => Some(failure.message.to_string()),
         Ok(live) if live.uid != job.uid => {
@@ -53,7 +55,7 @@ mod tests {
 
     #[test]
     fn a_pod_is_kept_adopted_released_or_left() {
-        let stranger = |mut pod: Pod| {
+        let foreign_pod = |mut pod: Pod| {
             pod.controller.as_mut().unwrap().uid = "other".into();
             pod
         };
@@ -70,7 +72,7 @@ mod tests {
             (Pod { ends: false, ..pod("a") }, Claim::Keep, Claim::Keep),
             (orphan(terminating(running("a"))), Claim::Leave, Claim::Leave),
             (orphan(other_labels(pod("a"))), Claim::Leave, Claim::Leave),
-            (stranger(pod("a")), Claim::Leave, Claim::Leave),
+            (foreign_pod(pod("a")), Claim::Leave, Claim::Leave),
             (orphan(Pod { key: ObjectKey::new("elsewhere", "a"), ..pod("a") }), Claim::Leave, Claim::Leave),
         ] {
             assert_eq!((claim(&pod, &live), claim(&pod, &deleting)), (expected, while_deleting), "{pod:?}");
@@ -78,13 +80,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_same_living_job_adopts() {
-        let hindrance = |live: BatchJob| adoption_hindrance(&job(), &Ok(Arc::new(live)));
-        assert_eq!(hindrance(job()), None);
-        let other = hindrance(BatchJob { uid: "new".into(), ..job() }).unwrap();
+    fn a_job_that_was_recreated_or_deleted_does_not_adopt() {
+        let obstacle = |live: BatchJob| adoption_obstacle(&job(), &Ok(Arc::new(live)));
+        assert_eq!(obstacle(job()), None);
+        let other = obstacle(BatchJob { uid: "new".into(), ..job() }).unwrap();
         assert_eq!(other, "original Job ns/job is gone: got uid new, wanted job-uid");
-        let deleted = hindrance(BatchJob { deletion_time: Some(at(0)), ..job() }).unwrap();
+        let deleted = obstacle(BatchJob { deletion_time: Some(at(0)), ..job() }).unwrap();
         assert!(deleted.starts_with("ns/job has just been deleted at "), "{deleted}");
-        assert!(adoption_hindrance(&job(), &Err(ApiFailure::default())).is_some());
+        assert!(adoption_obstacle(&job(), &Err(ApiFailure::default())).is_some());
     }
 }

@@ -1,39 +1,40 @@
-//! What a single Pod is to its Job.
+//! Predicates and accessors that classify a single Pod of a Job.
 //!
-//! Invariants
-//! - A Pod is exactly one of finished, active, terminating.
-//! - An index that cannot be read is no index.
+//! Invariants:
+//! - A Pod is exactly one of finished, active and terminating.
+//! - A completion index annotation that cannot be parsed counts as absent.
 
 use chrono::TimeDelta;
 
 use crate::model::{BatchJob, ConditionStatus, ContainerStatus, Pod, PodPhase, PodReplacement, WallTime};
 
-/// Whether it ended, well or badly.
+/// Whether the Pod's phase is Succeeded or Failed.
 pub(super) fn is_finished(pod: &Pod) -> bool {
     matches!(pod.phase, PodPhase::Succeeded | PodPhase::Failed)
 }
 
-/// Whether it runs or will run.
+/// Whether the Pod has not finished and is not being deleted.
 pub(super) fn is_active(pod: &Pod) -> bool {
     !is_finished(pod) && !pod.deleting()
 }
 
-/// Whether it is being deleted and has not ended.
+/// Whether the Pod is being deleted and has not finished.
 pub(super) fn is_terminating(pod: &Pod) -> bool {
     !is_finished(pod) && pod.deleting()
 }
 
-/// Whether it serves.
+/// Whether the Pod's Ready condition is True.
 pub(super) fn is_ready(pod: &Pod) -> bool {
     pod.condition("Ready").is_some_and(|ready| ready.status == ConditionStatus::True)
 }
 
-/// Whether a Pod is replaced only once it ended. A failure policy implies it, for it judges how a Pod ended.
+/// Whether the Job waits for a terminating Pod to finish before it replaces it. A `podFailurePolicy` implies that,
+/// because its rules need the Pod's final state.
 pub(super) fn replaces_only_ended(job: &BatchJob) -> bool {
     job.spec.pod_replacement == PodReplacement::Failed || job.spec.pod_failure_policy.is_some()
 }
 
-/// Whether the Pod is a failure of its Job: it ended badly, or is being deleted where that is enough.
+/// Whether the Pod counts as failed: its phase is Failed, or it is terminating and the Job replaces terminating Pods.
 pub(super) fn is_failed(pod: &Pod, job: &BatchJob) -> bool {
     match pod.phase {
         PodPhase::Failed => true,
@@ -42,23 +43,24 @@ pub(super) fn is_failed(pod: &Pod, job: &BatchJob) -> bool {
     }
 }
 
-/// Whether its end tells nothing: it is being deleted without the finalizer, since it was too many, or is counted already.
-pub(super) fn is_discharged(pod: &Pod) -> bool {
+/// Whether the Pod is being deleted without the tracking finalizer. It was then deleted as surplus or has already been
+/// counted, so how it ends does not matter.
+pub(super) fn is_deleted_untracked(pod: &Pod) -> bool {
     pod.deleting() && !pod.tracked
 }
 
-/// The index in its annotation.
+/// The completion index in the Pod's annotation.
 pub(super) fn completion_index(pod: &Pod) -> Option<i32> {
     pod.completion_index.as_deref()?.parse().ok().filter(|index| *index >= 0)
 }
 
-/// The index in its annotation, if the Job has it.
+/// The completion index in the Pod's annotation, if it is within the Job's range of indexes.
 pub(super) fn valid_index(pod: &Pod, job: &BatchJob) -> Option<i32> {
     completion_index(pod).filter(|index| *index < job.indexes())
 }
 
-/// When it ended, as well as can be told: the last of its containers; else when it stopped being ready; else when it was deleted;
-/// else when it was made.
+/// The best estimate of when the Pod finished: when its last container terminated, else when it stopped being ready,
+/// else when its deletion was requested, else when it was created.
 pub(super) fn finish_time(pod: &Pod) -> WallTime {
     containers_finish(pod)
         .or_else(|| {
@@ -70,8 +72,8 @@ pub(super) fn finish_time(pod: &Pod) -> WallTime {
         .unwrap_or_default()
 }
 
-/// The latest end of its containers, once all have one. Init containers count if they run beside the others; they end last, so that their ends
-/// count also where the others never began.
+/// When the Pod's last container terminated, once all have. Sidecars (restartable init containers) are included. They
+/// stop last, so their times are used even if the regular containers never started.
 pub(super) fn containers_finish(pod: &Pod) -> Option<WallTime> {
     let finished_at = |status: &ContainerStatus| status.terminated.and_then(|terminated| terminated.finished_at);
     let sidecars = pod.init_containers.iter().filter(|status| status.sidecar);
@@ -80,13 +82,13 @@ pub(super) fn containers_finish(pod: &Pod) -> Option<WallTime> {
     sidecars?.into_iter().chain(others.unwrap_or_default()).max()
 }
 
-/// Restarts of its containers in place, init containers included.
+/// The sum of the restart counts of the Pod's containers and init containers.
 pub(super) fn restarts(pod: &Pod) -> i32 {
     let all = pod.containers.iter().chain(&pod.init_containers);
     all.map(|status| status.restart_count).fold(0, i32::saturating_add)
 }
 
-/// A number of Pods as the API writes it.
+/// Converts a number of Pods to the API's `int32`, saturating.
 pub(super) fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }
@@ -98,7 +100,7 @@ mod tests {
     use crate::model::{PodCondition, Termination};
 
     #[test]
-    fn a_pod_is_one_of_three() {
+    fn a_pod_is_either_finished_or_active_or_terminating() {
         let cases = [
             (running("a"), [false, true, false]),
             (pod("a"), [false, true, false]),
@@ -113,22 +115,22 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_being_deleted_is_a_failure_only_where_deletion_is_enough() {
+    fn a_terminating_pod_is_failed_only_if_the_job_replaces_terminating_pods() {
         let plain = job();
-        let mut patient = job();
-        patient.spec.pod_replacement = PodReplacement::Failed;
+        let mut replaces_failed = job();
+        replaces_failed.spec.pod_replacement = PodReplacement::Failed;
         let mut policy = job();
         policy.spec.pod_failure_policy = Some(Vec::new());
         let going = terminating(running("a"));
-        assert_eq!([&plain, &patient, &policy].map(|job| is_failed(&going, job)), [true, false, false]);
+        assert_eq!([&plain, &replaces_failed, &policy].map(|job| is_failed(&going, job)), [true, false, false]);
         let failed = ended(PodPhase::Failed, going.clone());
-        assert_eq!([&plain, &patient, &policy].map(|job| is_failed(&failed, job)), [true; 3]);
+        assert_eq!([&plain, &replaces_failed, &policy].map(|job| is_failed(&failed, job)), [true; 3]);
         let succeeded = ended(PodPhase::Succeeded, going);
-        assert_eq!([&plain, &patient, &policy].map(|job| is_failed(&succeeded, job)), [false; 3]);
+        assert_eq!([&plain, &replaces_failed, &policy].map(|job| is_failed(&succeeded, job)), [false; 3]);
     }
 
     #[test]
-    fn an_index_is_a_number_that_the_job_has() {
+    fn a_valid_index_is_a_number_below_completions() {
         let job = indexed(3);
         for (text, valid) in
             [("0", Some(0)), ("2", Some(2)), ("3", None), ("-1", None), ("x", None), ("", None), ("99999999999", None)]
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_is_told_by_containers_then_readiness_then_deletion_then_creation() {
+    fn finish_time_uses_containers_then_readiness_then_deletion_then_creation() {
         let done = |s| ContainerStatus {
             terminated: Some(Termination { exit_code: 1, finished_at: Some(at(s)) }),
             ..ContainerStatus::default()

@@ -1,9 +1,10 @@
-//! Conditions of a Job. A type stands in the list once, at the place where it first appeared.
+//! Edits a Job's `status.conditions`. Each type occurs once, at the position where it first appeared.
 
 use crate::model::{ConditionStatus, JobCondition, WallTime};
 
-/// Sets the condition of a type; whether that changed anything. One that would be False is not added to a list that lacks it. (Rule
-/// `condition-set-by-type`: further entries of the type, which somebody else put there, go.)
+/// Sets the condition of a type, and returns whether the list changed. A False condition is not added if the list lacks
+/// that type. Duplicates of the type, which another client may have written, are removed (rule
+/// `condition-set-by-type`).
 pub(super) fn set(
     conditions: &mut Vec<JobCondition>,
     condition_type: &str,
@@ -21,7 +22,7 @@ pub(super) fn set(
         last_transition_time: Some(now),
     };
     let is_of_type = |condition: &JobCondition| &*condition.condition_type == condition_type;
-    let Some(place) = conditions.iter().position(is_of_type) else {
+    let Some(first) = conditions.iter().position(is_of_type) else {
         let adds = status != ConditionStatus::False;
         if adds {
             conditions.push(new());
@@ -30,9 +31,9 @@ pub(super) fn set(
     };
     let length = conditions.len();
     let mut at = 0..length;
-    conditions.retain(|condition| at.next() == Some(place) || !is_of_type(condition));
+    conditions.retain(|condition| at.next() == Some(first) || !is_of_type(condition));
     let mut changed = conditions.len() != length;
-    if let Some(old) = conditions.get_mut(place)
+    if let Some(old) = conditions.get_mut(first)
         && (old.status != status || &*old.reason != reason || &*old.message != message)
     {
         *old = new();
@@ -67,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_stands_once() {
+    fn duplicates_of_a_type_are_removed() {
         let mut conditions = Vec::new();
         for name in ["A", "B"] {
             set(&mut conditions, name, True, "", "", at(0));

@@ -1,11 +1,12 @@
-//! How long a Job waits after failures before it makes Pods again: 10 s, doubled by each further failure, at most 10 minutes.
+//! The backoff before a Job creates Pods again after failures: 10 s, doubled with each further failure, and at most 10
+//! minutes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::classify::{count, finish_time, is_discharged, is_failed};
+use super::classify::{count, finish_time, is_deleted_untracked, is_failed};
 use crate::model::{BatchJob, Pod, PodPhase, Uid, WallTime};
 
 /// The wait after the first failure.
@@ -13,38 +14,41 @@ const FIRST_DELAY: TimeDelta = TimeDelta::seconds(10);
 /// The longest wait.
 const MAX_DELAY: TimeDelta = TimeDelta::minutes(10);
 
-/// Failed Pods whose end lay ahead of our clock, with the moment when that was first seen: from then on their Job waits (rule
-/// `failure-not-ahead`). Whoever stamps Pods has a clock of its own.
+/// The failed Pods whose finish time was in the future by our clock, each with the time at which that was first seen.
+/// The backoff counts from that time instead (rule `failure-not-ahead`), because the kubelet's clock may differ from
+/// ours.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AheadOfClock(BTreeMap<Uid, WallTime>);
 
 impl AheadOfClock {
-    /// Looks at a Job's Pods, and forgets those that are gone. A clock that was set back since begins the wait anew.
-    pub(super) fn look(&mut self, job: &BatchJob, pods: &[Arc<Pod>], now: WallTime) {
+    /// Adds the failed `pods` whose finish time is in the future, and forgets those that are gone. If our clock has
+    /// been set back, the backoff restarts at `now`.
+    pub(super) fn update(&mut self, job: &BatchJob, pods: &[Arc<Pod>], now: WallTime) {
         let ahead = |pod: &&Arc<Pod>| is_failed(pod, job) && (self.0.contains_key(&pod.uid) || finish_time(pod) > now);
         self.0 = pods.iter().filter(ahead).map(|pod| (pod.uid.clone(), self.end_of(pod).min(now))).collect();
     }
 
-    /// When this failed Pod ended, for whoever waits after it.
+    /// The time from which the backoff for this failed Pod counts.
     pub(super) fn end_of(&self, pod: &Pod) -> WallTime {
         self.0.get(&pod.uid).copied().unwrap_or_else(|| finish_time(pod))
     }
 }
 
-/// Failures of a Job since its last success. Kept in memory; a new process begins with what the Pods still tell.
+/// The failures of a Job since its last success. They are kept in memory, and a new process rebuilds them from the Pods
+/// that still exist.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct BackOff {
-    /// How many.
+    /// The number of failed Pods.
     pub(super) failures: i32,
     /// When the last of them ended.
     pub(super) last_failure: Option<WallTime>,
 }
 
 impl BackOff {
-    /// The record as far as the Job's Pods tell it (rule `back-off-outlives-process`).
+    /// Rebuilds the state from the Job's existing Pods (rule `back-off-outlives-process`).
     pub(super) fn of(job: &BatchJob, pods: &[Arc<Pod>], ahead: &AheadOfClock) -> Self {
         let ended = |test: &dyn Fn(&Pod) -> bool| -> Vec<Arc<Pod>> {
-            pods.iter().filter(|pod| !is_discharged(pod) && test(pod)).cloned().collect()
+            pods.iter().filter(|pod| !is_deleted_untracked(pod) && test(pod)).cloned().collect()
         };
         Self::default().after(
             &ended(&|pod| pod.phase == PodPhase::Succeeded),
@@ -53,7 +57,8 @@ impl BackOff {
         )
     }
 
-    /// The record after these Pods ended. A success wipes out what failed before it. Ignored failures count here.
+    /// The state after these Pods have finished. A success resets the failures before it. Failures that
+    /// `podFailurePolicy` ignores count here too.
     #[must_use]
     pub(super) fn after(self, succeeded: &[Arc<Pod>], failed: &[Arc<Pod>], ahead: &AheadOfClock) -> Self {
         let last_success = succeeded.iter().map(|pod| finish_time(pod)).max();
@@ -69,19 +74,19 @@ impl BackOff {
         }
     }
 
-    /// The record for a clock that shows `now`, which may have been set back since the last failure.
+    /// Moves the last failure back to `now` if it is later, as after the clock has been set back.
     #[must_use]
-    pub(super) fn by(self, now: WallTime) -> Self {
+    pub(super) fn clamped_to(self, now: WallTime) -> Self {
         Self { last_failure: self.last_failure.map(|last| last.min(now)), ..self }
     }
 
-    /// What is left of the wait.
+    /// The remaining backoff at `now`.
     pub(super) fn remaining(self, now: WallTime) -> TimeDelta {
         self.last_failure.map_or(TimeDelta::zero(), |last| remaining(self.failures, last, now))
     }
 }
 
-/// What is left at `now` of the wait after `failures`, the last of which ended at `last`.
+/// The remaining backoff at `now` after `failures` failures, the last of which was at `last`.
 pub(super) fn remaining(failures: i32, last: WallTime, now: WallTime) -> TimeDelta {
     (delay(failures) - now.signed_duration_since(last)).max(TimeDelta::zero())
 }
@@ -90,7 +95,7 @@ fn delay(failures: i32) -> TimeDelta {
     if failures <= 0 {
         return TimeDelta::zero();
     }
-    // Six doublings pass the longest wait.
+    // Six doublings already exceed `MAX_DELAY`.
     let doublings = (failures - 1).min(6);
     (FIRST_DELAY * (1 << doublings)).min(MAX_DELAY)
 }
@@ -105,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn it_doubles_up_to_ten_minutes() {
+    fn the_delay_doubles_up_to_ten_minutes() {
         let seconds = |failures| delay(failures).num_seconds();
         assert_eq!([-1, 0, 1, 2, 3, 6, 7, 8, i32::MAX].map(seconds), [0, 0, 10, 20, 40, 320, 600, 600, 600]);
     }
@@ -117,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_wipes_out_what_failed_before_it() {
+    fn a_success_resets_earlier_failures() {
         let before = BackOff { failures: 3, last_failure: Some(at(1)) };
         let record = |failures, last: Option<i64>| BackOff { failures, last_failure: last.map(at) };
         for (succeeded, failed, expected) in [

@@ -1,9 +1,9 @@
-//! `podFailurePolicy`: what a failed Pod's exit codes and conditions mean. The first rule that matches decides; without one the
-//! failure counts.
+//! Evaluates a Job's `spec.podFailurePolicy` against the exit codes and conditions of a failed Pod. The first rule that
+//! matches decides. If none does, the failure counts.
 
 use crate::model::{BatchJob, ExitCodes, Pod, PodCondition, PodConditionPattern, PodFailureAction, PodFailureRule};
 
-/// What the policy says about a failed Pod.
+/// The result of the policy for a failed Pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FailureMatch {
     /// The rule's action; `None` when no rule matched.
@@ -13,14 +13,14 @@ pub(super) struct FailureMatch {
 }
 
 impl FailureMatch {
-    /// Whether the failure counts.
+    /// Whether the failure counts towards the backoff limit.
     pub(super) fn counts(&self) -> bool {
         self.action != Some(PodFailureAction::Ignore)
     }
 }
 
-/// What the Job's policy says about a failed Pod; without a policy, that it counts.
-pub(super) fn judge(pod: &Pod, job: &BatchJob) -> FailureMatch {
+/// Finds the first rule of the Job's policy that matches the failed Pod. Rules with an unknown action are skipped.
+pub(super) fn match_failure_policy(pod: &Pod, job: &BatchJob) -> FailureMatch {
     let rules = job.spec.pod_failure_policy.as_deref().unwrap_or_default();
     let known = rules.iter().enumerate().filter(|(_, rule)| rule.action != PodFailureAction::Unknown);
     let mut matches = known.filter_map(|(at, rule)| Some((at, rule.action, what_matches(rule, pod)?)));
@@ -29,7 +29,8 @@ pub(super) fn judge(pod: &Pod, job: &BatchJob) -> FailureMatch {
     FailureMatch { action: Some(action), message }
 }
 
-/// What of the Pod a rule matches, in the words of the peer's message.
+/// If the rule matches the Pod, describes the exit code or condition that matched, worded as in Kubernetes' Job
+/// controller.
 fn what_matches(rule: &PodFailureRule, pod: &Pod) -> Option<String> {
     match &rule.on_exit_codes {
         Some(codes) => exit_code(codes, pod),
@@ -85,10 +86,10 @@ mod tests {
         Pod { containers: vec![status("main", main)], init_containers: vec![status("init", init)], ..pod("a") }
     }
 
-    fn judged(rules: &[PodFailureRule], pod: &Pod) -> FailureMatch {
+    fn match_rules(rules: &[PodFailureRule], pod: &Pod) -> FailureMatch {
         let mut job = job();
         job.spec.pod_failure_policy = Some(rules.to_vec());
-        judge(pod, &job)
+        match_failure_policy(pod, &job)
     }
 
     #[test]
@@ -107,7 +108,7 @@ mod tests {
             (Some("init"), In, &[7], 7, 7, Some("init")),
             (None, Unknown, &[7], 7, 7, None),
         ] {
-            let found = judged(&[codes(container, operator, values)], &ended_with(main, init));
+            let found = match_rules(&[codes(container, operator, values)], &ended_with(main, init));
             let code = if expected == Some("init") { init } else { main };
             let message = expected.map(|name| {
                 format!("Container {name} for pod ns/a failed with exit code {code} matching FailJob rule at index 0")
@@ -127,12 +128,12 @@ mod tests {
         {
             let rule = conditions(&[("Disrupted", True), ("Lost", Unknown)]);
             let message = matches.then(|| format!("Pod ns/a has condition {name} matching FailJob rule at index 0"));
-            assert_eq!(judged(&[rule], &has(name, status)).message, message, "{name} {status:?}");
+            assert_eq!(match_rules(&[rule], &has(name, status)).message, message, "{name} {status:?}");
         }
-        // Of several the message names the Pod's first.
+        // If several conditions match, the message names the first in the Pod's order.
         let both = [has("Lost", Unknown), has("Disrupted", True)].into_iter().flat_map(|pod| pod.conditions).collect();
         let rule = conditions(&[("Disrupted", True), ("Lost", Unknown)]);
-        let found = judged(&[rule], &Pod { conditions: both, ..pod("a") });
+        let found = match_rules(&[rule], &Pod { conditions: both, ..pod("a") });
         assert!(found.message.unwrap().contains("condition Lost"));
     }
 
@@ -146,11 +147,11 @@ mod tests {
             (&[(FailJob, 2)], None, true),
         ] {
             let rules: Vec<PodFailureRule> = actions.iter().map(|(action, value)| rule(*action, *value)).collect();
-            let found = judged(&rules, &ended_with(1, 0));
+            let found = match_rules(&rules, &ended_with(1, 0));
             assert_eq!((found.action, found.counts()), (expected, counts), "{actions:?}");
         }
         let second = [rule(Count, 2), rule(FailJob, 1)];
-        assert!(judged(&second, &ended_with(1, 0)).message.unwrap().ends_with("rule at index 1"));
-        assert!(judge(&ended_with(1, 0), &job()).counts());
+        assert!(match_rules(&second, &ended_with(1, 0)).message.unwrap().ends_with("rule at index 1"));
+        assert!(match_failure_policy(&ended_with(1, 0), &job()).counts());
     }
 }

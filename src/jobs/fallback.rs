@@ -13,7 +13,8 @@ const START_TIME_REQUIRED: &str = "startTime is required for finished job";
 /// 1.32 makes no exception for the write that resumes a Job.
 const START_TIME_IMMUTABLE: &str = "startTime cannot be removed for unsuspended job";
 
-/// The status to write over `stored` instead of `rejected`, if there is one. Each change applies once, so resending ends.
+/// The status to write over `stored` instead of `rejected`, if there is one. Each change applies only once, so the
+/// write is not resent forever.
 pub(super) fn fallback(
     stored: &BatchJobStatus,
     rejected: &BatchJobStatus,
@@ -25,7 +26,7 @@ pub(super) fn fallback(
     }
     let mut status = rejected.clone();
     if failure.message.contains(NO_SUCCESS_CRITERIA) {
-        status.conditions.retain(|it| &*it.condition_type != condition::SUCCESS_CRITERIA_MET);
+        status.conditions.retain(|entry| &*entry.condition_type != condition::SUCCESS_CRITERIA_MET);
     }
     if failure.message.contains(START_TIME_REQUIRED) {
         status.start_time.get_or_insert(now);

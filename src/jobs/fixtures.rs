@@ -1,4 +1,4 @@
-//! Objects for the tests of this room.
+//! Jobs and Pods for the unit tests of the Job controller's decisions.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ fn labels() -> Labels {
     Labels::from([("batch.kubernetes.io/controller-uid".into(), "job-uid".into())])
 }
 
-/// `ns/job`: one completion, one Pod at a time, backoffLimit 6, never synced.
+/// The Job `ns/job`, with one completion, parallelism 1, `backoffLimit` 6 and an empty status.
 pub(super) fn job() -> BatchJob {
     BatchJob {
         key: ObjectKey::new("ns", "job"),
@@ -49,7 +49,7 @@ pub(super) fn job() -> BatchJob {
     }
 }
 
-/// The same, Indexed, with so many completions, all at once.
+/// Like [`job`], but Indexed, with `completions` as both its completions and its parallelism.
 pub(super) fn indexed(completions: i32) -> BatchJob {
     let mut job = job();
     job.spec.completion_mode = CompletionMode::Indexed;
@@ -57,7 +57,7 @@ pub(super) fn indexed(completions: i32) -> BatchJob {
     job
 }
 
-/// A pending Pod of [`job`], tracked, with its name as uid.
+/// A pending Pod of [`job`] with the tracking finalizer. Its uid is its name.
 pub(super) fn pod(name: &str) -> Pod {
     Pod {
         key: ObjectKey::new("ns", name),
@@ -111,7 +111,7 @@ pub(super) fn of_index(index: i32, pod: Pod) -> Pod {
     Pod { completion_index: Some(index.to_string().into()), ..pod }
 }
 
-/// The Job, Complete since [`at`]`(0)`.
+/// Adds the condition Complete to the Job, with the time `at(0)`.
 pub(super) fn finished(mut job: BatchJob) -> BatchJob {
     super::conditions::set(&mut job.status.conditions, "Complete", ConditionStatus::True, "", "", at(0));
     job

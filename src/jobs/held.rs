@@ -1,22 +1,23 @@
-//! Pods that have ended and still have the tracking finalizer, usually because a policy rejects its removal.
+//! Finds Pods that have terminated and still have the Job tracking finalizer, usually because an admission policy
+//! rejects its removal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::census::Census;
 use super::classify::finish_time;
 use super::names::{API_VERSION, KIND};
+use super::pod_counts::PodCounts;
 use crate::model::{BatchJob, Pod, PodPhase, Uid, WallTime};
 
 /// A working Job controller removes the finalizer well within this time.
 const HELD_AFTER: TimeDelta = TimeDelta::minutes(2);
 
-/// Those of `pods` that ended at least two minutes ago and should have lost the finalizer. Their Job may be gone.
+/// Those of `pods` that terminated at least two minutes ago and should have lost the finalizer. Their Job may be gone.
 ///
-/// `job_of` has to find only the Jobs with `backoffLimitPerIndex`. There the last failed Pod of an index rightly keeps
-/// the finalizer until it is replaced.
+/// `job_of` needs to find only the Jobs with `backoffLimitPerIndex`. In those, the last failed Pod of an index is meant
+/// to keep the finalizer until it is replaced.
 pub(crate) fn held_pods(
     pods: impl IntoIterator<Item = Arc<Pod>>,
     job_of: impl Fn(&Pod) -> Option<Arc<BatchJob>>,
@@ -34,7 +35,7 @@ pub(crate) fn held_pods(
             && let Some(job) = job_of(pod)
             && !job.finished()
         {
-            for awaiting in Census::take(&job, siblings).awaiting_replacement.values() {
+            for awaiting in PodCounts::of(&job, siblings).awaiting_replacement.values() {
                 overdue.remove(&awaiting.uid);
             }
         }

@@ -1,28 +1,30 @@
-//! Sets of completion indexes, and their text in `status.completedIndexes` and `status.failedIndexes`: increasing numbers between
-//! commas, a run of three or more as `first-last`.
+//! [`IndexSet`], a set of completion indexes of an Indexed Job, and its text format in `status.completedIndexes` and
+//! `status.failedIndexes`. That format is a comma-separated list of increasing numbers, in which three or more
+//! consecutive ones are written as `first-last`.
 //!
-//! Invariants
-//! - Runs are in order, not empty, and at least one index apart; so equal sets have equal runs and equal texts.
+//! Invariants:
+//! - The intervals are sorted and non-empty, and neither overlap nor touch. So equal sets have equal intervals and
+//!   equal texts.
 //! - Indexes are not negative.
 
 use std::fmt;
 
-/// A set of completion indexes, kept as runs.
+/// A set of completion indexes, stored as intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IndexSet {
-    runs: Vec<Run>,
+    intervals: Vec<Interval>,
 }
 
-/// Both ends belong to it.
+/// Consecutive indexes, including both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Run {
+struct Interval {
     first: i32,
     last: i32,
 }
 
 impl IndexSet {
-    /// Reads a text as leniently as the peer does: parts that cannot be read are passed over, the first part that begins at or
-    /// beyond `limit` ends it, and what reaches beyond `limit` is cut off.
+    /// Parses the text format as leniently as Kubernetes' Job controller does. Malformed parts are skipped, parsing
+    /// stops at the first part that begins at or beyond `limit`, and an interval that reaches `limit` is truncated.
     pub fn parse(text: &str, limit: i32) -> Self {
         let mut set = Self::default();
         for part in text.split(',').filter(|part| !part.is_empty()) {
@@ -31,35 +33,35 @@ impl IndexSet {
             if first >= limit {
                 break;
             }
-            // A third number is nobody's; the peer reads the first two.
+            // In a part such as `1-2-9`, upstream reads the first two numbers and ignores the rest.
             let Ok(last) = last.split('-').next().unwrap_or_default().parse::<i32>() else { continue };
-            set.insert_run(first.max(0), last.min(limit - 1));
+            set.insert_interval(first.max(0), last.min(limit - 1));
         }
         set
     }
 
     /// Whether the index is in the set.
     pub fn contains(&self, index: i32) -> bool {
-        let at = self.runs.partition_point(|run| run.last < index);
-        self.runs.get(at).is_some_and(|run| run.first <= index)
+        let at = self.intervals.partition_point(|interval| interval.last < index);
+        self.intervals.get(at).is_some_and(|interval| interval.first <= index)
     }
 
-    /// How many indexes there are.
+    /// The number of indexes.
     pub fn len(&self) -> i32 {
-        self.runs.iter().map(Run::len).fold(0, i32::saturating_add)
+        self.intervals.iter().map(Interval::len).fold(0, i32::saturating_add)
     }
 
-    /// Whether there is none.
+    /// Whether the set has no index.
     pub fn is_empty(&self) -> bool {
-        self.runs.is_empty()
+        self.intervals.is_empty()
     }
 
-    /// How many indexes both sets have.
+    /// The number of indexes that are in both sets.
     pub fn overlap(&self, other: &Self) -> i32 {
         let (mut at, mut there, mut shared) = (0, 0, 0_i32);
-        while let (Some(ours), Some(theirs)) = (self.runs.get(at), other.runs.get(there)) {
+        while let (Some(ours), Some(theirs)) = (self.intervals.get(at), other.intervals.get(there)) {
             let (first, last) = (ours.first.max(theirs.first), ours.last.min(theirs.last));
-            shared = shared.saturating_add(Run { first, last }.len());
+            shared = shared.saturating_add(Interval { first, last }.len());
             if ours.last < theirs.last {
                 at += 1;
             } else {
@@ -72,7 +74,7 @@ impl IndexSet {
     /// The indexes that are in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
-        Self::of_runs(self.runs.iter().chain(&other.runs).copied().collect())
+        Self::from_intervals(self.intervals.iter().chain(&other.intervals).copied().collect())
     }
 
     /// The indexes of this set that are not in `other`.
@@ -80,76 +82,77 @@ impl IndexSet {
     pub fn without(&self, other: &Self) -> Self {
         let mut left = Self::default();
         let mut there = 0;
-        for run in &self.runs {
-            let mut first = run.first;
-            while let Some(theirs) = other.runs.get(there).filter(|theirs| theirs.first <= run.last) {
-                left.insert_run(first, theirs.first - 1);
+        for interval in &self.intervals {
+            let mut first = interval.first;
+            while let Some(theirs) = other.intervals.get(there).filter(|theirs| theirs.first <= interval.last) {
+                left.insert_interval(first, theirs.first - 1);
                 first = first.max(theirs.last.saturating_add(1));
-                if theirs.last > run.last {
+                if theirs.last > interval.last {
                     break;
                 }
                 there += 1;
             }
-            left.insert_run(first, run.last);
+            left.insert_interval(first, interval.last);
         }
         left
     }
 
     /// The indexes in order.
     pub fn iter(&self) -> impl Iterator<Item = i32> + '_ {
-        self.runs.iter().flat_map(|run| run.first..=run.last)
+        self.intervals.iter().flat_map(|interval| interval.first..=interval.last)
     }
 
     /// The indexes below `limit` that are not in the set, in order.
     pub fn gaps(&self, limit: i32) -> impl Iterator<Item = i32> + '_ {
-        let ends = self.runs.iter().map(|run| run.first).chain([limit]);
-        let starts = [0].into_iter().chain(self.runs.iter().map(|run| run.last.saturating_add(1)));
+        let ends = self.intervals.iter().map(|interval| interval.first).chain([limit]);
+        let starts = [0].into_iter().chain(self.intervals.iter().map(|interval| interval.last.saturating_add(1)));
         starts.zip(ends).flat_map(move |(from, to)| from..to.min(limit))
     }
 
-    fn of_runs(mut runs: Vec<Run>) -> Self {
-        // In order each one goes to the end; otherwise each could move all that are there.
-        runs.sort_by_key(|run| run.first);
+    fn from_intervals(mut intervals: Vec<Interval>) -> Self {
+        // Sort first, so that each insertion is at the end. Otherwise each could shift all existing intervals.
+        intervals.sort_by_key(|interval| interval.first);
         let mut set = Self::default();
-        for Run { first, last } in runs {
-            set.insert_run(first, last);
+        for Interval { first, last } in intervals {
+            set.insert_interval(first, last);
         }
         set
     }
 
-    /// Adds all from `first` to `last`; nothing if there are none.
-    fn insert_run(&mut self, mut first: i32, mut last: i32) {
+    /// Adds the indexes from `first` to `last`, merging with neighboring intervals. Does nothing if `first > last`.
+    fn insert_interval(&mut self, mut first: i32, mut last: i32) {
         if first > last {
             return;
         }
-        let from = self.runs.partition_point(|run| run.last < first.saturating_sub(1));
-        let to = self.runs.partition_point(|run| run.first <= last.saturating_add(1));
-        if let (Some(left), Some(right)) = (self.runs.get(from), to.checked_sub(1).and_then(|to| self.runs.get(to)))
+        let from = self.intervals.partition_point(|interval| interval.last < first.saturating_sub(1));
+        let to = self.intervals.partition_point(|interval| interval.first <= last.saturating_add(1));
+        if let (Some(left), Some(right)) =
+            (self.intervals.get(from), to.checked_sub(1).and_then(|to| self.intervals.get(to)))
             && from < to
         {
             (first, last) = (first.min(left.first), last.max(right.last));
         }
-        self.runs.splice(from..to, [Run { first, last }]);
+        self.intervals.splice(from..to, [Interval { first, last }]);
     }
 }
 
-impl Run {
+impl Interval {
     fn len(&self) -> i32 {
         self.last.saturating_sub(self.first).saturating_add(1).max(0)
     }
 }
 
-/// Negative numbers are no indexes.
+/// Negative numbers are ignored.
 impl FromIterator<i32> for IndexSet {
     fn from_iter<T: IntoIterator<Item = i32>>(indexes: T) -> Self {
         let indexes = indexes.into_iter().filter(|index| *index >= 0);
-        Self::of_runs(indexes.map(|index| Run { first: index, last: index }).collect())
+        Self::from_intervals(indexes.map(|index| Interval { first: index, last: index }).collect())
     }
 }
 
 impl fmt::Display for IndexSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, Run { first, last }) in self.runs.iter().enumerate() {
+        for (at, Interval { first, last }) in self.intervals.iter().enumerate() {
             let comma = if at == 0 { "" } else { "," };
             match last - first {
                 0 => write!(f, "{comma}{first}")?,
@@ -170,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_written_as_the_peer_writes_them() {
+    fn the_text_format_matches_upstream() {
         for text in ["", "1,3-5,7", "2,4,5,7-9", "0", "0,1", "0-2", "0-599"] {
             assert_eq!(IndexSet::parse(text, 1000).to_string(), text);
         }
@@ -210,7 +213,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_set(left in sets(), right in sets(), limit in 0..70_i32) {
+        fn operations_agree_with_btree_set(left in sets(), right in sets(), limit in 0..70_i32) {
             let set: IndexSet = left.iter().rev().copied().collect();
             let other: IndexSet = right.iter().copied().collect();
             prop_assert_eq!(set.iter().collect::<Vec<_>>(), left.iter().copied().collect::<Vec<_>>());
@@ -237,7 +240,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_is_too_odd(text in "[0-9,x-]{0,30}", limit in 0..100_i32) {
+        fn any_text_parses_to_indexes_in_range(text in "[0-9,x-]{0,30}", limit in 0..100_i32) {
             let set = IndexSet::parse(&text, limit);
             prop_assert!(set.iter().all(|index| (0..limit).contains(&index)));
             prop_assert_eq!(IndexSet::parse(&set.to_string(), limit), set);

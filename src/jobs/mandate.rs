@@ -1,24 +1,28 @@
-//! Which Jobs are ours, by `spec.managedBy`. The field cannot change, so a Job is ours for good or never.
+//! Selects the Jobs that this controller reconciles, by `spec.managedBy`. The field is immutable, so the result never
+//! changes for a Job.
 
 use std::sync::Arc;
 
 use super::names::MANAGED_BY_BUILT_IN;
 use crate::model::BatchJob;
 
-/// Which Jobs this controller looks after.
+/// The scope of the Job controller: which Jobs it reconciles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mandate {
+    /// This controller's value of `spec.managedBy`.
     name: Arc<str>,
+    /// Whether the built-in controller's Jobs are in scope too.
     unmarked: bool,
 }
 
 impl Mandate {
-    /// Jobs whose `spec.managedBy` is `name`: those of everybody else are left to the built-in controller.
+    /// Only the Jobs whose `spec.managedBy` is `name`. The built-in controller can keep running for its own Jobs.
     pub fn marked(name: impl Into<Arc<str>>) -> Self {
         Self { name: name.into(), unmarked: false }
     }
 
-    /// The same, and all Jobs that the built-in controller would look after, in its place.
+    /// The Jobs whose `spec.managedBy` is `name`, and also all Jobs of the built-in controller, which this one
+    /// replaces.
     pub fn all(name: impl Into<Arc<str>>) -> Self {
         Self { name: name.into(), unmarked: true }
     }
@@ -28,12 +32,12 @@ impl Mandate {
         !self.unmarked
     }
 
-    /// Whether the Job is ours.
+    /// Whether this controller reconciles the Job.
     pub fn covers(&self, job: &BatchJob) -> bool {
         self.covers_manager(job.spec.managed_by.as_deref())
     }
 
-    /// Whether Jobs with this `spec.managedBy` are ours.
+    /// Whether this controller reconciles Jobs with this `spec.managedBy`.
     pub(crate) fn covers_manager(&self, managed_by: Option<&str>) -> bool {
         match managed_by {
             None | Some(MANAGED_BY_BUILT_IN) => self.unmarked,
@@ -48,7 +52,7 @@ mod tests {
     use crate::jobs::fixtures::job;
 
     #[test]
-    fn a_job_belongs_to_whom_it_names_and_otherwise_to_the_built_in_controller() {
+    fn managed_by_selects_the_controller_and_defaults_to_the_built_in_one() {
         let managed_by = |name: Option<&str>| {
             let mut job = job();
             job.spec.managed_by = name.map(Into::into);

@@ -1,14 +1,17 @@
-//! What an actor remembers between steps: own writes that the caches may not show yet, and the failures' back-off.
+//! [`Memory`], the state that the actor of one Job keeps between reconciles: its own writes that the watch caches may
+//! not show yet (the counterpart of expectations in Kubernetes' Job controller), and the backoff after Pod failures.
 //!
-//! Invariants
-//! - Everything belongs to one incarnation (uid) of the Job; another uid empties it (rule `expectations-by-uid`).
-//! - A step may be cut off after any answer. A write is remembered once it is answered. After a creation without an answer the server is
-//!   asked before the caches are believed again.
-//! - An own write ends by what the cache shows, not by an event that could be missed; nothing is believed longer than [`BELIEVED_FOR`] for
-//!   the cache's silence alone. What the server returned of the Job or a Pod and the cache has not shown by then is asked for anew: a watch
-//!   lags badly, or a backup was restored.
-//! - A step that could count a Pod twice, or make one that exists, because its caches are behind what another process did, or what this
-//!   one did and was not told, is not taken on trust ([`Memory::caches_may_lag`]).
+//! Invariants:
+//! - All state belongs to one uid. A Job that is recreated under the same name starts empty (rule
+//!   `expectations-by-uid`).
+//! - A reconcile may be cancelled after any response, so each write is remembered as soon as its response arrives.
+//!   After a create request with an unknown result, the API server is read before the caches are used again.
+//! - A write is forgotten when the cache shows it, not on a watch event, which could be missed. If the cache does not
+//!   show it within [`BELIEVED_FOR`], the Job and its Pods are read from the API server: the watch is lagging badly, or
+//!   a backup was restored.
+//! - The caches may lag behind the writes of a previous leader, or behind a write of ours that got no response. A
+//!   reconcile that could then count a Pod twice or create a duplicate reads from the API server first
+//!   ([`Memory::caches_may_lag`]).
 
 mod own;
 
@@ -19,11 +22,11 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use self::own::{OwnJob, OwnPod, sharing_template};
-use super::census::Census;
 use super::delay::{AheadOfClock, BackOff};
+use super::pod_counts::PodCounts;
 use crate::model::{BatchJob, Pod, Uid, WallTime, compare_versions};
 
-/// The cache of Pods, as a step reads it.
+/// Read access to the watch cache of Pods.
 pub trait PodCache: Sync {
     /// The Pods whose controller reference carries this uid.
     fn owned(&self, job: &Uid) -> Vec<Arc<Pod>>;
@@ -31,134 +34,138 @@ pub trait PodCache: Sync {
     /// The Pods of a namespace without a controller reference.
     fn unowned(&self, namespace: &str) -> Vec<Arc<Pod>>;
 
-    /// The newest resource version up to which the cache is complete; `None` when it cannot tell.
+    /// The `resourceVersion` up to which the cache has seen every change, or `None` if that is unknown.
     fn version(&self) -> Option<Box<str>> {
         None
     }
 }
 
-/// How long an own write is believed that the cache doesn't show; the peer's time-out of expectations.
+/// How long a write of this controller overrides a cache that does not show it. It equals the timeout of expectations
+/// in Kubernetes' Job controller.
 pub const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(5);
 
-/// How much later than ours the server's clock may stamp a Job that was there when we took over.
+/// Allowance for clock skew when a Job's `creationTimestamp` is compared with the time of a failover.
 const CLOCK_LEEWAY: TimeDelta = TimeDelta::minutes(1);
 
-/// Kept by the actor of one Job; handed to each of its steps.
+/// Kept by the actor of one Job, and passed to each of its reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
-    /// The incarnation that everything here belongs to.
+    /// The uid of the Job that this state belongs to.
     uid: Uid,
-    /// The Job as the server returned it last.
+    /// The Job as the API server last returned it, until the cache catches up.
     job: Option<OwnJob>,
-    /// Pods as the server returned them last, by uid.
+    /// The Pods as the API server last returned them, by uid, until the cache catches up.
     pods: BTreeMap<Uid, OwnPod>,
-    /// Pods that were deleted, by uid.
+    /// The Pods that this actor has deleted, by uid, until the cache shows that.
     deleted: BTreeMap<Uid, Deletion>,
-    /// Pods that were to be deleted for being too many and may still run.
+    /// The surplus Pods whose deletion was planned, and that may still be running.
     surplus: BTreeSet<Uid>,
-    /// Failures since the last success, once this process has recorded any end.
+    /// The failures since the last success. `None` means that they have to be rebuilt from the Pods.
     pub(super) back_off: Option<BackOff>,
-    /// Failed Pods of which the clock does not show the end yet.
+    /// The failed Pods whose finish time was in the future when they were first seen.
     pub(super) ahead: AheadOfClock,
-    /// How far the caches must have come.
-    trust: Trust,
-    /// Others may have worked until then on a Job that the caches show as untouched.
-    others_until: Option<WallTime>,
-    /// The version of the Job of which the server said that it has another by now, or none.
+    /// Whether the caches can be relied on for this Job.
+    cache_state: CacheState,
+    /// When this process became the leader. Until then, another process may have worked on a Job that looks untouched
+    /// in the caches.
+    failover_at: Option<WallTime>,
+    /// A `resourceVersion` of the Job for which a status write got 409 Conflict or 404 Not Found.
     outdated: Option<Box<str>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Deletion {
     since: WallTime,
-    /// Whether nothing else is created or deleted before the cache shows it.
+    /// Whether the deletion is an expectation: no other Pod is created or deleted until the cache shows it.
     expected: bool,
 }
 
-/// Whether the caches are known to show all that was done to the Job and is not remembered here.
+/// Whether the caches are known to show every write to the Job and its Pods that [`Memory`] does not hold itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-enum Trust {
-    /// Not known: another process may have worked on the Job before this one.
+enum CacheState {
+    /// Not checked yet. Another process may have worked on the Job before this one.
     #[default]
-    Unproven,
-    /// No: they may lack what this process did.
-    Doubted,
-    /// Not until the cache of Pods has reached this version, at which the server listed them.
+    Unchecked,
+    /// The caches may lack a write of this process.
+    MaybeStale,
+    /// The API server listed the Pods at this resource version. The caches are current once the Pod cache reaches it.
     Listed(Box<str>),
-    /// Yes.
-    Settled,
+    /// The caches can be relied on.
+    Current,
 }
 
 impl Memory {
-    /// For a Job of which the caches show all that other processes did.
+    /// The state for a Job whose caches are known to show all writes of other processes.
     pub fn trusting(uid: Uid) -> Self {
-        Self { uid, trust: Trust::Settled, ..Self::default() }
+        Self { uid, cache_state: CacheState::Current, ..Self::default() }
     }
 
-    /// Another process may have worked on Jobs until `at`, when this one took over.
+    /// Records a failover: this process became the leader at `at`, and another may have worked on Jobs until then.
     pub fn on_taken_over(&mut self, at: WallTime) {
-        self.others_until = self.others_until.max(Some(at));
+        self.failover_at = self.failover_at.max(Some(at));
     }
 
-    /// The server showed `live`: believed like an own write until the cache is as new.
+    /// Records that a GET returned `live`. Like a write, it overrides the cache until the cache is as new.
     pub(super) fn on_read(&mut self, cached: &BatchJob, live: Arc<BatchJob>, now: WallTime) {
         self.ensure_uid(&cached.uid);
-        self.believe(cached, live, now);
+        self.remember_job(cached, live, now);
     }
 
-    /// How many own writes are remembered.
+    /// The number of remembered writes that the caches do not show yet.
     pub fn own_writes(&self) -> usize {
         self.pods.len() + self.deleted.len() + usize::from(self.job.is_some())
     }
 
-    /// Forgets everything if it is about another incarnation.
+    /// Resets the state if it belongs to an earlier Job with the same name and another uid.
     fn ensure_uid(&mut self, uid: &Uid) {
         if self.uid != *uid {
-            *self = Self { uid: uid.clone(), others_until: self.others_until, ..Self::default() };
+            *self = Self { uid: uid.clone(), failover_at: self.failover_at, ..Self::default() };
         }
     }
 
-    /// The newer of what the cache shows and what the server returned last.
+    /// The newer of `cached` and the Job that the API server returned last.
     pub(super) fn newest(&mut self, cached: Arc<BatchJob>, now: WallTime) -> Arc<BatchJob> {
         self.ensure_uid(&cached.uid);
         match &self.job {
             Some(own) if own.is_newer_than(&cached) => {
-                if believed(own.since, now) {
+                if is_recent(own.since, now) {
                     return own.job.clone();
                 }
-                *self = Self { uid: self.uid.clone(), trust: Trust::Doubted, ..Self::default() };
+                *self = Self { uid: self.uid.clone(), cache_state: CacheState::MaybeStale, ..Self::default() };
             }
             _ => self.job = None,
         }
         cached
     }
 
-    /// The server took a status based on `base` and returned `job`. A write over a status that nobody had ever written tells that
-    /// nobody else has counted anything, though maybe that others made Pods.
+    /// Records that a status write based on `base` returned `job`. If it was the Job's first status, no other process
+    /// has counted any Pod. One may still have created Pods, so the caches count as current only if the Job is newer
+    /// than the failover.
     pub(super) fn on_written(&mut self, base: &BatchJob, job: Arc<BatchJob>, now: WallTime) {
-        if self.trust == Trust::Unproven && !self.others_may_know(base) {
-            self.trust = Trust::Settled;
+        if self.cache_state == CacheState::Unchecked && !self.may_have_other_writer(base) {
+            self.cache_state = CacheState::Current;
         }
-        self.believe(base, job, now);
+        self.remember_job(base, job, now);
     }
 
-    fn believe(&mut self, base: &BatchJob, job: Arc<BatchJob>, now: WallTime) {
+    fn remember_job(&mut self, base: &BatchJob, job: Arc<BatchJob>, now: WallTime) {
         if job.uid != self.uid {
             return;
         }
-        let mut over = self.job.take().map(|own| own.over).unwrap_or_default();
-        over.push(base.resource_version.clone());
-        self.job = Some(OwnJob { job: sharing_template(job, base), over, since: now });
+        let mut supersedes = self.job.take().map(|own| own.supersedes).unwrap_or_default();
+        supersedes.push(base.resource_version.clone());
+        self.job = Some(OwnJob { job: sharing_template(job, base), supersedes, since: now });
     }
 
-    /// The server refused a status based on `base`: it has another version of the Job, or none any more.
+    /// Records that a status write based on `base` failed, because the Job has changed or is gone.
     pub(super) fn on_outdated(&mut self, base: &BatchJob) {
         self.outdated = Some(base.resource_version.clone());
     }
 
-    /// There may be Pods that neither caches nor answers told of: the server is asked before the caches are believed again.
-    pub(super) fn doubt(&mut self) {
-        self.trust = Trust::Doubted;
+    /// Records that the caches and responses may have missed a change of the Pods. The API server is read before the
+    /// caches are used again.
+    pub(super) fn mark_caches_stale(&mut self) {
+        self.cache_state = CacheState::MaybeStale;
     }
 
     /// Forgets what a finished Job does not need.
@@ -166,72 +173,75 @@ impl Memory {
         (self.pods, self.deleted, self.surplus, self.back_off, self.ahead) = Default::default();
     }
 
-    /// The record of failures with those that `census` found among the Job's Pods. It is kept once they are counted.
+    /// The backoff state including the newly finished Pods in `pod_counts`. The caller stores it once the status
+    /// records those Pods.
     pub(super) fn back_off_with(
         &mut self,
         job: &BatchJob,
         pods: &[Arc<Pod>],
-        census: &Census,
+        pod_counts: &PodCounts,
         now: WallTime,
     ) -> BackOff {
-        self.ahead.look(job, pods, now);
-        self.back_off = self.back_off.map(|record| record.by(now));
+        self.ahead.update(job, pods, now);
+        self.back_off = self.back_off.map(|record| record.clamped_to(now));
         match self.back_off {
-            Some(record) => record.after(&census.new_succeeded, &census.new_failed, &self.ahead),
+            Some(record) => record.after(&pod_counts.new_succeeded, &pod_counts.new_failed, &self.ahead),
             None => BackOff::of(job, pods, &self.ahead),
         }
     }
 
-    /// The server returned `pod` for a creation.
+    /// Records that a create request returned `pod`.
     pub(super) fn on_pod_created(&mut self, pod: Arc<Pod>, now: WallTime) {
-        self.pods.insert(pod.uid.clone(), OwnPod { pod: Some(pod), over: None, since: now });
+        self.pods.insert(pod.uid.clone(), OwnPod { pod: Some(pod), supersedes: None, since: now });
     }
 
-    /// The server returned `after` for a patch of a Pod; `None`: it does not exist any more.
+    /// Records that a patch of a Pod returned `after`, which is `None` if the Pod no longer exists.
     pub(super) fn on_pod_patched(&mut self, before: &Pod, after: Option<Arc<Pod>>, now: WallTime) {
-        let over = match self.pods.get(&before.uid) {
-            Some(own) => own.over.clone(),
+        let supersedes = match self.pods.get(&before.uid) {
+            Some(own) => own.supersedes.clone(),
             None => Some(before.resource_version.clone()),
         };
-        self.pods.insert(before.uid.clone(), OwnPod { pod: after, over, since: now });
+        self.pods.insert(before.uid.clone(), OwnPod { pod: after, supersedes, since: now });
     }
 
-    /// The server deleted the Pod, or begins to. `expected`: nothing else is created or deleted until the cache shows it.
+    /// Records that the API server accepted the deletion of a Pod. If `expected` is true, no other Pod is created or
+    /// deleted until the cache shows it.
     pub(super) fn on_pod_deleted(&mut self, pod: &Pod, expected: bool, now: WallTime) {
         self.deleted.insert(pod.uid.clone(), Deletion { since: now, expected });
     }
 
-    /// These Pods are to lose the finalizer and to be deleted, for being too many.
+    /// Records that these surplus Pods are about to lose their finalizer and be deleted.
     pub(super) fn on_surplus(&mut self, pods: &[Arc<Pod>]) {
         self.surplus.extend(pods.iter().map(|pod| pod.uid.clone()));
     }
 
-    /// Those among the `active` Pods that lost the finalizer for being too many, and could not be deleted.
+    /// The surplus Pods among `active` whose finalizer was removed, but whose deletion failed.
     pub(super) fn half_deleted(&mut self, active: &[Arc<Pod>]) -> Vec<Arc<Pod>> {
         let left: Vec<_> = active.iter().filter(|pod| self.surplus.contains(&pod.uid)).cloned().collect();
         self.surplus = left.iter().map(|pod| pod.uid.clone()).collect();
         left.into_iter().filter(|pod| !pod.tracked).collect()
     }
 
-    /// The Pods as they are by now: what the cache shows, with own writes. Forgets those that the cache shows too.
-    pub(super) fn view(&mut self, shown: Vec<Arc<Pod>>, version: Option<&str>, now: WallTime) -> Vec<Arc<Pod>> {
+    /// Applies the remembered writes to `cached`, the Pods in the cache as of `version`. Forgets the writes that the
+    /// cache has caught up with.
+    pub(super) fn view(&mut self, cached: Vec<Arc<Pod>>, version: Option<&str>, now: WallTime) -> Vec<Arc<Pod>> {
         if self.pods.is_empty() && self.deleted.is_empty() {
-            return shown;
+            return cached;
         }
-        let mut pods: BTreeMap<Uid, Arc<Pod>> = shown.into_iter().map(|pod| (pod.uid.clone(), pod)).collect();
-        let mut is_doubtful = false;
+        let mut pods: BTreeMap<Uid, Arc<Pod>> = cached.into_iter().map(|pod| (pod.uid.clone(), pod)).collect();
+        let mut has_expired_write = false;
         self.pods.retain(|uid, own| {
             let (is_ahead, too_old) =
-                (own.holds(pods.get(uid), version), !pods.contains_key(uid) && !believed(own.since, now));
-            is_doubtful |= is_ahead && too_old;
+                (own.is_newer_than(pods.get(uid), version), !pods.contains_key(uid) && !is_recent(own.since, now));
+            has_expired_write |= is_ahead && too_old;
             is_ahead && !too_old
         });
-        if is_doubtful {
-            self.doubt();
+        if has_expired_write {
+            self.mark_caches_stale();
         }
         self.deleted.retain(|uid, deletion| {
             let unseen = pods.get(uid).is_some_and(|pod| !pod.deleting()) || self.pods.contains_key(uid);
-            unseen && believed(deletion.since, now)
+            unseen && is_recent(deletion.since, now)
         });
         for (uid, own) in &self.pods {
             match &own.pod {
@@ -247,65 +257,67 @@ impl Memory {
         pods.into_values().collect()
     }
 
-    /// A Pod as it is by now: what the cache shows, or what the server returned since; `None`: it does not exist any more.
-    pub(super) fn newest_pod(&self, shown: Arc<Pod>) -> Option<Arc<Pod>> {
-        match self.pods.get(&shown.uid) {
-            Some(own) if own.holds(Some(&shown), None) => own.pod.clone(),
-            _ => Some(shown),
+    /// The newer of the `cached` Pod and what the API server returned last. `None` if the Pod no longer exists.
+    pub(super) fn newest_pod(&self, cached: Arc<Pod>) -> Option<Arc<Pod>> {
+        match self.pods.get(&cached.uid) {
+            Some(own) if own.is_newer_than(Some(&cached), None) => own.pod.clone(),
+            _ => Some(cached),
         }
     }
 
-    /// Whether all Pods that were created or deleted for their number have been shown by the cache, as of the last [`Self::view`]. One that
-    /// is known to be gone need not be: the cache may have missed all of it.
-    pub(super) fn is_satisfied(&self) -> bool {
-        let is_settled = |own: &OwnPod| own.over.is_some() || own.pod.is_none();
+    /// Whether the expectations are satisfied: as of the last [`Self::view`], the cache shows every Pod creation and
+    /// every expected deletion. A Pod that is known to be gone is not awaited, because the watch may never show it.
+    pub(super) fn expectations_met(&self) -> bool {
+        let is_settled = |own: &OwnPod| own.supersedes.is_some() || own.pod.is_none();
         self.pods.values().all(is_settled) && self.deleted.values().all(|deletion| !deletion.expected)
     }
 
-    /// Whether the caches may be behind what was done to the Job: then Job and Pods are read from the server before anything is adopted,
-    /// counted, created or deleted, and before the Job is suspended or resumed (rule `fresh-process-asks`). The cache of Pods is complete up
-    /// to `version`.
+    /// Whether the caches may lag behind writes to the Job or its Pods. If so, the reconcile reads both from the API
+    /// server before it adopts, counts, creates or deletes a Pod, and before it suspends or resumes the Job (rule
+    /// `fresh-process-asks`). `version` is the resource version of the Pod cache.
     pub(super) fn caches_may_lag(&mut self, job: &BatchJob, version: Option<&str>) -> bool {
-        if let Trust::Listed(listed) = &self.trust
+        if let CacheState::Listed(listed) = &self.cache_state
             && version.and_then(|version| compare_versions(version, listed)).is_some_and(Ordering::is_ge)
         {
-            self.trust = Trust::Settled;
+            self.cache_state = CacheState::Current;
         }
-        let may_lag = match &self.trust {
-            Trust::Unproven => self.others_may_know(job),
-            Trust::Doubted | Trust::Listed(_) => true,
-            Trust::Settled => false,
+        let may_lag = match &self.cache_state {
+            CacheState::Unchecked => self.may_have_other_writer(job),
+            CacheState::MaybeStale | CacheState::Listed(_) => true,
+            CacheState::Current => false,
         };
         may_lag || self.is_outdated(job)
     }
 
-    /// Whether the server has refused a status based on this copy of the Job: the next one would be refused, too.
+    /// Whether a status write based on this version of the Job has already failed, so that the next one would fail too.
     pub(super) fn is_outdated(&self, job: &BatchJob) -> bool {
         self.outdated.as_ref() == Some(&job.resource_version)
     }
 
-    /// Whether the server has returned a Pod to us that is newer than `version`.
+    /// Whether the API server has returned a Pod that is newer than `version`.
     pub(super) fn is_ahead_of(&self, version: &str) -> bool {
         let own = self.pods.values().filter_map(|own| own.pod.as_ref());
         own.filter_map(|pod| compare_versions(&pod.resource_version, version)).any(Ordering::is_gt)
     }
 
-    /// Whether another process may have worked on the Job, of which `job` is some copy.
-    fn others_may_know(&self, job: &BatchJob) -> bool {
+    /// Whether another process may have worked on the Job: it has been reconciled before, or it predates the failover.
+    fn may_have_other_writer(&self, job: &BatchJob) -> bool {
         let older = |until: WallTime| job.creation_time <= until.checked_add_signed(CLOCK_LEEWAY);
-        job.status.uncounted.is_some() || self.others_until.is_some_and(older)
+        job.status.uncounted.is_some() || self.failover_at.is_some_and(older)
     }
 
-    /// The server listed the Job's Pods at this version. What was new to us is not remembered, so the cache must reach it: an older one may
-    /// show the finalizer of a Pod that was counted since the list had it without. A list without news asks for no newer cache, or under a
-    /// late watch each would lead to the next.
-    pub(super) fn on_listed(&mut self, version: Box<str>, has_news: bool) {
-        if has_news || matches!(self.trust, Trust::Unproven | Trust::Doubted) {
-            self.trust = Trust::Listed(version);
+    /// Records that the API server listed the Job's Pods at `version`. The list itself is not remembered, so the cache
+    /// must reach that version: an older cache could still show the finalizer on a Pod that has been counted.
+    ///
+    /// A repeated list without changes does not raise the required version. Otherwise, with a lagging watch, each list
+    /// would cause the next.
+    pub(super) fn on_listed(&mut self, version: Box<str>, has_changes: bool) {
+        if has_changes || matches!(self.cache_state, CacheState::Unchecked | CacheState::MaybeStale) {
+            self.cache_state = CacheState::Listed(version);
         }
     }
 }
 
-fn believed(since: WallTime, now: WallTime) -> bool {
+fn is_recent(since: WallTime, now: WallTime) -> bool {
     now.signed_duration_since(since) < BELIEVED_FOR
 }

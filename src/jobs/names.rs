@@ -1,10 +1,10 @@
-//! The words of the API that the Job controller and its users share.
+//! The string constants of the Job API: annotation keys, `managedBy` values, condition types and reasons.
 
 pub use crate::model::{COMPLETION_INDEX, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, TRACKING_FINALIZER};
 
-/// The variable in which a container finds its index.
+/// The environment variable that holds a container's completion index.
 pub const COMPLETION_INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";
-/// `spec.managedBy` of the built-in controller; absent means the same.
+/// `spec.managedBy` of the built-in controller. An unset field means the same.
 pub const MANAGED_BY_BUILT_IN: &str = "kubernetes.io/job-controller";
 /// `spec.managedBy` of this controller, unless it is given another name.
 pub const MANAGED_BY_US: &str = "cronjob-controller.dev/job-controller";
@@ -13,38 +13,38 @@ pub const API_VERSION: &str = "batch/v1";
 /// `kind` of a Job.
 pub const KIND: &str = "Job";
 
-/// Conditions of a Job.
+/// The condition types of a Job.
 pub mod condition {
-    /// It is suspended.
+    /// The Job is suspended.
     pub const SUSPENDED: &str = "Suspended";
-    /// It will be Failed once its Pods are gone.
+    /// The Job will get the condition Failed once its Pods have terminated.
     pub const FAILURE_TARGET: &str = "FailureTarget";
-    /// It will be Complete once its Pods are gone.
+    /// The Job will get the condition Complete once its Pods have terminated.
     pub const SUCCESS_CRITERIA_MET: &str = "SuccessCriteriaMet";
-    /// It failed.
+    /// The Job has failed.
     pub const FAILED: &str = "Failed";
-    /// It succeeded.
+    /// The Job has succeeded.
     pub const COMPLETE: &str = "Complete";
 }
 
-/// Reasons of conditions. The event about a Job that failed has the same one.
+/// The reasons of a Job's conditions. The event for a failed Job has the same reason as its condition.
 pub mod reason {
-    /// A rule FailJob matched.
+    /// A `podFailurePolicy` rule with the action FailJob matched.
     pub const POD_FAILURE_POLICY: &str = "PodFailurePolicy";
-    /// `backoffLimit`.
+    /// The failures exceeded `backoffLimit`.
     pub const BACKOFF_LIMIT_EXCEEDED: &str = "BackoffLimitExceeded";
-    /// `activeDeadlineSeconds`.
+    /// The Job was active for longer than `activeDeadlineSeconds`.
     pub const DEADLINE_EXCEEDED: &str = "DeadlineExceeded";
-    /// `maxFailedIndexes`.
+    /// More indexes failed than `maxFailedIndexes` allows.
     pub const MAX_FAILED_INDEXES_EXCEEDED: &str = "MaxFailedIndexesExceeded";
-    /// All indexes ended, some of them badly.
+    /// All indexes have finished, and some have failed.
     pub const FAILED_INDEXES: &str = "FailedIndexes";
-    /// `successPolicy`.
+    /// A `successPolicy` rule matched.
     pub const SUCCESS_POLICY: &str = "SuccessPolicy";
-    /// `completions`.
+    /// As many Pods succeeded as `completions` requires.
     pub const COMPLETIONS_REACHED: &str = "CompletionsReached";
-    /// `suspend` was set.
+    /// `spec.suspend` was set to true.
     pub const JOB_SUSPENDED: &str = "JobSuspended";
-    /// `suspend` was taken back.
+    /// `spec.suspend` was set back to false.
     pub const JOB_RESUMED: &str = "JobResumed";
 }

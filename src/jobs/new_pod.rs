@@ -1,4 +1,5 @@
-//! What a new Pod has beyond its template, as data: whoever makes the body adds it to the template's bytes.
+//! Describes what the Job controller adds to `spec.template` when it creates a Pod. The template itself is kept as
+//! bytes, and the code that builds the request merges these additions into it.
 
 use super::names::{
     API_VERSION, COMPLETION_INDEX, COMPLETION_INDEX_VARIABLE, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, KIND,
@@ -6,36 +7,38 @@ use super::names::{
 use super::per_index::IndexFailures;
 use crate::model::{BatchJob, OwnerReference};
 
-/// The longest `generateName` of a Pod with an index: the server appends five characters, and a label has 63.
+/// The longest `generateName` of a Pod with an index: the API server appends five characters, and a DNS label has at
+/// most 63.
 const MAX_GENERATE_NAME: usize = 58;
-/// The longest `generateName` that passes as a name.
+/// The longest `generateName` that is a valid object name.
 const MAX_NAME: usize = 253;
 
-/// Additions to the template's labels, annotations and spec, beside the tracking finalizer, which every Pod has. Where a name is in the
-/// template already, the addition wins, but for the variable.
+/// What a new Pod has in addition to the template and to the tracking finalizer, which every Pod gets. An addition
+/// overrides a label or annotation of the same name in the template, but not an environment variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodAdditions {
     /// `metadata.generateName`.
     pub generate_name: Box<str>,
     /// The one owner reference, with `controller` and `blockOwnerDeletion` true.
     pub owner: OwnerReference,
-    /// What a Pod with an index has.
+    /// The additions for a Pod of an Indexed Job.
     pub index: Option<IndexAdditions>,
 }
 
-/// Additions to the Pod of an index.
+/// The additions for a Pod of an Indexed Job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexAdditions {
-    /// The index.
+    /// The completion index.
     pub index: i32,
     /// `spec.hostname`.
     pub hostname: Box<str>,
-    /// Where indexes fail by themselves: the failures before this Pod.
+    /// With `backoffLimitPerIndex`, the failures of this index before this Pod.
     pub failures: Option<IndexFailures>,
 }
 
 impl PodAdditions {
-    /// For a Pod of the Job, of an index with the failures before it or of none.
+    /// The additions for a Pod of `job`. For an Indexed Job, `index` has the completion index and, with
+    /// `backoffLimitPerIndex`, its earlier failures.
     pub fn new(job: &BatchJob, index: Option<(i32, Option<IndexFailures>)>) -> Self {
         let name = &*job.key.name;
         let additions =
@@ -71,7 +74,8 @@ impl IndexAdditions {
         annotations
     }
 
-    /// Name of the variable that each container and init container gets unless it has it, and the field that it shows.
+    /// The name of the environment variable for the index, and the downward API `fieldPath` of its value. Each
+    /// container and init container gets the variable unless it already defines it.
     pub fn variable() -> (&'static str, String) {
         (COMPLETION_INDEX_VARIABLE, format!("metadata.labels['{COMPLETION_INDEX}']"))
     }
@@ -93,9 +97,9 @@ fn generate_name(job: &str, index: Option<i32>) -> String {
         None => job.to_owned(),
         Some(index) => {
             let suffix = format!("-{index}-");
-            // Names are ASCII; a cut within a character would only ever shorten more.
-            let room = MAX_GENERATE_NAME.saturating_sub(suffix.len()).min(job.len());
-            let kept = (0..=room).rev().find_map(|length| job.get(..length)).unwrap_or_default();
+            // Job names are ASCII. For any other text, cut at the previous character boundary.
+            let max_length = MAX_GENERATE_NAME.saturating_sub(suffix.len()).min(job.len());
+            let kept = (0..=max_length).rev().find_map(|length| job.get(..length)).unwrap_or_default();
             format!("{kept}{suffix}")
         }
     }

@@ -1,4 +1,4 @@
-//! Which active Pods go first when there are too many.
+//! Chooses which active Pods to delete when a Job has too many.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
@@ -7,8 +7,8 @@ use std::sync::Arc;
 use super::classify::{is_ready, valid_index};
 use crate::model::{BatchJob, Pod, WallTime};
 
-/// The active Pods to delete: at least `excess`, as far as there are so many. Of an Indexed Job, in any case those without a
-/// valid index, and of each index all but the Pod that would be deleted last.
+/// The active Pods to delete: at least `excess` of them, if there are that many. For an Indexed Job, the result always
+/// includes the Pods without a valid index, and all but one Pod of each index.
 pub(super) fn pods_to_delete(job: &BatchJob, active: &[Arc<Pod>], excess: usize) -> Vec<Arc<Pod>> {
     let (mut chosen, mut rest) =
         if job.indexed() { surplus_of_indexes(job, active) } else { (vec![], active.to_vec()) };
@@ -20,7 +20,7 @@ pub(super) fn pods_to_delete(job: &BatchJob, active: &[Arc<Pod>], excess: usize)
     chosen
 }
 
-/// Pods that an Indexed Job has no use for, and the others.
+/// Splits the active Pods of an Indexed Job into the surplus (invalid or duplicate indexes) and the rest.
 fn surplus_of_indexes(job: &BatchJob, active: &[Arc<Pod>]) -> (Vec<Arc<Pod>>, Vec<Arc<Pod>>) {
     let mut of_index: BTreeMap<Option<i32>, Vec<Arc<Pod>>> = BTreeMap::new();
     for pod in active {
@@ -36,8 +36,9 @@ fn surplus_of_indexes(job: &BatchJob, active: &[Arc<Pod>]) -> (Vec<Arc<Pod>>, Ve
     (surplus, kept)
 }
 
-/// Whom nobody would count goes first (rule `uncounted-pod-goes`), then who has done least: not scheduled, not running, not ready, ready or
-/// made most recently; before that, who restarted most.
+/// Orders Pods so that the first is deleted first. Pods without the tracking finalizer come first, because they would
+/// never be counted (rule `uncounted-pod-goes`). The rest are ordered by least progress: unscheduled, not running, not
+/// ready, ready most recently, restarted most often, and created most recently.
 fn deletion_order(a: &Pod, b: &Pod) -> Ordering {
     let ready_since = |pod: &Pod| {
         let since = pod.condition("Ready").filter(|_| is_ready(pod)).and_then(|ready| ready.last_transition_time);
@@ -47,16 +48,16 @@ fn deletion_order(a: &Pod, b: &Pod) -> Ordering {
         let progress = (pod.scheduled, pod.phase, is_ready(pod), ready_since(pod));
         (pod.tracked, progress, restarts(pod), latest_first(pod.creation_time))
     };
-    // Uids settle what is equal, so that the same Pods in another order give the same choice.
+    // The uid breaks ties, so that the choice does not depend on the order of the input.
     rank(a).cmp(&rank(b)).then_with(|| a.uid.cmp(&b.uid))
 }
 
-/// An unknown time counts as later than any.
+/// A sort key that puts later times first. An unknown time counts as the latest.
 fn latest_first(time: Option<WallTime>) -> (bool, Reverse<Option<WallTime>>) {
     (time.is_some(), Reverse(time))
 }
 
-/// The most restarts of a container, then of a sidecar; more come first.
+/// A sort key that puts the highest restart count of a container first, then that of a sidecar.
 fn restarts(pod: &Pod) -> Reverse<(i32, i32)> {
     let containers = pod.containers.iter().map(|status| status.restart_count).max();
     let sidecars = pod.init_containers.iter().filter(|status| status.sidecar);
@@ -78,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_done_least_goes_first() {
+    fn pods_with_the_least_progress_are_deleted_first() {
         let restarted = |count, pod: Pod| {
             let status = ContainerStatus { restart_count: count, ..ContainerStatus::default() };
             Pod { containers: vec![status], ..pod }
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn indexes_lose_duplicates_and_what_is_no_index_even_without_excess() {
+    fn duplicate_and_invalid_indexes_are_deleted_even_without_excess() {
         let pods = shared(vec![
             of_index(0, running("a")),
             of_index(0, ready(running("b"))),
@@ -128,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_without_the_finalizer_goes_first() {
+    fn a_pod_without_the_finalizer_is_deleted_first() {
         let freed = Pod { tracked: false, ..ready(running("b")) };
         let pods = shared(vec![pod("a"), freed.clone(), running("c")]);
         assert_eq!(names(&pods_to_delete(&job(), &pods, 2)), ["b", "a"]);

@@ -1,4 +1,5 @@
-//! Pods that keep the finalizer of a Job that does not count them any more. Without the finalizer they can go.
+//! Handles orphan Pods: Pods that still have the tracking finalizer although no Job will count them. The finalizer has
+//! to be removed, or they can never be deleted.
 
 use super::call::{Answer, Call, PodPatch, StepError, target_is_gone};
 use super::mandate::Mandate;
@@ -6,25 +7,25 @@ use super::names::{API_VERSION, KIND};
 use super::watch::JobCache;
 use crate::model::{ApiFailure, EventContent, EventType, ObjectKey, Pod, TRACKING_FINALIZER, Uid};
 
-/// Whether a Pod lost its Job, so that the finalizer must go.
+/// Whether a Pod is an orphan, whose tracking finalizer must be removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Orphan {
-    /// It has no finalizer, or somebody counts it.
+    /// The Pod has no tracking finalizer, or a controller is still responsible for it.
     No,
-    /// Nobody will.
+    /// No Job will count the Pod.
     Yes,
-    /// Nobody will, unless its Job is there after all: the cache of Jobs does not show it, but may be older than that of Pods. The
-    /// server is to be asked ([`is_gone`]; rule `orphan-asks-server`).
+    /// The Pod is an orphan unless its Job exists. The Job cache lacks it, but may be older than the Pod cache. The
+    /// caller must GET the Job and pass the response to [`is_gone`] (rule `orphan-asks-server`).
     Unless {
-        /// The Job.
+        /// The namespace and name of the Job.
         job: ObjectKey,
-        /// Its `metadata.uid`.
+        /// `metadata.uid` of the Job.
         uid: Uid,
     },
 }
 
-/// Whether the Pod lost its Job: it has no controller, or its Job is gone or has ended. A controller of another kind or group looks
-/// after its Pods itself, and so does somebody else who manages a Job.
+/// Whether the Pod is an orphan: it has no controller, or its Job is gone or has finished. A Pod is left alone if its
+/// controller is not a `batch/v1` Job, or if another controller manages that Job.
 pub fn orphan(mandate: &Mandate, pod: &Pod, jobs: &dyn JobCache) -> Orphan {
     if !pod.tracked {
         return Orphan::No;
@@ -41,10 +42,11 @@ pub fn orphan(mandate: &Mandate, pod: &Pod, jobs: &dyn JobCache) -> Orphan {
     }
 }
 
-/// What the answer to [`Call::GetJob`] says of the Job with this uid. One that cannot be read is there.
+/// Whether the response to [`Call::GetJob`] shows that the Job with this uid is gone. A Job that cannot be decoded
+/// exists.
 ///
 /// # Errors
-/// The server did not say.
+/// The request failed, so it is unknown whether the Job exists.
 pub fn is_gone(uid: &Uid, answer: Answer) -> Result<bool, StepError> {
     match answer {
         Answer::Job(Ok(job)) => Ok(job.uid != *uid),
@@ -55,8 +57,9 @@ pub fn is_gone(uid: &Uid, answer: Answer) -> Result<bool, StepError> {
     }
 }
 
-/// The request that takes the finalizer off a Pod, if it still is as it was judged: since then another Job may have adopted it, and counts
-/// it. Answered to [`sweep_result`].
+/// The request that removes the finalizer from an orphan Pod. It is conditional on the Pod's `resourceVersion`, because
+/// another Job may have adopted the Pod since, and would need the finalizer to count it. Pass the response to
+/// [`sweep_result`].
 pub fn free(pod: &Pod) -> Call {
     let patch = PodPatch::Untrack { uid: pod.uid.clone(), version: Some(pod.resource_version.clone()) };
     Call::PatchPod { key: pod.key.clone(), patch }
@@ -76,8 +79,8 @@ pub(crate) fn kept_finalizer(pod: &Pod, failure: &ApiFailure) -> Option<EventCon
     })
 }
 
-/// What the answers to [`free`] come to: any failure but a missing Pod means that all is tried again, by what the cache shows then (rule
-/// `sweep-retries`).
+/// Combines the responses to the requests from [`free`]. After any failure other than a missing Pod, the caller retries
+/// the whole sweep with what the cache shows then (rule `sweep-retries`).
 ///
 /// # Errors
 /// The first failure.
@@ -122,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_is_freed_when_no_job_counts_it_any_more() {
+    fn a_pod_is_an_orphan_when_no_job_will_count_it() {
         let foreign = |mut job: BatchJob| {
             job.spec.managed_by = Some("acme.io/jobs".into());
             job
@@ -150,15 +153,15 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_the_cache_lacks_is_gone_only_if_the_server_says_so() {
-        let refused = |reason: &str| Answer::Job(Err(ApiFailure { reason: reason.into(), ..ApiFailure::default() }));
+    fn a_job_is_gone_only_if_the_get_finds_none_or_another_uid() {
+        let failed = |reason: &str| Answer::Job(Err(ApiFailure { reason: reason.into(), ..ApiFailure::default() }));
         let recreated = BatchJob { uid: "new".into(), ..job() };
         let uid = job().uid;
         assert_eq!(is_gone(&uid, Answer::Job(Ok(Arc::new(job())))), Ok(false));
         assert_eq!(is_gone(&uid, Answer::Job(Ok(Arc::new(recreated)))), Ok(true));
-        assert_eq!(is_gone(&uid, refused("NotFound")), Ok(true));
+        assert_eq!(is_gone(&uid, failed("NotFound")), Ok(true));
         assert_eq!(is_gone(&uid, Answer::Job(Err(ApiFailure::unreadable("odd".into())))), Ok(false));
-        assert!(is_gone(&uid, refused("Timeout")).is_err());
+        assert!(is_gone(&uid, failed("Timeout")).is_err());
     }
 
     #[test]

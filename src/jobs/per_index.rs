@@ -1,5 +1,7 @@
-//! `backoffLimitPerIndex`: each index fails by itself. How often it failed travels in annotations, from a failed Pod to the one
-//! that replaces it; so the last failed Pod of an index keeps its finalizer until its replacement exists.
+//! Implements `spec.backoffLimitPerIndex`, with which each index of an Indexed Job is retried and fails independently.
+//!
+//! The failure count of an index is passed in annotations from a failed Pod to its replacement. So the last failed Pod
+//! of an index keeps its tracking finalizer until the replacement exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,21 +10,21 @@ use chrono::TimeDelta;
 
 use super::classify::{finish_time, is_active, is_failed, valid_index};
 use super::delay::{AheadOfClock, remaining};
-use super::failure_policy::judge;
+use super::failure_policy::match_failure_policy;
 use super::index_set::IndexSet;
 use crate::model::{BatchJob, Pod, PodFailureAction, WallTime};
 
-/// Failures of one index, as a Pod's annotations tell them.
+/// The failure counts of one index, as stored in a Pod's annotations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IndexFailures {
-    /// Those that count for the limit.
+    /// The failures that count towards `backoffLimitPerIndex`.
     pub counted: i32,
-    /// Those that the failure policy ignored.
+    /// The failures that `podFailurePolicy` ignored.
     pub ignored: i32,
 }
 
 impl IndexFailures {
-    /// The failures before this Pod. What cannot be read is none.
+    /// The failures of the index before this Pod. A missing or invalid annotation counts as 0.
     pub fn before(pod: &Pod) -> Self {
         let number = |text: &Option<Box<str>>| {
             text.as_deref().and_then(|text| text.parse().ok()).filter(|number| *number >= 0).unwrap_or(0)
@@ -30,10 +32,10 @@ impl IndexFailures {
         Self { counted: number(&pod.failure_count), ignored: number(&pod.ignored_failure_count) }
     }
 
-    /// The failures up to and with this one, for the Pod that replaces it.
+    /// The failures of the index including this failed Pod, for the annotations of its replacement.
     pub fn with(pod: &Pod, job: &BatchJob) -> Self {
         let Self { counted, ignored } = Self::before(pod);
-        if judge(pod, job).counts() {
+        if match_failure_policy(pod, job).counts() {
             Self { counted: counted.saturating_add(1), ignored }
         } else {
             Self { counted, ignored: ignored.saturating_add(1) }
@@ -45,8 +47,8 @@ impl IndexFailures {
     }
 }
 
-/// The failed indexes: those of the status that the Job still has, and those that fail by these Pods. A completed index has not
-/// failed (rule `completed-wins`). `None` where indexes don't fail by themselves.
+/// The failed indexes: those in the status that are still in range, and those that fail because of `pods`. A completed
+/// index never counts as failed (rule `completed-wins`). `None` without `backoffLimitPerIndex`.
 pub(super) fn failed_indexes(job: &BatchJob, pods: &[Arc<Pod>], completed: &IndexSet) -> Option<IndexSet> {
     let limit = job.spec.backoff_limit_per_index?;
     let recorded = IndexSet::parse(job.status.failed_indexes.as_deref().unwrap_or_default(), job.indexes());
@@ -55,13 +57,15 @@ pub(super) fn failed_indexes(job: &BatchJob, pods: &[Arc<Pod>], completed: &Inde
     Some(recorded.union(&new).without(completed))
 }
 
+/// Whether this failed Pod makes its index fail, through a FailIndex rule or by exceeding `limit`.
 fn ends_index(pod: &Pod, job: &BatchJob, limit: i32) -> bool {
-    let judged = judge(pod, job);
-    judged.action == Some(PodFailureAction::FailIndex) || judged.counts() && IndexFailures::before(pod).counted >= limit
+    let matched = match_failure_policy(pod, job);
+    matched.action == Some(PodFailureAction::FailIndex)
+        || matched.counts() && IndexFailures::before(pod).counted >= limit
 }
 
-/// For each index that is neither active nor decided, its last failed Pod that is not counted yet: the one that keeps its finalizer until
-/// it is replaced. Empty where indexes don't fail by themselves.
+/// The last failed, uncounted Pod of each index that is not active, completed or failed. It keeps its finalizer until
+/// it is replaced. Empty without `backoffLimitPerIndex`, in which case `failed` is `None`.
 pub(super) fn awaiting_replacement(
     job: &BatchJob,
     pods: &[Arc<Pod>],
@@ -83,7 +87,7 @@ pub(super) fn awaiting_replacement(
     last
 }
 
-/// How long the index of this failed Pod waits before it runs again.
+/// The remaining backoff before this failed Pod is replaced.
 pub(super) fn index_delay(failed: &Pod, ahead: &AheadOfClock, now: WallTime) -> TimeDelta {
     remaining(IndexFailures::before(failed).total().saturating_add(1), ahead.end_of(failed), now)
 }
@@ -127,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ignored_failure_raises_the_other_number() {
+    fn an_ignored_failure_is_counted_separately() {
         let pod = failed_pod("a", 0, 2);
         assert_eq!(IndexFailures::with(&pod, &per_index(9)), IndexFailures { counted: 3, ignored: 0 });
         let ignoring = with_rule(per_index(9), PodFailureAction::Ignore);

@@ -1,43 +1,88 @@
-//! Every way in which the Job controller decides otherwise than its peer. Whatever is not here is parity; a new rule needs an ADR.
-//! The part of `docs/parity.md` about Jobs has a row for each, and each has a test named after it in `tests/components/jobs` or
+//! The named deviations of the Job controller from the upstream Job controller. Everything else behaves the same, and
+//! a new rule needs an ADR. Each has a row in `docs/parity.md`, and a test named after it in `tests/components/jobs` or
 //! `tests/controllers/job_controller`.
 //!
 //! [`Rule`] is public and exhaustive, so some rules have no variant: `status-fits-server` ([`super::fallback`]),
 //! `unsupported-field-warns`, `success-before-deadline`, `leftover-pods-deleted`, `ready-when-sent`,
 //! `finalizer-rejection-warns`, `finished-in-one-write`, `ending-pod-awaited` and `last-pod-at-once`.
+//!
+//! Each entry below has the variant, the rule's name and the variant's documentation.
+//! In the names, a "verdict" is the outcome of a Job or Pod, and to "free" a Pod is to remove its tracking finalizer.
 
 use crate::model::named_rules;
 
 named_rules! {
-    ActiveInBackOff "active-in-back-off" "While replacements wait for the back-off, the true number of active Pods is written."
-    ExpectationsByUid "expectations-by-uid" "What is remembered of own writes belongs to one uid; a Job recreated under its name begins anew."
-    FirstVerdictHolds "first-verdict-holds" "A Pod recorded as succeeded or failed stays so, whatever its phase says later."
-    CompletedWins "completed-wins" "An index that succeeded is not failed, whatever another Pod of it did."
-    ConditionSetByType "condition-set-by-type" "A condition type stands once in the status, also where somebody else put one there."
-    CompletionWaitsForExpectations "completion-waits-for-expectations" "A Job is complete only once all Pods that were created are visible."
-    NoEndWithoutStart "no-end-without-start" "A suspended Job without a start time does not end, since the server refuses such a status."
-    DeadlineWaitsForResume "deadline-waits-for-resume" "A Job that is being resumed is not judged by a start time of before."
-    VerdictBeforeDeletions "verdict-before-deletions" "A verdict is written before Pods are deleted for it, so that their end does not lead to another one."
-    EndNotBeforeStart "end-not-before-start" "A Job completes at its start time at the earliest, whatever the clock says by then."
-    SucceededFallsInTandem "succeeded-falls-in-tandem" "The number of successes falls only where the server lets it, while completions and parallelism are the same."
-    EndingNamespaceCreatesNothing "ending-namespace-creates-nothing" "A Pod refused because its namespace ends is neither active nor waited for."
-    FailedCreationIsNone "failed-creation-is-none" "A creation that failed is counted as failed, not as succeeded too."
-    DeletionsInPortions "deletions-in-portions" "At most 500 Pods are deleted at once, for whatever reason."
-    FreshProcessAsks "fresh-process-asks" "Whose caches may lack what was done to a Job asks the server before it adopts, counts, creates, deletes, suspends, resumes or ends anything."
-    OrphanAsksServer "orphan-asks-server" "A Pod whose Job the cache lacks keeps its finalizer until the server, too, says that the Job is gone."
-    SweepRetries "sweep-retries" "A finalizer of an orphan that could not be taken off is tried again."
-    FinishedSweptAtStart "finished-swept-at-start" "Pods of Jobs that ended before this process began are looked at once."
-    WaitingIndexStepsAside "waiting-index-steps-aside" "An index that waits for its back-off holds up no later one."
-    BackOffOutlivesProcess "back-off-outlives-process" "Failures that Pods still tell of hold up the next Pod after a restart of the controller, too."
-    FailureNotAhead "failure-not-ahead" "A failure whose time lies ahead of the clock holds up the next Pod from when it was seen."
-    LatePodFreed "late-pod-freed" "A Pod that appears after its Job has ended loses the finalizer, though it runs."
-    GoingJobFreesAll "going-job-frees-all" "A Job that is being deleted frees every Pod that it controls, whatever its labels say."
-    AdoptedPodMissed "adopted-pod-missed" "A Job looks again when a Pod is gone that was last seen without a controller and matches."
-    AdoptsOnlyWhatEnds "adopts-only-what-ends" "A Pod with restartPolicy Always is not adopted."
-    DeadlineNeverOverflows "deadline-never-overflows" "A deadline of centuries does not end a Job at once."
-    UncountedPodGoes "uncounted-pod-goes" "A Pod that lost the finalizer for being too many is deleted and replaced, though there are not too many any more."
-    StoppedPodFailsNobody "stopped-pod-fails-nobody" "A Pod that was stopped for being too many fails no Job by how it ended."
-    UnreadableJobSpeaks "unreadable-job-speaks" "A Job that cannot be read is left alone and gets a Warning UnreadableObject."
+    ActiveInBackOff "active-in-back-off"
+        "While replacement Pods wait for their backoff, `status.active` has the true number of active Pods."
+    ExpectationsByUid "expectations-by-uid"
+        "Pending writes are tracked by the Job's uid, so a Job that is recreated under the same name does not wait \
+         for those of the old one."
+    FirstVerdictHolds "first-verdict-holds"
+        "A Pod that is recorded as succeeded or failed keeps that outcome, even if its phase changes later."
+    CompletedWins "completed-wins"
+        "An index that has a succeeded Pod is complete and not failed, even if another of its Pods failed."
+    ConditionSetByType "condition-set-by-type"
+        "The status has at most one condition of each type. One that another client added is updated, not duplicated."
+    CompletionWaitsForExpectations "completion-waits-for-expectations"
+        "A Job completes only once all Pods that were created for it are in the cache."
+    NoEndWithoutStart "no-end-without-start"
+        "A suspended Job without a `startTime` does not finish until it is resumed, because the API server would \
+         reject that status."
+    DeadlineWaitsForResume "deadline-waits-for-resume"
+        "For a Job that is being resumed, `activeDeadlineSeconds` counts from the resume and not from the old \
+         `startTime`."
+    VerdictBeforeDeletions "verdict-before-deletions"
+        "A Job's outcome is written to its status before its remaining Pods are deleted, so that their termination \
+         cannot change the outcome."
+    EndNotBeforeStart "end-not-before-start"
+        "`completionTime` is never before `startTime`, even if the controller's clock is behind it."
+    SucceededFallsInTandem "succeeded-falls-in-tandem"
+        "`status.succeeded` is lowered only when the API server allows it, which is while `completions` equals \
+         `parallelism`."
+    EndingNamespaceCreatesNothing "ending-namespace-creates-nothing"
+        "A Pod that is rejected because its namespace is terminating neither counts as active nor is waited for."
+    FailedCreationIsNone "failed-creation-is-none"
+        "The metrics count a failed Pod creation only as failed, and not also as succeeded."
+    DeletionsInPortions "deletions-in-portions"
+        "Pods are deleted in batches of at most 500, whatever the reason for deleting them."
+    FreshProcessAsks "fresh-process-asks"
+        "If the caches may lack earlier writes for a Job, as after a failover, the controller reads the Job and its \
+         Pods from the API server before it adopts, counts, creates or deletes Pods, or suspends, resumes or finishes \
+         the Job."
+    OrphanAsksServer "orphan-asks-server"
+        "A Pod whose Job is not in the cache keeps its tracking finalizer until the API server confirms that the Job \
+         is gone."
+    SweepRetries "sweep-retries"
+        "A failed attempt to remove the tracking finalizer of an orphaned Pod is retried."
+    FinishedSweptAtStart "finished-swept-at-start"
+        "The Pods of Jobs that finished before the controller started are checked once for leftover tracking \
+         finalizers."
+    WaitingIndexStepsAside "waiting-index-steps-aside"
+        "An index that waits for its backoff does not block later indexes."
+    BackOffOutlivesProcess "back-off-outlives-process"
+        "After a restart of the controller, the backoff for the next Pod is derived from the failed Pods that still \
+         exist."
+    FailureNotAhead "failure-not-ahead"
+        "If a Pod's failure time is in the future, the backoff counts from when the controller observed the failure."
+    LatePodFreed "late-pod-freed"
+        "A Pod that appears after its Job has finished loses its tracking finalizer, even if it is still running."
+    GoingJobFreesAll "going-job-frees-all"
+        "When a Job is being deleted, every Pod that it controls loses its tracking finalizer, even if its labels do \
+         not match the selector."
+    AdoptedPodMissed "adopted-pod-missed"
+        "A Job is reconciled again when a Pod is deleted that matches its selector and was last seen without a \
+         controller, because the watch may have missed the adoption."
+    AdoptsOnlyWhatEnds "adopts-only-what-ends"
+        "A Pod with `restartPolicy: Always` is not adopted, because it would never finish."
+    DeadlineNeverOverflows "deadline-never-overflows"
+        "An `activeDeadlineSeconds` of centuries does not overflow and fail the Job at once."
+    UncountedPodGoes "uncounted-pod-goes"
+        "A surplus Pod that has lost its tracking finalizer is deleted and replaced, even if it is needed again, \
+         because it could not be counted."
+    StoppedPodFailsNobody "stopped-pod-fails-nobody"
+        "A surplus Pod that the controller has stopped does not fail its Job, even if it matches a `FailJob` rule."
+    UnreadableJobSpeaks "unreadable-job-speaks"
+        "A Job that cannot be decoded is skipped, and gets the warning event `UnreadableObject`."
 }
 
 #[cfg(test)]

@@ -1,12 +1,20 @@
-//! One step of one Job, as a machine: it is asked for its next requests, given their answers, and so on until it is done.
+//! [`Step`], one reconcile of one Job as a state machine. It returns a batch of API requests, takes their responses,
+//! and so on until it is done.
 //!
-//! Invariants
-//! - The machine does nothing but decide: no I/O, no clock; `now` is one instant for the whole step.
-//! - The requests of one batch don't depend on each other: they may be sent in any order or at once, and each answer is noted in the
-//!   memory as it comes. A step may be dropped anywhere, also within a batch; the next one finds its way.
-//! - All that a step decides, it decides on one copy of the Job and one view of its Pods. Expectations are looked at before the Pods.
-//! - A finalizer goes only after the write that recorded its Pod succeeded, but for surplus Pods and those that a success stops, which are
-//!   not counted. The Pods that end a Job keep theirs until [`super::orphan`] finds them.
+//! The reconcile works through a queue of [`Stage`]s, and each request in flight is a [`Task`]. Begin reading at
+//! `Step::advance` and `Step::decide`. The submodules implement the stages: `claiming` finds the Job's Pods, `managing`
+//! creates and deletes Pods, and `counting` writes the status. To "untrack" a Pod is to remove its tracking finalizer.
+//!
+//! Invariants:
+//! - It does no I/O and reads no clock. All decisions use the same `now`.
+//! - The requests of one batch are independent, so they may be sent concurrently or in any order. Each response is
+//!   recorded in [`Memory`] as it arrives. A reconcile may be dropped at any point, even within a batch, and the next
+//!   one recovers.
+//! - All decisions use one copy of the Job and one view of its Pods. The expectations are checked before the Pods are
+//!   examined.
+//! - A Pod's finalizer is removed only after the status write that records the Pod has succeeded. The exceptions are
+//!   surplus Pods and Pods that are stopped because the Job has succeeded, which are not counted. The last Pods of a
+//!   Job keep their finalizer until [`super::orphan`] finds them.
 
 mod claiming;
 mod counting;
@@ -20,118 +28,129 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::accounting::Recorded;
 use super::call::{Action, Answer, Call, Next, Outcome, PodList, PodPatch, StepError, target_is_gone};
-use super::census::Census;
 use super::classify::{count, is_active};
 use super::delay::BackOff;
 use super::fallback::fallback;
-use super::manage::{MAX_PODS_PER_STEP, Plan};
+use super::job_outcome::{JobOutcome, deadline, decide_outcome, is_complete};
+use super::manage::{MAX_PODS_PER_STEP, PodPlan};
 use super::mandate::Mandate;
 use super::memory::{BELIEVED_FOR, Memory, PodCache};
 use super::names::condition;
 use super::new_pod::{PodAdditions, owner_reference};
-use super::verdict::{Verdict, deadline, is_complete, verdict};
+use super::pod_counts::PodCounts;
 use crate::model::{ApiFailure, BatchJob, CompletionMode, EventContent, EventType, Pod, Uid, WallTime};
 
-/// The shortest wait for the end of a back-off; changes of one Job within it are looked at together.
+/// The delay with which watch events enqueue a Job, so that one reconcile handles several changes. It is also the
+/// shortest requeue delay for a backoff.
 pub const BATCH_PERIOD: Duration = Duration::from_secs(1);
 
-/// A step under way. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance) and [`answer`](Self::answer).
+/// One reconcile of one Job. Create it with [`begin`](Self::begin), then alternate between [`advance`](Self::advance)
+/// and [`answer`](Self::answer) until it is done.
 pub struct Step<'a> {
     mandate: &'a Mandate,
     now: WallTime,
     cache: &'a dyn PodCache,
     memory: &'a mut Memory,
-    /// The copy that the next write is based on.
+    /// The copy of the Job that the next write is based on.
     base: Arc<BatchJob>,
-    /// The same with its status as edited so far.
+    /// `base` with the status as edited so far.
     job: BatchJob,
-    /// Up to which version the cache had shown everything before the Pods were taken from it.
+    /// The resource version of the Pod cache just before the Pods were read from it.
     cache_version: Option<Box<str>>,
-    /// Whether all own creations and deletions were visible when the step began.
-    satisfied: bool,
-    /// The Pods that the server listed, where the cache is not taken on trust.
+    /// Whether the expectations were satisfied when the reconcile began: the cache showed all Pods that this actor has
+    /// created or deleted.
+    expectations_met: bool,
+    /// The Pods that the API server listed, if the caches could not be relied on.
     listed: Option<PodList>,
     /// The Job's Pods.
     pods: Vec<Arc<Pod>>,
-    /// Pods to adopt once the live Job is known.
+    /// The Pods to adopt once a GET has confirmed that the Job exists.
     adoptable: Vec<Arc<Pod>>,
-    /// Why nothing may be adopted.
-    hindrance: Option<String>,
-    census: Census,
-    /// The verdict of this step; `None` again if it must not take effect yet.
-    verdict: Option<Verdict>,
-    /// The record after this step's ends, stored once they are.
+    /// Why that GET forbids adoption, if it does.
+    adoption_error: Option<String>,
+    pod_counts: PodCounts,
+    /// Whether the Job succeeds or fails, once that is decided. Reset to `None` if it must not take effect yet.
+    job_outcome: Option<JobOutcome>,
+    /// The backoff state including the newly finished Pods. It is stored in `memory` once the status records them.
     back_off: BackOff,
-    /// Whether the number of Pods was looked at.
+    /// Whether this reconcile adjusts the number of Pods.
     managed: bool,
     active: i32,
     ready: i32,
     terminating: i32,
-    /// Pods still to be created, and how many the next batch holds.
+    /// The Pods that remain to be created.
     to_create: VecDeque<PodAdditions>,
+    /// The size of the next batch of creations.
     batch: usize,
-    /// Uids of Pods that have the finalizer.
+    /// The uids of the Pods that have the tracking finalizer.
     tracked: BTreeSet<Uid>,
     recorded: Recorded,
-    /// The first failure in creating or deleting; the status is written all the same.
+    /// The first failure to create or delete a Pod. The status is written all the same.
     managing_error: Option<StepError>,
-    /// The first finalizer that could not be removed.
+    /// The first failure to remove the finalizer of a recorded Pod.
     counting_error: Option<StepError>,
     todo: VecDeque<Stage>,
+    /// The requests of the current batch. An entry becomes `None` when its response arrives.
     in_flight: Vec<Option<Task>>,
     outcome: Outcome,
 }
 
-/// A part of a step, with at most one batch of requests.
+/// A part of a reconcile, with at most one batch of requests.
 enum Stage {
-    /// Find the Job's Pods; release and adopt.
+    /// Find the Job's Pods, and release those that no longer match its selector.
     Claim,
+    /// Adopt the matching Pods that have no controller.
     Adopt,
-    /// Count, judge, plan.
+    /// Count the Pods, check whether the Job succeeds or fails, and queue the remaining stages.
     Decide,
-    /// Write the verdict before it acts.
-    Announce,
-    /// Delete active Pods, for the Job fails.
+    /// Write FailureTarget or SuccessCriteriaMet before any Pod is deleted because of it.
+    WriteInterimCondition,
+    /// Delete active Pods, because the Job fails.
     DeleteActive(Vec<Arc<Pod>>),
-    /// See whether the verdict stands.
-    Verdict,
-    /// Take the finalizer off surplus Pods, and off those that a success stops: they are then not counted.
+    /// Check whether the Job's outcome can take effect in this reconcile.
+    ConfirmOutcome,
+    /// Remove the finalizer from surplus Pods, or from the active Pods of a Job that has succeeded, so that they are
+    /// not counted.
     UntrackSurplus(Vec<Arc<Pod>>),
-    /// Delete those.
+    /// Delete the Pods of the preceding `UntrackSurplus`.
     DeleteSurplus(Vec<Arc<Pod>>),
-    /// Create the next batch.
+    /// Create the next batch of Pods.
     Create,
-    /// Complete? Suspended? Resumed?
-    Judge,
-    /// First write.
+    /// Check whether the Job has reached its completions, and otherwise update its Suspended condition.
+    CheckCompletion,
+    /// The first status write, which adds the terminated Pods to `uncountedTerminatedPods`.
     Record,
-    /// Take the finalizers off.
+    /// Remove the finalizers of the recorded Pods.
     Untrack,
-    /// Second write.
-    Settle,
-    /// Repeat a rejected status write in the form that the server accepts.
+    /// The second status write, which counts the recorded Pods and may finish the Job.
+    UpdateCounters,
+    /// Repeat a rejected status write in the form that an older API server accepts.
     Resend(Task),
 }
 
-/// A request under way.
+/// A request in flight. Most variants are named after the [`Stage`] that sends them.
 enum Task {
     Release(Arc<Pod>),
+    /// The GET of the Job that precedes an adoption.
     LiveJob,
     Adopt(Arc<Pod>),
     ListPods,
+    /// The GET of the Job that accompanies `ListPods` when the caches may be stale.
     ReadJob,
-    Announce,
+    WriteInterimCondition,
     DeleteActive(Arc<Pod>),
     UntrackSurplus(Arc<Pod>),
     DeleteSurplus(Arc<Pod>),
     Create(PodAdditions),
     Record,
     Untrack(Arc<Pod>),
-    Settle { finished: bool },
+    UpdateCounters {
+        finished: bool,
+    },
 }
 
 impl<'a> Step<'a> {
-    /// Begins a step on `job` as the watch shows it. `memory` is that Job's own, and must be kept for its next step.
+    /// Begins to reconcile `job`, the copy from the watch cache. Keep `memory` for the next reconcile of the same Job.
     pub fn begin(
         mandate: &'a Mandate,
         job: Arc<BatchJob>,
@@ -148,13 +167,13 @@ impl<'a> Step<'a> {
             job: (*base).clone(),
             base,
             cache_version: None,
-            satisfied: true,
+            expectations_met: true,
             listed: None,
             pods: Vec::new(),
             adoptable: Vec::new(),
-            hindrance: None,
-            census: Census::default(),
-            verdict: None,
+            adoption_error: None,
+            pod_counts: PodCounts::default(),
+            job_outcome: None,
             back_off: BackOff::default(),
             managed: false,
             active: 0,
@@ -174,10 +193,11 @@ impl<'a> Step<'a> {
         step
     }
 
-    /// The next requests, or the outcome. Requests of the last batch that were not answered count as lost.
+    /// Returns the next batch of requests, or the outcome. A request of the previous batch that got no response counts
+    /// as failed.
     pub fn advance(&mut self) -> Next {
-        for place in 0..self.in_flight.len() {
-            self.answer(place, Answer::Deleted(Err(ApiFailure::no_answer())));
+        for index in 0..self.in_flight.len() {
+            self.answer(index, Answer::Deleted(Err(ApiFailure::no_answer())));
         }
         while let Some(stage) = self.todo.pop_front() {
             let tasks = self.enter(stage);
@@ -190,25 +210,25 @@ impl<'a> Step<'a> {
         Next::Done(Box::new(self.finish()))
     }
 
-    /// The answer to the request at `place` of the last batch, in any order. An answer that does not fit the request counts as a
-    /// failed one; a second one to the same request is none.
-    pub fn answer(&mut self, place: usize, answer: Answer) {
-        if let Some(task) = self.in_flight.get_mut(place).and_then(Option::take) {
+    /// Passes in the response to the request at `index` of the last batch. Responses may come in any order. One of the
+    /// wrong type counts as a failed request, and a second response to the same request is ignored.
+    pub fn answer(&mut self, index: usize, answer: Answer) {
+        if let Some(task) = self.in_flight.get_mut(index).and_then(Option::take) {
             self.on_answer(task, answer);
         }
     }
 
-    /// The copy of the Job that is decided on.
+    /// The copy of the Job that is being reconciled.
     pub fn base(&self) -> &BatchJob {
         &self.base
     }
 
-    /// What is to be told so far; whoever takes it early can tell it before the step ends.
+    /// Takes the events so far, so that they can be emitted before the reconcile ends.
     pub fn take_events(&mut self) -> Vec<EventContent> {
         std::mem::take(&mut self.outcome.events)
     }
 
-    /// Puts the first stages in place for the Job, if there is anything to do for it.
+    /// Queues the first stages, unless the Job is out of scope, has finished or has an unknown completion mode.
     fn open(&mut self) {
         if !self.mandate.covers(&self.job) {
             return;
@@ -232,16 +252,16 @@ impl<'a> Step<'a> {
             Stage::Claim => self.claim_pods(),
             Stage::Adopt => self.adopt_pods(),
             Stage::Decide => self.decide(),
-            Stage::Announce => self.announce(),
+            Stage::WriteInterimCondition => self.write_interim_condition(),
             Stage::DeleteActive(pods) => pods.into_iter().map(Task::DeleteActive).collect(),
-            Stage::Verdict => self.uphold_verdict(),
+            Stage::ConfirmOutcome => self.confirm_outcome(),
             Stage::UntrackSurplus(pods) => self.untrack_surplus(pods),
             Stage::DeleteSurplus(pods) => pods.into_iter().map(Task::DeleteSurplus).collect(),
             Stage::Create => self.create_batch(),
-            Stage::Judge => self.judge(),
+            Stage::CheckCompletion => self.check_completion(),
             Stage::Record => self.record(),
             Stage::Untrack => self.untrack(),
-            Stage::Settle => self.settle(),
+            Stage::UpdateCounters => self.update_counters(),
             Stage::Resend(task) => vec![task],
         }
     }
@@ -253,8 +273,9 @@ impl<'a> Step<'a> {
             Task::Adopt(pod) => {
                 patch(pod, PodPatch::Adopt { owner: owner_reference(&self.base), uid: pod.uid.clone() })
             }
-            // One that runs on by what we know may have succeeded: then it is to be counted, unless the Job is over.
-            Task::UntrackSurplus(pod) if self.verdict.is_none() => {
+            // A surplus Pod may have succeeded since it was cached, and must then be counted. So the patch is
+            // conditional, unless the Job's outcome is already decided.
+            Task::UntrackSurplus(pod) if self.job_outcome.is_none() => {
                 patch(pod, PodPatch::Untrack { uid: pod.uid.clone(), version: Some(pod.resource_version.clone()) })
             }
             Task::UntrackSurplus(pod) | Task::Untrack(pod) => {
@@ -268,14 +289,15 @@ impl<'a> Step<'a> {
                 Call::DeletePod { key: pod.key.clone(), uid: pod.uid.clone() }
             }
             Task::Create(additions) => Call::CreatePod { job: self.base.clone(), additions: additions.clone() },
-            Task::Announce | Task::Record | Task::Settle { .. } => {
+            Task::WriteInterimCondition | Task::Record | Task::UpdateCounters { .. } => {
                 Call::PatchStatus { base: self.base.clone(), status: Box::new(self.job.status.clone()) }
             }
         }
     }
 
     fn on_answer(&mut self, task: Task, answer: Answer) {
-        if let (Task::Announce | Task::Record | Task::Settle { .. }, Answer::Job(Err(failure))) = (&task, &answer)
+        if let (Task::WriteInterimCondition | Task::Record | Task::UpdateCounters { .. }, Answer::Job(Err(failure))) =
+            (&task, &answer)
             && let Some(status) = fallback(&self.base.status, &self.job.status, failure, self.now)
         {
             self.job.status = status;
@@ -288,7 +310,7 @@ impl<'a> Step<'a> {
             Task::Adopt(pod) => self.on_adopted(&pod, answer),
             Task::ListPods => self.on_listed(answer),
             Task::ReadJob => self.on_read(answer),
-            Task::Announce => {
+            Task::WriteInterimCondition => {
                 self.on_status_written("tracking status: adding the interim condition: ", answer);
             }
             Task::DeleteActive(pod) => self.on_active_deleted(&pod, answer),
@@ -297,87 +319,92 @@ impl<'a> Step<'a> {
             Task::Create(_) => self.on_created(answer),
             Task::Record => self.on_recorded(answer),
             Task::Untrack(pod) => self.on_untracked(&pod, answer),
-            Task::Settle { finished } => self.on_settled(finished, answer),
+            Task::UpdateCounters { finished } => self.on_counters_updated(finished, answer),
         }
     }
 
-    /// Counts and judges the Pods, and plans what follows.
+    /// Counts the Pods, checks whether the Job succeeds or fails, and queues the remaining stages. If the decision
+    /// depends on caches that may be stale, it returns requests to read the Job and its Pods instead.
     fn decide(&mut self) -> Vec<Task> {
         if self.job.status.start_time.is_none() && !self.job.spec.suspend {
             self.job.status.start_time = Some(self.now);
         }
-        self.census = Census::take(&self.job, &self.pods);
-        self.verdict = verdict(&self.job, &self.pods, &self.census, self.now);
-        self.back_off = self.memory.back_off_with(&self.job, &self.pods, &self.census, self.now);
-        let managed = self.verdict.is_none() && self.satisfied && !self.job.deleting();
+        self.pod_counts = PodCounts::of(&self.job, &self.pods);
+        self.job_outcome = decide_outcome(&self.job, &self.pods, &self.pod_counts, self.now);
+        self.back_off = self.memory.back_off_with(&self.job, &self.pods, &self.pod_counts, self.now);
+        let managed = self.job_outcome.is_none() && self.expectations_met && !self.job.deleting();
         let plan = managed.then(|| self.plan());
-        if (self.memory.is_outdated(&self.base) || self.leans_on_cache(plan.as_ref())) && self.must_ask() {
-            return self.ask();
+        if (self.memory.is_outdated(&self.base) || self.depends_on_cache(plan.as_ref())) && self.needs_live_read() {
+            return self.read_live();
         }
         self.managed = managed;
-        self.active = count(self.census.active.len());
-        self.ready = self.census.ready;
-        self.terminating = count(self.census.terminating.len());
+        self.active = count(self.pod_counts.active.len());
+        self.ready = self.pod_counts.ready;
+        self.terminating = count(self.pod_counts.terminating.len());
         self.tracked = self.pods.iter().filter(|pod| pod.tracked).map(|pod| pod.uid.clone()).collect();
         self.queue_stages(plan);
         Vec::new()
     }
 
-    /// Queues what the verdict asks for, or else the plan, and after it the writes of the status.
-    fn queue_stages(&mut self, plan: Option<Plan>) {
-        if let Some(verdict) = &self.verdict {
-            // Where Pods may run on, the verdict waits; what it rests on may be gone by then.
-            if !self.census.active.is_empty() || !self.satisfied {
-                self.todo.push_back(Stage::Announce);
+    /// Queues the stages that stop the Pods if the Job's outcome is decided, and otherwise those of `plan`. The status
+    /// writes follow in both cases.
+    fn queue_stages(&mut self, plan: Option<PodPlan>) {
+        if let Some(job_outcome) = &self.job_outcome {
+            // If Pods may still be running, the Job cannot finish yet. Store the outcome first, because the evidence
+            // for it may be gone by then.
+            if !self.pod_counts.active.is_empty() || !self.expectations_met {
+                self.todo.push_back(Stage::WriteInterimCondition);
             }
-            // What a success stops has not failed: it is not counted, in whichever step it ends.
+            // Pods that are stopped because the Job has succeeded must not count as failed, in this or a later
+            // reconcile.
             let stop: fn(Vec<Arc<Pod>>) -> Stage =
-                if verdict.success { Stage::UntrackSurplus } else { Stage::DeleteActive };
-            let portions = self.census.active.chunks(MAX_PODS_PER_STEP).map(<[_]>::to_vec);
-            self.todo.extend(portions.map(stop));
-            self.todo.push_back(Stage::Verdict);
+                if job_outcome.success { Stage::UntrackSurplus } else { Stage::DeleteActive };
+            let batches = self.pod_counts.active.chunks(MAX_PODS_PER_STEP).map(<[_]>::to_vec);
+            self.todo.extend(batches.map(stop));
+            self.todo.push_back(Stage::ConfirmOutcome);
         } else {
             let stages = plan.map(|plan| self.carry_out(plan)).unwrap_or_default();
             self.todo.extend(stages);
-            self.todo.push_back(Stage::Judge);
+            self.todo.push_back(Stage::CheckCompletion);
         }
-        self.todo.extend([Stage::Record, Stage::Untrack, Stage::Settle]);
+        self.todo.extend([Stage::Record, Stage::Untrack, Stage::UpdateCounters]);
     }
 
-    /// Whether a stale cache would make this step count, create or delete Pods, or suspend, resume or end the Job wrongly (rule
-    /// `fresh-process-asks`).
-    fn leans_on_cache(&self, plan: Option<&Plan>) -> bool {
+    /// Whether a stale cache could make this reconcile wrongly count, create or delete Pods, or wrongly suspend, resume
+    /// or finish the Job (rule `fresh-process-asks`).
+    fn depends_on_cache(&self, plan: Option<&PodPlan>) -> bool {
         let open = self.base.status.uncounted.as_ref().is_some_and(|lists| !lists.is_empty());
         let counts = open || self.pods.iter().any(|pod| pod.tracked && !is_active(pod));
-        let changes = matches!(plan, Some(Plan::Create { .. } | Plan::Delete(_)));
-        // Whoever reads that it is suspended takes its Pods for stopped.
+        let changes = matches!(plan, Some(PodPlan::Create { .. } | PodPlan::Delete(_)));
+        // Clients that see the Suspended condition assume that the Job's Pods have been stopped.
         let suspends_or_resumes =
             plan.is_some() && self.job.spec.suspend != self.job.status.is_true(condition::SUSPENDED);
-        let active = count(self.census.active.len());
-        let completes = self.satisfied && is_complete(&self.job, self.census.succeeded, active);
-        counts || changes || suspends_or_resumes || completes || self.verdict.is_some()
+        let active = count(self.pod_counts.active.len());
+        let completes = self.expectations_met && is_complete(&self.job, self.pod_counts.succeeded, active);
+        counts || changes || suspends_or_resumes || completes || self.job_outcome.is_some()
     }
 
-    /// Whether the caches may be stale, and the server has not been asked in this step.
-    fn must_ask(&mut self) -> bool {
+    /// Whether the caches may be stale, and this reconcile has not read from the API server yet.
+    fn needs_live_read(&mut self) -> bool {
         self.listed.is_none() && self.memory.caches_may_lag(&self.base, self.cache_version.as_deref())
     }
 
-    /// Begins anew with Job and Pods as the server has them.
-    fn ask(&mut self) -> Vec<Task> {
+    /// Drops the remaining stages, and reads the Job and its Pods from the API server to start over with them.
+    fn read_live(&mut self) -> Vec<Task> {
         self.todo.clear();
         vec![Task::ListPods, Task::ReadJob]
     }
 
     fn finish(&mut self) -> Outcome {
-        // By the start time that the server knows: another one would be a new one in each step.
-        let lives = self.outcome.tally.action.is_some() && !self.base.finished();
-        if let Some(at) = deadline(&self.base).filter(|at| lives && *at > self.now) {
-            self.wake_in(at.signed_duration_since(self.now));
+        // Use the `startTime` that is stored on the API server. One that could not be written would be different in
+        // each reconcile.
+        let is_unfinished = self.outcome.tally.action.is_some() && !self.base.finished();
+        if let Some(at) = deadline(&self.base).filter(|at| is_unfinished && *at > self.now) {
+            self.requeue_in(at.signed_duration_since(self.now));
         }
-        // What the caches have not shown by then is not believed any more, and nobody else tells of it.
+        // A write that the caches never show expires without a watch event, so requeue for that time.
         if self.memory.own_writes() > 0 {
-            self.wake_in(BELIEVED_FOR);
+            self.requeue_in(BELIEVED_FOR);
         }
         let mut outcome = std::mem::take(&mut self.outcome);
         let later = self.counting_error.take().or(self.managing_error.take());
@@ -385,14 +412,14 @@ impl<'a> Step<'a> {
         outcome
     }
 
-    /// Ends the step with an error, the first if there are several.
+    /// Ends the reconcile with an error. If there are several, the first is kept.
     fn fail(&mut self, error: StepError) {
         self.outcome.error.get_or_insert(error);
         self.todo.clear();
     }
 
-    /// Looks again after this long at the latest.
-    fn wake_in(&mut self, wait: TimeDelta) {
+    /// Requests another reconcile after `wait` at the latest.
+    fn requeue_in(&mut self, wait: TimeDelta) {
         let wait = wait.to_std().unwrap_or_default();
         self.outcome.requeue = Some(self.outcome.requeue.map_or(wait, |earlier| earlier.min(wait)));
     }
@@ -402,7 +429,7 @@ impl<'a> Step<'a> {
     }
 }
 
-/// The failure in an answer of any sort; one that does not fit its request is one, too.
+/// The failure in a response of any type. A successful response of the wrong type counts as no response.
 fn failure_of(answer: Answer) -> ApiFailure {
     match answer {
         Answer::Job(Err(failure))
@@ -427,7 +454,7 @@ fn pod_of(answer: Answer) -> Result<Arc<Pod>, ApiFailure> {
     }
 }
 
-/// `None`: it does not exist any more, which is as good.
+/// The Pod after a patch. `None` if it no longer exists, which is not an error.
 fn patched_of(answer: Answer) -> Result<Option<Arc<Pod>>, ApiFailure> {
     match pod_of(answer) {
         Ok(pod) => Ok(Some(pod)),
@@ -443,7 +470,7 @@ fn list_of(answer: Answer) -> Result<PodList, ApiFailure> {
     }
 }
 
-/// Whether it was there to be deleted.
+/// Whether the Pod existed when it was deleted. A Pod that was already gone is not an error.
 fn deleted_of(answer: Answer) -> Result<bool, ApiFailure> {
     match answer {
         Answer::Deleted(Ok(())) => Ok(true),

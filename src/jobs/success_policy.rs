@@ -1,9 +1,9 @@
-//! `successPolicy`: when an Indexed Job has succeeded before all its indexes have.
+//! Evaluates `spec.successPolicy`, with which an Indexed Job can succeed before all its indexes have.
 
 use super::index_set::IndexSet;
 use crate::model::{BatchJob, SuccessRule};
 
-/// The place of the first rule that the completed indexes meet. None does while no index is completed.
+/// The index of the first rule that the `completed` indexes meet. No rule matches while no index is completed.
 pub(super) fn matching_rule(job: &BatchJob, completed: &IndexSet) -> Option<usize> {
     if completed.is_empty() {
         return None;
@@ -17,7 +17,7 @@ fn is_met(rule: &SuccessRule, completed: &IndexSet, indexes: i32) -> bool {
         return rule.succeeded_count.is_some_and(|count| completed.len() >= count);
     };
     let wanted = IndexSet::parse(text, indexes);
-    // A text without a readable index asks for nothing that could be met.
+    // A `succeededIndexes` without any valid index can never be met.
     !wanted.is_empty() && completed.overlap(&wanted) >= rule.succeeded_count.unwrap_or(i32::MAX).min(wanted.len())
 }
 

@@ -1,20 +1,22 @@
-//! `ttlSecondsAfterFinished`: when a Job that ended is deleted. Decided on the cached Job, and once more on the live one before it is
-//! deleted, in the foreground and only if it has the same uid; the time may have been changed meanwhile.
+//! Computes when a finished Job expires under `spec.ttlSecondsAfterFinished`.
+//!
+//! The controller evaluates this for the cached Job, and again for the live one because the TTL may have changed. It
+//! then deletes the Job with foreground propagation and a uid precondition.
 
 use chrono::TimeDelta;
 
 use super::names::condition;
 use crate::model::{BatchJob, WallTime};
 
-/// A Job that ended, nobody knows when.
+/// The error for a finished Job whose Complete or Failed condition has no `lastTransitionTime`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unable to find the time when the Job finished")]
 pub struct NoFinishTime;
 
-/// From when on the Job may be deleted; `None`: it stays, for it has not ended, has no limit, or is being deleted already.
+/// The time from which the Job may be deleted. `None` if it has not finished, has no TTL, or is already being deleted.
 ///
 /// # Errors
-/// When it has ended and its condition has no time.
+/// The Job has finished, but its condition has no `lastTransitionTime`.
 pub fn expires_at(job: &BatchJob) -> Result<Option<WallTime>, NoFinishTime> {
     let Some(ttl_s) = job.spec.ttl_after_finished_s.filter(|_| job.finished() && !job.deleting()) else {
         return Ok(None);
@@ -35,13 +37,13 @@ mod tests {
     }
 
     #[test]
-    fn a_job_goes_so_long_after_its_end() {
+    fn a_job_expires_its_ttl_after_it_finished() {
         assert_eq!(expires_at(&with_ttl(Some(10), finished(job()))), Ok(Some(at(10))));
         assert_eq!(expires_at(&with_ttl(Some(0), finished(job()))), Ok(Some(at(0))));
     }
 
     #[test]
-    fn others_stay() {
+    fn a_job_without_a_ttl_or_unfinished_or_being_deleted_does_not_expire() {
         let deleting = BatchJob { deletion_time: Some(at(0)), ..finished(job()) };
         for stays in [with_ttl(None, finished(job())), with_ttl(Some(0), job()), with_ttl(Some(0), deleting)] {
             assert_eq!(expires_at(&stays), Ok(None));

@@ -1,5 +1,8 @@
-//! What a watch event means: which Jobs are looked at and when, and which Pods may have lost theirs. Pure. Expectations need no events
-//! here: own writes end by what the cache shows ([`super::Memory`]).
+//! The Job controller's watch event handlers, as pure functions. Each returns which Jobs to enqueue and when, and which
+//! Pods to check for being orphans (Pods with the tracking finalizer that no Job will count).
+//!
+//! Unlike in Kubernetes' Job controller, the handlers do not update expectations. [`super::Memory`] compares its writes
+//! with the cache instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,11 +13,11 @@ use super::names::{API_VERSION, KIND};
 use super::step::BATCH_PERIOD;
 use crate::model::{BatchJob, ContainerStatus, LabelSelector, Labels, ObjectKey, Pod, Uid};
 
-/// The kubelet sets the phase of a Pod a second or two after its containers have ended. A status in between would only lower
-/// `ready` (rule `ending-pod-awaited`).
+/// The kubelet sets the phase of a Pod a second or two after its containers have ended. A status in between would
+/// only lower `ready` (rule `ending-pod-awaited`).
 const TEARDOWN: Duration = Duration::from_secs(4);
 
-/// The cache of Jobs, as reactions and the handler of orphans read it.
+/// Read access to the watch cache of Jobs, for the event handlers and the orphan check.
 pub trait JobCache {
     /// The Job of this name.
     fn get(&self, key: &ObjectKey) -> Option<Arc<BatchJob>>;
@@ -23,47 +26,51 @@ pub trait JobCache {
     fn selecting(&self, namespace: &str, labels: &Labels) -> Vec<ObjectKey>;
 }
 
-/// Something for a queue.
+/// An operation on the queue of Jobs or on the queue of possible orphan Pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Look at the Job now.
+    /// Enqueue the Job now.
     Sync(ObjectKey),
-    /// Look at it after a delay; the earlier of two delays of one Job wins.
+    /// Enqueue the Job after a delay. If it already has a delayed entry, the earlier one wins.
     SyncAfter(ObjectKey, Duration),
-    /// See whether this Pod lost its Job ([`super::orphan`]).
+    /// Check whether this Pod is an orphan ([`super::orphan`]).
     Orphan(ObjectKey),
-    /// See whether any of the Pods of a Job lost it: those whose controller it is, and those without one that match.
+    /// Check all Pods of a Job for orphans: those that it controls, and those without a controller that match its
+    /// selector.
     Sweep {
-        /// Of which namespace.
+        /// The namespace of the Job.
         namespace: Arc<str>,
         /// `metadata.uid` of the Job.
         uid: Uid,
-        /// Which Pods without a controller.
+        /// The Job's selector.
         selector: LabelSelector,
     },
 }
 
-/// What a watch event leads to.
+/// What to do in response to a watch event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reaction {
-    /// For the queues, in order.
+    /// The queue operations, in order.
     pub operations: Vec<Operation>,
-    /// For `terminated_pods_tracking_finalizer_total`: a Pod that ended has the finalizer since this event, or has it no more.
+    /// For `terminated_pods_tracking_finalizer_total`: set if this event adds a terminated Pod with the finalizer, or
+    /// removes one.
     pub tracking: Option<Tracking>,
-    /// For `jobs_by_external_controller_total`: a Job that somebody else manages appeared; empty where it names nobody.
+    /// For `jobs_by_external_controller_total`: the `spec.managedBy` of an added Job that another controller manages.
+    /// It is empty if the field is unset.
     pub external: Option<Box<str>>,
 }
 
-/// `event` of `terminated_pods_tracking_finalizer_total`.
+/// The `event` label of `terminated_pods_tracking_finalizer_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracking {
-    /// It ended and waits to be counted.
+    /// The Pod has terminated and still has the tracking finalizer.
     Add,
-    /// It is counted, or gone.
+    /// The terminated Pod has lost the finalizer, or is gone.
     Delete,
 }
 
-/// A Job appeared. One that has ended is swept as well, for the process before may not have come to it (rule `finished-swept-at-start`).
+/// Handles an added Job. The Pods of a finished Job are also checked for orphans, because the previous process may have
+/// stopped before it did that (rule `finished-swept-at-start`).
 pub fn on_job_added(mandate: &Mandate, job: &BatchJob) -> Reaction {
     if !mandate.covers(job) {
         return Reaction { external: Some(job.spec.managed_by.clone().unwrap_or_default()), ..Reaction::default() };
@@ -73,7 +80,8 @@ pub fn on_job_added(mandate: &Mandate, job: &BatchJob) -> Reaction {
     Reaction { operations, ..Reaction::default() }
 }
 
-/// A Job changed, or a resync shows it again.
+/// Handles an update of a Job, or a resync. A change of the spec enqueues the Job at once, and any other change after
+/// [`BATCH_PERIOD`]. For a finished Job, only its Pods are checked for orphans.
 pub fn on_job_updated(mandate: &Mandate, old: &BatchJob, new: &BatchJob) -> Reaction {
     if !mandate.covers(new) {
         return Reaction::default();
@@ -82,19 +90,19 @@ pub fn on_job_updated(mandate: &Mandate, old: &BatchJob, new: &BatchJob) -> Reac
         return Reaction { operations: vec![sweep(new)], ..Reaction::default() };
     }
     let same_spec = old.generation == new.generation;
-    let sync = if same_spec { after_a_while(&new.key) } else { Operation::Sync(new.key.clone()) };
+    let sync = if same_spec { sync_batched(&new.key) } else { Operation::Sync(new.key.clone()) };
     Reaction { operations: vec![sync], ..Reaction::default() }
 }
 
-/// A Job is gone: its Pods keep no finalizer, whoever managed it.
+/// Handles a deleted Job. Its Pods are checked for orphans, whichever controller managed it.
 pub fn on_job_deleted(job: &BatchJob) -> Reaction {
     Reaction { operations: vec![sweep(job)], ..Reaction::default() }
 }
 
-/// A Pod appeared.
+/// Handles an added Pod.
 pub fn on_pod_added(pod: &Pod, jobs: &dyn JobCache) -> Reaction {
     let operations = if pod.deleting() {
-        on_pod_going(pod, jobs)
+        on_pod_terminating(pod, jobs)
     } else if pod.controller.is_some() {
         on_pod_of_job(pod, jobs).into_iter().collect()
     } else {
@@ -103,19 +111,20 @@ pub fn on_pod_added(pod: &Pod, jobs: &dyn JobCache) -> Reaction {
     Reaction { operations, tracking: tracking(false, awaits_count(pod)), ..Reaction::default() }
 }
 
-/// A Pod changed, or a resync shows it again. A Job that controls it no more looks too, for it may have waited for its end.
+/// Handles an update of a Pod, or a resync. If the Pod's controller has changed, the previous Job is enqueued too,
+/// because it may have been waiting for the Pod to finish.
 pub fn on_pod_updated(old: &Pod, new: &Pod, jobs: &dyn JobCache) -> Reaction {
     if old.resource_version == new.resource_version {
         return Reaction::default();
     }
     let tracking = tracking(awaits_count(old), awaits_count(new));
     let moved = old.controller != new.controller;
-    let before = owner(old, jobs).filter(|_| moved).map(|job| after_a_while(&job.key));
+    let before = owner(old, jobs).filter(|_| moved).map(|job| sync_batched(&job.key));
     let mut operations: Vec<Operation> = before.into_iter().collect();
     if let Some(job) = job_without_other_pods(old, new, jobs) {
         operations.push(Operation::Sync(job));
     } else if new.deleting() {
-        operations.extend(on_pod_going(new, jobs));
+        operations.extend(on_pod_terminating(new, jobs));
     } else if new.controller.is_some() {
         operations.extend(on_pod_of_job(new, jobs));
     } else {
@@ -127,18 +136,19 @@ pub fn on_pod_updated(old: &Pod, new: &Pod, jobs: &dyn JobCache) -> Reaction {
     Reaction { operations, tracking, ..Reaction::default() }
 }
 
-/// A Pod is gone. One that was last seen without a controller may have been adopted since, and is missed (rule `adopted-pod-missed`).
+/// Handles a deleted Pod. If it was last seen without a controller, a Job may have adopted it since, so all Jobs that
+/// select it are enqueued (rule `adopted-pod-missed`).
 pub fn on_pod_deleted(pod: &Pod, jobs: &dyn JobCache) -> Reaction {
     let tracking = tracking(awaits_count(pod), false);
-    let mut operations = on_pod_going(pod, jobs);
+    let mut operations = on_pod_terminating(pod, jobs);
     if pod.controller.is_none() {
         operations.extend(adopters(pod, jobs));
     }
     Reaction { operations, tracking, ..Reaction::default() }
 }
 
-/// The Job whose only unfinished Pod has ended with this update. There is nothing to batch that with, and it may end the
-/// Job (rule `last-pod-at-once`).
+/// The Job whose only unfinished Pod has ended with this update. It is enqueued at once, because there is nothing to
+/// batch the event with and it may finish the Job (rule `last-pod-at-once`).
 fn job_without_other_pods(old: &Pod, new: &Pod, jobs: &dyn JobCache) -> Option<ObjectKey> {
     if is_finished(old) || !is_finished(new) {
         return None;
@@ -148,22 +158,24 @@ fn job_without_other_pods(old: &Pod, new: &Pod, jobs: &dyn JobCache) -> Option<O
     (unfinished_pods <= 1 && !job.finished()).then(|| job.key.clone())
 }
 
-/// A Pod with a controller is as it should be: its Job looks at it. One that appears after its Job has ended, for the answer to its
-/// creation was lost, is counted by nobody (rule `late-pod-freed`).
+/// Enqueues the Job of a Pod that has a controller and is not being deleted. If the Job has finished, the Pod is
+/// checked as an orphan instead: it can appear that late if the response to its creation was lost (rule
+/// `late-pod-freed`).
 fn on_pod_of_job(pod: &Pod, jobs: &dyn JobCache) -> Option<Operation> {
     let job = owner(pod, jobs)?;
     if job.finished() {
         return orphan(pod);
     }
-    let has_succeeded = |it: &ContainerStatus| it.terminated.is_some_and(|end| end.exit_code == 0);
+    let has_succeeded = |container: &ContainerStatus| container.terminated.is_some_and(|end| end.exit_code == 0);
     let is_ending = !is_finished(pod) && !pod.containers.is_empty() && pod.containers.iter().all(has_succeeded);
     Some(Operation::SyncAfter(job.key.clone(), if is_ending { TEARDOWN } else { BATCH_PERIOD }))
 }
 
-/// A Pod is gone or being deleted: its Job counts it, or nobody does.
-fn on_pod_going(pod: &Pod, jobs: &dyn JobCache) -> Vec<Operation> {
+/// For a Pod that is gone or being deleted, enqueues its Job to count it. Without an unfinished Job, the Pod is checked
+/// as an orphan.
+fn on_pod_terminating(pod: &Pod, jobs: &dyn JobCache) -> Vec<Operation> {
     match owner(pod, jobs).filter(|job| !job.finished()) {
-        Some(job) => vec![after_a_while(&job.key)],
+        Some(job) => vec![sync_batched(&job.key)],
         None => orphan(pod).into_iter().collect(),
     }
 }
@@ -179,11 +191,12 @@ fn orphan(pod: &Pod) -> Option<Operation> {
     pod.tracked.then(|| Operation::Orphan(pod.key.clone()))
 }
 
+/// Enqueues the Jobs that could adopt the Pod.
 fn adopters(pod: &Pod, jobs: &dyn JobCache) -> Vec<Operation> {
-    jobs.selecting(&pod.key.namespace, &pod.labels).iter().map(after_a_while).collect()
+    jobs.selecting(&pod.key.namespace, &pod.labels).iter().map(sync_batched).collect()
 }
 
-fn after_a_while(key: &ObjectKey) -> Operation {
+fn sync_batched(key: &ObjectKey) -> Operation {
     Operation::SyncAfter(key.clone(), BATCH_PERIOD)
 }
 
@@ -230,7 +243,7 @@ mod tests {
     }
 
     fn later() -> Operation {
-        after_a_while(&job().key)
+        sync_batched(&job().key)
     }
 
     fn orphaned(name: &str) -> Operation {
@@ -238,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_the_spec_is_looked_at_now_and_one_of_the_status_later() {
+    fn a_spec_change_enqueues_at_once_and_a_status_change_after_a_delay() {
         let touched = |change: fn(&mut BatchJob)| {
             let mut new = job();
             change(&mut new);
@@ -250,37 +263,37 @@ mod tests {
     }
 
     #[test]
-    fn jobs_that_come_and_go_are_looked_at_and_swept_when_they_ended() {
+    fn added_jobs_in_scope_are_enqueued_and_deleted_jobs_are_swept() {
         assert_eq!(on_job_added(&ours(), &job()).operations, [Operation::Sync(job().key)]);
         assert_eq!(on_job_deleted(&job()).operations, [sweep(&job())]);
         let mut foreign = job();
         foreign.spec.managed_by = Some("acme.io/jobs".into());
-        let heard = on_job_added(&ours(), &foreign);
-        assert_eq!((heard.operations.len(), heard.external.as_deref()), (0, Some("acme.io/jobs")));
+        let reaction = on_job_added(&ours(), &foreign);
+        assert_eq!((reaction.operations.len(), reaction.external.as_deref()), (0, Some("acme.io/jobs")));
         assert_eq!(on_job_updated(&ours(), &foreign, &foreign).operations, []);
         assert_eq!(on_job_added(&Mandate::marked("acme.io/ours"), &job()).external.as_deref(), Some(""));
         assert_eq!(on_job_added(&ours(), &job()).external, None);
     }
 
     #[test]
-    fn a_pod_wakes_its_living_job_of_the_same_uid_and_kind() {
+    fn a_pod_enqueues_only_a_job_with_the_uid_kind_and_group_of_its_owner() {
         let jobs = Cache(vec![job()]);
         assert_eq!(on_pod_added(&pod("a"), &jobs).operations, [later()]);
         for wrong in ["uid", "kind", "group"] {
-            let mut stranger = pod("a");
-            let owner = stranger.controller.as_mut().unwrap();
+            let mut foreign_pod = pod("a");
+            let owner = foreign_pod.controller.as_mut().unwrap();
             match wrong {
                 "uid" => owner.uid = "earlier".into(),
                 "kind" => owner.kind = "Workflow".into(),
                 _ => owner.api_version = "example.com/v1".into(),
             }
-            assert_eq!(on_pod_added(&stranger, &jobs).operations, [], "{wrong}");
-            assert_eq!(on_pod_deleted(&stranger, &jobs).operations, [orphaned("a")], "{wrong}");
+            assert_eq!(on_pod_added(&foreign_pod, &jobs).operations, [], "{wrong}");
+            assert_eq!(on_pod_deleted(&foreign_pod, &jobs).operations, [orphaned("a")], "{wrong}");
         }
     }
 
     #[test]
-    fn a_pod_that_goes_is_its_jobs_business_or_nobodys() {
+    fn a_deleted_pod_enqueues_its_unfinished_job_or_else_an_orphan_check() {
         let going = terminating(running("a"));
         for (jobs, expected) in
             [(vec![job()], vec![later()]), (vec![finished(job())], vec![orphaned("a")]), (vec![], vec![orphaned("a")])]
@@ -294,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_without_controller_is_offered_to_all_that_select_it_when_it_came_or_changed() {
+    fn a_new_or_relabeled_pod_without_a_controller_enqueues_the_jobs_that_select_it() {
         let orphan = Pod { controller: None, tracked: false, ..pod("a") };
         let jobs = Cache(vec![job()]);
         assert_eq!(on_pod_added(&orphan, &jobs).operations, [later()]);
@@ -309,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn ends_with_the_finalizer_are_counted_in_and_out() {
+    fn the_metric_follows_terminated_pods_that_have_the_finalizer() {
         let jobs = Cache(vec![job()]);
         let done = changed(ended(PodPhase::Failed, running("a")));
         let free = Pod { tracked: false, resource_version: "7".into(), ..done.clone() };

@@ -1,13 +1,17 @@
+//! Tests of how link templates are validated, filled in and percent-encoded.
+
 use super::*;
 
 fn link(name: &str, url: &str) -> LinkConfig {
     LinkConfig { name: name.to_owned(), url: url.to_owned() }
 }
 
+/// Fills in the templates for the CronJob `shop/a.b` at 03:00. `job` is the name of a Job that was created at 02:00,
+/// and the time at which it ended.
 fn urls(templates: &[&str], job: Option<(&str, Option<&str>)>) -> Vec<String> {
     let links = Vec::from_iter(templates.iter().enumerate().map(|(index, url)| link(&format!("l{index}"), url)));
-    let (links, mistakes) = Links::new(&links, Some("eu/1 &"));
-    assert_eq!(mistakes, []);
+    let (links, problems) = Links::new(&links, Some("eu/1 &"));
+    assert_eq!(problems, []);
     let time = |time: &str| format!("2026-03-01T{time}Z").parse().unwrap();
     let job = job.map(|(name, ended)| JobSpan {
         name: name.into(),
@@ -56,7 +60,7 @@ fn a_run_without_a_valid_job_has_only_the_links_that_need_none() {
 }
 
 #[test]
-fn a_mistake_names_its_field_and_costs_only_its_link() {
+fn an_invalid_template_is_reported_with_its_field_and_the_others_are_kept() {
     use LinkProblem::*;
     let long = format!("https://h/{}", "x".repeat(2000));
     for (url, problem) in [
@@ -74,9 +78,12 @@ fn a_mistake_names_its_field_and_costs_only_its_link() {
         ("https://h/a\nb", TooLong),
         (&long, TooLong),
     ] {
-        let (links, mistakes) = Links::new(&[link("a", "https://h"), link("b", url)], None);
-        assert_eq!((links.templates.len(), mistakes), (1, vec![("links[1].url".to_owned(), problem)]), "{url}");
+        let (links, problems) = Links::new(&[link("a", "https://h"), link("b", url)], None);
+        assert_eq!((links.templates.len(), problems), (1, vec![("links[1].url".to_owned(), problem)]), "{url}");
     }
-    let mistakes = Links::new(&["a", "a", "1a", "<a>", "b", "c"].map(|name| link(name, "https://h")), None).1;
-    assert_eq!(Vec::from_iter(mistakes.into_iter().map(|it| it.1)), [TooMany, DuplicateName, InvalidName, InvalidName]);
+    let problems = Links::new(&["a", "a", "1a", "<a>", "b", "c"].map(|name| link(name, "https://h")), None).1;
+    assert_eq!(
+        Vec::from_iter(problems.into_iter().map(|(_, problem)| problem)),
+        [TooMany, DuplicateName, InvalidName, InvalidName]
+    );
 }

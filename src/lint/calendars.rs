@@ -1,11 +1,11 @@
-//! Rules for calendar ConfigMaps and the references to them.
+//! Lint rules for calendar ConfigMaps, and for the annotation `calendar` by which a CronJob refers to one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::finding::{Check, annotation_field};
-use super::{Finding, Input, Options, Rule};
-use crate::manifest::Object;
+use super::{Input, LintFinding, LintOptions, LintRule};
+use crate::manifest::ManifestObject;
 use crate::model::ObjectKey;
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Mistake, PREFIX};
 
@@ -16,13 +16,14 @@ pub(crate) enum Unavailable {
 }
 
 /// The ConfigMap that `cronjob` names as its calendar.
-pub(crate) fn calendar_of(cronjob: &Object) -> Option<ObjectKey> {
+pub(crate) fn calendar_of(cronjob: &ManifestObject) -> Option<ObjectKey> {
     cronjob.value["metadata"]["annotations"].get(format!("{PREFIX}calendar"))?;
     cronjob.cronjob().ok()??.cronjob.calendar()
 }
 
+/// The calendars of the input. All are added before the first CronJob is checked.
 pub(super) struct Calendars<'a> {
-    /// `None` for an invalid calendar.
+    /// The calendars by namespace and name. An invalid one is `None`.
     found: BTreeMap<ObjectKey, Option<Arc<Calendar>>>,
     input: &'a Input,
 }
@@ -33,7 +34,7 @@ impl<'a> Calendars<'a> {
     }
 
     /// Adds a calendar and returns its findings.
-    pub(super) fn add<'o>(&mut self, object: &'o Object, options: &Options) -> Check<'o> {
+    pub(super) fn add<'o>(&mut self, object: &'o ManifestObject, options: &LintOptions) -> Check<'o> {
         let key = object.key();
         let mut check = Check::of(object);
         super::structure::check_duplicates(&mut check);
@@ -41,37 +42,38 @@ impl<'a> Calendars<'a> {
             Calendar::unusable(key.clone(), None, Mistake::new("a value is not a string", "put it in quotes"))
         });
         for problem in calendar.exclusions.as_ref().err().into_iter().chain(&calendar.warnings) {
-            check.add(problem.calendar_path().unwrap_or("data"), Finding::of(problem));
+            check.add(problem.calendar_path().unwrap_or("data"), LintFinding::of(problem));
         }
         if let Some(ending) = calendar.ending(options.now, options.zone) {
-            let finding = Finding::of(&ending);
-            check.add("data", Finding { message: format!("the calendar {}", finding.message), ..finding });
+            let finding = LintFinding::of(&ending);
+            check.add("data", LintFinding { message: format!("the calendar {}", finding.message), ..finding });
         }
         self.found.insert(key, calendar.exclusions.is_ok().then(|| calendar.into()));
         check
     }
 
-    /// The calendar that `cronjob` names, if it is usable.
+    /// Returns the calendar that `cronjob` names, if it is usable. Reports one that is missing, unreadable or
+    /// unlabelled.
     pub(super) fn resolve(&self, check: &mut Check<'_>, cronjob: &CronJobObject) -> Option<Arc<Calendar>> {
         let key = cronjob.calendar()?;
         let label = format!("the label {CALENDAR_LABEL}: \"true\"");
-        let holds = |problem, fix| {
-            Finding::new(Rule::InvalidCalendar, format!("ConfigMap {key} {problem}; this holds all runs"), fix)
+        let blocks_runs = |problem, fix| {
+            LintFinding::new(LintRule::InvalidCalendar, format!("ConfigMap {key} {problem}; this holds all runs"), fix)
         };
         let finding = match (self.found.get(&key), self.input.unavailable_calendars.get(&key)) {
             // An invalid calendar is reported once, on the ConfigMap.
             (Some(calendar), _) => return calendar.clone(),
             _ if self.input.found.other_config_maps.contains(&key) => {
-                holds("is not labelled as a calendar", format!("give it {label}"))
+                blocks_runs("is not labelled as a calendar", format!("give it {label}"))
             }
-            (None, Some(Unavailable::NotFound)) => holds("does not exist", format!("create it with {label}")),
-            (None, Some(Unavailable::Failed(error))) => Finding::new(
-                Rule::NotChecked,
+            (None, Some(Unavailable::NotFound)) => blocks_runs("does not exist", format!("create it with {label}")),
+            (None, Some(Unavailable::Failed(error))) => LintFinding::new(
+                LintRule::NotChecked,
                 format!("cannot read ConfigMap {key}: {error}"),
                 "run again with permission to get it",
             ),
-            (None, None) => Finding::new(
-                Rule::NotChecked,
+            (None, None) => LintFinding::new(
+                LintRule::NotChecked,
                 format!("ConfigMap {key} is not in the input"),
                 "add its file to the command",
             ),

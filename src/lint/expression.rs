@@ -1,16 +1,18 @@
-//! Rules for the text of schedules and time zones.
+//! Lint rules for cron expressions and time zone names: invalid ones, and valid ones that probably do not mean what
+//! their author intended.
 
 use chrono::Month;
 
 use super::finding::{Check, annotation_field};
 use super::suggest::nearest;
-use super::{Finding, Rule, Severity};
+use super::{LintFinding, LintRule, Severity};
 use crate::plan::{CronJobObject, Expressions, PREFIX, schedule_fix};
 use crate::schedule::{STAR, Schedule, Zone};
 
 const SCHEDULE: &str = "spec.schedule";
 
-/// The field that decides when `cronjob` runs.
+/// The path of the field that decides when `cronjob` runs: the annotation `schedules` if set, otherwise
+/// `spec.schedule`.
 pub(super) fn schedule_field(cronjob: &CronJobObject) -> String {
     if cronjob.policy().schedules.is_some() {
         annotation_field(&format!("{PREFIX}schedules"))
@@ -19,7 +21,7 @@ pub(super) fn schedule_field(cronjob: &CronJobObject) -> String {
     }
 }
 
-/// The zone of a `TZ=` or `CRON_TZ=` prefix, and the rest.
+/// Splits a schedule with a `TZ=` or `CRON_TZ=` prefix into the time zone and the cron expression.
 pub(super) fn split_zone(schedule: &str) -> Option<(&str, &str)> {
     let (zone, rest) = schedule.trim_start_matches("CRON_").strip_prefix("TZ=")?.split_once(' ')?;
     Some((zone, rest.trim()))
@@ -32,10 +34,13 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
     let mut schedule = &*cronjob.spec.schedule;
     if let Some((zone, rest)) = split_zone(schedule) {
         let fix = format!("write `schedule: {rest:?}` and `timeZone: {zone}`");
-        let finding =
-            Finding::new(Rule::TimeZoneInSchedule, "the API server rejects TZ= and CRON_TZ= in new CronJobs", fix);
+        let finding = LintFinding::new(
+            LintRule::TimeZoneInSchedule,
+            "the API server rejects TZ= and CRON_TZ= in new CronJobs",
+            fix,
+        );
         let severity = if check.object.is_exported() { Severity::Warning } else { Severity::Error };
-        check.add(SCHEDULE, Finding { severity, ..finding });
+        check.add(SCHEDULE, LintFinding { severity, ..finding });
         check_zone(check, SCHEDULE, zone);
         schedule = rest;
     }
@@ -51,13 +56,14 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
                 "write minute (0-59), hour (0-23), day of month (1-31), month (1-12) and day of week (0-6)".to_owned()
             }
         };
-        check.report(Rule::InvalidSchedule, SCHEDULE, format!("{schedule:?} is not valid: {error}"), fix);
+        check.report(LintRule::InvalidSchedule, SCHEDULE, format!("{schedule:?} is not valid: {error}"), fix);
     }
     let effective = cronjob.policy().schedules.as_ref().map(Expressions::text).or(parsed.ok().map(|_| schedule));
     for expression in effective.into_iter().flat_map(|text| text.split("; ")).filter_map(Expression::parse) {
         // An impossible date is a common way to write a CronJob that is only started by hand.
-        let dates =
-            expression.missing_dates().filter(|finding| finding.id != Rule::ImpossibleDate || !cronjob.spec.suspend);
+        let dates = expression
+            .missing_dates()
+            .filter(|finding| finding.id != LintRule::ImpossibleDate || !cronjob.spec.suspend);
         let steps = (0..UNITS.len()).map(|index| expression.uneven_step(index));
         for finding in [dates, expression.both_days(), expression.every_minute()].into_iter().chain(steps).flatten() {
             check.add(&schedule_field(cronjob), finding);
@@ -65,24 +71,27 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
     }
 }
 
+/// Reports `name` unless it is an IANA time zone, and suggests the zone that was probably meant.
 fn check_zone(check: &mut Check<'_>, field: &str, name: &str) {
     if !matches!(name, "" | "Local") && Zone::load(name, Zone::UTC).is_ok() {
         return;
     }
     let city = |zone: &str| zone.rsplit('/').next().unwrap_or_default().trim().replace(' ', "_").to_lowercase();
-    // An abbreviation or an offset that differs by one character is another zone, not a typing error.
-    let places = Zone::names().filter(|zone| zone.contains('/') && !zone.starts_with("Etc/"));
+    // Only geographic names are candidates for a typing error. An abbreviation or an offset that differs by one
+    // character is simply another zone.
+    let geographic = Zone::names().filter(|zone| zone.contains('/') && !zone.starts_with("Etc/"));
     let meant = Zone::names().filter(|zone| !zone.contains("GMT")).find(|zone| city(zone) == city(name));
-    let fix = match meant.or_else(|| nearest(name, places).filter(|_| name.contains('/'))) {
+    let fix = match meant.or_else(|| nearest(name, geographic).filter(|_| name.contains('/'))) {
         Some(zone) => format!("did you mean {zone}?"),
         None => "write an IANA name such as Europe/Berlin or Etc/UTC".to_owned(),
     };
-    check.report(Rule::InvalidTimeZone, field, format!("{name:?} is not a time zone"), fix);
+    check.report(LintRule::InvalidTimeZone, field, format!("{name:?} is not a time zone"), fix);
 }
 
 /// For each cron field: its unit, the period after which it restarts, and its number of values.
 const UNITS: [(&str, &str, u32); 5] =
     [("minute", "hour", 60), ("hour", "day", 24), ("day", "month", 31), ("month", "year", 12), ("day", "week", 7)];
+// The indexes of the cron fields.
 const MINUTE: usize = 0;
 const HOUR: usize = 1;
 const DAY: usize = 2;
@@ -93,7 +102,7 @@ const WEEKDAY: usize = 4;
 struct Expression<'a> {
     text: &'a str,
     words: [&'a str; 5],
-    /// The set of each field; `None` if it uses `L`, `W` or `#`.
+    /// The values that each field matches, as a bit set; `None` if the field uses `L`, `W` or `#`.
     sets: [Option<u64>; 5],
 }
 
@@ -119,7 +128,8 @@ impl<'a> Expression<'a> {
         format!("{:?}", words.join(" "))
     }
 
-    fn both_days(&self) -> Option<Finding> {
+    /// The rule `both-day-fields`. If both day fields are restricted, cron runs when either matches, not when both do.
+    fn both_days(&self) -> Option<LintFinding> {
         let is_and = self.is_star(DAY) || self.is_star(WEEKDAY) || Expressions::requires_both_days(self.words[WEEKDAY]);
         if is_and || self.values(DAY).len() + self.values(WEEKDAY).len() == 31 + 7 {
             return None;
@@ -138,10 +148,12 @@ impl<'a> Expression<'a> {
             }
             _ => format!("write {} or {}", self.with(&[(WEEKDAY, "*")]), self.with(&[(DAY, "*")])),
         };
-        Some(Finding::new(Rule::BothDayFields, message, fix))
+        Some(LintFinding::new(LintRule::BothDayFields, message, fix))
     }
 
-    fn uneven_step(&self, index: usize) -> Option<Finding> {
+    /// The rule `uneven-step` for the field at `index`. A step such as `*/7` restarts with each period, so its
+    /// intervals are equal only if it divides the period.
+    fn uneven_step(&self, index: usize) -> Option<LintFinding> {
         let (word, (unit, period, size)) = (self.words[index], UNITS[index]);
         let (range, step) = word.split_once('/').filter(|_| !word.contains(','))?;
         let (step, values) = (step.parse::<u32>().ok()?, self.values(index));
@@ -171,26 +183,28 @@ impl<'a> Expression<'a> {
             (None, MONTH) => "list the months".to_owned(),
             (None, _) => format!("list the days, or write \"@every {}h\" for a fixed interval", u64::from(step) * 24),
         };
-        Some(Finding::new(Rule::UnevenStep, format!("{word} restarts every {period}, so {effect}"), fix))
+        Some(LintFinding::new(LintRule::UnevenStep, format!("{word} restarts every {period}, so {effect}"), fix))
     }
 
-    fn every_minute(&self) -> Option<Finding> {
+    /// The rule `every-minute`. `* 3 * * *` runs 60 times, where its author usually meant `0 3 * * *`.
+    fn every_minute(&self) -> Option<LintFinding> {
         // A range of hours is a deliberate window, and so is `*/1`.
         let has_single_hours = !self.is_star(HOUR) && self.values(HOUR).windows(2).all(|pair| pair[1] - pair[0] > 1);
         (self.words[MINUTE] == "*" && has_single_hours).then(|| {
             let fix =
                 format!("write {} to run once, or 0-59 as the minute if this is intended", self.with(&[(MINUTE, "0")]));
-            Finding::new(Rule::EveryMinute, format!("{:?} runs 60 times in each matching hour", self.text), fix)
+            LintFinding::new(LintRule::EveryMinute, format!("{:?} runs 60 times in each matching hour", self.text), fix)
         })
     }
 
-    fn missing_dates(&self) -> Option<Finding> {
+    /// The rules `impossible-date` (such as February 30) and `short-month` (such as day 31 of every month).
+    fn missing_dates(&self) -> Option<LintFinding> {
         const LEAP_YEAR: i32 = 2000;
-        // The search covers five years.
+        // `Schedule::next` searches five years, which include a leap day.
         if Schedule::parse(self.text).is_ok_and(|schedule| schedule.next(Default::default(), Zone::UTC).is_none()) {
             let fix = "choose a day that the month has, or set `suspend: true` if it is only started by hand";
-            return Some(Finding::new(
-                Rule::ImpossibleDate,
+            return Some(LintFinding::new(
+                LintRule::ImpossibleDate,
                 format!("{:?} matches no date, so it never runs", self.text),
                 fix,
             ));
@@ -206,7 +220,7 @@ impl<'a> Expression<'a> {
         (!short.is_empty()).then(|| {
             let message = format!("the run on day {last} is skipped in {}", short.join(", "));
             let fix = format!("use a day up to 28, or L for the last day in the annotation {PREFIX}schedules");
-            Finding::new(Rule::ShortMonth, message, fix)
+            LintFinding::new(LintRule::ShortMonth, message, fix)
         })
     }
 }

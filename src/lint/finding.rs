@@ -1,53 +1,57 @@
-//! A finding, and the collector that rules report to.
+//! [`LintFinding`], one mistake that `lint` reports, and [`Check`], through which the rules read an object and report
+//! their findings about it.
 
 use std::fmt;
 
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Rule, Severity};
-use crate::manifest::{Object, Source, has_placeholder};
+use super::{LintRule, Severity};
+use crate::manifest::{ManifestObject, ManifestSource, has_placeholder};
 use crate::model::shortened;
-use crate::plan::{Problem, ProblemKind};
+use crate::plan::{PolicyProblem, ProblemKind};
 use crate::schema::path;
 
+/// The annotation that lists the ids of the rules to ignore for one object.
 pub(super) const IGNORE_ANNOTATION: &str = "cronjob-controller.dev/lint-ignore";
+/// The suggested fix for input that Helm, Kustomize or a similar tool has yet to process.
 pub(super) const RENDER_FIRST: &str = "render the manifest and pipe it into `lint -`";
-/// Messages quote values, which may be huge.
-const LONGEST_TEXT: usize = 600;
+/// Messages and fixes are truncated to this length, because they quote values, which may be huge.
+const MAX_TEXT_LENGTH: usize = 600;
 
-/// The order of the fields is the order of the output.
+/// One mistake, with its location and a suggested fix. Findings are sorted by their fields, in the order declared here.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(crate) struct Finding {
-    /// `-` for standard input.
+pub(crate) struct LintFinding {
+    /// The manifest file, if there is one; `-` for standard input.
     pub(crate) file: Option<String>,
     pub(crate) line: Option<usize>,
     pub(crate) object: Option<ObjectName>,
     pub(crate) field: Option<String>,
-    pub(crate) id: Rule,
+    pub(crate) id: LintRule,
     pub(crate) severity: Severity,
     pub(crate) message: String,
     pub(crate) fix: String,
-    /// All CronJobs of a finding that is about several.
+    /// All CronJobs involved, if the finding is about several.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) related: Vec<ObjectName>,
 }
 
-impl Finding {
-    pub(crate) fn new(id: Rule, message: impl Into<String>, fix: impl Into<String>) -> Self {
+impl LintFinding {
+    pub(crate) fn new(id: LintRule, message: impl Into<String>, fix: impl Into<String>) -> Self {
         let (file, line, object, field, related) = Default::default();
-        let [message, fix] = [message.into(), fix.into()].map(|text| shortened(text, LONGEST_TEXT));
+        let [message, fix] = [message.into(), fix.into()].map(|text| shortened(text, MAX_TEXT_LENGTH));
         Self { file, line, object, field, id, severity: id.severity(), message, fix, related }
     }
 
-    pub(super) fn of(problem: &Problem) -> Self {
+    /// Converts a problem that the controller's own parser found in an annotation or a calendar.
+    pub(super) fn of(problem: &PolicyProblem) -> Self {
         let rule = match problem.kind {
-            ProblemKind::Invalid => Rule::InvalidAnnotation,
-            ProblemKind::Ignored | ProblemKind::Ineffective => Rule::IgnoredAnnotation,
-            ProblemKind::Doubtful => Rule::AmbiguousAnnotation,
-            ProblemKind::InvalidCalendar(_) => Rule::InvalidCalendar,
-            ProblemKind::IncompleteCalendar(_) | ProblemKind::WorkingDay(_) => Rule::IncompleteCalendar,
-            ProblemKind::EndingCalendar(_) => Rule::CalendarEnds,
+            ProblemKind::Invalid => LintRule::InvalidAnnotation,
+            ProblemKind::Ignored | ProblemKind::Ineffective => LintRule::IgnoredAnnotation,
+            ProblemKind::Doubtful => LintRule::AmbiguousAnnotation,
+            ProblemKind::InvalidCalendar(_) => LintRule::InvalidCalendar,
+            ProblemKind::IncompleteCalendar(_) | ProblemKind::WorkingDay(_) => LintRule::IncompleteCalendar,
+            ProblemKind::EndingCalendar(_) => LintRule::CalendarEnds,
         };
         let effect = if problem.kind == ProblemKind::Invalid { "; this holds all runs" } else { "" };
         let severity =
@@ -55,17 +59,20 @@ impl Finding {
         Self { severity, ..Self::new(rule, problem.mistake.message.clone() + effect, &*problem.mistake.fix) }
     }
 
-    pub(super) fn at(self, source: Option<&Source>) -> Self {
+    /// Sets the file and the line.
+    pub(super) fn at(self, source: Option<&ManifestSource>) -> Self {
         let file = source.map(|source| source.path.display().to_string());
         Self { file, line: source.and_then(|source| source.line), ..self }
     }
 
-    pub(super) fn on(self, object: &Object, field: &str) -> Self {
+    /// Sets the object and the field, and with them the file and the line.
+    pub(super) fn on(self, object: &ManifestObject, field: &str) -> Self {
         Self { object: Some(ObjectName::of(object)), field: Some(field.to_owned()), ..self }
             .at(object.source_of(field).as_ref())
     }
 }
 
+/// Identifies the object of a finding. Displays as `namespace/name`.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ObjectName {
@@ -76,7 +83,7 @@ pub(crate) struct ObjectName {
 }
 
 impl ObjectName {
-    pub(super) fn of(object: &Object) -> Self {
+    pub(super) fn of(object: &ManifestObject) -> Self {
         Self {
             namespace: object.value["metadata"]["namespace"].as_str().map(str::to_owned),
             name: object.name().map(str::to_owned),
@@ -93,23 +100,24 @@ impl fmt::Display for ObjectName {
     }
 }
 
-/// The findings of one object.
+/// The check of one object. Rules read its fields by path, such as `spec.schedule`, and report their findings to it.
 pub(super) struct Check<'a> {
-    pub(super) object: &'a Object,
-    pub(super) findings: Vec<Finding>,
-    /// The rules that its annotation silences.
-    pub(super) ignored: Vec<Rule>,
+    pub(super) object: &'a ManifestObject,
+    pub(super) findings: Vec<LintFinding>,
+    /// The rules that the object's annotation `lint-ignore` disables.
+    pub(super) ignored: Vec<LintRule>,
 }
 
 impl<'a> Check<'a> {
-    pub(super) fn of(object: &'a Object) -> Self {
+    /// Starts the check of `object`. Parses its annotation `lint-ignore`, and reports any invalid ids in it.
+    pub(super) fn of(object: &'a ManifestObject) -> Self {
         let mut check = Self { object, findings: Vec::new(), ignored: Vec::new() };
         let field = annotation_field(IGNORE_ANNOTATION);
         let lines = check.get(&field).as_str().unwrap_or_default().lines().filter_map(|line| line.split('#').next());
         for id in lines.flat_map(|line| line.split([',', ';'])).flat_map(str::split_whitespace) {
-            match Rule::to_ignore(id) {
+            match LintRule::to_ignore(id) {
                 Ok(rule) => check.ignored.push(rule),
-                Err(mistake) => check.report(Rule::UnknownId, &field, mistake.message, mistake.fix),
+                Err(mistake) => check.report(LintRule::UnknownId, &field, mistake.message, mistake.fix),
             }
         }
         check
@@ -136,23 +144,24 @@ impl<'a> Check<'a> {
         (0..self.get(field).as_array().map_or(0, Vec::len)).map(|index| format!("{field}[{index}]")).collect()
     }
 
-    pub(super) fn report(&mut self, id: Rule, field: &str, message: impl Into<String>, fix: impl Into<String>) {
-        self.add(field, Finding::new(id, message, fix));
+    pub(super) fn report(&mut self, id: LintRule, field: &str, message: impl Into<String>, fix: impl Into<String>) {
+        self.add(field, LintFinding::new(id, message, fix));
     }
 
-    /// A finding about a value becomes a note if a tool has yet to fill in that value.
-    pub(super) fn add(&mut self, field: &str, finding: Finding) {
+    /// Adds a finding about `field`. If it is about a value that still has a template placeholder, a `not-checked` note
+    /// is added instead.
+    pub(super) fn add(&mut self, field: &str, finding: LintFinding) {
         let is_about_key = matches!(
             finding.id,
-            Rule::UnknownField
-                | Rule::DuplicateKey
-                | Rule::MisplacedMetadata
-                | Rule::IgnoredAnnotation
-                | Rule::TimeZoneInSchedule
+            LintRule::UnknownField
+                | LintRule::DuplicateKey
+                | LintRule::MisplacedMetadata
+                | LintRule::IgnoredAnnotation
+                | LintRule::TimeZoneInSchedule
         );
         let finding = match self.get(field).as_str() {
             Some(text) if !is_about_key && !self.object.is_exported() && has_placeholder(text) => {
-                Finding::new(Rule::NotChecked, format!("{text:?} has a placeholder"), RENDER_FIRST)
+                LintFinding::new(LintRule::NotChecked, format!("{text:?} has a placeholder"), RENDER_FIRST)
             }
             _ => finding,
         };
@@ -160,6 +169,7 @@ impl<'a> Check<'a> {
     }
 }
 
+/// The field path of the annotation `key`.
 pub(super) fn annotation_field(key: &str) -> String {
     format!("metadata.annotations.{key}")
 }

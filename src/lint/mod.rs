@@ -1,7 +1,11 @@
-//! Finds mistakes in CronJobs (`docs/guides/lint.md`).
+//! The rules of the `lint` command, which finds mistakes in CronJobs. `docs/guides/lint.md` describes it for users.
+//!
+//! Begin with [`LintReport::of`]. It takes an [`Input`] (the objects from manifests or from a cluster) and
+//! [`LintOptions`], and applies the rules to each object. A rule reports a [`LintFinding`] to the [`Check`] of that
+//! object. [`LintRule`] lists all rules, and most submodules implement one group of them.
 //!
 //! Invariants
-//! - No I/O: the same input and options give the same findings in the same order.
+//! - There is no I/O: the same input and options give the same findings in the same order.
 //! - An invalid field does not hide the findings in other fields.
 //! - Messages are not escaped; the code that prints them does that.
 
@@ -25,55 +29,62 @@ use serde::Serialize;
 
 use self::calendars::Calendars;
 pub(crate) use self::calendars::{Unavailable, calendar_of};
-use self::crowding::Scheduled;
+use self::crowding::ScheduledCronJob;
 use self::finding::{Check, RENDER_FIRST};
-pub(crate) use self::finding::{Finding, ObjectName};
+pub(crate) use self::finding::{LintFinding, ObjectName};
 pub(crate) use self::receivers::Receivers;
-pub(crate) use self::rule::{Rule, Severity};
-use crate::manifest::{Cause, Object, Problem, Search};
+pub(crate) use self::rule::{LintRule, Severity};
+use crate::manifest::{ManifestObject, ManifestProblem, ManifestProblemKind, Search};
 use crate::model::{Flavor, ObjectKey, WallTime};
 use crate::plan::{CronJobObject, Plan};
 use crate::schedule::Zone;
 
-pub(crate) struct Options {
-    /// Rules look ahead from this time.
+pub(crate) struct LintOptions {
+    /// The time from which the rules look at future runs.
     pub(crate) now: WallTime,
-    /// For CronJobs without `spec.timeZone`.
+    /// The time zone for CronJobs without `spec.timeZone`.
     pub(crate) zone: Zone,
-    pub(crate) ignored: Vec<Rule>,
-    /// The fewest starts in a crowded minute.
+    /// The rules that `--ignore` disables for all objects.
+    pub(crate) ignored: Vec<LintRule>,
+    /// The minimum number of CronJobs that must start in one minute for the rule `crowded-minute`.
     pub(crate) crowd_size: usize,
-    /// `None` if the configuration is unknown.
+    /// The notification receivers of the controller's configuration; `None` if that is unknown.
     pub(crate) receivers: Option<Receivers>,
 }
 
+/// The objects to check, and the errors that occurred while reading them.
 #[derive(Default)]
 pub(crate) struct Input {
     pub(crate) found: Search,
+    /// The calendar ConfigMaps that could not be fetched from the cluster.
     pub(crate) unavailable_calendars: BTreeMap<ObjectKey, Unavailable>,
-    /// The errors of failed requests for CronJobs.
+    /// The error messages of failed API requests for CronJobs.
     pub(crate) failures: Vec<String>,
 }
 
+/// The number of checked objects by kind, and of findings by severity.
 #[derive(Default, Serialize)]
-pub(crate) struct Summary {
+pub(crate) struct LintSummary {
     pub(crate) cronjobs: usize,
     pub(crate) patches: usize,
     pub(crate) calendars: usize,
     pub(crate) errors: usize,
     pub(crate) warnings: usize,
     pub(crate) notes: usize,
+    /// Findings that `--ignore` or the annotation `lint-ignore` suppressed.
     pub(crate) ignored: usize,
 }
 
+/// The result of `lint`. Its serialized form is the output of `-o json`.
 #[derive(Default, Serialize)]
-pub(crate) struct Report {
-    pub(crate) summary: Summary,
-    pub(crate) findings: Vec<Finding>,
+pub(crate) struct LintReport {
+    pub(crate) summary: LintSummary,
+    pub(crate) findings: Vec<LintFinding>,
 }
 
-impl Report {
-    pub(crate) fn of(input: &Input, options: &Options) -> Self {
+impl LintReport {
+    /// Applies all rules to `input`.
+    pub(crate) fn of(input: &Input, options: &LintOptions) -> Self {
         let (mut report, found) = (Self::default(), &input.found);
         let (mut calendars, mut scheduled) = (Calendars::new(input), Vec::new());
         for check in found.calendars.iter().map(|object| calendars.add(object, options)) {
@@ -91,7 +102,7 @@ impl Report {
             if let Some(flavor) = structure::check_type(&mut check) {
                 report.summary.cronjobs += 1;
                 let cronjob = check_cronjob(&mut check, flavor, &found.patches, &calendars, options);
-                scheduled.extend(cronjob.filter(|_| !check.ignored.contains(&Rule::CrowdedMinute)));
+                scheduled.extend(cronjob.filter(|_| !check.ignored.contains(&LintRule::CrowdedMinute)));
             }
             report.add(check.findings, &check.ignored, options);
         }
@@ -102,7 +113,7 @@ impl Report {
         report.add(input_findings(input), &[], options);
         if report.summary.cronjobs + report.summary.patches + report.summary.errors == 0 {
             let fix = "check the paths, the namespace or the selector, or pass `--ignore no-cronjobs`";
-            report.add(vec![Finding::new(Rule::NoCronJobs, "found no CronJob to check", fix)], &[], options);
+            report.add(vec![LintFinding::new(LintRule::NoCronJobs, "found no CronJob to check", fix)], &[], options);
         }
         report.findings.sort();
         report
@@ -110,10 +121,11 @@ impl Report {
 
     /// Whether all input could be read.
     pub(crate) fn is_complete(&self) -> bool {
-        self.findings.iter().all(|finding| finding.id != Rule::Unreadable)
+        self.findings.iter().all(|finding| finding.id != LintRule::Unreadable)
     }
 
-    fn add(&mut self, findings: Vec<Finding>, ignored: &[Rule], options: &Options) {
+    /// Adds and counts `findings`, except those of the rules that the object (`ignored`) or the options disable.
+    fn add(&mut self, findings: Vec<LintFinding>, ignored: &[LintRule], options: &LintOptions) {
         for finding in findings {
             if ignored.contains(&finding.id) || options.ignored.contains(&finding.id) {
                 self.summary.ignored += 1;
@@ -129,12 +141,13 @@ impl Report {
     }
 }
 
-/// The rules that also apply to a part of a CronJob.
+/// Applies the rules that look only at fields that are set, and so also suit a Kustomize patch. Returns the decoded
+/// CronJob, if it can be decoded.
 fn check_present_fields(
     check: &mut Check<'_>,
     flavor: Flavor,
     is_patch: bool,
-    options: &Options,
+    options: &LintOptions,
 ) -> Option<CronJobObject> {
     structure::check_duplicates(check);
     metadata::check_labels(check);
@@ -150,13 +163,14 @@ fn check_present_fields(
     Some(cronjob)
 }
 
+/// Applies the rules for one complete CronJob. Returns its schedule, if valid, for the rule `crowded-minute`.
 fn check_cronjob<'a>(
     check: &mut Check<'a>,
     flavor: Flavor,
-    patches: &[Object],
+    patches: &[ManifestObject],
     calendars: &Calendars<'_>,
-    options: &Options,
-) -> Option<Scheduled<'a>> {
+    options: &LintOptions,
+) -> Option<ScheduledCronJob<'a>> {
     structure::check_name(check);
     structure::check_required(check, flavor, patches);
     pod::check_mounts(check, flavor, patches);
@@ -166,27 +180,39 @@ fn check_cronjob<'a>(
     runs::check_time_limit(check, flavor, &cronjob);
     let calendar = calendars.resolve(check, &cronjob);
     let plan = Plan::of(cronjob.into(), calendar, options.zone, options.now);
-    let agenda = plan.timetable().ok()?.clone();
-    runs::check_times(check, &plan, &agenda, options);
-    Some(Scheduled { object: check.object, plan, agenda })
+    let pending_runs = plan.pending_runs().ok()?.clone();
+    runs::check_times(check, &plan, &pending_runs, options);
+    Some(ScheduledCronJob { object: check.object, plan, pending_runs })
 }
 
-/// The findings for input that yielded no object.
-fn input_findings(input: &Input) -> Vec<Finding> {
-    let at = |problem: &Problem, rule, fallback| {
-        Finding::new(rule, problem.cause.to_string(), problem.cause.fix().unwrap_or(fallback)).at(Some(&problem.source))
+/// The findings for files, documents and API requests that yielded no object to check.
+fn input_findings(input: &Input) -> Vec<LintFinding> {
+    let finding_for = |problem: &ManifestProblem, rule, fallback| {
+        LintFinding::new(rule, problem.cause.to_string(), problem.cause.fix().unwrap_or(fallback))
+            .at(Some(&problem.source))
     };
     let errors = input.found.errors.iter().map(|problem| match problem.cause {
-        Cause::Unreadable(_) => at(problem, Rule::Unreadable, "check the path, its permissions and its encoding"),
-        Cause::DuplicateKey(_) => at(problem, Rule::InvalidYaml, "put a line with `---` between the objects"),
-        _ => at(problem, Rule::InvalidYaml, "check the indentation and the quotes in this line and those above"),
+        ManifestProblemKind::Unreadable(_) => {
+            finding_for(problem, LintRule::Unreadable, "check the path, its permissions and its encoding")
+        }
+        ManifestProblemKind::DuplicateKey(_) => {
+            finding_for(problem, LintRule::InvalidYaml, "put a line with `---` between the objects")
+        }
+        _ => finding_for(
+            problem,
+            LintRule::InvalidYaml,
+            "check the indentation and the quotes in this line and those above",
+        ),
     });
     let skipped = input.found.skipped.iter().map(|problem| match problem.cause {
-        Cause::Unreadable(_) | Cause::Syntax { .. } => {
-            at(problem, Rule::NotChecked, "repair the file if it is a manifest")
+        ManifestProblemKind::Unreadable(_) | ManifestProblemKind::Syntax { .. } => {
+            finding_for(problem, LintRule::NotChecked, "repair the file if it is a manifest")
         }
-        _ => at(problem, Rule::NotChecked, RENDER_FIRST),
+        _ => finding_for(problem, LintRule::NotChecked, RENDER_FIRST),
     });
     let fix = "check the kubeconfig and your permission to list CronJobs, or narrow the check with -n or --api";
-    errors.chain(skipped).chain(input.failures.iter().map(|error| Finding::new(Rule::Unreadable, error, fix))).collect()
+    errors
+        .chain(skipped)
+        .chain(input.failures.iter().map(|error| LintFinding::new(LintRule::Unreadable, error, fix)))
+        .collect()
 }

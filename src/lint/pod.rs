@@ -1,4 +1,6 @@
-//! Rules for Pod templates, and for the syntax of labels.
+//! Lint rules for the Pod templates of a CronJob, and for the syntax of label and annotation keys and label values.
+//!
+//! An argument such as `container`, `volume` or `field` is the path of that item in the CronJob, not its value.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +8,12 @@ use serde_json::Value;
 
 use super::finding::{Check, RENDER_FIRST};
 use super::structure::{check_choice, pod_templates};
-use super::{Finding, Rule, Severity, resources, suggest};
-use crate::manifest::{Object, has_placeholder};
+use super::{LintFinding, LintRule, Severity, resources, suggest};
+use crate::manifest::{ManifestObject, has_placeholder};
 use crate::model::Flavor;
 use crate::schema::{names, path};
 
+// The consequences of a mistake, which are appended to the message of a finding.
 const REJECTS_CRONJOB: &str = "the API server rejects the CronJob";
 const REJECTS_JOBS: &str = "the API server accepts the CronJob, but rejects its Jobs";
 const REJECTS_PODS: &str = "the API server accepts the CronJob, but rejects its Pods";
@@ -18,20 +21,20 @@ const NEVER_STARTS: &str = "the API server accepts it, but the container never s
 const LABEL_SYNTAX: &str = "up to 63 letters and digits, with `-`, `_` or `.` between them";
 
 /// Checks one Pod template.
-pub(super) struct Pod<'c, 'a> {
+pub(super) struct PodCheck<'c, 'a> {
     pub(super) check: &'c mut Check<'a>,
-    /// The path of its `spec`.
+    /// The path of the template's `spec`.
     pub(super) spec: String,
-    /// What an invalid Pod template leads to.
+    /// The end of each message, which says what the API server does with an invalid Pod template.
     rejection: &'static str,
 }
 
-/// The rules that also apply to a part of a CronJob.
+/// Applies the rules that look only at fields that are set, and so also suit a Kustomize patch.
 pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor) {
     check_metadata(check, "metadata", REJECTS_CRONJOB);
     check_metadata(check, "spec.jobTemplate.metadata", REJECTS_JOBS);
     for template in pod_templates(check, flavor) {
-        let mut pod = Pod::new(check, flavor, &template);
+        let mut pod = PodCheck::new(check, flavor, &template);
         check_metadata(pod.check, &format!("{template}.metadata"), pod.rejection);
         check_labels(pod.check, &format!("{}.nodeSelector", pod.spec), pod.rejection);
         let (containers, volumes) = (containers(pod.check, &pod.spec), pod.volumes());
@@ -44,36 +47,47 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor) {
     }
 }
 
-/// Each mount needs a volume. A Kustomize base may leave that to one of `patches`.
-pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[Object]) {
+/// Checks that each volume mount has a volume, and that references have their required fields. A Kustomize base may
+/// leave both to one of `patches`.
+pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[ManifestObject]) {
     for template in pod_templates(check, flavor) {
-        let (own, mut pod) = (check.object, Pod::new(check, flavor, &template));
+        let (cronjob, mut pod) = (check.object, PodCheck::new(check, flavor, &template));
         let volumes = format!("{}.volumes", pod.spec);
-        let known = volume_names(own, &volumes);
-        let patched: BTreeSet<_> =
-            patches.iter().filter(|it| it.name() == own.name()).flat_map(|it| volume_names(it, &volumes)).collect();
-        if patches.iter().all(|patch| patch.name() != own.name()) {
+        let known = volume_names(cronjob, &volumes);
+        let patched: BTreeSet<_> = patches
+            .iter()
+            .filter(|patch| patch.name() == cronjob.name())
+            .flat_map(|patch| volume_names(patch, &volumes))
+            .collect();
+        if patches.iter().all(|patch| patch.name() != cronjob.name()) {
             pod.check_references();
         }
         let is_unrendered = known.iter().any(|name| has_placeholder(name));
         for container in containers(pod.check, &pod.spec) {
-            for field in pod.check.items(&format!("{container}.volumeMounts")).into_iter().map(|it| it + ".name") {
+            for field in pod.check.items(&format!("{container}.volumeMounts")).into_iter().map(|mount| mount + ".name")
+            {
                 let Some(name) = pod.check.text(&field).filter(|name| !known.contains(name)) else { continue };
                 if is_unrendered || patched.contains(name) {
                     let message = format!("the volume {name:?} is left to a patch or a placeholder");
-                    pod.check.report(Rule::NotChecked, &field, message, RENDER_FIRST);
+                    pod.check.report(LintRule::NotChecked, &field, message, RENDER_FIRST);
                     continue;
                 }
                 let nearest = suggest::nearest(name, known.iter().copied().take(100));
-                let fix = nearest.map_or_else(|| format!("add it to {volumes}"), |it| format!("did you mean {it}?"));
-                pod.reject(Rule::InvalidVolume, &field, &format!("there is no volume {name:?}"), &fix);
+                let fix =
+                    nearest.map_or_else(|| format!("add it to {volumes}"), |volume| format!("did you mean {volume}?"));
+                pod.reject(LintRule::InvalidVolume, &field, &format!("there is no volume {name:?}"), &fix);
             }
         }
     }
 }
 
-fn volume_names<'a>(object: &'a Object, field: &str) -> BTreeSet<&'a str> {
-    path::get(&object.value, field).as_array().into_iter().flatten().filter_map(|it| it["name"].as_str()).collect()
+fn volume_names<'a>(object: &'a ManifestObject, field: &str) -> BTreeSet<&'a str> {
+    path::get(&object.value, field)
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|volume| volume["name"].as_str())
+        .collect()
 }
 
 /// The paths of the init containers and containers in the Pod spec at `spec`.
@@ -81,14 +95,15 @@ pub(super) fn containers(check: &Check<'_>, spec: &str) -> Vec<String> {
     ["initContainers", "containers"].iter().flat_map(|list| check.items(&format!("{spec}.{list}"))).collect()
 }
 
-impl<'c, 'a> Pod<'c, 'a> {
+impl<'c, 'a> PodCheck<'c, 'a> {
     fn new(check: &'c mut Check<'a>, flavor: Flavor, template: &str) -> Self {
         // Which of Volcano's objects is rejected first depends on its schemas and webhooks.
         let rejection = if flavor == Flavor::Volcano { "the API server rejects such a Pod" } else { REJECTS_CRONJOB };
         Self { check, spec: format!("{template}.spec"), rejection }
     }
 
-    pub(super) fn reject(&mut self, rule: Rule, field: &str, problem: &str, fix: &str) {
+    /// Reports a mistake for which the API server rejects the Pod template.
+    pub(super) fn reject(&mut self, rule: LintRule, field: &str, problem: &str, fix: &str) {
         self.check.report(rule, field, format!("{problem}; {}", self.rejection), fix);
     }
 
@@ -96,7 +111,8 @@ impl<'c, 'a> Pod<'c, 'a> {
         self.check.items(&format!("{}.volumes", self.spec))
     }
 
-    /// The field `key` of each of `items` that repeats the value of an earlier one.
+    /// Finds the `items` whose field `key` has the same value as in an earlier item. Returns the path and the value of
+    /// each such field.
     fn repeated(&self, items: &[String], key: &str) -> Vec<(String, &'a str)> {
         let mut seen = BTreeSet::new();
         let fields = items.iter().map(|item| format!("{item}.{key}"));
@@ -108,11 +124,16 @@ impl<'c, 'a> Pod<'c, 'a> {
         for field in items.iter().map(|item| format!("{item}.name")) {
             if let Some(name) = self.check.text(&field).filter(|name| !names::dns_label(name).is_empty()) {
                 let fix = "use up to 63 lowercase letters and digits, with `-` between them";
-                self.reject(Rule::InvalidName, &field, &format!("{name:?} is not a DNS label"), fix);
+                self.reject(LintRule::InvalidName, &field, &format!("{name:?} is not a DNS label"), fix);
             }
         }
         for (field, name) in self.repeated(items, "name") {
-            self.reject(Rule::DuplicateName, &field, &format!("the name {name:?} is used twice"), "rename one of them");
+            self.reject(
+                LintRule::DuplicateName,
+                &field,
+                &format!("the name {name:?} is used twice"),
+                "rename one of them",
+            );
         }
     }
 
@@ -121,14 +142,14 @@ impl<'c, 'a> Pod<'c, 'a> {
             (format!("{}.serviceAccountName", self.spec), format!("{}.activeDeadlineSeconds", self.spec));
         if let Some(name) = self.check.text(&account).filter(|name| !names::dns_subdomain(name).is_empty()) {
             let fix = "use lowercase letters and digits, with `-` or `.` between them";
-            self.reject(Rule::InvalidName, &account, &format!("{name:?} is not a DNS name"), fix);
+            self.reject(LintRule::InvalidName, &account, &format!("{name:?} is not a DNS name"), fix);
         }
         if self.check.get(&deadline).as_i64().is_some_and(|seconds| seconds < 1) {
-            self.reject(Rule::InvalidValue, &deadline, "it must be at least 1", "remove it for no limit");
+            self.reject(LintRule::InvalidValue, &deadline, "it must be at least 1", "remove it for no limit");
         }
     }
 
-    /// Each reference must name what it refers to.
+    /// Checks that each volume source and each `valueFrom` has the field that says what it refers to.
     fn check_references(&mut self) {
         const OF_VOLUMES: [(&str, &str); 4] = [
             ("configMap", "name"),
@@ -141,10 +162,12 @@ impl<'c, 'a> Pod<'c, 'a> {
         let containers = containers(self.check, &self.spec);
         let variables = containers.iter().flat_map(|container| self.check.items(&format!("{container}.env"))).collect();
         for (items, references) in [(self.volumes(), &OF_VOLUMES[..]), (variables, &OF_VARIABLES)] {
-            for (item, (source, key)) in items.iter().flat_map(|item| references.iter().map(move |it| (item, it))) {
+            for (item, (source, key)) in
+                items.iter().flat_map(|item| references.iter().map(move |reference| (item, reference)))
+            {
                 let (source, field) = (format!("{item}.{source}"), format!("{item}.{source}.{key}"));
                 if self.check.get(&source).is_object() && self.check.get(&field).is_null() {
-                    self.reject(Rule::MissingField, &field, "it is required", "add it");
+                    self.reject(LintRule::MissingField, &field, "it is required", "add it");
                 }
             }
         }
@@ -155,12 +178,12 @@ impl<'c, 'a> Pod<'c, 'a> {
         let image = format!("{container}.image");
         if let Some(text) = self.check.text(&image).filter(|text| text.trim() != *text) {
             let message = format!("{text:?} has surrounding white space; {REJECTS_PODS}");
-            self.check.report(Rule::InvalidValue, &image, message, "remove it; a block scalar needs `|-` or `>-`");
+            self.check.report(LintRule::InvalidValue, &image, message, "remove it; a block scalar needs `|-` or `>-`");
         }
         if let Some(text) = self.check.text(&image).filter(|text| is_malformed_image(text)) {
             let message = format!("{text:?} is not an image reference; {NEVER_STARTS}");
             self.check.report(
-                Rule::InvalidValue,
+                LintRule::InvalidValue,
                 &image,
                 message,
                 "write REGISTRY/NAME:TAG without a scheme, with NAME in lower case",
@@ -169,21 +192,24 @@ impl<'c, 'a> Pod<'c, 'a> {
         let program = format!("{container}.command[0]");
         if let Some(text) = self.check.text(&program).filter(|text| text.trim().contains(' ') && !text.contains('\\')) {
             let message = format!("{text:?} is taken for the name of one program, since no shell splits it");
-            let finding =
-                Finding::new(Rule::InvalidValue, message, "write one item for each word, or begin with `sh, -c`");
-            self.check.add(&program, Finding { severity: Severity::Warning, ..finding });
+            let finding = LintFinding::new(
+                LintRule::InvalidValue,
+                message,
+                "write one item for each word, or begin with `sh, -c`",
+            );
+            self.check.add(&program, LintFinding { severity: Severity::Warning, ..finding });
         }
         self.check_variables(&self.check.items(&format!("{container}.env")));
         let mounts = self.check.items(&format!("{container}.volumeMounts"));
         for (field, path) in self.repeated(&mounts, "mountPath") {
             let problem = format!("{path:?} is mounted twice");
-            self.reject(Rule::InvalidVolume, &field, &problem, "use another path, or one projected volume");
+            self.reject(LintRule::InvalidVolume, &field, &problem, "use another path, or one projected volume");
         }
         for field in mounts.iter().map(|mount| format!("{mount}.subPath")) {
             let leaves_volume = |path: &&str| path.starts_with('/') || path.split('/').any(|part| part == "..");
             if let Some(path) = self.check.text(&field).filter(leaves_volume) {
                 let problem = format!("{path:?} is not a path within the volume");
-                self.reject(Rule::InvalidVolume, &field, &problem, "write a relative path without `..`");
+                self.reject(LintRule::InvalidVolume, &field, &problem, "write a relative path without `..`");
             }
         }
     }
@@ -191,20 +217,26 @@ impl<'c, 'a> Pod<'c, 'a> {
     fn check_variables(&mut self, variables: &[String]) {
         for (field, name) in self.repeated(variables, "name") {
             let value = self.check.text(&format!("{}value", field.trim_end_matches("name")));
+            // Extending the earlier value, as in `PATH=$(PATH):/bin`, is intentional.
             if value.is_some_and(|value| value.contains(&format!("$({name})"))) {
                 continue;
             }
             let message = format!("the variable {name:?} is set twice; the API server accepts this, and the last wins");
-            let finding = Finding::new(Rule::DuplicateName, message, "remove one of them");
-            self.check.add(&field, Finding { severity: Severity::Warning, ..finding });
+            let finding = LintFinding::new(LintRule::DuplicateName, message, "remove one of them");
+            self.check.add(&field, LintFinding { severity: Severity::Warning, ..finding });
         }
         for variable in variables {
             let (name, source) = (format!("{variable}.name"), format!("{variable}.valueFrom"));
             if let Some(text) = self.check.text(&name).filter(|text| text.contains('=')) {
-                self.reject(Rule::InvalidName, &name, &format!("{text:?} contains `=`"), "put the value under `value`");
+                self.reject(
+                    LintRule::InvalidName,
+                    &name,
+                    &format!("{text:?} contains `=`"),
+                    "put the value under `value`",
+                );
             }
             if self.check.text(&format!("{variable}.value")).is_some() && !self.check.get(&source).is_null() {
-                self.reject(Rule::InvalidValue, &source, "both value and valueFrom are set", "remove one of them");
+                self.reject(LintRule::InvalidValue, &source, "both value and valueFrom are set", "remove one of them");
             }
         }
     }
@@ -213,18 +245,24 @@ impl<'c, 'a> Pod<'c, 'a> {
         let sources: Vec<_> = self.check.entries(volume).filter(|(_, value)| value.is_object()).collect();
         if let [(one, _), (other, _), ..] = sources[..] {
             let problem = format!("the volume has both {one} and {other}");
-            self.reject(Rule::InvalidVolume, volume, &problem, "keep one source, or split it into two volumes");
+            self.reject(LintRule::InvalidVolume, volume, &problem, "keep one source, or split it into two volumes");
         }
         for (name, source) in sources {
             if let Some(mode) = source["defaultMode"].as_i64().filter(|mode| !(0..=0o777).contains(mode)) {
                 let (field, problem) = (format!("{volume}.{name}.defaultMode"), format!("{mode} is not a file mode"));
-                self.reject(Rule::InvalidVolume, &field, &problem, "write it in octal with a leading 0, as in 0755");
+                self.reject(
+                    LintRule::InvalidVolume,
+                    &field,
+                    &problem,
+                    "write it in octal with a leading 0, as in 0755",
+                );
             }
         }
     }
 }
 
-/// Only the registry and the tag may have capitals. A name in capitals alone is left for a tool to replace.
+/// Whether `image` is clearly not an image reference. Only the registry and the tag may have upper-case letters, but a
+/// name that is all upper case is assumed to be a placeholder that a tool replaces.
 fn is_malformed_image(image: &str) -> bool {
     let path = image.split_once('/').map_or(image, |(_, path)| path);
     let name = path.split([':', '@']).next().unwrap_or_default();
@@ -237,7 +275,7 @@ fn check_metadata(check: &mut Check<'_>, metadata: &str, rejection: &str) {
     check_labels(check, &format!("{metadata}.labels"), rejection);
     let annotations = format!("{metadata}.annotations");
     for (key, _) in check.entries(&annotations) {
-        // Only annotations may have capitals in their prefix.
+        // Unlike a label key, an annotation key may have upper-case letters in its prefix.
         check_key(check, &format!("{annotations}.{key}"), &key.to_lowercase(), rejection);
     }
 }
@@ -250,7 +288,7 @@ fn check_labels(check: &mut Check<'_>, labels: &str, rejection: &str) {
             && !names::label_value(text).is_empty()
         {
             let message = format!("{text:?} is not a label value; {rejection}");
-            check.report(Rule::InvalidLabel, &field, message, format!("use {LABEL_SYNTAX}"));
+            check.report(LintRule::InvalidLabel, &field, message, format!("use {LABEL_SYNTAX}"));
         }
     }
 }
@@ -258,10 +296,10 @@ fn check_labels(check: &mut Check<'_>, labels: &str, rejection: &str) {
 fn check_key(check: &mut Check<'_>, field: &str, key: &str, rejection: &str) {
     let finding = match key {
         _ if names::qualified_name(key).is_empty() => return,
-        _ if has_placeholder(key) => Finding::new(Rule::NotChecked, "the key has a placeholder", RENDER_FIRST),
+        _ if has_placeholder(key) => LintFinding::new(LintRule::NotChecked, "the key has a placeholder", RENDER_FIRST),
         _ => {
             let fix = format!("use {LABEL_SYNTAX}, after an optional prefix such as `example.com/`");
-            Finding::new(Rule::InvalidLabel, format!("the key is not valid; {rejection}"), fix)
+            LintFinding::new(LintRule::InvalidLabel, format!("the key is not valid; {rejection}"), fix)
         }
     };
     check.findings.push(finding.on(check.object, field));

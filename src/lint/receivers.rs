@@ -1,14 +1,17 @@
-//! The rule for the receivers that a CronJob names.
+//! The lint rule `unknown-receiver`: each notification receiver that a CronJob names in its annotation `notify` must be
+//! configured for the CronJob's namespace.
 
-use super::Rule;
+use super::LintRule;
 use super::finding::{Check, annotation_field};
 use crate::manifest::has_placeholder;
 use crate::notify::{Directory, NotificationConfig};
 use crate::plan::{CronJobObject, PREFIX};
 
+/// The notification receivers of the controller's configuration.
 pub(crate) struct Receivers {
     configured: Directory,
-    /// For manifests that get their namespace when they are applied.
+    /// The same receivers without their restrictions to namespaces, for manifests that get their namespace only when
+    /// they are applied.
     in_any_namespace: Directory,
 }
 
@@ -21,12 +24,12 @@ impl Receivers {
 
     pub(super) fn check(&self, check: &mut Check<'_>, cronjob: &CronJobObject) {
         let field = annotation_field(&format!("{PREFIX}notify"));
-        let namespace = check.text("metadata.namespace").filter(|it| !has_placeholder(it));
+        let namespace = check.text("metadata.namespace").filter(|namespace| !has_placeholder(namespace));
         let directory = if namespace.is_some() { &self.configured } else { &self.in_any_namespace };
         for unknown in directory.unknown(namespace.unwrap_or_default(), cronjob.subscription()) {
             let message = namespace.map_or(format!("no receiver is named {:?}", unknown.name), |_| unknown.to_string());
             check.report(
-                Rule::UnknownReceiver,
+                LintRule::UnknownReceiver,
                 &field,
                 message,
                 "name a receiver of notifications.receivers in --config",

@@ -1,20 +1,22 @@
-//! Rules for the requests, limits and other quantities of a Pod template.
+//! Lint rules for the resource requests, limits and other quantities of a Pod template.
 
 use serde_json::Value;
 
-use super::pod::Pod;
-use super::{Rule, suggest};
+use super::pod::PodCheck;
+use super::{LintRule, suggest};
 use crate::manifest::has_placeholder;
 use crate::schema::quantity;
 
 /// The resources that may have a request below their limit, or without one.
 const STANDARD: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
-/// A smaller size without a unit, or with `m`, was meant as megabytes.
-const FEWEST_BYTES: i128 = 1_000_000;
-/// This many CPUs were meant as thousandths.
+/// A size below this many bytes that has no unit, or the unit `m`, was probably meant as megabytes.
+const MIN_PLAUSIBLE_BYTES: i128 = 1_000_000;
+/// This many CPUs or more were probably meant as millicores.
 const TOO_MANY_CPUS: i128 = 500;
 
-pub(super) fn check(pod: &mut Pod<'_, '_>, containers: &[String], volumes: &[String]) {
+/// Checks the resources of the Pod and of `containers`, and the size limits of `volumes`. Both are lists of field
+/// paths.
+pub(super) fn check(pod: &mut PodCheck<'_, '_>, containers: &[String], volumes: &[String]) {
     for parent in containers.iter().chain([&pod.spec.clone()]) {
         check_resources(pod, &format!("{parent}.resources"));
     }
@@ -23,7 +25,7 @@ pub(super) fn check(pod: &mut Pod<'_, '_>, containers: &[String], volumes: &[Str
     }
 }
 
-fn check_resources(pod: &mut Pod<'_, '_>, resources: &str) {
+fn check_resources(pod: &mut PodCheck<'_, '_>, resources: &str) {
     let [requests, limits] = ["requests", "limits"].map(|list| format!("{resources}.{list}"));
     for list in [&requests, &limits] {
         for (name, _) in pod.check.entries(list) {
@@ -37,7 +39,7 @@ fn check_resources(pod: &mut Pod<'_, '_>, resources: &str) {
                 let fix = suggest::nearest(name, STANDARD)
                     .unwrap_or("cpu, memory, ephemeral-storage, or a name with a domain such as nvidia.com/gpu");
                 pod.reject(
-                    Rule::InvalidResources,
+                    LintRule::InvalidResources,
                     &field,
                     &format!("{name:?} is not a resource"),
                     &format!("write {fix}"),
@@ -47,21 +49,23 @@ fn check_resources(pod: &mut Pod<'_, '_>, resources: &str) {
     }
     for (name, request) in pod.check.entries(&requests) {
         let (field, limit) = (format!("{requests}.{name}"), pod.check.get(&format!("{limits}.{name}")));
-        let is_exact = is_extended(name) || name.starts_with("hugepages-");
+        let must_equal_limit = is_extended(name) || name.starts_with("hugepages-");
         let (problem, fix) = match amount(request).zip(amount(limit)) {
-            Some((asked, most)) if asked > most => {
+            Some((requested, allowed)) if requested > allowed => {
                 (format!("the request {request} exceeds the limit {limit}"), "lower the request or raise the limit")
             }
-            amounts if is_exact && amounts.map_or(limit.is_null(), |(asked, most)| asked != most) => {
+            amounts
+                if must_equal_limit && amounts.map_or(limit.is_null(), |(requested, allowed)| requested != allowed) =>
+            {
                 (format!("{name} needs a limit that equals its request"), "set only the limit")
             }
             _ => continue,
         };
-        pod.reject(Rule::InvalidResources, &field, &problem, fix);
+        pod.reject(LintRule::InvalidResources, &field, &problem, fix);
     }
 }
 
-/// Whether a device plugin or an operator provides the resource.
+/// Whether `name` is an extended resource, such as one that a device plugin provides.
 fn is_extended(name: &str) -> bool {
     name.contains('/') && !name.contains("kubernetes.io/")
 }
@@ -70,17 +74,19 @@ fn text(value: &Value) -> Option<String> {
     value.as_str().map(str::to_owned).or_else(|| value.as_number().map(ToString::to_string))
 }
 
+/// The quantity in thousandths of its unit, or `None` if `value` is not a quantity.
 fn amount(value: &Value) -> Option<i128> {
     quantity::milli(&text(value)?)
 }
 
-fn check_amount(pod: &mut Pod<'_, '_>, field: &str, resource: &str) {
+/// Reports the quantity at `field` if it is invalid for `resource`, or probably has the wrong unit.
+fn check_amount(pod: &mut PodCheck<'_, '_>, field: &str, resource: &str) {
     let Some(text) = text(pod.check.get(field)) else { return };
     let (number, unit) =
         text.trim().split_at(text.trim().find(|c| !matches!(c, '0'..='9' | '.')).unwrap_or(text.trim().len()));
     let is_size = matches!(resource, "memory" | "ephemeral-storage");
     let mut reject =
-        |problem: &str, fix: &str| pod.reject(Rule::InvalidResources, field, &format!("{text:?} {problem}"), fix);
+        |problem: &str, fix: &str| pod.reject(LintRule::InvalidResources, field, &format!("{text:?} {problem}"), fix);
     let (effect, fix) = match quantity::milli(&text) {
         None => {
             let prefix = unit.trim().chars().next().map(|c| c.to_ascii_uppercase()).filter(|c| "KMGT".contains(*c));
@@ -94,12 +100,12 @@ fn check_amount(pod: &mut Pod<'_, '_>, field: &str, resource: &str) {
         Some(milli) if is_extended(resource) && milli % 1000 != 0 => {
             return reject("is a fraction", "write a whole number");
         }
-        Some(milli @ 1..) if is_size && milli / 1000 < FEWEST_BYTES && matches!(unit, "" | "m") => {
+        Some(milli @ 1..) if is_size && milli / 1000 < MIN_PLAUSIBLE_BYTES && matches!(unit, "" | "m") => {
             (if unit == "m" { "thousandths of a byte" } else { "bytes" }, format!("write {number}Mi"))
         }
         Some(milli) if resource == "cpu" && milli / 1000 >= TOO_MANY_CPUS => ("whole CPUs", format!("write {number}m")),
         Some(_) => return,
     };
     let message = format!("{text:?} counts {effect}; the API server accepts this, but the Pods are unlikely to run");
-    pod.check.report(Rule::UnlikelyQuantity, field, message, fix);
+    pod.check.report(LintRule::UnlikelyQuantity, field, message, fix);
 }

@@ -1,9 +1,11 @@
-//! The rules. Their ids are stable, because users keep them in manifests and pipelines.
+//! The list of lint rules, each with its id, default severity and summary. The ids must stay stable, because users keep
+//! them in manifests and pipelines.
 
 use serde::{Serialize, Serializer};
 
 use crate::plan::Mistake;
 
+/// How serious a finding is, from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
@@ -25,19 +27,20 @@ impl Severity {
     }
 }
 
+/// Defines `LintRule` from one row for each rule: its variant, id, default severity and summary.
 macro_rules! rules {
     ($($name:ident $id:literal $severity:ident $summary:literal,)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum Rule { $($name,)* }
+        pub(crate) enum LintRule { $($name,)* }
 
-        impl Rule {
+        impl LintRule {
             pub(crate) const ALL: &[Self] = &[$(Self::$name,)*];
 
             pub(crate) fn id(self) -> &'static str {
                 match self { $(Self::$name => $id,)* }
             }
 
-            /// The usual severity of its findings.
+            /// The default severity of the rule's findings. A single finding may have a lower one.
             pub(crate) fn severity(self) -> Severity {
                 match self { $(Self::$name => Severity::$severity,)* }
             }
@@ -97,8 +100,8 @@ rules! {
     NotChecked "not-checked" Note "a template, a placeholder or a calendar could not be checked",
 }
 
-impl Rule {
-    /// The rule that a user wants to ignore.
+impl LintRule {
+    /// Parses an id from `--ignore` or from the annotation `lint-ignore`. The rule `unreadable` cannot be ignored.
     pub(crate) fn to_ignore(id: &str) -> Result<Self, Mistake> {
         let id = id.trim();
         match Self::ALL.iter().find(|rule| rule.id() == id) {
@@ -113,7 +116,7 @@ impl Rule {
     }
 }
 
-impl Serialize for Rule {
+impl Serialize for LintRule {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.id())
     }

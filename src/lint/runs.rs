@@ -1,4 +1,5 @@
-//! Rules for runs that would be lost, repeated or blocked.
+//! Lint rules for runs that would be lost, repeated or blocked: by policy annotations, daylight saving time, a short
+//! starting deadline or a stuck Job.
 
 use std::sync::Arc;
 
@@ -7,49 +8,54 @@ use chrono::TimeDelta;
 use super::expression::{schedule_field, split_zone};
 use super::finding::{Check, annotation_field};
 use super::structure::{JOB_SPEC, pod_templates};
-use super::{Options, Rule};
+use super::{LintOptions, LintRule};
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, Policy, WallTime};
-use crate::plan::{Agenda, CronJobObject, Dst, PREFIX, Plan};
+use crate::plan::{CronJobObject, Dst, PREFIX, PendingRuns, Plan};
 use crate::schedule::{Zone, clock_change};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 const HOUR: TimeDelta = TimeDelta::hours(1);
-/// 53 weeks: a change on a given Sunday of a month recurs within this time.
+/// How far ahead clock changes are examined. A change on a given Sunday of a month recurs within 53 weeks.
 const YEAR: TimeDelta = TimeDelta::weeks(53);
-const SHORTEST_DEADLINE_S: i64 = 10;
+const MIN_SAFE_DEADLINE_S: i64 = 10;
 
-pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, agenda: &Agenda, options: &Options) {
+/// Reports a CronJob that has no future run, and runs that a clock change skips or repeats.
+pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, pending_runs: &PendingRuns, options: &LintOptions) {
     let cronjob = plan.cronjob();
     let (now, field) = (options.now, schedule_field(cronjob));
-    let is_possible = cronjob.policy().schedules.is_some() || agenda.times().next(now, options.zone).is_some();
-    if is_possible && !cronjob.spec.suspend && agenda.runs_after(now).next().is_none() {
+    let is_possible = cronjob.policy().schedules.is_some() || pending_runs.times().next(now, options.zone).is_some();
+    if is_possible && !cronjob.spec.suspend && pending_runs.runs_after(now).next().is_none() {
         let message = format!("the policies allow no run after {}", now.format("%Y-%m-%d %H:%M UTC"));
         check.report(
-            Rule::NoFutureRuns,
+            LintRule::NoFutureRuns,
             &field,
             message,
             "change not-after, exclude, calendar or schedules, or delete the CronJob",
         );
     }
-    if agenda.times().pauses_in_repeated_hour() {
+    if pending_runs.times().pauses_in_repeated_hour() {
         let message = "no run starts during the hour that repeats when the clocks go back";
-        check.report(Rule::DstPause, &annotation_field(&format!("{PREFIX}dst")), message, "write auto");
+        check.report(LintRule::DstPause, &annotation_field(&format!("{PREFIX}dst")), message, "write auto");
     }
-    if cronjob.policy().dst != Dst::Upstream || agenda.times().interval_s().is_some() {
+    if cronjob.policy().dst != Dst::Upstream || pending_runs.times().interval_s().is_some() {
         return;
     }
-    let (zone, mut reported) = (agenda.zone(), Vec::new());
+    let (zone, mut reported) = (pending_runs.zone(), Vec::new());
     for change in clock_change::between(zone, now, now + YEAR) {
-        // With the smaller offset, the period after the change shows the local times that are skipped or repeated.
+        // Evaluate the schedule with the smaller of the two UTC offsets, as if the clocks did not change. The period
+        // right after the change then has the local times that are skipped or repeated.
         let fixed = Zone::fixed(zone.offset_s(change.at - SECOND).min(zone.offset_s(change.at)));
         let unchanged = Plan::of(without_zone(cronjob).into(), plan.calendar().cloned(), fixed, now);
-        let Ok(unchanged) = unchanged.timetable() else { return };
+        let Ok(unchanged) = unchanged.pending_runs() else { return };
         let is_scheduled = |at: WallTime| unchanged.times().next(at - SECOND, fixed) == Some(at);
         let mut affected = unchanged.runs_between(change.at - SECOND, change.at + change.length() - SECOND);
-        // An hourly schedule keeps its interval.
+        // A schedule that also fires an hour before and after keeps its interval, so it is not reported.
         let Some(at) = affected.find(|at| !is_scheduled(*at - HOUR) || !is_scheduled(*at + HOUR)) else { continue };
-        let (rule, effect) =
-            if change.goes_forward() { (Rule::DstGap, "is skipped") } else { (Rule::DstRepeat, "starts twice") };
+        let (rule, effect) = if change.goes_forward() {
+            (LintRule::DstGap, "is skipped")
+        } else {
+            (LintRule::DstRepeat, "starts twice")
+        };
         if !reported.contains(&rule) {
             reported.push(rule);
             let time = at.with_timezone(&clock_change::offset(fixed, at)).format("%H:%M");
@@ -64,6 +70,7 @@ pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, agenda: &Agenda, o
     }
 }
 
+/// A copy of `cronjob` without `spec.timeZone` or a `TZ=` prefix, so that the zone given to `Plan::of` applies.
 fn without_zone(cronjob: &CronJobObject) -> CronJobObject {
     let mut copy = cronjob.clone();
     let spec = &mut Arc::make_mut(&mut copy.cronjob).spec;
@@ -74,17 +81,20 @@ fn without_zone(cronjob: &CronJobObject) -> CronJobObject {
     copy
 }
 
+/// Reports a starting deadline so short that a brief delay of the controller loses a run.
 pub(super) fn check_deadline(check: &mut Check<'_>, cronjob: &CronJobObject) {
-    let Some(seconds @ 0..SHORTEST_DEADLINE_S) = cronjob.spec.starting_deadline_s else { return };
+    let Some(seconds @ 0..MIN_SAFE_DEADLINE_S) = cronjob.spec.starting_deadline_s else { return };
     let field = match cronjob.policy().starting_deadline_s {
         Some(_) => annotation_field(DEADLINE_ANNOTATION),
         None if cronjob.adoption == Adoption::DeadlineOnly => return,
         None => "spec.startingDeadlineSeconds".to_owned(),
     };
     let message = format!("a run is lost whenever the controller is over {seconds} s late, as in a failover");
-    check.report(Rule::ShortDeadline, &field, message, "allow 60 seconds or more");
+    check.report(LintRule::ShortDeadline, &field, message, "allow 60 seconds or more");
 }
 
+/// Reports a CronJob with `concurrencyPolicy: Forbid` or a pool whose Jobs have no time limit, because one stuck Job
+/// would block other runs.
 pub(super) fn check_time_limit(check: &mut Check<'_>, flavor: Flavor, cronjob: &CronJobObject) {
     let forbids = cronjob.spec.policy == Policy::Forbid;
     if !forbids && cronjob.pool().is_none() {
@@ -111,10 +121,10 @@ pub(super) fn check_time_limit(check: &mut Check<'_>, flavor: Flavor, cronjob: &
     };
     if let Some(pool) = cronjob.pool() {
         let message = format!("without a time limit, one stuck Job keeps a slot of pool {} for ever", pool.name);
-        check.report(Rule::PoolWithoutLimit, &annotation_field(&format!("{PREFIX}pool")), message, &fix);
+        check.report(LintRule::PoolWithoutLimit, &annotation_field(&format!("{PREFIX}pool")), message, &fix);
     }
     if forbids {
         let message = "with Forbid and no time limit, one stuck Job blocks all later runs";
-        check.report(Rule::ForbidWithoutLimit, "spec.concurrencyPolicy", message, fix);
+        check.report(LintRule::ForbidWithoutLimit, "spec.concurrencyPolicy", message, fix);
     }
 }

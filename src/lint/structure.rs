@@ -1,23 +1,26 @@
-//! Rules for what an API server rejects: the type, the name, and unknown, invalid or missing fields.
+//! Lint rules for what an API server rejects: a wrong `apiVersion` or `kind`, an invalid name, and unknown, invalid,
+//! duplicate or missing fields.
 
 use serde_json::Value;
 
 use super::finding::{Check, RENDER_FIRST};
 use super::suggest::{AllowedFields, value_fix};
-use super::{Finding, Rule, Severity};
+use super::{LintFinding, LintRule, Severity};
 use crate::api::{decode_cronjob_object, wire};
-use crate::manifest::{Object, inspect_cronjob};
+use crate::manifest::{ManifestObject, inspect_cronjob};
 use crate::model::Flavor;
 use crate::plan::CronJobObject;
 use crate::schema::{Inspection, names, path};
 
+/// Fields that newer Kubernetes releases have, but the schema of this build lacks.
 const NEWER_JOB_FIELDS: [&str; 1] = ["spec.jobTemplate.spec.scheduling"];
 
 pub(super) const JOB_SPEC: &str = "spec.jobTemplate.spec";
-/// A Job's name is 11 characters longer, and may have 63.
-const LONGEST_NAME: usize = 52;
+/// The maximum length of a CronJob's name. The names of its Jobs are 11 characters longer, and are limited to 63.
+const MAX_NAME_LENGTH: usize = 52;
 
-/// The API that the author meant; `None` for a custom resource that is also called CronJob.
+/// Checks `apiVersion` and `kind`. Returns the API that the author meant, or `None` for an unrelated custom resource
+/// that is also called CronJob.
 pub(super) fn check_type(check: &mut Check<'_>) -> Option<Flavor> {
     let api_version = check.object.api_version();
     let flavor = match api_version.split('/').next().unwrap_or_default() {
@@ -25,7 +28,12 @@ pub(super) fn check_type(check: &mut Check<'_>) -> Option<Flavor> {
         group if !group.contains('.') || group.ends_with(".k8s.io") => Flavor::Kubernetes,
         _ => {
             let message = format!("{api_version} is not an API of Kubernetes or Volcano");
-            check.report(Rule::NotChecked, "apiVersion", message, "write batch/v1, unless this is a custom resource");
+            check.report(
+                LintRule::NotChecked,
+                "apiVersion",
+                message,
+                "write batch/v1, unless this is a custom resource",
+            );
             return None;
         }
     };
@@ -36,7 +44,7 @@ pub(super) fn check_type(check: &mut Check<'_>) -> Option<Flavor> {
             Value::Null => format!("{field} is missing"),
             found => format!("CronJobs are not served as {found}"),
         };
-        check.report(Rule::ApiVersion, field, message, format!("write `{field}: {expected}`"));
+        check.report(LintRule::ApiVersion, field, message, format!("write `{field}: {expected}`"));
     }
     Some(flavor)
 }
@@ -47,25 +55,31 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool
     value["apiVersion"] = wire(flavor).api_version.into();
     value["kind"] = "CronJob".into();
     inspect_cronjob(flavor, &mut value, &mut found);
-    // Patches have directives such as `$patch`.
+    // A strategic merge patch may have directives such as `$patch`, which are not fields.
     found.unknown.retain(|field| !(is_patch && field.contains('$')));
     report_unknown(check, flavor, &mut value, &found.unknown);
     if flavor == Flavor::Kubernetes {
         check_ranges(check, &value);
     }
     for (field, error) in &found.invalid {
-        check.report(Rule::InvalidValue, field, error, value_fix(field, check.get(field), error));
+        check.report(LintRule::InvalidValue, field, error, value_fix(field, check.get(field), error));
     }
     // Jitter and calendars depend on the namespace.
     if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
         metadata.insert("namespace".to_owned(), check.object.namespace().into());
     }
     let report = |error: crate::api::DecodeError| {
-        check.report(Rule::InvalidValue, &error.field, "the controller cannot read this value", "correct or remove it");
+        check.report(
+            LintRule::InvalidValue,
+            &error.field,
+            "the controller cannot read this value",
+            "correct or remove it",
+        );
     };
     decode_cronjob_object(&value.to_string()).map_err(report).ok()
 }
 
+/// Reports the `unknown` fields. They are errors, unless they may come from a newer Kubernetes release.
 fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unknown: &[String]) {
     let mut allowed = None;
     for field in unknown {
@@ -73,42 +87,44 @@ fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unkn
         let finding = if flavor == Flavor::Kubernetes && NEWER_JOB_FIELDS.contains(&&**field) {
             let message = "an alpha field of Kubernetes 1.37, which only the built-in Job controller implements";
             let fix = "keep it if the cluster has it enabled; its Jobs are left to the built-in Job controller";
-            Finding { severity: Severity::Warning, ..Finding::new(Rule::UnknownField, message, fix) }
+            LintFinding { severity: Severity::Warning, ..LintFinding::new(LintRule::UnknownField, message, fix) }
         } else if check.object.source_of(field).is_none() {
-            Finding::new(
-                Rule::NotChecked,
+            LintFinding::new(
+                LintRule::NotChecked,
                 "the cluster has a field that this version does not know",
                 "upgrade this program",
             )
         } else if check.object.is_exported() {
             let message = "unknown field, unless the object was exported from a newer cluster";
-            Finding { severity: Severity::Warning, ..Finding::new(Rule::UnknownField, message, fix) }
+            LintFinding { severity: Severity::Warning, ..LintFinding::new(LintRule::UnknownField, message, fix) }
         } else {
-            Finding::new(Rule::UnknownField, "unknown field; the API server rejects or drops it", fix)
+            LintFinding::new(LintRule::UnknownField, "unknown field; the API server rejects or drops it", fix)
         };
         check.add(field, finding);
     }
 }
 
-/// The limits that the types of `batch/v1` do not express. `cronjob` lacks the values of a wrong type.
+/// Checks the allowed values and ranges that the types of `batch/v1` do not express. Values of a wrong type have
+/// already been removed from `cronjob`.
 fn check_ranges(check: &mut Check<'_>, cronjob: &Value) {
     check_choice(check, "spec.concurrencyPolicy", &["Allow", "Forbid", "Replace"]);
     check_choice(check, &format!("{JOB_SPEC}.template.spec.restartPolicy"), &["Never", "OnFailure"]);
-    // Each number directly in these two is a count or a duration.
+    // Every number that is a direct child of these two mappings is a count or a duration.
     for parent in ["spec", JOB_SPEC] {
         for (name, value) in path::get(cronjob, parent).as_object().into_iter().flatten() {
             if value.as_i64().is_some_and(|number| number < 0) {
                 let message = format!("the API server rejects the negative number {value}");
-                check.report(Rule::InvalidValue, &format!("{parent}.{name}"), message, "write at least 0");
+                check.report(LintRule::InvalidValue, &format!("{parent}.{name}"), message, "write at least 0");
             }
         }
     }
 }
 
+/// Reports `field` if it is a string that is not among `allowed`.
 pub(super) fn check_choice(check: &mut Check<'_>, field: &str, allowed: &[&str]) {
     if let Some(text) = check.text(field).filter(|text| !allowed.contains(text)) {
         let fix = format!("write one of {}", allowed.join(", "));
-        check.report(Rule::InvalidValue, field, format!("the API server rejects the value {text:?}"), fix);
+        check.report(LintRule::InvalidValue, field, format!("the API server rejects the value {text:?}"), fix);
     }
 }
 
@@ -118,7 +134,7 @@ pub(super) fn check_duplicates(check: &mut Check<'_>) {
     if !fields.iter().any(|field| field == "kind") {
         for field in fields {
             check.report(
-                Rule::DuplicateKey,
+                LintRule::DuplicateKey,
                 &field,
                 "the key is set more than once, and only this value is used",
                 "remove or merge the others",
@@ -132,13 +148,14 @@ pub(super) fn check_name(check: &mut Check<'_>) {
     let Some(name) = check.get(FIELD).as_str().filter(|name| !name.is_empty()) else { return };
     if !names::dns_subdomain(name).is_empty() {
         let fix = "use lowercase letters and digits, with `-` or `.` between them";
-        check.report(Rule::InvalidName, FIELD, format!("{name:?} is not a DNS name"), fix);
-    } else if name.len() > LONGEST_NAME {
+        check.report(LintRule::InvalidName, FIELD, format!("{name:?} is not a DNS name"), fix);
+    } else if name.len() > MAX_NAME_LENGTH {
         let message = format!("the name has {} characters, too many for the names of its Jobs", name.len());
-        check.report(Rule::InvalidName, FIELD, message, format!("shorten it to {LONGEST_NAME} characters"));
+        check.report(LintRule::InvalidName, FIELD, message, format!("shorten it to {MAX_NAME_LENGTH} characters"));
     }
 }
 
+/// The paths of the Pod templates: one for `batch/v1`, and one for each task for Volcano.
 pub(super) fn pod_templates(check: &Check<'_>, flavor: Flavor) -> Vec<String> {
     let parents = match flavor {
         Flavor::Kubernetes => vec![JOB_SPEC.to_owned()],
@@ -147,8 +164,8 @@ pub(super) fn pod_templates(check: &Check<'_>, flavor: Flavor) -> Vec<String> {
     parents.into_iter().map(|parent| parent + ".template").collect()
 }
 
-/// A Kustomize base may leave a field to one of `patches`.
-pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[Object]) {
+/// Reports required fields that are missing or empty. A Kustomize base may leave a field to one of `patches`.
+pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[ManifestObject]) {
     let mut required = vec![("spec.schedule".to_owned(), "add a schedule such as \"15 3 * * *\"")];
     if check.object.name().is_none() {
         required.push(("metadata.name".to_owned(), "add a name"));
@@ -171,13 +188,13 @@ pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[O
     let is_empty = |value: &Value| value.is_null() || value == "" || value.as_array().is_some_and(Vec::is_empty);
     required.retain(|(field, _)| is_empty(check.get(field)));
     for (field, fix) in required {
-        let sets_it =
-            |patch: &&Object| patch.name() == check.object.name() && !is_empty(path::get(&patch.value, &field));
-        match patches.iter().find(sets_it) {
+        let sets_field =
+            |patch: &&ManifestObject| patch.name() == check.object.name() && !is_empty(path::get(&patch.value, &field));
+        match patches.iter().find(sets_field) {
             Some(patch) => {
-                check.report(Rule::NotChecked, &field, format!("left to the patch {}", patch.source), RENDER_FIRST)
+                check.report(LintRule::NotChecked, &field, format!("left to the patch {}", patch.source), RENDER_FIRST)
             }
-            None => check.report(Rule::MissingField, &field, "the field is required", fix),
+            None => check.report(LintRule::MissingField, &field, "the field is required", fix),
         }
     }
 }

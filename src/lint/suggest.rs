@@ -1,4 +1,4 @@
-//! Suggests the name, the nesting level or the value that the author probably meant.
+//! Suggests fixes for lint findings: the name, the nesting level or the value that the author probably meant.
 
 use std::cmp::Reverse;
 
@@ -21,7 +21,8 @@ pub(super) fn nearest<'a>(text: &str, candidates: impl IntoIterator<Item = &'a s
     scored.min().map(|(_, candidate)| candidate)
 }
 
-/// The fields that a CronJob may have: in its own mappings, and in the usual ones that it may lack.
+/// The fields that a CronJob's schema allows, each as the path of a mapping and a field name. They cover the mappings
+/// that the CronJob has, and common ones that it may lack.
 pub(super) struct AllowedFields(Vec<(String, &'static str)>);
 
 impl AllowedFields {
@@ -40,19 +41,21 @@ impl AllowedFields {
     pub(super) fn fix(&self, cronjob: &Value, field: &str) -> String {
         let name = path::keys(cronjob, field).0.pop().unwrap_or_default();
         let parent = field.strip_suffix(name).unwrap_or_default().trim_end_matches('.');
-        let unset = self.0.iter().filter(|(at, known)| at == parent && path::get(cronjob, at)[known].is_null());
+        let unset =
+            self.0.iter().filter(|(mapping, known)| mapping == parent && path::get(cronjob, mapping)[known].is_null());
         let mut unset = unset.map(|(_, known)| *known);
         let similar = nearest(name, unset.clone());
-        let elsewhere = self.0.iter().filter(|(at, known)| at != parent && known.eq_ignore_ascii_case(name));
-        let moved = elsewhere.min_by_key(|(at, _)| distance(parent, at));
-        // As `name` for `secretName`, where the volume has its own name already.
-        let is_taken = moved.is_some_and(|(at, known)| !path::get(cronjob, at)[known].is_null());
+        let elsewhere = self.0.iter().filter(|(mapping, known)| mapping != parent && known.eq_ignore_ascii_case(name));
+        let moved = elsewhere.min_by_key(|(mapping, _)| distance(parent, mapping));
+        // If that other field is set already, a longer name in the same mapping is more likely meant: for example,
+        // `secret.name` for `secret.secretName` in a volume that has its own `name`.
+        let is_taken = moved.is_some_and(|(mapping, known)| !path::get(cronjob, mapping)[known].is_null());
         let longer = unset.find(|known| is_taken && known.to_lowercase().ends_with(&name.to_lowercase()));
         let (renamed, moved) = (similar.or(longer), moved.filter(|_| longer.is_none()));
         match (renamed, moved) {
             (Some(known), _) if moved.is_none() || known.eq_ignore_ascii_case(name) => format!("rename it to {known}"),
-            (_, Some((at, known))) if at.is_empty() => format!("move it to the top level, as {known}"),
-            (_, Some((at, known))) => format!("move it to {}", join(at, known)),
+            (_, Some((mapping, known))) if mapping.is_empty() => format!("move it to the top level, as {known}"),
+            (_, Some((mapping, known))) => format!("move it to {}", join(mapping, known)),
             _ if parent.ends_with("metadata") => format!("move it under {parent}.annotations or {parent}.labels"),
             _ => "remove it".to_owned(),
         }

@@ -1,10 +1,10 @@
-//! Decodes the CronJobs among the objects, and finds what a cluster would reject in them.
+//! Decodes manifest objects as CronJobs or calendars, and finds what an API server would reject in a CronJob.
 
 use k8s_openapi::api::{batch::v1 as batch, core::v1::PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
-use super::Object;
+use super::ManifestObject;
 use crate::api::{decode_calendar, decode_cronjob_object, wire};
 use crate::model::Flavor;
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
@@ -12,14 +12,14 @@ use crate::schema::{Inspection, typed, volcano};
 
 /// A CronJob of a manifest.
 #[derive(Debug)]
-pub(crate) struct Decoded {
+pub(crate) struct DecodedCronJob {
     pub(crate) flavor: Flavor,
     pub(crate) cronjob: CronJobObject,
     /// Reasons for a cluster to reject it that do not prevent computing its schedule.
     pub(crate) rejections: Vec<String>,
 }
 
-impl Object {
+impl ManifestObject {
     /// The API of a CronJob or Job; `None` for other kinds, and for custom resources of the same name.
     ///
     /// # Errors
@@ -54,7 +54,7 @@ impl Object {
         (self.kind() == "ConfigMap" && self.is_calendar()).then(|| decode_calendar(&self.with_namespace()).ok())?
     }
 
-    /// The JSON with the namespace filled in, which jitter and calendars depend on.
+    /// The object as JSON, with its namespace filled in because jitter and calendars depend on it.
     fn with_namespace(&self) -> String {
         let mut value = self.applied();
         if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
@@ -67,7 +67,7 @@ impl Object {
     ///
     /// # Errors
     /// Its `apiVersion` is not served, or a field that the controller reads has the wrong type.
-    pub(crate) fn cronjob(&self) -> Result<Option<Decoded>, String> {
+    pub(crate) fn cronjob(&self) -> Result<Option<DecodedCronJob>, String> {
         if self.kind() == "Job" {
             return Ok(None);
         }
@@ -88,7 +88,7 @@ impl Object {
         if let Some(zone @ ("" | "Local")) = self.value["spec"]["timeZone"].as_str() {
             rejections.push(format!("spec.timeZone {zone:?} is not an IANA name such as Europe/Berlin"));
         }
-        Ok(Some(Decoded { flavor, cronjob, rejections }))
+        Ok(Some(DecodedCronJob { flavor, cronjob, rejections }))
     }
 }
 

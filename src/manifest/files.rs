@@ -1,4 +1,5 @@
-//! Finds the manifest files of a directory.
+//! Finds the manifest files in a directory, and recognizes Helm templates and Kustomize patches, which are not complete
+//! manifests.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -7,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use walkdir::WalkDir;
 
-use super::{Cause, Keep, Manifests, Problem, Source, text, yaml};
+use super::{Keep, ManifestProblem, ManifestProblemKind, ManifestSource, Manifests, text, yaml};
 
 /// The extensions that kubectl reads in a directory.
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
@@ -30,7 +31,7 @@ pub(super) fn discover(root: &Path, recursive: bool, report: &mut Manifests) -> 
             if entry.is_hidden() {
                 walk.skip_current_dir();
             } else if is_chart_templates(path) {
-                report.warnings.push(Source::file(path).problem(Cause::HelmTemplates));
+                report.warnings.push(ManifestSource::file(path).problem(ManifestProblemKind::HelmTemplates));
                 walk.skip_current_dir();
             }
         } else if is_manifest_file(path) {
@@ -41,24 +42,28 @@ pub(super) fn discover(root: &Path, recursive: bool, report: &mut Manifests) -> 
         }
     }
     if files.is_empty() {
-        report.errors.push(Source::file(root).problem(Cause::NoFiles { recursive }));
+        report.errors.push(ManifestSource::file(root).problem(ManifestProblemKind::NoFiles { recursive }));
     }
     for patch in files.extract_if(.., |file| file.canonicalize().is_ok_and(|file| patches.contains(&file))) {
-        report.warnings.push(Source::file(&patch).problem(Cause::KustomizePatch));
+        report.warnings.push(ManifestSource::file(&patch).problem(ManifestProblemKind::KustomizePatch));
     }
     files
 }
 
-pub(super) fn walk_problem(root: &Path, error: walkdir::Error) -> Problem {
-    let source = Source::file(error.path().unwrap_or(root));
-    source.problem(Cause::Unreadable(error.into_io_error().unwrap_or_else(|| io::Error::other("directory loop"))))
+pub(super) fn walk_problem(root: &Path, error: walkdir::Error) -> ManifestProblem {
+    let source = ManifestSource::file(error.path().unwrap_or(root));
+    source.problem(ManifestProblemKind::Unreadable(
+        error.into_io_error().unwrap_or_else(|| io::Error::other("directory loop")),
+    ))
 }
 
+/// Whether `directory` is the `templates` directory of a Helm chart.
 pub(super) fn is_chart_templates(directory: &Path) -> bool {
     directory.ends_with("templates") && directory.with_file_name("Chart.yaml").is_file()
 }
 
-/// Excludes pipes and devices, which could block. A dangling link is included, so that reading it reports the error.
+/// Whether `path` is a file with the extension of a manifest. Pipes and devices are excluded, because reading them
+/// could block. A dangling link is included, so that reading it reports the error.
 pub(super) fn is_manifest_file(path: &Path) -> bool {
     path.extension().is_some_and(|found| EXTENSIONS.iter().any(|extension| found == *extension))
         && (path.is_file() || !path.exists())
@@ -71,6 +76,7 @@ pub(super) fn patches_of(kustomization: &Path) -> Option<Vec<PathBuf>> {
     Some(paths.filter_map(|path| kustomization.with_file_name(path).canonicalize().ok()).collect())
 }
 
+/// The entries of all of a kustomization's lists of patches.
 pub(super) fn patch_entries(kustomization: &Value) -> impl Iterator<Item = &Value> {
     let lists = ["patches", "patchesStrategicMerge", "patchesJson6902"].map(|key| kustomization[key].as_array());
     lists.into_iter().flatten().flatten()

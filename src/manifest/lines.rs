@@ -1,4 +1,4 @@
-//! The line of each field of a document.
+//! Records the line number of each field of a YAML document, so that messages can point to it.
 
 use serde_json::Value;
 
@@ -18,6 +18,7 @@ impl Lines {
         Self { line, ..Self::default() }
     }
 
+    /// Drops the children that a later one with the same key has replaced. The rest end up sorted by key.
     pub(super) fn keep_last_of_each_key(&mut self) {
         self.children.reverse();
         self.children.sort_by(|one, other| one.key.cmp(&other.key));
@@ -25,7 +26,7 @@ impl Lines {
         self.children.shrink_to_fit();
     }
 
-    /// The line of the last of `keys` that exists.
+    /// Follows the path `keys` as far as it exists, and returns the line of the last field reached.
     pub(super) fn of(&self, keys: &[&str]) -> usize {
         let Some((key, rest)) = keys.split_first() else { return self.line };
         self.children.iter().find(|child| *child.key == **key).map_or(self.line, |child| child.of(rest))

@@ -1,8 +1,13 @@
-//! Reads Kubernetes manifests as kubectl does, for every command that takes `-f` (`docs/guides/lint.md`).
+//! Reads Kubernetes manifests as kubectl does, for `lint` and for every command that takes `-f`. `docs/guides/lint.md`
+//! describes the behavior for users.
+//!
+//! There are two entry points. [`Manifests`] reads the given files and directories, and expects them to hold manifests.
+//! [`Search`] is for `lint`, and finds the CronJobs in a whole repository. Both return [`ManifestObject`]s and
+//! [`ManifestProblem`]s. The parser is in [`yaml`].
 //!
 //! Invariants
 //! - A problem in one file or document never hides the objects of another.
-//! - Every object and every problem has a [`Source`].
+//! - Every object and every problem has a [`ManifestSource`].
 //! - Messages are not escaped; the code that prints them does that.
 
 mod cronjob;
@@ -25,8 +30,8 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 pub(crate) use cronjob::inspect_cronjob;
-pub(crate) use object::Object;
-pub(crate) use problem::{Cause, Problem, Source};
+pub(crate) use object::ManifestObject;
+pub(crate) use problem::{ManifestProblem, ManifestProblemKind, ManifestSource};
 pub(crate) use search::Search;
 pub(crate) use template::has_placeholder;
 
@@ -34,18 +39,18 @@ pub(crate) use template::has_placeholder;
 #[derive(Debug, Default)]
 pub(crate) struct Manifests {
     /// The objects in order, with lists replaced by their items.
-    pub(crate) objects: Vec<Object>,
+    pub(crate) objects: Vec<ManifestObject>,
     /// Input that could not be read.
-    pub(crate) errors: Vec<Problem>,
+    pub(crate) errors: Vec<ManifestProblem>,
     /// Input that was read or skipped, but may not mean what its author intended.
-    pub(crate) warnings: Vec<Problem>,
+    pub(crate) warnings: Vec<ManifestProblem>,
 }
 
-/// The objects that a reader holds in memory.
+/// Which objects are kept. Dropping the others saves memory on large inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Keep {
     All,
-    /// Those that may be CronJobs or calendars.
+    /// Only objects that may be CronJobs or calendar ConfigMaps.
     CronJobs,
 }
 
@@ -93,11 +98,11 @@ impl Manifests {
         match text::read(path) {
             Ok(decoded) => {
                 if let Some(line) = decoded.invalid_line {
-                    self.warnings.push(Source::line(path, line).problem(Cause::NotUtf8));
+                    self.warnings.push(ManifestSource::line(path, line).problem(ManifestProblemKind::NotUtf8));
                 }
                 self.add_documents(path, &decoded.text, selection, keep);
             }
-            Err(error) => self.errors.push(Source::file(path).problem(Cause::Unreadable(error))),
+            Err(error) => self.errors.push(ManifestSource::file(path).problem(ManifestProblemKind::Unreadable(error))),
         }
     }
 
@@ -108,11 +113,13 @@ impl Manifests {
                 Ok(document) if selection == Selection::Discovered && !resembles_object(&document.value) => {}
                 Ok(document) => {
                     for (line, key) in document.duplicates {
-                        self.warnings.push(Source::line(path, line).problem(Cause::DuplicateKey(key)));
+                        self.warnings
+                            .push(ManifestSource::line(path, line).problem(ManifestProblemKind::DuplicateKey(key)));
                     }
-                    for object in Object::new(path, document.value, document.lines).into_items() {
+                    for object in ManifestObject::new(path, document.value, document.lines).into_items() {
                         if object.api_version().is_empty() || object.kind().is_empty() || object.is_list() {
-                            self.errors.push(object.source.problem(Cause::NoObject { document: index + 1 }));
+                            self.errors
+                                .push(object.source.problem(ManifestProblemKind::NoObject { document: index + 1 }));
                         } else if keep == Keep::All || !relevance::is_unrelated(&object.value) {
                             self.objects.push(object);
                         }
@@ -123,7 +130,8 @@ impl Manifests {
     }
 }
 
-/// One of these keys is not enough: a Helm `Chart.yaml` has `apiVersion`, and values files often have `kind`.
+/// Whether `document` looks like a Kubernetes object. One of these keys is not enough: a Helm `Chart.yaml` has
+/// `apiVersion`, and values files often have `kind`.
 fn resembles_object(document: &Value) -> bool {
     ["apiVersion", "kind", "metadata", "spec"].iter().filter(|key| document.get(key).is_some()).count() >= 2
 }

@@ -1,4 +1,4 @@
-//! One object of a manifest.
+//! [`ManifestObject`]: one Kubernetes object of a manifest, as JSON with the line number of each field.
 
 use std::fmt;
 use std::path::Path;
@@ -6,34 +6,34 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::lines::Lines;
-use super::{Cause, Problem, Source};
+use super::{ManifestProblem, ManifestProblemKind, ManifestSource};
 use crate::model::ObjectKey;
 use crate::schema::path;
 
 /// An object with `apiVersion` and `kind`. Displays as `Kind namespace/name`.
 #[derive(Clone, Debug)]
-pub(crate) struct Object {
+pub(crate) struct ManifestObject {
     /// The file and the line on which the object starts.
-    pub(crate) source: Source,
+    pub(crate) source: ManifestSource,
     /// The object as kubectl parses it.
     pub(crate) value: Value,
     lines: Lines,
 }
 
-impl Object {
+impl ManifestObject {
     pub(super) fn new(path: &Path, value: Value, lines: Lines) -> Self {
-        Self { source: Source::line(path, lines.line), value, lines }
+        Self { source: ManifestSource::line(path, lines.line), value, lines }
     }
 
-    /// An object from an API server. It has no position.
+    /// Wraps an object that was read from an API server, and so has no file or line.
     pub(crate) fn stored(value: Value) -> Self {
-        Self { source: Source::file(Path::new("")), value, lines: Lines::default() }
+        Self { source: ManifestSource::file(Path::new("")), value, lines: Lines::default() }
     }
 
     /// The position of `field`, or of its nearest parent that exists. `None` for an object from an API server.
-    pub(crate) fn source_of(&self, field: &str) -> Option<Source> {
+    pub(crate) fn source_of(&self, field: &str) -> Option<ManifestSource> {
         self.source.line?;
-        Some(Source::line(&self.source.path, self.lines.of(&path::keys(&self.value, field).0)))
+        Some(ManifestSource::line(&self.source.path, self.lines.of(&path::keys(&self.value, field).0)))
     }
 
     /// The paths of the fields that the manifest sets more than once.
@@ -41,11 +41,12 @@ impl Object {
         self.lines.duplicates(&self.value).iter().map(|field| field.trim_start_matches('.').to_owned()).collect()
     }
 
+    /// Whether this is a `List`, or a typed list such as `CronJobList`.
     pub(super) fn is_list(&self) -> bool {
         self.kind().ends_with("List") && !self.api_version().is_empty() && self.value.get("items").is_some()
     }
 
-    /// The items of a well-formed list; any other object itself.
+    /// Returns the items if this is a well-formed list, and otherwise the object itself.
     pub(super) fn into_items(mut self) -> Vec<Self> {
         if !self.is_list() {
             return vec![self];
@@ -76,12 +77,13 @@ impl Object {
         self.text("/kind").unwrap_or_default()
     }
 
-    /// `default` if the manifest names none.
+    /// The namespace, or `default` if the manifest names none.
     pub(crate) fn namespace(&self) -> &str {
         self.text("/metadata/namespace").unwrap_or("default")
     }
 
-    /// Whether the object comes from `kubectl get`. Its cluster accepted it, and may be newer than our schemas.
+    /// Whether the object was exported from a cluster, as by `kubectl get`. That cluster accepted it, and may be newer
+    /// than the schemas of this build.
     pub(crate) fn is_exported(&self) -> bool {
         self.text("/metadata/resourceVersion").is_some()
     }
@@ -103,10 +105,13 @@ impl Object {
     }
 
     /// A problem that names this object and its position.
-    pub(crate) fn problem(&self, message: impl fmt::Display) -> Problem {
-        self.source.clone().problem(Cause::Invalid { object: self.to_string(), message: message.to_string() })
+    pub(crate) fn problem(&self, message: impl fmt::Display) -> ManifestProblem {
+        self.source
+            .clone()
+            .problem(ManifestProblemKind::Invalid { object: self.to_string(), message: message.to_string() })
     }
 
+    /// The string at a JSON pointer, unless it is missing or empty.
     fn text(&self, pointer: &str) -> Option<&str> {
         self.value.pointer(pointer)?.as_str().filter(|text| !text.is_empty())
     }
@@ -123,7 +128,7 @@ fn remove_null_fields(value: &mut Value) {
     }
 }
 
-impl fmt::Display for Object {
+impl fmt::Display for ManifestObject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self.name().unwrap_or("?");
         // Other kinds may be cluster-scoped.

@@ -1,18 +1,18 @@
-//! Positions in manifests, and the problems found there.
+//! The errors and warnings of the manifest reader, and their positions in the files.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 /// Where an object or a problem is. Displays as `path:line`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Source {
+pub(crate) struct ManifestSource {
     /// The file or directory; `-` for standard input.
     pub(crate) path: PathBuf,
     /// Counted from 1; `None` for a whole file or directory.
     pub(crate) line: Option<usize>,
 }
 
-impl Source {
+impl ManifestSource {
     pub(super) fn file(path: &Path) -> Self {
         Self { path: path.to_owned(), line: None }
     }
@@ -21,29 +21,29 @@ impl Source {
         Self { path: path.to_owned(), line: Some(line) }
     }
 
-    pub(super) fn problem(self, cause: Cause) -> Problem {
-        Problem { source: self, cause }
+    pub(super) fn problem(self, cause: ManifestProblemKind) -> ManifestProblem {
+        ManifestProblem { source: self, cause }
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ManifestSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.path.display().fmt(f)?;
         self.line.map_or(Ok(()), |line| write!(f, ":{line}"))
     }
 }
 
-/// An error or a warning.
+/// An error or a warning about a manifest, with its position.
 #[derive(Debug)]
-pub(crate) struct Problem {
-    pub(crate) source: Source,
-    pub(crate) cause: Cause,
+pub(crate) struct ManifestProblem {
+    pub(crate) source: ManifestSource,
+    pub(crate) cause: ManifestProblemKind,
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ManifestProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.cause {
-            Cause::Unreadable(error) => write!(f, "cannot read {}: {error}", self.source)?,
+            ManifestProblemKind::Unreadable(error) => write!(f, "cannot read {}: {error}", self.source)?,
             cause => write!(f, "{}: {cause}", self.source)?,
         }
         self.cause.fix().map_or(Ok(()), |fix| write!(f, "; {fix}"))
@@ -52,7 +52,7 @@ impl fmt::Display for Problem {
 
 /// What is wrong.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Cause {
+pub(crate) enum ManifestProblemKind {
     #[error(transparent)]
     Unreadable(io::Error),
     #[error("no .yaml, .yml or .json file found")]
@@ -77,8 +77,8 @@ pub(crate) enum Cause {
     Invalid { object: String, message: String },
 }
 
-impl Cause {
-    /// What to do about it, if the cause alone tells.
+impl ManifestProblemKind {
+    /// A suggested fix, for the kinds of problem that have a standard one.
     pub(crate) fn fix(&self) -> Option<&'static str> {
         match self {
             Self::NoFiles { recursive: false } => Some("-R reads subdirectories"),

@@ -1,11 +1,13 @@
-//! Which objects the commands that read CronJobs can forget.
+//! Decides which objects of a manifest are irrelevant to the commands that read CronJobs, so that they need not be kept
+//! in memory.
 
 use serde_json::{Value, json};
 
 use super::lines::Lines;
 use crate::plan::CALENDAR_LABEL;
 
-/// Whether `object` has a type, and is neither a CronJob, perhaps with mistakes, nor a calendar, nor holds one.
+/// Whether `object` is clearly of another kind. Anything that may be a CronJob (even a misspelled one) or a calendar,
+/// or that contains one, counts as related.
 pub(super) fn is_unrelated(object: &Value) -> bool {
     let has_other_api = object["apiVersion"].as_str().is_some_and(|api| !api.trim_start().starts_with("batch"));
     (has_other_api && object["kind"].is_string() || object["kind"] == "Job") && !has_related_field(object)

@@ -1,6 +1,8 @@
-//! Rewrites what kubectl's YAML 1.1 parser reads and our YAML 1.2 parser rejects.
+//! Rewrites YAML that kubectl's YAML 1.1 parser accepts but our YAML 1.2 parser rejects, so that it can be parsed
+//! again.
 //!
-//! Only the place of a parser error is changed, so scripts and quoted text stay as they are. Line numbers stay too.
+//! Only the text at the position of a parser error is changed, so scripts and quoted text stay as they are. Line
+//! numbers are preserved.
 
 use serde_saphyr::granit_parser::{ErrorKind, Parser, ScanError};
 
@@ -16,6 +18,7 @@ pub(super) fn repair(text: &str, error: &ScanError) -> Option<String> {
         ErrorKind::PlainScalarStartsWithDashFlowIndicator => format!("{before}'-'{}", rest.strip_prefix('-')?),
         // "it\'s"
         ErrorKind::UnknownQuotedScalarEscape => before.to_owned() + &unescape_apostrophes(rest)?,
+        // A line inside `[...]` or `{...}` that is indented with tabs.
         ErrorKind::TabInBlockIndentation if line_start.contains('\t') && ends_in_flow_collection(above) => {
             let content = text[above.len()..].trim_start_matches([' ', '\t']);
             format!("{above}{}{content}", " ".repeat(text.len() - above.len() - content.len()))

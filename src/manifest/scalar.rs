@@ -1,4 +1,5 @@
-//! The values of YAML scalars. kubectl follows YAML 1.1: `0755` is octal and `yes` is true.
+//! Converts YAML scalars to JSON values as kubectl does. It follows YAML 1.1, in which `0755` is octal and `yes` is
+//! true.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
@@ -23,6 +24,7 @@ pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Resu
     value.ok_or_else(|| format!("{text:?} is not a {}", tag.original()))
 }
 
+/// The value of an unquoted scalar, whose type follows from its text.
 fn plain(text: &str) -> Result<Value, String> {
     Ok(match text {
         "" | "~" | "null" | "Null" | "NULL" => Value::Null,

@@ -1,7 +1,8 @@
-//! Finds the CronJobs of a repository, among templates, patches and unrelated files.
+//! Finds the CronJobs of a repository for `lint`, among templates, patches and unrelated files.
 //!
-//! A file is treated the same whether it is named or found in a directory, because shell patterns and Git hooks name
-//! every file. Whatever may be a CronJob becomes an object, a patch or a problem.
+//! A file is treated the same whether the user names it or it is found in a directory, because shell patterns and Git
+//! hooks name every file. Anything that may be a CronJob is returned as an object, a patch or a problem, so none is
+//! skipped silently.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -10,26 +11,32 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use walkdir::WalkDir;
 
-use super::{Cause, Keep, Object, Problem, Source, files, resembles_object, template, text, yaml};
+use super::{
+    Keep, ManifestObject, ManifestProblem, ManifestProblemKind, ManifestSource, files, resembles_object, template,
+    text, yaml,
+};
 use crate::model::ObjectKey;
 use crate::plan::CALENDAR_LABEL;
 
-/// Directories that tools fill. Other hidden directories, such as `.k8s`, often hold manifests.
+/// Directories with generated or downloaded files. Other hidden directories are searched, because some, such as `.k8s`,
+/// often hold manifests.
 const SKIPPED_DIRECTORIES: [&str; 5] = [".git", ".cache", ".terraform", ".venv", "node_modules"];
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
+/// What a search has found.
 #[derive(Debug, Default)]
 pub(crate) struct Search {
-    /// Includes those whose `kind` or `apiVersion` is wrong or missing.
-    pub(crate) cronjobs: Vec<Object>,
+    /// The CronJobs, including those whose `kind` or `apiVersion` is wrong or missing.
+    pub(crate) cronjobs: Vec<ManifestObject>,
     /// Kustomize's strategic merge patches for CronJobs.
-    pub(crate) patches: Vec<Object>,
-    pub(crate) calendars: Vec<Object>,
+    pub(crate) patches: Vec<ManifestObject>,
+    /// The ConfigMaps with the calendar label.
+    pub(crate) calendars: Vec<ManifestObject>,
     /// The ConfigMaps without the calendar label.
     pub(crate) other_config_maps: BTreeSet<ObjectKey>,
-    pub(crate) errors: Vec<Problem>,
+    pub(crate) errors: Vec<ManifestProblem>,
     /// Input that may hold a CronJob, but is not meant for kubectl as it is.
-    pub(crate) skipped: Vec<Problem>,
+    pub(crate) skipped: Vec<ManifestProblem>,
     /// The number of files read, without standard input.
     pub(crate) files: usize,
 }
@@ -49,19 +56,23 @@ impl Search {
             match text::read(&path) {
                 Ok(decoded) => search.add_file(&path, &canonical, &decoded.text, patches.contains(&canonical)),
                 Err(error) => {
-                    // A tree may have dangling links and binary or huge data files.
-                    let is_other =
+                    // A directory may have dangling links and binary or huge data files. They are errors only if the
+                    // user named them.
+                    let is_not_a_manifest =
                         matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidData | ErrorKind::FileTooLarge);
-                    let list =
-                        if is_other && !paths.contains(&path) { &mut search.skipped } else { &mut search.errors };
-                    list.push(Source::file(&path).problem(Cause::Unreadable(error)));
+                    let list = if is_not_a_manifest && !paths.contains(&path) {
+                        &mut search.skipped
+                    } else {
+                        &mut search.errors
+                    };
+                    list.push(ManifestSource::file(&path).problem(ManifestProblemKind::Unreadable(error)));
                 }
             }
         }
         search
     }
 
-    pub(crate) fn add_config_map(&mut self, object: Object) {
+    pub(crate) fn add_config_map(&mut self, object: ManifestObject) {
         if object.is_calendar() {
             self.calendars.push(object);
         } else {
@@ -86,8 +97,8 @@ impl Search {
         let is_relevant = mentions_cronjob(text) || text.contains(CALENDAR_LABEL);
         let is_helm = text.contains("{{") && canonical.ancestors().any(files::is_chart_templates);
         if is_helm || template::is_ytt(text) {
-            let cause = if is_helm { Cause::HelmTemplates } else { Cause::Template };
-            return self.skipped.extend(is_relevant.then(|| Source::file(path).problem(cause)));
+            let cause = if is_helm { ManifestProblemKind::HelmTemplates } else { ManifestProblemKind::Template };
+            return self.skipped.extend(is_relevant.then(|| ManifestSource::file(path).problem(cause)));
         }
         // Large data files and JSON with comments are common.
         let is_json = path.extension().is_some_and(|extension| extension == "json");
@@ -97,12 +108,15 @@ impl Search {
         for document in yaml::documents(text, Keep::CronJobs) {
             match document {
                 Ok(document) => {
-                    for object in Object::new(path, document.value, document.lines).into_items() {
+                    for object in ManifestObject::new(path, document.value, document.lines).into_items() {
                         self.add_object(object, is_patch, is_relevant);
                     }
                 }
                 Err(error) if error.is_template => {
-                    self.skipped.extend(is_relevant.then(|| Source::line(path, error.line).problem(Cause::Template)));
+                    self.skipped.extend(
+                        is_relevant
+                            .then(|| ManifestSource::line(path, error.line).problem(ManifestProblemKind::Template)),
+                    );
                 }
                 Err(error) => {
                     let list = if is_relevant { &mut self.errors } else { &mut self.skipped };
@@ -112,20 +126,21 @@ impl Search {
         }
     }
 
-    fn add_object(&mut self, object: Object, is_patch: bool, is_relevant: bool) {
+    fn add_object(&mut self, object: ManifestObject, is_patch: bool, is_relevant: bool) {
         // Without `---` between two objects, the second replaces the first.
         if is_relevant && object.duplicate_fields().iter().any(|field| field == "kind") {
-            self.errors
-                .extend(object.source_of("kind").map(|source| source.problem(Cause::DuplicateKey("kind".into()))));
+            self.errors.extend(
+                object.source_of("kind").map(|source| source.problem(ManifestProblemKind::DuplicateKey("kind".into()))),
+            );
         }
         if is_cronjob(&object) {
             if is_patch { &mut self.patches } else { &mut self.cronjobs }.push(object);
         } else if object.kind() == "ConfigMap" && !is_patch {
             self.add_config_map(object);
         } else if embeds_cronjob(&object.value) {
-            self.skipped.push(object.source.problem(Cause::Embedded));
+            self.skipped.push(object.source.problem(ManifestProblemKind::Embedded));
         } else if has_other_cronjob_patches(&object.value) {
-            self.skipped.push(object.source.problem(Cause::KustomizePatch));
+            self.skipped.push(object.source.problem(ManifestProblemKind::KustomizePatch));
         }
     }
 }
@@ -137,7 +152,7 @@ fn patch_files(files: &BTreeSet<PathBuf>) -> BTreeSet<PathBuf> {
     candidates.filter(|file| file.is_file()).filter_map(|file| files::patches_of(&file)).flatten().collect()
 }
 
-/// Works on text that does not parse.
+/// Whether `text` seems to have a CronJob. This searches the text, so it also works on a file that does not parse.
 fn mentions_cronjob(text: &str) -> bool {
     text.lines().filter(|line| !line.trim_start().starts_with('#')).any(|line| {
         let mut kinds = line.split("kind").skip(1).map(|rest| rest.trim_start_matches(|c: char| !c.is_alphabetic()));
@@ -146,7 +161,8 @@ fn mentions_cronjob(text: &str) -> bool {
     })
 }
 
-fn is_cronjob(object: &Object) -> bool {
+/// Whether `object` is meant to be a CronJob, judging by its kind or by the fields of its spec.
+fn is_cronjob(object: &ManifestObject) -> bool {
     let group = object.api_version().split('/').next().unwrap_or_default();
     let is_custom = group.contains('.') && group != "batch.volcano.sh";
     let has_fields = ["jobTemplate", "schedule"].iter().any(|field| object.value["spec"].get(field).is_some());
@@ -154,7 +170,7 @@ fn is_cronjob(object: &Object) -> bool {
     resembles_object(&object.value) && (has_kind || has_fields && !is_custom)
 }
 
-/// As in an OpenShift Template, an Ansible task or a chart's extra objects.
+/// Whether a CronJob is nested in `value`, as in an OpenShift Template, an Ansible task or a chart's extra objects.
 fn embeds_cronjob(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(embeds_cronjob),

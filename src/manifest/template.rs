@@ -1,6 +1,7 @@
-//! Recognizes text that another tool replaces before kubectl reads the manifest.
+//! Recognizes template syntax, which a tool such as Helm or envsubst replaces before kubectl reads the manifest.
 
-/// Go templates, Jinja, ERB, envsubst and Flux, Terraform, Kustomize variables, token replacement in pipelines.
+/// The starts of expressions in Go templates, Jinja, ERB, envsubst and Flux, Terraform, Kustomize variables, and the
+/// token replacement of CI pipelines.
 const OPENERS: [&str; 7] = ["{{", "{%", "<%", "${", "%{", "$(", "#{"];
 
 /// Whether a value has an expression such as `${NAME}` or `$NAME`, or is a token such as `<name>` or `__NAME__`.
@@ -38,7 +39,7 @@ pub(super) fn breaks_syntax(document: &str, index: usize) -> bool {
     })
 }
 
-/// ytt keeps its expressions in comments, so its templates parse but lack values.
+/// Whether `text` is a ytt template. ytt keeps its expressions in comments, so its templates parse but lack values.
 pub(super) fn is_ytt(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("#@ load("))
 }

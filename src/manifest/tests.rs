@@ -1,13 +1,16 @@
-//! Positions and limits. `tests/commands/manifests` compares the values with kubectl's and runs the commands.
+//! Tests of the manifest reader's line numbers, repairs and limits. `tests/commands/manifests` compares the parsed
+//! values with kubectl's and runs the commands.
 
 use super::*;
 
+/// Reads `text` as the manifest file `f`.
 fn parse(text: &str) -> Manifests {
     let mut manifests = Manifests::default();
     manifests.add_text(Path::new("f"), text);
     manifests
 }
 
+/// Describes each object as `FILE:LINE KIND`.
 fn positions(manifests: &Manifests) -> Vec<String> {
     manifests.objects.iter().map(|object| format!("{} {}", object.source, object.kind())).collect()
 }
@@ -65,7 +68,7 @@ fn repairs_keep_lines_and_leave_text_alone() {
 fn what_kubectl_rejects_is_not_repaired() {
     for field in ["a:\n\tb: 1", "a: \"\\.\"", "a: \"\\'\\.\"", "a: 1\n|\n b", "*a: 1", "a: [-[b]]"] {
         let errors = parse(&format!("apiVersion: v1\nkind: A\n{field}\n")).errors;
-        assert!(matches!(errors[..], [Problem { cause: Cause::Syntax { .. }, .. }]), "{field}");
+        assert!(matches!(errors[..], [ManifestProblem { cause: ManifestProblemKind::Syntax { .. }, .. }]), "{field}");
     }
 }
 

@@ -1,7 +1,7 @@
-//! Converts YAML or JSON text to JSON values with line numbers.
+//! Converts YAML or JSON text to JSON values with line numbers. The entry point is [`documents`].
 //!
-//! The values are built from the parser's events, because kubectl's scalars and merge keys differ from those of the
-//! serde front end, and duplicate keys must be both accepted and reported.
+//! The values are built from the parser's events instead of with serde, because kubectl treats scalars and merge keys
+//! differently from `serde_saphyr`, and because duplicate keys must be both accepted and reported.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,15 +13,17 @@ use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, ScanError
 
 use super::lines::Lines;
 use super::repair::repair;
-use super::{Cause, Keep, Problem, Source, relevance, scalar, template};
+use super::{Keep, ManifestProblem, ManifestProblemKind, ManifestSource, relevance, scalar, template};
 
-/// Limit on nesting, also through aliases. Values are cloned and dropped recursively.
+/// The maximum depth of nesting, also through aliases. It protects the stack: values are cloned and dropped
+/// recursively.
 const MAX_DEPTH: usize = 128;
-/// The bytes that anchors and aliases of a file may copy, in addition to one node for each byte of the file.
+/// How many bytes the anchors and aliases of a file may copy, in addition to one node for each byte of the file. This
+/// stops a small file from expanding exponentially.
 const COPY_BYTES: usize = 16 << 20;
-/// The bytes of a file that may be parsed again after repairs, in addition to twice its size.
+/// How many bytes of a file may be parsed again after repairs, in addition to twice its size.
 const REPAIR_BYTES: usize = 16 << 20;
-/// The bytes that a copied node counts as, without its text.
+/// What one copied node is charged against the copy budget, in addition to its text.
 const NODE_BYTES: usize = 32;
 
 /// A document that is not empty.
@@ -43,8 +45,9 @@ pub(super) struct SyntaxError {
 }
 
 impl SyntaxError {
-    pub(super) fn problem(self, path: &Path) -> Problem {
-        Source::line(path, self.line).problem(Cause::Syntax { message: self.message, fix: self.fix })
+    pub(super) fn problem(self, path: &Path) -> ManifestProblem {
+        ManifestSource::line(path, self.line)
+            .problem(ManifestProblemKind::Syntax { message: self.message, fix: self.fix })
     }
 }
 
@@ -68,7 +71,8 @@ pub(super) fn documents(text: &str, keep: Keep) -> impl Iterator<Item = Result<D
     })
 }
 
-/// The documents of `part` up to its first error, and that error if it is the parser's.
+/// Parses the documents of `part` up to its first error. Also returns that error if it came from the YAML parser, so
+/// that the caller can try to repair the text.
 fn parse(
     part: &str,
     lines_before: usize,
@@ -125,7 +129,8 @@ fn json_as_yaml(json: &str) -> Cow<'_, str> {
     found.into_iter().fold(json.into(), |json, c| json.replace(c, &format!("\\u{:04x}", u32::from(c))).into())
 }
 
-/// Splits at `---` lines and keeps every line break. A marker after a directive or before content is left to the parser.
+/// Splits at `---` lines and keeps every line break. A marker after a directive or before content is left to the
+/// parser.
 fn split_yaml(text: &str) -> Vec<Cow<'_, str>> {
     let (mut parts, mut start, mut offset, mut after_directive) = (Vec::new(), 0, 0, false);
     for line in text.split_inclusive('\n') {
@@ -161,7 +166,7 @@ fn hint(line: &str) -> Option<&'static str> {
     })
 }
 
-/// Builds values from events. An error refers to `line`.
+/// Builds JSON values from the parser's events. When a method fails, `line` is the line of the error.
 struct Builder<'a> {
     events: Parser<'a, StrInput<'a>>,
     error: Option<ScanError>,
@@ -226,6 +231,7 @@ impl<'a> Builder<'a> {
         Ok((value, lines))
     }
 
+    /// Builds a list. `abridge` may shrink each item as soon as it is complete.
     fn sequence(
         &mut self,
         depth: usize,
@@ -246,7 +252,7 @@ impl<'a> Builder<'a> {
     }
 
     fn mapping(&mut self, depth: usize, lines: &mut Lines) -> Result<Value, String> {
-        // Overriding a merged key is not a duplicate.
+        // `merged` has the keys that came from `<<`. Overriding one of them is not a duplicate.
         let (mut fields, mut merged) = (Map::new(), BTreeSet::new());
         loop {
             let event = self.event()?;

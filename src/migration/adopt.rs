@@ -1,4 +1,8 @@
-//! `adopt`: marks CronJobs for this controller.
+//! `adopt`: moves CronJobs from the built-in controller to this one.
+//!
+//! It sets the adoption marks: the label `cronjob-controller.dev/managed=true`, and `spec.startingDeadlineSeconds: 0`,
+//! which keeps the built-in controller from starting runs. Without `--force`, it first checks that the installed
+//! controller is able to run each CronJob.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,22 +11,25 @@ use anyhow::{bail, ensure};
 use futures::{StreamExt, stream};
 use serde_json::Value;
 
-use super::creators::{Finding, compare_creators};
+use super::creators::{AdmissionFinding, compare_creators};
 use super::installation::{CALENDAR_RULE, Rule, UPGRADE, missing_permissions};
-use super::owners::warn_of_rivals;
-use super::{CONCURRENCY, Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
+use super::owners::warn_of_conflicting_owners;
+use super::{
+    CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
+};
 use crate::api::wire;
 use crate::client::{Leader, Marks, read_calendars};
 use crate::model::{Adoption, ObjectKey};
-use crate::plan::{Calendar, Problem};
+use crate::plan::{Calendar, PolicyProblem};
 
-/// Adopts the selected CronJobs. If `installation` is given, it must be able to run them.
+/// Adopts the selected CronJobs. If `installation` is given, only those that it can run are adopted. It is `None` with
+/// `--force`.
 pub(crate) async fn adopt(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     selection: &Selection,
     installation: Option<&Installation>,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
     let mut entries = candidates(client, scope, selection, report).await?;
     if let Some(installation) = installation {
@@ -47,7 +54,7 @@ pub(crate) async fn adopt(
         entries = runnable(client, installation, entries, report).await;
         entries = admitted(client, installation, entries, report).await;
     }
-    warn_of_rivals(client, &entries, report).await;
+    warn_of_conflicting_owners(client, &entries, report).await;
     let total = entries.len();
     let results = stream::iter(entries).map(|mut entry| async { (mark(client, &mut entry).await, entry) });
     let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));
@@ -64,12 +71,13 @@ pub(crate) async fn adopt(
     Ok(())
 }
 
-/// Reports and drops the CronJobs that would stop running if they were adopted.
+/// Reports and drops the CronJobs that would stop running if they were adopted, because the service account lacks a
+/// permission or because an annotation or calendar is invalid.
 async fn runnable(
     client: &Client,
     Installation { service_account: account, .. }: &Installation,
     entries: Vec<CronJobRecord>,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> Vec<CronJobRecord> {
     let calendars = read_calendars(client, &entries, report).await;
     let (mut reviews, mut runnable) = (BTreeMap::new(), Vec::new());
@@ -84,7 +92,9 @@ async fn runnable(
             reviews.insert(review.clone(), missing.map_err(warn).unwrap_or_default().join(", "));
         }
         let missing = reviews.get(&review).filter(|missing| !missing.is_empty());
-        let denied = missing.map(|it| format!("service account {account} (see --service-account) may not {it} there"));
+        let denied = missing.map(|permissions| {
+            format!("service account {account} (see --service-account) may not {permissions} there")
+        });
         let obstacle = denied.or_else(|| policy_errors(&entry, &calendars).next().map(ToString::to_string));
         match obstacle {
             Some(why) => report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force")),
@@ -94,21 +104,22 @@ async fn runnable(
     runnable
 }
 
-/// The errors in the annotations and the calendar of `cronjob`, which hold its runs.
+/// The errors in the annotations and the calendar of `cronjob`. The controller starts no run while there is one.
 pub(super) fn policy_errors<'a>(
     cronjob: &'a CronJobRecord,
     calendars: &'a BTreeMap<ObjectKey, Arc<Calendar>>,
-) -> impl Iterator<Item = &'a Problem> {
+) -> impl Iterator<Item = &'a PolicyProblem> {
     let calendar = cronjob.calendar().and_then(|key| calendars.get(&key)?.exclusions.as_ref().err());
     cronjob.policy().errors.iter().chain(calendar)
 }
 
-/// Warns of the CronJobs whose Jobs or Pods would change, and drops those whose Jobs or Pods would be rejected.
+/// Checks how admission treats the Jobs and Pods that this controller would create. Warns about the CronJobs whose Jobs
+/// or Pods would change, and drops those whose Jobs or Pods would be rejected.
 async fn admitted(
     client: &Client,
     installation: &Installation,
     mut entries: Vec<CronJobRecord>,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> Vec<CronJobRecord> {
     let mut findings =
         compare_creators(client, installation, &entries.iter().collect::<Vec<_>>(), report).await.into_iter();
@@ -116,8 +127,10 @@ async fn admitted(
         let mut is_admitted = true;
         for finding in findings.next().unwrap_or_default() {
             match finding {
-                Finding::Altered(text) | Finding::Remark(text) => report.warning(format!("{entry}: {text}")),
-                Finding::Rejected(why) => {
+                AdmissionFinding::Altered(text) | AdmissionFinding::Remark(text) => {
+                    report.warning(format!("{entry}: {text}"))
+                }
+                AdmissionFinding::Rejected(why) => {
                     report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force"));
                     is_admitted = false;
                 }
@@ -128,12 +141,13 @@ async fn admitted(
     entries
 }
 
-/// The same change as kustomize patches. CronJobs that are adopted already are included.
+/// `adopt -o patch`: returns the adoption of each selected CronJob as a kustomize patch, including the CronJobs that
+/// are already adopted.
 pub(crate) async fn adoption_patches(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     selection: &Selection,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<Vec<Value>> {
     let patch = |entry: &CronJobRecord| {
         let mut patch =
@@ -149,11 +163,13 @@ pub(crate) async fn adoption_patches(
     Ok(candidates(client, scope, selection, report).await?.iter().filter_map(patch).collect())
 }
 
+/// Reads the selected CronJobs. Unless they were selected by name, those that are excluded from adoption are skipped
+/// with a warning.
 async fn candidates(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     selection: &Selection,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<Vec<CronJobRecord>> {
     let mut entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
     if !matches!(selection, Selection::Names(_)) {
@@ -169,6 +185,7 @@ async fn candidates(
     Ok(entries)
 }
 
+/// Sets the adoption marks of one CronJob, and verifies that admission has kept them. Returns whether they changed.
 pub(super) async fn mark(client: &Client, entry: &mut CronJobRecord) -> anyhow::Result<bool> {
     let changed = entry.set_marks(client, Marks::adopted).await?;
     ensure!(

@@ -1,7 +1,9 @@
-//! Whether admission treats a CronJob's Jobs and Pods differently once this controller creates them.
+//! Checks whether admission treats a CronJob's Jobs and Pods differently when this controller creates them instead of
+//! the built-in controllers. `adopt` and `doctor` use it.
 //!
-//! Injectors and policies often trust only the service accounts of kube-system. So the Job and its Pod are created in
-//! server dry runs, as the built-in controllers and as this one.
+//! Sidecar injectors and policies often trust only the service accounts of kube-system. So the Job and its Pod are
+//! created in server-side dry runs, impersonating the built-in controllers and this one in turn, and the results are
+//! compared.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -14,15 +16,17 @@ use serde_json::{Value, json};
 
 use super::difference::{Change, differences};
 use super::installation::user_name;
-use super::{Client, CronJobRecord, Installation, Report};
+use super::{Client, CommandReporter, CronJobRecord, Installation};
 use crate::api::{NewPod, decode_batch_job, new_job_body, pod_body, pod_path, pods_path, wire};
-use crate::client::{MERGE_PATCH, encoded};
+use crate::client::MERGE_PATCH;
 use crate::jobs::PodAdditions;
 use crate::model::{ApiFailure, CREATED_BY_ANNOTATION, Flavor, JobController, NewJob, ObjectKey, job_name};
+use crate::util::percent;
 
-/// Low, because the dry runs pass the cluster's webhooks.
+/// The number of CronJobs that are checked at once. It is low because the dry runs call the cluster's webhooks.
 const CONCURRENCY: usize = 4;
-const MOST_PATHS: usize = 8;
+/// The maximum number of differing fields that one message names.
+const MAX_PATHS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -30,11 +34,11 @@ enum Kind {
     Pod,
 }
 
-/// What the dry runs of one CronJob have shown.
-pub(super) enum Finding {
+/// A result of the dry runs for one CronJob, with its message.
+pub(super) enum AdmissionFinding {
     /// Only this controller's request is rejected.
     Rejected(String),
-    /// The spec differs.
+    /// Both requests are admitted, but the resulting specs differ.
     Altered(String),
     /// Only metadata differs, or the comparison was not possible.
     Remark(String),
@@ -42,18 +46,19 @@ pub(super) enum Finding {
 
 /// Clients that impersonate the creators of one kind of object in one namespace.
 struct Creators {
-    /// `None` if only our own request can be tried.
+    /// `None` if the built-in controller cannot be impersonated, or may not create this kind.
     built_in: Option<Client>,
     ours: Client,
 }
 
-/// The findings for each of `entries`. Warns once for each reason that keeps CronJobs from being checked.
+/// Returns the findings for each of `entries`, in the same order. Warns once for each reason why CronJobs could not be
+/// checked.
 pub(super) async fn compare_creators(
     client: &Client,
     installation: &Installation,
     entries: &[&CronJobRecord],
-    report: &dyn Report,
-) -> Vec<Vec<Finding>> {
+    report: &dyn CommandReporter,
+) -> Vec<Vec<AdmissionFinding>> {
     let (mut creators, mut unchecked) = (BTreeMap::new(), Vec::new());
     for entry in entries {
         let namespace = &entry.key.namespace;
@@ -97,13 +102,14 @@ impl Kind {
         }
     }
 
-    /// A client for `account`, or `None` if the account may not create this kind. The error says why that is unknown.
+    /// A dry run client that impersonates `account`, or `None` if the account may not create this kind in `namespace`.
+    /// The error explains why that could not be determined.
     async fn creator(self, client: &Client, account: &ObjectKey, namespace: &str) -> Result<Option<Client>, String> {
         let client = client.dry_run_as(user_name(account)).ok_or("you are impersonating a user already")?;
         let (group, resource) = if let Self::Job(flavor) = self { (wire(flavor).group, "jobs") } else { ("", "pods") };
         let attributes = json!({"namespace": namespace, "group": group, "resource": resource, "verb": "create"});
         let review = json!({"spec": {"resourceAttributes": attributes}});
-        // Every user may review their own access, so a 403 is about the impersonation.
+        // Every user may create a SelfSubjectAccessReview, so a 403 means that the impersonation was denied.
         match client.review("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", &review).await {
             Ok(review) => Ok((review["status"]["allowed"] == true).then_some(client)),
             Err(failure) if failure.code == 403 => Err(format!("you may not impersonate service account {account}")),
@@ -113,7 +119,8 @@ impl Kind {
 }
 
 impl Creators {
-    /// `None` if this controller does not create `kind` there, or cannot be impersonated.
+    /// Returns `None` if this controller may not create `kind` in `namespace`, or cannot be impersonated. The reasons
+    /// that prevent a comparison are added to `unchecked`.
     async fn of(
         client: &Client,
         installation: &Installation,
@@ -125,21 +132,23 @@ impl Creators {
         let ours = kind.creator(client, &installation.service_account, namespace).await.map_err(&mut note).ok()??;
         let account = kind.built_in_account();
         let built_in = kind.creator(client, &account, namespace).await;
-        let built_in =
-            built_in.and_then(|it| it.ok_or(format!("service account {account} may not create {}s", kind.name())));
+        let built_in = built_in
+            .and_then(|client| client.ok_or(format!("service account {account} may not create {}s", kind.name())));
         Some(Self { built_in: built_in.map_err(note).ok(), ours })
     }
 }
 
+/// The state that the checks of all CronJobs share.
 struct Comparison<'a> {
     installation: &'a Installation,
     creators: BTreeMap<(Arc<str>, Kind), Option<Creators>>,
-    /// The namespaces where a dry run got no response. Each further one would take as long.
+    /// The namespaces where a dry run got no response. They are not tried again, because each further dry run would
+    /// take as long.
     unresponsive: DashMap<Arc<str>, ApiFailure>,
 }
 
 impl Comparison<'_> {
-    async fn check(&self, entry: &CronJobRecord) -> Vec<Finding> {
+    async fn check(&self, entry: &CronJobRecord) -> Vec<AdmissionFinding> {
         let (cronjob, kind, installation) = (entry, Kind::Job(entry.flavor), self.installation);
         let namespace = &cronjob.key.namespace;
         let creators = |kind| self.creators.get(&(namespace.clone(), kind))?.as_ref();
@@ -152,7 +161,7 @@ impl Comparison<'_> {
         );
         let pods = creators(Kind::Pod).filter(|_| manages_pods && entry.flavor == Flavor::Kubernetes);
 
-        // No Job has the name of a run in the future.
+        // A Job is named after its scheduled time, so a time in the future avoids a conflict with an existing Job.
         let plain = NewJob::plain(cronjob.cronjob.clone(), installation.clock.wall() + TimeDelta::days(1), 0);
         let managed_by = pods.map(|_| &*installation.job_controller);
         let ours = new_job_body(entry.flavor, &NewJob { signed: true, ..plain.clone() }, managed_by);
@@ -168,12 +177,14 @@ impl Comparison<'_> {
         findings
     }
 
-    /// A Job controller also patches each Pod, to remove its finalizer. That can be tried only on an existing Pod.
-    async fn check_pod_update(&self, entry: &CronJobRecord, creators: &Creators) -> Option<Finding> {
+    /// Checks that this controller may patch a Pod, as a Job controller does to remove the tracking finalizer. That can
+    /// only be tried on an existing Pod, so it uses one of the last scheduled run.
+    async fn check_pod_update(&self, entry: &CronJobRecord, creators: &Creators) -> Option<AdmissionFinding> {
         let (key, built_in) = (&entry.key, creators.built_in.as_ref()?);
         let selector = format!("job-name={}", job_name(&key.name, entry.status.last_schedule_time?));
-        let pods =
-            built_in.get(&format!("{}?limit=1&labelSelector={}", pods_path(&key.namespace), encoded(&selector))).await;
+        let pods = built_in
+            .get(&format!("{}?limit=1&labelSelector={}", pods_path(&key.namespace), percent::encode(&selector)))
+            .await;
         let path = pod_path(&key.namespace, pods.ok()?["items"][0]["metadata"]["name"].as_str()?);
         let patch = async |client: &Client| {
             let patch = json!({"metadata": {"finalizers": null}}).to_string().into_bytes();
@@ -183,21 +194,23 @@ impl Comparison<'_> {
         patch(built_in).await.is_ok().then(|| self.rejected(Kind::Pod, "updates", &failure))
     }
 
-    /// Returns our object if it is admitted, and any finding.
+    /// Creates one object as the built-in controller, as this controller, and as the built-in controller again. Returns
+    /// the object that was admitted for this controller, if any, and the finding, if any.
     async fn compare(
         &self,
         kind: Kind,
         creators: &Creators,
         namespace: &Arc<str>,
         [built_in_body, our_body]: [Vec<u8>; 2],
-    ) -> (Option<Value>, Option<Finding>) {
+    ) -> (Option<Value>, Option<AdmissionFinding>) {
         let path = match kind {
             Kind::Job(flavor) => wire(flavor).jobs_path(Some(namespace)),
             Kind::Pod => pods_path(namespace),
         };
         let create = async |client: &Client, body: &[u8]| self.dry_run(client, namespace, &path, body).await;
         let as_built_in = async || Some(create(creators.built_in.as_ref()?, &built_in_body).await);
-        // In this order, a timestamp that differs in our result also differs between the other two.
+        // Our request goes between the other two. A timestamp that differs in our result then also differs between
+        // those two, and so is ignored.
         let (first, ours, second) = (as_built_in().await, create(&creators.ours, &our_body).await, as_built_in().await);
         if self.unresponsive.contains_key(namespace) {
             return (None, None);
@@ -206,13 +219,13 @@ impl Comparison<'_> {
             (Err(failure), Some(Ok(_)), Some(Ok(_))) if failure.is_rejection() => {
                 Some(self.rejected(kind, "creates", failure))
             }
-            (Err(failure), ..) => Some(Finding::Remark(format!(
+            (Err(failure), ..) => Some(AdmissionFinding::Remark(format!(
                 "a dry run of its {} fails, so its admission is unchecked: {}",
                 kind.name(),
                 quote(failure)
             ))),
             (Ok(ours), Some(Ok(first)), Some(Ok(second))) => self.altered(kind, &first, &second, ours),
-            (Ok(_), Some(Err(failure)), _) | (Ok(_), _, Some(Err(failure))) => Some(Finding::Remark(format!(
+            (Ok(_), Some(Err(failure)), _) | (Ok(_), _, Some(Err(failure))) => Some(AdmissionFinding::Remark(format!(
                 "its {} is admitted for this controller, but not for {}: {}",
                 kind.name(),
                 kind.built_in_account(),
@@ -242,30 +255,32 @@ impl Comparison<'_> {
         created.map(Option::unwrap_or_default)
     }
 
-    fn rejected(&self, kind: Kind, verb: &str, failure: &ApiFailure) -> Finding {
+    fn rejected(&self, kind: Kind, verb: &str, failure: &ApiFailure) -> AdmissionFinding {
         let (name, built_in, ours) = (kind.name(), kind.built_in_account(), &self.installation.service_account);
-        Finding::Rejected(format!(
+        AdmissionFinding::Rejected(format!(
             "its {name} is admitted when {built_in} {verb} it, but rejected for {ours}: {}. {}",
             quote(failure),
             remedy(kind)
         ))
     }
 
-    fn altered(&self, kind: Kind, first: &Value, second: &Value, ours: &Value) -> Option<Finding> {
+    /// Describes how `ours` differs from the built-in controller's results `first` and `second`, if it does.
+    fn altered(&self, kind: Kind, first: &Value, second: &Value, ours: &Value) -> Option<AdmissionFinding> {
         let mut found = differences(first, second, ours);
         let own = ["spec.managedBy".to_owned(), format!("metadata.annotations.{CREATED_BY_ANNOTATION}")];
-        // A webhook that gives the built-in controller's Jobs a manager does make a difference.
+        // This controller adds these two fields itself, so they are ignored if only our Job has them. A
+        // `spec.managedBy` that a webhook sets on the built-in controller's Job is a real difference.
         found.retain(|(path, change)| *change != Change::Added || !own.contains(path));
         let is_metadata = |path: &str| path.starts_with("metadata.") || path.contains(".metadata.");
         found.sort_by_key(|(path, _)| is_metadata(path));
-        let finding = if is_metadata(&found.first()?.0) { Finding::Remark } else { Finding::Altered };
+        let finding = if is_metadata(&found.first()?.0) { AdmissionFinding::Remark } else { AdmissionFinding::Altered };
         let describe = |(path, change): &(String, Change)| match change {
             Change::Missing => format!("lacks {path}"),
             Change::Added => format!("gains {path}"),
             Change::Changed => format!("differs in {path}"),
         };
-        let mut list: Vec<_> = found.iter().take(MOST_PATHS).map(describe).collect();
-        list.extend((found.len() > MOST_PATHS).then(|| format!("and differs in {} more", found.len() - MOST_PATHS)));
+        let mut list: Vec<_> = found.iter().take(MAX_PATHS).map(describe).collect();
+        list.extend((found.len() > MAX_PATHS).then(|| format!("and differs in {} more", found.len() - MAX_PATHS)));
         let (name, built_in, ours) = (kind.name(), kind.built_in_account(), &self.installation.service_account);
         Some(finding(format!(
             "when {ours} creates its {name} instead of {built_in}, the {name} {}. {}",
@@ -285,6 +300,7 @@ fn remedy(kind: Kind) -> &'static str {
     }
 }
 
+/// The failure's message, shortened and without a final period, for use inside a sentence.
 fn quote(failure: &ApiFailure) -> String {
     failure.brief().trim_end_matches(['.', '\n']).to_owned()
 }

@@ -1,9 +1,11 @@
-//! The fields in which two admitted objects differ.
+//! Finds the fields in which admission has treated an object differently depending on its creator. The inputs are the
+//! results of dry runs as the built-in controller and as this one; see `creators.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+/// How a field of this controller's object compares with the same field of the built-in controller's.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Change {
     Missing,
@@ -11,8 +13,10 @@ pub(super) enum Change {
     Changed,
 }
 
-/// How `ours` differs from `built_in`, by path. `again` is a second result of the same request as `built_in`: whatever
-/// differs between those two, such as a uid or a generated name, is left out. No value is shown, since it may be secret.
+/// The paths at which `ours` differs from `built_in`. Values are not returned, because they may be secret.
+///
+/// `again` is a second result of the same request as `built_in`. Whatever differs between those two, such as a uid or a
+/// generated name, does not depend on the creator and is left out.
 pub(super) fn differences(built_in: &Value, again: &Value, ours: &Value) -> Vec<(String, Change)> {
     let mut found = Vec::new();
     compare("", [built_in, again, ours], &mut found);
@@ -23,10 +27,13 @@ fn compare(path: &str, [built_in, again, ours]: [&Value; 3], found: &mut Vec<(St
     if built_in == ours || path == "metadata.managedFields" {
         return;
     }
-    let [one, other, own] = [built_in, again, ours].map(|value| children(path, value));
+    let [built_in_children, again_children, our_children] = [built_in, again, ours].map(|value| children(path, value));
     let is_leaf =
         |value: &Value, children: &Children<'_>| children.is_empty() && !value.is_null() && !value.is_object();
-    if is_leaf(built_in, &one) || is_leaf(ours, &own) || path.ends_with(']') && (built_in.is_null() || ours.is_null()) {
+    if is_leaf(built_in, &built_in_children)
+        || is_leaf(ours, &our_children)
+        || path.ends_with(']') && (built_in.is_null() || ours.is_null())
+    {
         let change = match (built_in.is_null(), ours.is_null()) {
             (true, _) => Change::Added,
             (_, true) => Change::Missing,
@@ -35,24 +42,31 @@ fn compare(path: &str, [built_in, again, ours]: [&Value; 3], found: &mut Vec<(St
         found.extend((built_in == again || change == Change::Missing).then(|| (path.to_owned(), change)));
         return;
     }
-    // A generated name is in one result only. Such entries are compared by their number.
-    let is_stable = |key: &&String| one.contains_key(*key) && other.contains_key(*key);
-    let generated = one.keys().filter(|key| !is_stable(key)).count();
-    let unmatched: Vec<_> = own.keys().filter(|key| !one.contains_key(*key)).collect();
-    let mut keys: BTreeSet<_> = one.keys().filter(is_stable).collect();
+    // A list entry with a generated name, such as the volume `kube-api-access-xxxxx`, has another key in each result.
+    // For such entries, only their count is compared.
+    let is_stable = |key: &&String| built_in_children.contains_key(*key) && again_children.contains_key(*key);
+    let generated = built_in_children.keys().filter(|key| !is_stable(key)).count();
+    let unmatched: Vec<_> = our_children.keys().filter(|key| !built_in_children.contains_key(*key)).collect();
+    let mut keys: BTreeSet<_> = built_in_children.keys().filter(is_stable).collect();
     if generated == 0 {
         keys.extend(unmatched);
     } else if generated != unmatched.len() {
         found.push((path.to_owned(), Change::Changed));
     }
     for key in keys {
-        compare(key, [&one, &other, &own].map(|children| children.get(key).copied().unwrap_or(&Value::Null)), found);
+        compare(
+            key,
+            [&built_in_children, &again_children, &our_children]
+                .map(|children| children.get(key).copied().unwrap_or(&Value::Null)),
+            found,
+        );
     }
 }
 
 type Children<'a> = BTreeMap<String, &'a Value>;
 
-/// The members of an object, or the entries of a list by their names. Other lists count as one value.
+/// The children of `value` by their paths: the members of an object, or the entries of a list if each has a `name`. Any
+/// other list has no children, and is compared as a whole.
 fn children<'a>(path: &str, value: &'a Value) -> Children<'a> {
     let dot = if path.is_empty() { "" } else { "." };
     let named = |entry: &'a Value| Some((format!("{path}[{}]", entry["name"].as_str()?), entry));
@@ -101,7 +115,7 @@ mod tests {
         ];
         assert_eq!(
             differences(&injected("a"), &injected("b"), &ours),
-            expected.map(|(path, it)| (path.to_owned(), it))
+            expected.map(|(path, change)| (path.to_owned(), change))
         );
     }
 }

@@ -1,4 +1,6 @@
 //! `doctor`: read-only checks of an installation and of the objects that depend on it.
+//!
+//! [`check_installation`] runs the regular checks, and [`check_uninstall`] those of `--before-uninstall`.
 
 use std::collections::BTreeMap;
 
@@ -6,22 +8,22 @@ use anyhow::Context;
 use chrono::TimeDelta;
 
 use super::adopt::policy_errors;
-use super::creators::{Finding, compare_creators};
+use super::creators::{AdmissionFinding, compare_creators};
 use super::installation::{UPGRADE, user_name};
 use super::jobs::JobEntry;
 use super::logs::check_logs;
-use super::owners::warn_of_rivals;
-use super::permissions::Needs;
+use super::owners::warn_of_conflicting_owners;
+use super::permissions::NeededPermissions;
 use super::receivers::check_receivers;
 use super::rejections::check_rejections;
-use super::{Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
+use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection};
 use crate::api::rfc3339;
 use crate::client::{Leader, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::notify::Directory;
 use crate::plan::CronJobObject;
-use crate::query::{Snapshot, Subject};
+use crate::query::{CronJobSnapshot, NamespaceSnapshot};
 use crate::reconcile::unrecorded::unlisted_job_warning;
 use crate::schedule::Zone;
 
@@ -33,10 +35,10 @@ const FINALIZER_GRACE: TimeDelta = TimeDelta::minutes(2);
 /// Checks the server version, the leader, the permissions, the CronJobs and their admission, and the Jobs' finalizers.
 pub(crate) async fn check_installation(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     installation: &Installation,
     receivers: &anyhow::Result<Directory>,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
     check_version(client, report).await?;
     let (lease, leader) = (&installation.lease, installation.leader(client).await);
@@ -58,7 +60,7 @@ pub(crate) async fn check_installation(
     let jobs = scope.jobs(client, report).await?;
 
     let only_observes = matches!(leader, Ok(Leader::Observer { .. }));
-    let needs = Needs::of(scope, installation, &cronjobs, &jobs, only_observes);
+    let needs = NeededPermissions::of(scope, installation, &cronjobs, &jobs, only_observes);
     needs.check(client, scope, &installation.service_account, report).await;
     check_receivers(&cronjobs, receivers, report);
     check_logs(&cronjobs, report);
@@ -96,8 +98,8 @@ pub(crate) async fn check_installation(
     Ok(())
 }
 
-/// Names each unfinished scheduled Job that the status of its CronJob lacks.
-fn check_active_lists(cronjobs: &[CronJobRecord], jobs: &[JobEntry], read_at: WallTime, report: &dyn Report) {
+/// Warns about each unfinished scheduled Job that is missing from `status.active` of its CronJob.
+fn check_active_lists(cronjobs: &[CronJobRecord], jobs: &[JobEntry], read_at: WallTime, report: &dyn CommandReporter) {
     let by_uid: BTreeMap<_, _> = cronjobs.iter().map(|cronjob| (&cronjob.uid, cronjob)).collect();
     for JobEntry { job, .. } in jobs {
         if let Some(owner) = &job.controller
@@ -109,12 +111,12 @@ fn check_active_lists(cronjobs: &[CronJobRecord], jobs: &[JobEntry], read_at: Wa
     }
 }
 
-/// Checks the CronJobs of an installation that runs none of them.
-fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Report) {
+/// Checks the CronJobs of an installation that only observes them (`--cronjob-controller=none`).
+fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn CommandReporter) {
     let recorded = cronjobs.iter().filter(|entry| entry.history != StoredHistory::Missing).count();
     report.info(format!("CronJobs: {recorded} of {} have a run history", cronjobs.len()));
     for entry in cronjobs {
-        if entry.marks().is_parked() {
+        if entry.marks().has_placeholder_deadline() {
             let release = client.invocation.own(&format!("release {}", entry.arguments()));
             report.error(format!("{entry} is adopted, but this installation only observes; run `{release}`"));
         } else if entry.marks().adoption() == Adoption::DeadlineOnly {
@@ -126,35 +128,50 @@ fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Repo
     }
 }
 
-fn check_chains(scope: &Scope, cronjobs: &[CronJobRecord], report: &dyn Report) {
-    let subject = |it: &CronJobRecord| {
-        let cronjob = CronJobRecord::of(it.flavor, CronJobObject::clone(it), it.controller).into();
-        Subject { cronjob, jobs: None, calendar: None, leader: None, neighbours: None }
+/// Reports each CronJob whose chain of `after` dependencies is broken.
+fn check_chains(scope: &CommandScope, cronjobs: &[CronJobRecord], report: &dyn CommandReporter) {
+    let snapshot_of = |record: &CronJobRecord| {
+        let cronjob = CronJobRecord::of(record.flavor, CronJobObject::clone(record), record.controller).into();
+        CronJobSnapshot { cronjob, jobs: None, calendar: None, leader: None, neighbours: None }
     };
-    let snapshot = Snapshot::new(cronjobs.iter().map(subject), scope.api.is_none());
+    let all_cronjobs = NamespaceSnapshot::new(cronjobs.iter().map(snapshot_of), scope.api.is_none());
     for entry in cronjobs.iter().filter(|entry| !entry.policy().after.is_empty()) {
-        if let Some(chain) = subject(entry).among(&snapshot).broken_chain() {
+        if let Some(chain) = snapshot_of(entry).among(&all_cronjobs).broken_chain() {
             report.error(format!("{entry}: {}", chain.problem()));
         }
     }
 }
 
-/// Checks what admission and the other owners do to the adopted CronJobs.
-async fn check_adopted(client: &Client, installation: &Installation, cronjobs: &[CronJobRecord], report: &dyn Report) {
+/// Checks how admission treats the Jobs and Pods of the adopted CronJobs, and whether another client would revert their
+/// adoption.
+async fn check_adopted(
+    client: &Client,
+    installation: &Installation,
+    cronjobs: &[CronJobRecord],
+    report: &dyn CommandReporter,
+) {
     let adopted: Vec<_> = cronjobs.iter().filter(|entry| entry.marks().adoption() == Adoption::Marked).collect();
     for (entry, findings) in adopted.iter().zip(compare_creators(client, installation, &adopted, report).await) {
         for finding in findings {
             match finding {
-                Finding::Rejected(text) | Finding::Altered(text) => report.error(format!("{entry}: {text}")),
-                Finding::Remark(text) => report.warning(format!("{entry}: {text}")),
+                AdmissionFinding::Rejected(text) | AdmissionFinding::Altered(text) => {
+                    report.error(format!("{entry}: {text}"))
+                }
+                AdmissionFinding::Remark(text) => report.warning(format!("{entry}: {text}")),
             }
         }
     }
-    warn_of_rivals(client, adopted, report).await;
+    warn_of_conflicting_owners(client, adopted, report).await;
 }
 
-/// A working controller has removed the finalizer of each Job that ended a while ago.
-async fn check_finalizers(client: &Client, installation: &Installation, jobs: &[JobEntry], report: &dyn Report) {
+/// Reports each Job that still has the run finalizer [`FINALIZER_GRACE`] after it ended. The removal is tried in a dry
+/// run, as the controller's service account if the user may impersonate it.
+async fn check_finalizers(
+    client: &Client,
+    installation: &Installation,
+    jobs: &[JobEntry],
+    report: &dyn CommandReporter,
+) {
     let now = installation.clock.wall();
     let is_stuck =
         |job: &&JobEntry| job.job.finalizer.is_some() && job.ended.is_some_and(|at| now - at > FINALIZER_GRACE);
@@ -168,23 +185,24 @@ async fn check_finalizers(client: &Client, installation: &Installation, jobs: &[
     }
 }
 
-/// Gives `advice` only if a dry run shows that the finalizer can be removed.
-async fn report_finalizer(client: &Client, entry: &JobEntry, advice: &str, report: &dyn Report) {
+/// Reports a Job that still has the run finalizer. The message ends with `advice` if a dry run of the removal succeeds,
+/// and otherwise with the error of the dry run.
+async fn report_finalizer(client: &Client, entry: &JobEntry, advice: &str, report: &dyn CommandReporter) {
     let dry_run = entry.remove_finalizer(&Client { dry_run: DryRun::Server, ..client.clone() }).await;
     let advice = dry_run.map_or_else(|error| format!("a dry run gives: {error:#}"), |()| advice.to_owned());
     report.error(format!("{entry} still has the finalizer {RUN_FINALIZER}; {advice}"));
 }
 
-/// Reports each object that would be stranded without the installation.
+/// Reports each CronJob, Job and Pod that would be stuck if the installation were removed.
 pub(crate) async fn check_uninstall(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     installation: &Installation,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
     let manager = &installation.job_controller;
     for entry in scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await? {
-        if entry.marks().is_parked() {
+        if entry.marks().has_placeholder_deadline() {
             let release = client.invocation.own(&format!("release {}", entry.arguments()));
             report.error(format!("{entry} is adopted and would not run; run `{release}`"));
         }
@@ -194,14 +212,14 @@ pub(crate) async fn check_uninstall(
     }
     let jobs = scope.jobs(client, report).await?;
     report_dependent_jobs(client, &jobs, manager, report).await;
-    let finished = jobs.iter().filter(|it| it.job.finish.is_some() && it.is_managed_by(manager));
+    let finished = jobs.iter().filter(|entry| entry.job.finish.is_some() && entry.is_managed_by(manager));
     for pod in scope.held_pods(client, finished, report).await {
         pod.report(client, installation, report);
     }
     Ok(())
 }
 
-async fn check_version(client: &Client, report: &dyn Report) -> anyhow::Result<()> {
+async fn check_version(client: &Client, report: &dyn CommandReporter) -> anyhow::Result<()> {
     let info = client.get("/version").await.context("cannot read the API server's version")?;
     let version = info["gitVersion"].as_str().unwrap_or_default();
     match managed_by::release(version) {
@@ -218,27 +236,34 @@ async fn check_version(client: &Client, report: &dyn Report) -> anyhow::Result<(
     Ok(())
 }
 
-fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Report) {
+/// Reports the CronJobs that have only one of the two adoption marks (the `managed` label and
+/// `spec.startingDeadlineSeconds: 0`), and those that have policy annotations but are not adopted.
+fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn CommandReporter) {
     let adopted = cronjobs.iter().filter(|entry| entry.marks().adoption() == Adoption::Marked).count();
     report.info(format!("CronJobs: {adopted} of {} adopted", cronjobs.len()));
     for entry in cronjobs {
-        // In `all` mode, 0 is a valid deadline.
+        // The controller's flags are unknown here. With `--cronjob-controller=all` it runs every CronJob without
+        // adoption, and 0 is then a valid deadline.
         let may_be_all = adopted == 0 && !entry.history.get().marked;
-        if may_be_all && entry.marks().adoption() == Adoption::DeadlineOnly && !entry.marks().is_parked() {
+        if may_be_all && entry.marks().adoption() == Adoption::DeadlineOnly && !entry.marks().has_placeholder_deadline()
+        {
             report.warning(format!("{entry} runs only with --cronjob-controller=all: its starting deadline is 0"));
         } else if let Some(problem) = entry.marks().adoption().problem() {
             let adopt = client.invocation.own(&format!("adopt {}", entry.arguments()));
             report.error(format!("{entry} is half-adopted. {problem}. `{adopt}` completes the adoption"));
         }
-        // In `all` mode, the controller writes a history to CronJobs that are not adopted.
-        let may_be_ours = entry.marks().is_parked() || may_be_all && entry.history != StoredHistory::Missing;
+        // With `--cronjob-controller=all`, the controller writes a history to CronJobs that are not adopted.
+        let may_be_ours =
+            entry.marks().has_placeholder_deadline() || may_be_all && entry.history != StoredHistory::Missing;
         if let Some(policies) = entry.policy_keys().filter(|_| !may_be_ours) {
             report.warning(format!("{entry} is not adopted, and the built-in controller ignores {policies}"));
         }
     }
 }
 
-async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controller: &str, report: &dyn Report) {
+/// Reports the Jobs that need a running controller: those with the run finalizer, and the unfinished Jobs of its Job
+/// controller.
+async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controller: &str, report: &dyn CommandReporter) {
     for entry in jobs {
         if entry.job.finalizer.is_some() {
             let release = client.invocation.own(&format!("release --all -n {}", entry.job.key.namespace));

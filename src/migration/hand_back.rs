@@ -1,8 +1,9 @@
-//! Gives unfinished Jobs to the built-in Job controller while this one is down.
+//! `release --hand-back-jobs`: transfers the unfinished Jobs of this project's Job controller to the built-in one while
+//! the former is down.
 //!
-//! `spec.managedBy` is immutable. So each Job is deleted without its Pods and created again without the field, and the
-//! built-in controller adopts the Pods by the old selector. The manifest is saved in between, and a repeated command
-//! creates the Jobs that an interrupted one has left in the folder.
+//! `spec.managedBy` is immutable. So each Job is deleted with orphan propagation and created again without the field,
+//! and the built-in controller adopts the running Pods through the old selector. The manifest is saved to a local file
+//! before the deletion. If the command is interrupted, repeating it creates the Jobs from the files that are left.
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write};
@@ -13,30 +14,32 @@ use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
 use super::jobs::JobEntry;
-use super::{Client, CronJobRecord, DryRun, Report, adopt};
+use super::{Client, CommandReporter, CronJobRecord, DryRun, adopt};
 use crate::api::{decode_pod, pods_path, wire};
-use crate::client::encoded;
 use crate::model::{Flavor, Pod, PodPhase, RUN_FINALIZER};
+use crate::util::percent;
 
-/// In the working directory.
+/// The directory for the saved manifests, relative to the working directory.
 const FOLDER: &str = "cronjob-controller-hand-back";
 const POLL: Duration = Duration::from_millis(250);
-/// How often to look whether the garbage collector has orphaned the Pods: for two minutes.
+/// How many times to check whether the garbage collector has orphaned the Pods. This amounts to two minutes.
 const POLLS: usize = 480;
-/// Time for the built-in Job controller to handle the orphaned Pods. It would otherwise do so after their adoption.
+/// Time for the built-in Job controller to process the orphaned Pods before the new Job is created. Otherwise it would
+/// treat them as orphans after the new Job has adopted them.
 const SETTLE: Duration = Duration::from_secs(1);
 
 pub(super) struct HandBack<'a> {
     pub(super) client: &'a Client,
-    pub(super) report: &'a dyn Report,
+    pub(super) report: &'a dyn CommandReporter,
 }
 
 impl HandBack<'_> {
     /// Hands back the `jobs` of one CronJob. After an error, one of them may exist only in the folder.
     pub(super) async fn run(&self, entry: &mut CronJobRecord, jobs: &[&JobEntry]) -> anyhow::Result<()> {
-        let folder = Path::new(FOLDER).join(encoded(entry.uid.as_str()).to_string());
+        let folder = Path::new(FOLDER).join(percent::encode(entry.uid.as_str()).to_string());
         if !jobs.is_empty() {
-            // The built-in CronJob controller must start no run while the active Job is missing.
+            // Adopt the CronJob first, so that the built-in CronJob controller starts no run while the active Job is
+            // missing.
             adopt::mark(self.client, entry).await?;
         }
         for job in jobs {
@@ -46,24 +49,25 @@ impl HandBack<'_> {
             }
             let Some(manifest) = self.manifest(job).await.with_context(|| job.to_string())? else { continue };
             if self.client.dry_run == DryRun::None {
-                let file = folder.join(format!("{}.json", encoded(job.job.uid.as_str())));
+                let file = folder.join(format!("{}.json", percent::encode(job.job.uid.as_str())));
                 save(&file, &manifest).with_context(|| format!("cannot save {job} to {}", file.display()))?;
             } else {
                 self.report.info(format!("{job} handed back{}", self.client.suffix()));
             }
         }
         if self.client.dry_run == DryRun::None {
-            for file in saved(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
+            for file in saved_manifests(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
                 let again = || format!("repeat the command in this directory; the Job is saved in {}", file.display());
                 self.recreate(&file).await.with_context(again)?;
             }
         }
-        // Both fail unless they are empty.
+        // `remove_dir` fails on a directory that is not empty, so no saved manifest is lost.
         let _kept = fs::remove_dir(&folder).and_then(|()| fs::remove_dir(FOLDER));
         Ok(())
     }
 
-    /// Once the Job is gone, the built-in Job controller removes the finalizers of its Pods.
+    /// Turns a foreground deletion, which is blocked by the finalizers of the Job's Pods, into a background deletion.
+    /// Once the Job is gone, the built-in Job controller removes those finalizers.
     async fn finish_deletion(&self, job: &JobEntry) -> anyhow::Result<()> {
         self.delete(job, "Background").await?;
         self.report.info(format!("{job} deleted{}; its deletion had begun", self.client.suffix()));
@@ -82,7 +86,8 @@ impl HandBack<'_> {
         }
     }
 
-    /// The live Job, unless it has ended meanwhile. Fails if a new Job would be rejected or would repeat finished work.
+    /// Reads the Job again and adjusts its `backoffLimit` for the replacement. Returns `None` if the Job is gone. Fails
+    /// if the replacement would be rejected or would repeat finished work.
     async fn manifest(&self, job: &JobEntry) -> anyhow::Result<Option<Value>> {
         let live = self.client.find(&job.path()).await?.filter(|live| live["metadata"]["uid"] == job.job.uid.as_str());
         let Some(mut live) = live else { return Ok(None) };
@@ -90,25 +95,29 @@ impl HandBack<'_> {
         live["spec"]["backoffLimit"] =
             limit.map_err(|why| anyhow!("{why}. Start the controller, or delete the Job"))?.into();
         let dry_run = Client { dry_run: DryRun::Server, ..self.client.clone() };
-        // Admission and validation come before the check of the name.
+        // The API server checks the name after admission and validation, so `AlreadyExists` means that both passed.
         match dry_run.create(&jobs_path(&live), successor(&live)).await {
             Err(failure) if !failure.is_already_exists() => bail!("it could not be created again: {failure}"),
             _ => Ok(Some(live)),
         }
     }
 
+    /// The Pods that `job` controls.
     async fn pods(&self, job: &Value) -> anyhow::Result<Vec<Pod>> {
         let labels = job["spec"]["selector"]["matchLabels"].as_object().into_iter().flatten();
         let selector: Vec<_> =
             labels.map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default())).collect();
         let mut pods = Vec::new();
         let visit = |pod: &Value| pods.push(decode_pod(&pod.to_string()));
-        self.client.list(&pods_path(text(job, "namespace")), &selector.join(","), visit).await?;
+        self.client.list(&pods_path(metadata_field(job, "namespace")), &selector.join(","), visit).await?;
         let mut pods = pods.into_iter().collect::<Result<Vec<_>, _>>()?;
-        pods.retain(|pod| pod.controller.as_ref().is_some_and(|owner| owner.uid.as_str() == text(job, "uid")));
+        pods.retain(|pod| {
+            pod.controller.as_ref().is_some_and(|owner| owner.uid.as_str() == metadata_field(job, "uid"))
+        });
         Ok(pods)
     }
 
+    /// Replaces the Job that is saved in `file`, and then removes the file.
     async fn recreate(&self, file: &Path) -> anyhow::Result<()> {
         let old: Value = serde_json::from_slice(&fs::read(file)?)?;
         let job = JobEntry::decode(Flavor::Kubernetes, &old)?;
@@ -134,9 +143,14 @@ impl HandBack<'_> {
     }
 }
 
-/// The `backoffLimit` with which a new Job starts no Pod that the old one would not. The new Job counts only the Pods that
-/// it adopts, and a deleted Pod goes as soon as it is orphaned.
+/// The `backoffLimit` with which the replacement Job starts no Pod that the old Job would not have started. The error
+/// explains why there is no such limit.
+///
+/// The replacement counts only the Pods that it adopts, and a Pod that is being deleted disappears as soon as it is
+/// orphaned. So the failures that it cannot see are subtracted from the limit.
 fn backoff_limit(job: &Value, pods: &[Pod]) -> Result<i64, &'static str> {
+    // The number of Pods in `phase` that the replacement will not see: those that the status has counted, plus those
+    // not counted yet (they still have the tracking finalizer), minus those that will remain.
     let lost = |phase: PodPhase, counter: &str| {
         let count = |test: fn(&Pod) -> bool| pods.iter().filter(|pod| pod.phase == phase && test(pod)).count() as i64;
         job["status"][counter].as_i64().unwrap_or(0) + count(|pod| pod.tracked) - count(|pod| !pod.deleting())
@@ -154,19 +168,19 @@ fn backoff_limit(job: &Value, pods: &[Pod]) -> Result<i64, &'static str> {
     }
 }
 
-fn text<'a>(job: &'a Value, field: &str) -> &'a str {
+fn metadata_field<'a>(job: &'a Value, field: &str) -> &'a str {
     job["metadata"][field].as_str().unwrap_or_default()
 }
 
 fn jobs_path(job: &Value) -> String {
-    wire(Flavor::Kubernetes).jobs_path(Some(text(job, "namespace")))
+    wire(Flavor::Kubernetes).jobs_path(Some(metadata_field(job, "namespace")))
 }
 
-/// The Job that takes the place of `old`.
+/// The manifest of the Job that replaces `old`. It has the same selector, but no `spec.managedBy` and no run finalizer.
 fn successor(old: &Value) -> Vec<u8> {
     let metadata = &old["metadata"];
     let finalizers: Vec<_> =
-        metadata["finalizers"].as_array().into_iter().flatten().filter(|it| *it != RUN_FINALIZER).collect();
+        metadata["finalizers"].as_array().into_iter().flatten().filter(|name| *name != RUN_FINALIZER).collect();
     let mut job = json!({
         "apiVersion": "batch/v1",
         "kind": "Job",
@@ -177,14 +191,15 @@ fn successor(old: &Value) -> Vec<u8> {
         "spec": old["spec"],
     });
     (job["spec"]["managedBy"], job["spec"]["manualSelector"]) = (Value::Null, true.into());
-    // Some clusters require a permission on cronjobs/finalizers for it, which users lack.
+    // With the OwnerReferencesPermissionEnforcement admission plugin, `blockOwnerDeletion: true` needs a permission on
+    // `cronjobs/finalizers`, which users lack.
     for owner in job["metadata"]["ownerReferences"].as_array_mut().into_iter().flatten() {
         owner["blockOwnerDeletion"] = false.into();
     }
     job.to_string().into_bytes()
 }
 
-/// Only the user can read the file, since variables may hold secrets. It appears whole or not at all.
+/// Writes the manifest atomically. Only the user can read the file, because environment variables may hold secrets.
 fn save(file: &Path, manifest: &Value) -> std::io::Result<()> {
     file.parent().map_or(Ok(()), fs::create_dir_all)?;
     let (mut options, partial) = (OpenOptions::new(), file.with_extension("partial"));
@@ -196,7 +211,8 @@ fn save(file: &Path, manifest: &Value) -> std::io::Result<()> {
     fs::rename(partial, file)
 }
 
-fn saved(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+/// The manifests in `folder`, sorted by name.
+fn saved_manifests(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut files = match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         entries => entries?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<_>>()?,

@@ -1,12 +1,15 @@
-//! What the API server knows about an installation: its leader and its permissions.
+//! Identifies an installation of the controller, lists the RBAC permissions that its service account needs, and checks
+//! them with access reviews.
 
 use serde_json::json;
 
 use crate::api::wire;
-use crate::client::{Client, Leader, encoded, read_leader};
+use crate::client::{Client, Leader, read_leader};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Flavor, ObjectKey};
+use crate::util::percent;
 
+/// The installed controller that a command works with, as named by the command's flags.
 pub(crate) struct Installation {
     pub(crate) lease: ObjectKey,
     pub(crate) service_account: ObjectKey,
@@ -21,14 +24,15 @@ impl Installation {
     }
 }
 
-/// How an installation that only observes becomes one that runs CronJobs.
+/// The advice for turning an installation that only observes CronJobs into one that runs them.
 pub(super) const UPGRADE: &str = "upgrade to install-managed.yaml or the chart's values-managed.yaml";
 
+/// The user name that a service account authenticates as.
 pub(super) fn user_name(account: &ObjectKey) -> String {
     format!("system:serviceaccount:{}:{}", account.namespace, account.name)
 }
 
-/// API group, resource and verbs.
+/// An RBAC rule: the API group, the resource and the verbs.
 pub(super) type Rule = (&'static str, &'static str, &'static [&'static str]);
 
 pub(super) const EVENT_RULE: Rule = ("", "events", &["create", "patch"]);
@@ -45,6 +49,7 @@ pub(super) const JOB_CONTROLLER_RULES: [Rule; 3] = [
     ("", "pods", &["list", "watch", "create", "patch", "delete"]),
 ];
 
+/// The permissions needed to run the CronJobs of one API.
 pub(super) fn cronjob_rules(flavor: Flavor) -> [Rule; 4] {
     let group = wire(flavor).group;
     [
@@ -58,12 +63,13 @@ pub(super) fn cronjob_rules(flavor: Flavor) -> [Rule; 4] {
     ]
 }
 
-/// What an installation that only observes cannot do without.
+/// The permissions that an installation needs if it only observes CronJobs.
 pub(super) fn observer_rules(flavor: Flavor) -> [Rule; 2] {
     ["cronjobs", "jobs"].map(|resource| -> Rule { (wire(flavor).group, resource, &["get", "list", "watch"]) })
 }
 
-/// For the history, and for the rule `lost-job-recorded`.
+/// The optional permissions with which an observing installation stores run histories, and adds to the status a Job
+/// that the built-in controller failed to record (`lost-job-recorded` in `docs/parity.md`).
 pub(super) fn history_rules(flavor: Flavor) -> Vec<Rule> {
     let resources: &[&str] = match flavor {
         Flavor::Kubernetes => &["cronjobs/status"],
@@ -80,9 +86,9 @@ pub(super) async fn missing_permissions(
     rules: &[Rule],
 ) -> Result<Vec<String>, ApiFailure> {
     const API: &str = "/apis/authorization.k8s.io/v1";
-    // The administrator of a namespace may create only local reviews.
+    // A namespace administrator may create a LocalSubjectAccessReview, but not a SubjectAccessReview.
     let path = match namespace {
-        Some(namespace) => format!("{API}/namespaces/{}/localsubjectaccessreviews", encoded(namespace)),
+        Some(namespace) => format!("{API}/namespaces/{}/localsubjectaccessreviews", percent::encode(namespace)),
         None => format!("{API}/subjectaccessreviews"),
     };
     let user = user_name(account);

@@ -1,4 +1,5 @@
-//! Reads the Jobs of both APIs, and removes their run finalizer.
+//! Reads Kubernetes and Volcano Jobs for `release` and `doctor`, and removes their run finalizer. The controller puts
+//! that finalizer on a Job to keep it from being deleted before its run is recorded.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,24 +8,27 @@ use anyhow::bail;
 use serde_json::Value;
 
 use crate::api::{DecodeError, decode_batch_job, decode_job_object, finalizer_patch, wire};
-use crate::client::{Client, JSON_PATCH, Report, Scope};
+use crate::client::{Client, CommandReporter, CommandScope, JSON_PATCH};
 use crate::model::{BatchJob, Flavor, JobObject, WallTime};
 
+/// A Job, with the additional fields that `release` and `doctor` need.
 pub(super) struct JobEntry {
     pub(super) flavor: Flavor,
     pub(super) job: JobObject,
-    /// When it finished, or else when it was deleted.
+    /// When the Job finished, or else its `deletionTimestamp`.
     pub(super) ended: Option<WallTime>,
     pub(super) has_active_pods: bool,
-    /// It is being deleted in the foreground, which ends only once its Job controller has let its Pods go.
+    /// Whether the Job is being deleted in the foreground. That completes only after its Job controller has removed the
+    /// tracking finalizer from its Pods.
     pub(super) awaits_pods: bool,
     pub(super) managed_by: Option<String>,
     /// The whole Job, only if it has `backoffLimitPerIndex`.
     pub(super) per_index: Option<Arc<BatchJob>>,
 }
 
-impl Scope {
-    pub(super) async fn jobs(&self, client: &Client, report: &dyn Report) -> anyhow::Result<Vec<JobEntry>> {
+impl CommandScope {
+    /// Lists all Jobs in the scope. A Job that cannot be decoded is reported and skipped.
+    pub(super) async fn jobs(&self, client: &Client, report: &dyn CommandReporter) -> anyhow::Result<Vec<JobEntry>> {
         let mut entries = Vec::new();
         for flavor in self.flavors(client).await? {
             for namespace in &self.namespaces {
@@ -65,15 +69,17 @@ impl JobEntry {
         wire(self.flavor).job_path(&self.job.key.namespace, &self.job.key.name)
     }
 
-    /// `None` if the Job is gone.
+    /// Reads the Job again. Returns `None` if it was deleted, or replaced by a Job with another uid.
     pub(super) async fn reread(&self, client: &Client) -> anyhow::Result<Option<Self>> {
         let live = client.find(&self.path()).await?.map(|live| Self::decode(self.flavor, &live)).transpose()?;
         Ok(live.filter(|live| live.job.uid == self.job.uid))
     }
 
+    /// Removes the run finalizer. It also succeeds if the finalizer or the Job is already gone.
     pub(super) async fn remove_finalizer(&self, client: &Client) -> anyhow::Result<()> {
         let mut job = self.job.clone();
-        // The patch names an index, so it fails if any earlier finalizer was removed meanwhile.
+        // The JSON patch addresses the finalizer by its index, so it fails if an earlier finalizer was removed in the
+        // meantime. Only that failure is retried.
         while let Err(failure) = client.patch(&self.path(), JSON_PATCH, finalizer_patch(&job)).await {
             let live = self.reread(client).await?.filter(|live| live.job.finalizer.is_some());
             let Some(live) = live else { return Ok(()) };
@@ -89,7 +95,7 @@ impl JobEntry {
         self.managed_by.as_deref() == Some(job_controller)
     }
 
-    /// Whether only the Job controller of this name can finish the Job.
+    /// Whether the Job is unfinished, and only the Job controller with this `spec.managedBy` name can finish it.
     pub(super) fn depends_on(&self, job_controller: &str) -> bool {
         self.is_managed_by(job_controller) && self.job.finish.is_none() && (!self.job.deleting || self.awaits_pods)
     }

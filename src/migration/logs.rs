@@ -1,21 +1,23 @@
-//! Why notifications lack the line from the log, as the run histories have recorded it.
+//! A check of `doctor`: reports the CronJobs for whose last failure the controller got nothing from the container's
+//! log, so that their notifications lack the log line. The reason comes from each CronJob's run history.
 
-use super::{CronJobRecord, Report};
+use super::{CommandReporter, CronJobRecord};
 use crate::model::{History, UnreadLog};
 
-/// The CronJobs that one line names.
-const MOST_NAMES: usize = 3;
+/// The maximum number of CronJobs that one message names.
+const MAX_NAMES: usize = 3;
 
-pub(super) fn check_logs(cronjobs: &[CronJobRecord], report: &dyn Report) {
+/// Reports one message for each reason, with the CronJobs that it affects.
+pub(super) fn check_logs(cronjobs: &[CronJobRecord], report: &dyn CommandReporter) {
     for why in UnreadLog::ALL {
         let affected: Vec<_> = cronjobs.iter().filter(|entry| unread_log(entry.history.get()) == Some(*why)).collect();
         if affected.is_empty() {
             continue;
         }
-        let names: Vec<String> = affected.iter().take(MOST_NAMES).map(|entry| entry.key.to_string()).collect();
+        let names: Vec<String> = affected.iter().take(MAX_NAMES).map(|entry| entry.key.to_string()).collect();
         let mut names = names.join(", ");
-        if affected.len() > MOST_NAMES {
-            names += &format!(" and {} more", affected.len() - MOST_NAMES);
+        if affected.len() > MAX_NAMES {
+            names += &format!(" and {} more", affected.len() - MAX_NAMES);
         }
         let text = format!("logs: the last failure of {names} has no output, because {}", why.why());
         match why {
@@ -25,6 +27,7 @@ pub(super) fn check_logs(cronjobs: &[CronJobRecord], report: &dyn Report) {
     }
 }
 
+/// Why there is no log output for the run that is currently stuck, or else for the last failed run.
 fn unread_log(history: &History) -> Option<UnreadLog> {
     let stuck = history.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_ref());
     let failed = history.last_failure.as_ref().and_then(|run| run.cause.as_ref());

@@ -1,8 +1,13 @@
-//! Moves CronJobs between the built-in controller and this one, and checks an installation.
+//! The logic of `adopt`, `release` and `doctor`. They move CronJobs between the built-in controller and this one, and
+//! check an installation.
 //!
-//! Everything runs with the user's permissions and needs no running controller. A CronJob changes its controller in one
-//! patch with a `resourceVersion`, so an interrupted command can be repeated. A failure on one object is reported and
-//! does not stop the others.
+//! Begin with `adopt.rs`, `release.rs` or `doctor.rs`; the other files hold their parts. [`Installation`] identifies
+//! the installed controller by its Lease and service account, and `JobEntry` in `jobs.rs` is a Job as these commands
+//! see it.
+//!
+//! Everything runs with the user's permissions and needs no running controller. A CronJob changes its controller in a
+//! single patch with a `resourceVersion` precondition, so an interrupted command can be repeated. A failure on one
+//! object is reported and does not stop the others.
 
 mod adopt;
 mod creators;
@@ -27,7 +32,7 @@ pub(crate) use installation::Installation;
 pub(crate) use receivers::leader_config;
 pub(crate) use release::{UnfinishedJobs, release};
 
-use crate::client::{Client, CronJobRecord, DryRun, Purpose, Report, Scope, Selection};
+use crate::client::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Purpose, Selection};
 
 /// Number of CronJobs that are changed concurrently.
 const CONCURRENCY: usize = 8;

@@ -1,16 +1,20 @@
-//! Changes a CronJob's adoption marks, with regard to their other owners.
+//! Sets and removes a CronJob's adoption marks, and warns about the other clients, such as Helm or a GitOps tool, that
+//! would revert the change.
+//!
+//! The marks are the label `cronjob-controller.dev/managed=true`, `spec.startingDeadlineSeconds: 0`, and an annotation
+//! that keeps the real deadline.
 
 use futures::{StreamExt, stream};
 
-use super::{CONCURRENCY, Client, CronJobRecord, Report};
-use crate::client::{Field, Marks, Owners, Rival, is_readopted};
+use super::{CONCURRENCY, Client, CommandReporter, CronJobRecord};
+use crate::client::{ConflictingOwner, FieldOwners, FieldPath, Marks, is_readopted};
 use crate::plan::PREFIX;
 
-/// Warns of the clients that would undo the adoption of `entries`.
-pub(super) async fn warn_of_rivals(
+/// Warns about each client that would revert the adoption of one of `entries`.
+pub(super) async fn warn_of_conflicting_owners(
     client: &Client,
     entries: impl IntoIterator<Item = &CronJobRecord>,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) {
     let warnings = stream::iter(entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
     warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
@@ -18,33 +22,39 @@ pub(super) async fn warn_of_rivals(
 
 impl CronJobRecord {
     async fn adoption_warnings(&self, client: &Client) -> Vec<String> {
-        let rivals = Owners(&self.json()).rivals(Field::DEADLINE, &0.into());
-        if rivals.is_empty() || is_readopted(client, &self.path()).await {
+        let conflicting_owners = FieldOwners(&self.json()).conflicting_owners(FieldPath::DEADLINE, &0.into());
+        if conflicting_owners.is_empty() || is_readopted(client, &self.path()).await {
             return Vec::new();
         }
-        let warning = |rival: &Rival| {
-            let remedy = match rival {
-                Rival::Terraform => "Use a kubernetes_manifest resource with the fields that `adopt -o patch` prints",
-                Rival::Operator(_) => "Set the fields that `adopt -o patch` prints through that owner",
+        let warning = |owner: &ConflictingOwner| {
+            let remedy = match owner {
+                ConflictingOwner::Terraform => {
+                    "Use a kubernetes_manifest resource with the fields that `adopt -o patch` prints"
+                }
+                ConflictingOwner::Operator(_) => "Set the fields that `adopt -o patch` prints through that owner",
                 _ => "Add the fields that `adopt -o patch` prints to the manifest",
             };
             format!(
                 "{self}: {}. {remedy}",
-                rival.describe(Field::DEADLINE, "returns the CronJob to the built-in controller")
+                owner.describe(FieldPath::DEADLINE, "returns the CronJob to the built-in controller")
             )
         };
-        rivals.iter().map(warning).collect()
+        conflicting_owners.iter().map(warning).collect()
     }
 
     /// Warnings about the clients that would undo the release. Call it while the CronJob is adopted.
     pub(super) fn release_warnings(&self) -> Vec<String> {
         let object = self.json();
-        let is_adopter = |rival: &Rival| !matches!(rival, Rival::Terraform | Rival::Operator(_));
-        let rivals = Owners(&object).rivals(Field::LABEL, &serde_json::Value::Null).into_iter().filter(is_adopter);
-        let warning = |rival: Rival| {
-            let manifest = match rival {
-                Rival::Applier(manager) => format!("the manifest that {manager} applies"),
-                Rival::Helm => "its chart".to_owned(),
+        let is_adopter =
+            |owner: &ConflictingOwner| !matches!(owner, ConflictingOwner::Terraform | ConflictingOwner::Operator(_));
+        let conflicting_owners = FieldOwners(&object)
+            .conflicting_owners(FieldPath::LABEL, &serde_json::Value::Null)
+            .into_iter()
+            .filter(is_adopter);
+        let warning = |owner: ConflictingOwner| {
+            let manifest = match owner {
+                ConflictingOwner::Applier(manager) => format!("the manifest that {manager} applies"),
+                ConflictingOwner::Helm => "its chart".to_owned(),
                 _ => "the last applied manifest".to_owned(),
             };
             format!(
@@ -52,40 +62,46 @@ impl CronJobRecord {
                  restores only the deadline of 0, stops its runs"
             )
         };
-        rivals.map(warning).collect()
+        conflicting_owners.map(warning).collect()
     }
 
-    /// After an adoption, lets an applying manager change the marks without a conflict. The label and the deadline are
-    /// kept until it applies both: pruning only the label would leave the CronJob without a controller.
+    /// Gives up the command's ownership of the marks after an adoption, so that a manager that uses server-side apply
+    /// can change them without a conflict.
+    ///
+    /// The command keeps the label and the deadline until such a manager applies both, or an admission policy restores
+    /// them. An apply that pruned only the label would leave the CronJob without a controller.
     pub(super) async fn share_marks(&mut self, client: &Client) -> anyhow::Result<()> {
         let object = self.json();
-        let owners = Owners(&object);
+        let owners = FieldOwners(&object);
         if !owners.has_applier() {
             return Ok(());
         }
-        let all = [Field::ANNOTATED_DEADLINE, Field::DEADLINE, Field::LABEL];
-        let is_applied = owners.is_applied(Field::DEADLINE) && owners.is_applied(Field::LABEL);
+        let all = [FieldPath::ANNOTATED_DEADLINE, FieldPath::DEADLINE, FieldPath::LABEL];
+        let is_applied = owners.is_applied(FieldPath::DEADLINE) && owners.is_applied(FieldPath::LABEL);
         let is_safe = is_applied || is_readopted(client, &self.path()).await;
-        self.give_back(client, if is_safe { &all } else { &all[..1] }).await
+        self.restore_managers(client, if is_safe { &all } else { &all[..1] }).await
     }
 
-    /// The keys of its policies and open requests, which only this controller acts on.
+    /// The annotations that only this controller acts on, as a comma-separated list of keys: the CronJob's policies and
+    /// its open run requests. `None` if there are none.
     pub(super) fn policy_keys(&self) -> Option<String> {
         let requests = self.open_requests().map(|request| format!("{PREFIX}run.{}", request.id));
         let keys: Vec<_> = self.marks().policies.iter().cloned().chain(requests).collect();
         (!keys.is_empty()).then(|| keys.join(", "))
     }
 
-    /// Changes its marks to what `change` makes of them. Returns whether they differed.
+    /// Patches the marks to the result of `change`, and returns whether a patch was needed.
     pub(super) async fn set_marks(
         &mut self,
         client: &Client,
         change: fn(&Marks) -> anyhow::Result<Marks>,
     ) -> anyhow::Result<bool> {
-        let plan = |live: &Self| {
+        let make_patch = |live: &Self| {
             let target = Some(change(live.marks())?).filter(|target| target != live.marks());
-            Ok(target.map(|target| Owners(&live.json()).remember(&[Field::DEADLINE], target.patch())))
+            Ok(target.map(|target| {
+                FieldOwners(&live.json()).record_previous_managers(&[FieldPath::DEADLINE], target.patch())
+            }))
         };
-        self.update(client, "", plan).await
+        self.update(client, "", make_patch).await
     }
 }

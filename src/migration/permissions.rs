@@ -1,4 +1,5 @@
-//! The permissions that `doctor` expects of the controller's service account.
+//! A check of `doctor`: determines which RBAC permissions the controller's service account needs, and reports those
+//! that it lacks.
 
 use std::collections::BTreeSet;
 
@@ -7,18 +8,19 @@ use super::installation::{
     missing_permissions, observer_rules,
 };
 use super::jobs::JobEntry;
-use super::{Client, CronJobRecord, Installation, Report, Scope};
+use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation};
 use crate::model::{Flavor, ObjectKey};
 
-pub(super) struct Needs {
+/// The RBAC permissions that an installation needs for the CronJobs and Jobs in a scope.
+pub(super) struct NeededPermissions {
     required: Vec<Rule>,
-    /// Each with the consequence of lacking it.
+    /// Groups of optional permissions, each with a description of what happens without it.
     optional: Vec<(Vec<Rule>, &'static str)>,
 }
 
-impl Needs {
+impl NeededPermissions {
     pub(super) fn of(
-        scope: &Scope,
+        scope: &CommandScope,
         installation: &Installation,
         cronjobs: &[CronJobRecord],
         jobs: &[JobEntry],
@@ -46,25 +48,33 @@ impl Needs {
         Self { required, optional }
     }
 
-    pub(super) async fn check(&self, client: &Client, scope: &Scope, account: &ObjectKey, report: &dyn Report) {
+    pub(super) async fn check(
+        &self,
+        client: &Client,
+        scope: &CommandScope,
+        account: &ObjectKey,
+        report: &dyn CommandReporter,
+    ) {
         for namespace in scope.namespaces.iter().map(Option::as_deref) {
-            let place = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
+            let location = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
             match missing_permissions(client, account, namespace, &self.required).await {
-                Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {place}")),
+                Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {location}")),
                 Ok(missing) => report.error(format!(
-                    "service account {account} (see --service-account) lacks in {place}: {}",
+                    "service account {account} (see --service-account) lacks in {location}: {}",
                     missing.join(", ")
                 )),
                 Err(failure) => {
-                    report.warning(format!("cannot check the permissions in {place}: {failure}"));
+                    report.warning(format!("cannot check the permissions in {location}: {failure}"));
                     continue;
                 }
             }
             for (rules, consequence) in &self.optional {
-                match missing_permissions(client, account, namespace, rules).await.map(|it| it.join(", ")) {
+                match missing_permissions(client, account, namespace, rules).await.map(|missing| missing.join(", ")) {
                     Ok(missing) if missing.is_empty() => {}
-                    Ok(missing) => report.info(format!("optional, not granted in {place}: {missing}; {consequence}")),
-                    Err(failure) => report.warning(format!("cannot check the permissions in {place}: {failure}")),
+                    Ok(missing) => {
+                        report.info(format!("optional, not granted in {location}: {missing}; {consequence}"))
+                    }
+                    Err(failure) => report.warning(format!("cannot check the permissions in {location}: {failure}")),
                 }
             }
         }

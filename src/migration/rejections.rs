@@ -1,4 +1,5 @@
-//! The rejected Jobs and Pods that the cluster has a record of.
+//! A check of `doctor`: finds the Jobs and Pods that the API server has rejected, from the CronJobs' run histories and
+//! from events.
 
 use std::collections::BTreeMap;
 
@@ -7,24 +8,26 @@ use kube::api::ListParams;
 use serde_json::Value;
 
 use super::jobs::JobEntry;
-use super::{Client, CronJobRecord, Installation, Report, Scope};
+use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation};
 use crate::api::rfc3339;
 use crate::client::collection;
 use crate::model::CreateError;
 
-/// Reports each CronJob whose newest attempt to create a Job was rejected, and each of our Jobs that is stuck
-/// because a request about its Pods was rejected.
+/// Reports each CronJob whose latest attempt to create a Job was rejected. Also reports each Job of the installation's
+/// Job controller that is stuck because creating a Pod, or removing a Pod's finalizer, was rejected.
 pub(super) async fn check_rejections(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     installation: &Installation,
     cronjobs: &[CronJobRecord],
     jobs: &[JobEntry],
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) {
     for entry in cronjobs {
         let error = entry.history.get().create_error.as_deref();
-        if let Some(CreateError { at, message }) = error.filter(|it| Some(it.at) > entry.status.last_schedule_time) {
+        if let Some(CreateError { at, message }) =
+            error.filter(|error| Some(error.at) > entry.status.last_schedule_time)
+        {
             report.error(format!(
                 "{entry}: the Job for {} was rejected, and no run has started since: {message}",
                 rfc3339(*at, 0)

@@ -1,7 +1,11 @@
-//! `release`: returns CronJobs to the built-in controller and removes the run finalizer from their Jobs.
+//! `release`: returns CronJobs to the built-in controller, and removes this controller's run finalizer from their Jobs.
 //!
-//! The order prevents a repeated run: record the runs, unmark the CronJob, record what a live controller started
-//! meanwhile, and only then remove the finalizers, which keep the Jobs' names taken.
+//! The order of the steps prevents a run from being repeated:
+//!
+//! 1. Record the existing Jobs in the CronJob's status.
+//! 2. Unmark the CronJob: remove the adoption label and restore `spec.startingDeadlineSeconds`.
+//! 3. Record the Jobs that a running controller has created in the meantime.
+//! 4. Remove the finalizers. Until then they keep the Jobs in existence, so that their names cannot be used again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,36 +18,42 @@ use super::hand_back::HandBack;
 use super::jobs::JobEntry;
 use super::record::recorded_status;
 use super::waiters::Waiters;
-use super::{CONCURRENCY, Client, CronJobRecord, DryRun, Installation, Purpose, Report, Scope, Selection};
+use super::{
+    CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
+};
 use crate::api::{status_patch, wire};
-use crate::client::{Field, Leader, Marks, find_leader};
+use crate::client::{FieldPath, Leader, Marks, find_leader};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::reconcile::finalizer::owner_of;
 
-/// Time for a live controller to see the change and finish its requests; also the interval between polls of a Job.
+/// Time for a running controller to see the change and finish its requests. It is also the polling interval of
+/// `--wait`.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
-/// A later deadline could overflow.
-const LONGEST_WAIT: Duration = Duration::from_secs(365 * 86_400);
+/// The upper bound of `--wait`. A longer duration could overflow the deadline.
+const MAX_WAIT: Duration = Duration::from_secs(365 * 86_400);
 
 /// Jobs by the uid of their controller. The uid is empty for Jobs without one.
 type JobsByOwner = BTreeMap<Uid, Vec<JobEntry>>;
 
-/// What to do about the Jobs that need the installation's Job controller. `Wait` also waits for waiting runs.
+/// What to do about the Jobs that only the installation's Job controller can finish.
 #[derive(Clone, Copy)]
 pub(crate) enum UnfinishedJobs {
+    /// Only report them.
     Report,
+    /// `--wait`: wait this long for them, and for the runs that are waiting for a pool or for another CronJob.
     Wait(Duration),
+    /// `--hand-back-jobs`: recreate them for the built-in Job controller.
     HandBack,
 }
 
 /// Releases the selected CronJobs.
 pub(crate) async fn release(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     selection: &Selection,
     installation: &Installation,
     unfinished: UnfinishedJobs,
-    report: &dyn Report,
+    report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
     let this = Release { client, scope, selection, installation, report };
     let mut entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
@@ -54,7 +64,7 @@ pub(crate) async fn release(
     entries.iter().for_each(|entry| this.warn_of_policies(entry));
     if !entries.is_empty()
         && !matches!(selection, Selection::Names(_))
-        && !entries.iter().any(|entry| entry.marks().is_parked())
+        && !entries.iter().any(|entry| entry.marks().has_placeholder_deadline())
     {
         report.info("none of these CronJobs is adopted".to_owned());
     }
@@ -64,7 +74,7 @@ pub(crate) async fn release(
     let any_marked = entries.iter().any(|entry| entry.marks().adoption() == Adoption::Marked);
     let deadline = match unfinished {
         UnfinishedJobs::Wait(wait) if client.dry_run == DryRun::None => {
-            Some(installation.clock.mono() + wait.min(LONGEST_WAIT))
+            Some(installation.clock.mono() + wait.min(MAX_WAIT))
         }
         _ => None,
     };
@@ -87,7 +97,7 @@ pub(crate) async fn release(
         }
     }
     if matches!(unfinished, UnfinishedJobs::HandBack) {
-        // Those Jobs are handed back or reported already.
+        // The unfinished Jobs of the selected CronJobs have already been handed back, or reported as errors.
         for (_, own) in jobs.iter_mut().filter(|(owner, _)| selected.contains(owner)) {
             own.retain(|entry| entry.job.finish.is_some());
         }
@@ -97,16 +107,17 @@ pub(crate) async fn release(
     this.await_jobs(&mut unfinished, deadline).await?;
     let unfinished = BTreeSet::from_iter(unfinished.iter().map(|entry| &entry.job.uid));
     let held = scope.held_pods(client, ours().filter(|entry| !unfinished.contains(&entry.job.uid)), report).await;
-    stream::iter(&held).for_each_concurrent(CONCURRENCY, |pod| pod.free(client, report)).await;
+    stream::iter(&held).for_each_concurrent(CONCURRENCY, |pod| pod.remove_finalizer(client, report)).await;
     Ok(())
 }
 
+/// The arguments that all steps of one `release` command share.
 pub(super) struct Release<'a> {
     pub(super) client: &'a Client,
-    pub(super) scope: &'a Scope,
+    pub(super) scope: &'a CommandScope,
     selection: &'a Selection,
     pub(super) installation: &'a Installation,
-    pub(super) report: &'a dyn Report,
+    pub(super) report: &'a dyn CommandReporter,
 }
 
 impl Release<'_> {
@@ -119,7 +130,8 @@ impl Release<'_> {
         Ok(jobs)
     }
 
-    /// Returns the CronJobs that can be released.
+    /// Transfers the unfinished Jobs of `entries` to the built-in Job controller. Returns the CronJobs for which that
+    /// succeeded, and which can therefore be released. Fails if the controller has a leader.
     async fn hand_back(&self, entries: Vec<CronJobRecord>) -> anyhow::Result<Vec<CronJobRecord>> {
         let Self { client, scope, installation, report, .. } = *self;
         let leader = match installation.leader(client).await.context("cannot check that the controller is down")? {
@@ -148,7 +160,8 @@ impl Release<'_> {
         Ok(results.buffered(CONCURRENCY).filter_map(std::future::ready).collect().await)
     }
 
-    /// Returns the CronJobs that are now unmarked. The last of `entries` has the number `last` of `total`.
+    /// Unmarks one batch of CronJobs, and returns those for which that succeeded. For the `[n/total]` prefix of the
+    /// output, `last` is the number of the last of `entries`.
     async fn unmark_all(
         &self,
         entries: Vec<CronJobRecord>,
@@ -175,16 +188,17 @@ impl Release<'_> {
         Ok(released)
     }
 
-    /// Returns what it has changed, if anything.
+    /// Records the CronJob's runs and removes its adoption marks. Returns the word for the output that describes the
+    /// change, or `None` if nothing changed.
     async fn unmark(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<Option<&'static str>> {
         let recorded = self.record(entry, jobs).await?;
         if entry.marks().adoption() == Adoption::Marked {
             entry.release_warnings().into_iter().for_each(|warning| self.report.warning(warning));
         }
         let unmarked = entry.set_marks(self.client, Marks::released).await?;
-        entry.give_back(self.client, &[Field::DEADLINE]).await?;
+        entry.restore_managers(self.client, &[FieldPath::DEADLINE]).await?;
         ensure!(
-            self.client.dry_run == DryRun::Client || !entry.marks().is_parked(),
+            self.client.dry_run == DryRun::Client || !entry.marks().has_placeholder_deadline(),
             "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
         );
         Ok(match (unmarked, recorded) {
@@ -194,18 +208,19 @@ impl Release<'_> {
         })
     }
 
+    /// Patches the CronJob's status so that it covers its `jobs`. Returns whether a patch was needed.
     async fn record(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<bool> {
         let Some(jobs) = jobs.get(&entry.uid) else { return Ok(false) };
-        let plan = |cronjob: &CronJobRecord| {
+        let make_patch = |cronjob: &CronJobRecord| {
             let status = recorded_status(cronjob, jobs);
             let patch =
                 (status != cronjob.status).then(|| status_patch(&cronjob.status, &status, &cronjob.resource_version));
             Ok(patch.map(|patch| serde_json::from_slice(&patch)).transpose()?)
         };
-        entry.update(self.client, "/status", plan).await.context("cannot record its runs")
+        entry.update(self.client, "/status", make_patch).await.context("cannot record its runs")
     }
 
-    /// Call it before anything is changed.
+    /// Warns about the annotations that the built-in controller will ignore. Call it before anything is changed.
     fn warn_of_policies(&self, entry: &CronJobRecord) {
         if let Some(policies) = entry.policy_keys() {
             let text = format!("the built-in controller ignores {policies}, and may start a skipped run at once");
@@ -223,6 +238,7 @@ impl Release<'_> {
         }
     }
 
+    /// Records the runs of an unmarked CronJob once more, and then removes the run finalizer from its Jobs.
     async fn clean_up(&self, mut entry: CronJobRecord, jobs: &JobsByOwner) {
         if let Err(error) = self.record(&mut entry, jobs).await {
             return self.report.error(format!("{entry}: {error:#}"));
@@ -234,8 +250,10 @@ impl Release<'_> {
         }
     }
 
+    /// Removes the run finalizer from a Job that belongs to none of the selected CronJobs, unless its CronJob still
+    /// exists.
     async fn clean_up_orphan(&self, entry: &JobEntry) -> anyhow::Result<()> {
-        // The owner may be unreadable, or newer than the list of CronJobs.
+        // The CronJob may exist although it was not listed: it may be undecodable, or newer than the list.
         if let Some((key, owner)) = owner_of(&entry.job).zip(entry.job.controller.as_ref()) {
             let live = self.client.find(&wire(entry.flavor).cronjob_path(&key.namespace, &key.name)).await?;
             let is_gone = live.is_none_or(|live| live["metadata"]["uid"] != owner.uid.as_str());
@@ -250,7 +268,10 @@ impl Release<'_> {
         Ok(())
     }
 
-    /// `spec.managedBy` is immutable, so these Jobs stay with the installation. Those that end leave `jobs`.
+    /// Waits for `jobs` until `deadline`, if there is one, and reports those that are still unfinished. The Jobs that
+    /// end are removed from `jobs`.
+    ///
+    /// `spec.managedBy` is immutable, so these Jobs need the installation even after their CronJobs are released.
     async fn await_jobs(&self, jobs: &mut Vec<&JobEntry>, deadline: Option<Instant>) -> anyhow::Result<()> {
         let manager = &self.installation.job_controller;
         if let Some(deadline) = deadline.filter(|_| !jobs.is_empty()) {
@@ -259,7 +280,8 @@ impl Release<'_> {
                 return result;
             }
         }
-        let is_down = !jobs.is_empty() && self.installation.leader(self.client).await.is_ok_and(|it| !it.is_elected());
+        let is_down =
+            !jobs.is_empty() && self.installation.leader(self.client).await.is_ok_and(|leader| !leader.is_elected());
         for job in jobs {
             let problem = format!("{job} is unfinished and only {manager} can run it");
             if is_down {

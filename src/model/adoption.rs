@@ -1,26 +1,31 @@
-//! How a CronJob is handed to this controller while the built-in one keeps running.
+//! Adoption: how a user hands one CronJob to this controller while the built-in CronJob controller keeps running.
 //!
-//! The built-in controller never finds a run within a starting deadline of 0 seconds. The label says that this is
-//! intended, and the annotation holds the real deadline.
+//! An adopted CronJob has `spec.startingDeadlineSeconds: 0`, so the built-in controller finds every run too late and
+//! starts none. A label shows that this is intended, and an annotation holds the real deadline.
 
+/// The label that an adopted CronJob has, with the value `true`.
 pub(crate) const MANAGED_LABEL: &str = "cronjob-controller.dev/managed";
+/// Takes the place of `spec.startingDeadlineSeconds` in an adopted CronJob.
 pub(crate) const DEADLINE_ANNOTATION: &str = "cronjob-controller.dev/starting-deadline-seconds";
-/// Set on the Jobs that this controller creates beside the built-in one.
+/// Set on the Jobs that this controller creates while the built-in controller runs too.
 pub(crate) const CREATED_BY_ANNOTATION: &str = "cronjob-controller.dev/created-by";
 
+/// Which of the two signs of adoption a CronJob has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Adoption {
+    /// Neither: the CronJob is not adopted.
     #[default]
     Unmarked,
     /// The label without `startingDeadlineSeconds: 0`: the built-in controller starts the runs.
     LabelOnly,
     /// `startingDeadlineSeconds: 0` without the label: no controller starts the runs.
     DeadlineOnly,
+    /// Both: the CronJob is adopted.
     Marked,
 }
 
 impl Adoption {
-    /// From the value of [`MANAGED_LABEL`] and `spec.startingDeadlineSeconds`.
+    /// `label` is the value of [`MANAGED_LABEL`], and `deadline_s` is `spec.startingDeadlineSeconds`.
     pub(crate) fn of(label: Option<&str>, deadline_s: Option<i64>) -> Self {
         match (label == Some("true"), deadline_s == Some(0)) {
             (false, false) => Self::Unmarked,

@@ -1,28 +1,29 @@
-//! A batch/v1 Job in full: what the Job controller decides on. (A CronJob's decision sees its Jobs in summary only: [`super::Job`].)
+//! A `batch/v1` Job with all the fields that the Job controller reads. The CronJob controller needs fewer, and uses
+//! [`super::Job`].
 
 use std::fmt;
 use std::sync::Arc;
 
 use super::{ConditionStatus, LabelSelector, ObjectKey, PodFailureRule, SuccessRule, Uid, WallTime};
 
-/// A Job as the Job controller decides on it, with the API server's defaults applied.
+/// A Job as the Job controller reads it, with the API server's defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchJob {
     /// Namespace and name.
     pub key: ObjectKey,
     /// `metadata.uid`.
     pub uid: Uid,
-    /// `metadata.resourceVersion`; carried by status writes so that a stale one conflicts.
+    /// `metadata.resourceVersion`. Status updates send it, so that a stale update fails with 409 Conflict.
     pub resource_version: Box<str>,
-    /// `metadata.generation`: raised by each change of the spec.
+    /// `metadata.generation`, which the API server increments whenever the spec changes.
     pub generation: i64,
     /// `metadata.creationTimestamp`.
     pub creation_time: Option<WallTime>,
     /// `metadata.deletionTimestamp`.
     pub deletion_time: Option<WallTime>,
-    /// What the user asked for.
+    /// `spec`.
     pub spec: BatchJobSpec,
-    /// What the controller recorded.
+    /// `status`.
     pub status: BatchJobStatus,
 }
 
@@ -32,7 +33,7 @@ impl BatchJob {
         self.deletion_time.is_some()
     }
 
-    /// Whether it ended: a condition Complete or Failed is True.
+    /// Whether the Job has the condition `Complete` or `Failed` with status `True`.
     pub fn finished(&self) -> bool {
         self.status.is_true("Complete") || self.status.is_true("Failed")
     }
@@ -53,7 +54,7 @@ impl BatchJob {
 pub struct BatchJobSpec {
     /// `spec.parallelism`.
     pub parallelism: i32,
-    /// `spec.completions`; `None` is a work queue: any success completes it once all its Pods ended.
+    /// `spec.completions`. Without it, the Job is complete once one Pod has succeeded and all Pods have ended.
     pub completions: Option<i32>,
     /// `spec.completionMode`.
     pub completion_mode: CompletionMode,
@@ -79,19 +80,19 @@ pub struct BatchJobSpec {
     pub pod_failure_policy: Option<Vec<PodFailureRule>>,
     /// `spec.successPolicy.rules`; `None` without a policy.
     pub success_policy: Option<Vec<SuccessRule>>,
-    /// `spec.template`, shared with whoever builds bodies from it.
+    /// `spec.template`, shared with the code that builds the requests to create Pods.
     pub template: Arc<PodTemplate>,
 }
 
 /// `spec.completionMode`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum CompletionMode {
-    /// Pods are alike.
+    /// The Pods are interchangeable.
     #[default]
     NonIndexed,
     /// Each Pod has an index.
     Indexed,
-    /// A text that this controller does not know; such a Job is left alone.
+    /// A value that this controller does not know. It does not reconcile such a Job.
     Unknown(Box<str>),
 }
 
@@ -101,21 +102,22 @@ pub enum PodReplacement {
     /// A Pod is replaced as soon as it is being deleted.
     #[default]
     TerminatingOrFailed,
-    /// Only once it ended.
+    /// A Pod is replaced only once it has terminated.
     Failed,
 }
 
-/// `spec.template`: what a decision reads of it, and the whole as JSON text, so that fields unknown to us pass through.
+/// `spec.template`. It is kept as JSON text, so that fields unknown to this controller reach the Pods unchanged.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct PodTemplate {
-    /// Whether `spec.restartPolicy` is OnFailure: containers restart in place. (Never is the only other value of a Job.)
+    /// Whether `spec.restartPolicy` is `OnFailure`, so that the kubelet restarts failed containers. The only other
+    /// value that a Job allows is `Never`.
     pub restarts_in_place: bool,
     /// The template, a JSON object.
     pub json: Box<str>,
 }
 
 impl fmt::Debug for PodTemplate {
-    /// Its length alone, as that of a [`JobTemplate`](super::JobTemplate).
+    /// Prints only the length, because environment variables can hold passwords.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "PodTemplate({} bytes)", self.json.len())
     }
@@ -166,7 +168,8 @@ impl BatchJobStatus {
     }
 }
 
-/// `status.uncountedTerminatedPods`: Pods that ended and whose finalizer may still be there.
+/// `status.uncountedTerminatedPods`: Pods that have terminated but are not yet in `status.succeeded` or
+/// `status.failed`, because they may still have their finalizer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UncountedPods {
     /// Uids of Pods that succeeded.
@@ -176,7 +179,7 @@ pub struct UncountedPods {
 }
 
 impl UncountedPods {
-    /// Whether neither list holds anything.
+    /// Whether both lists are empty.
     pub fn is_empty(&self) -> bool {
         self.succeeded.is_empty() && self.failed.is_empty()
     }
@@ -204,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_shows_how_long_a_template_is_and_no_password() {
+    fn debug_output_has_only_the_length_of_the_template() {
         let json = r#"{"env":[{"name":"PASSWORD","value":"secret"}]}"#;
         let template = PodTemplate { json: json.into(), ..PodTemplate::default() };
         assert_eq!(format!("{template:?}"), format!("PodTemplate({} bytes)", json.len()));

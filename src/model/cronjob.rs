@@ -1,26 +1,26 @@
-//! A CronJob of either API, pruned to what a decision needs.
+//! A `batch/v1` or Volcano CronJob, reduced to the fields that the CronJob controller reads.
 
 use std::fmt;
 use std::sync::Arc;
 
 use super::{ObjectKey, Uid, WallTime};
 
-/// A CronJob as it is decided on. Wire fields that no decision reads are not kept.
+/// A CronJob of either API. Fields that the controller does not read are not kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CronJob {
     /// Namespace and name.
     pub key: ObjectKey,
     /// `metadata.uid`.
     pub uid: Uid,
-    /// `metadata.resourceVersion`; carried by status writes so that a stale one conflicts.
+    /// `metadata.resourceVersion`. Status updates send it, so that a stale update fails with 409 Conflict.
     pub resource_version: Box<str>,
-    /// `metadata.creationTimestamp`; absent only in objects that never saw a server.
+    /// `metadata.creationTimestamp`. Only an object that does not come from an API server lacks it.
     pub creation_time: Option<WallTime>,
     /// Whether `metadata.deletionTimestamp` is set.
     pub deleting: bool,
-    /// What the user asked for.
+    /// `spec`.
     pub spec: CronJobSpec,
-    /// What the controller recorded.
+    /// `status`.
     pub status: CronJobStatus,
 }
 
@@ -37,15 +37,16 @@ pub struct CronJobSpec {
     pub policy: Policy,
     /// `spec.suspend`; absent means false.
     pub suspend: bool,
-    /// `spec.successfulJobsHistoryLimit`; absent keeps all.
+    /// `spec.successfulJobsHistoryLimit`. Without it, all successful Jobs are kept.
     pub successful_limit: Option<i32>,
-    /// `spec.failedJobsHistoryLimit`; absent keeps all.
+    /// `spec.failedJobsHistoryLimit`. Without it, all failed Jobs are kept.
     pub failed_limit: Option<i32>,
-    /// `spec.jobTemplate`, shared with whoever builds bodies from it.
+    /// `spec.jobTemplate`, shared with the code that builds the requests to create Jobs.
     pub template: Arc<JobTemplate>,
 }
 
-/// `spec.concurrencyPolicy`. Any text other than the two named policies acts as `Allow`, as in the peers.
+/// `spec.concurrencyPolicy`. Any value other than `Forbid` and `Replace` acts as `Allow`, as in the upstream
+/// controllers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Policy {
     /// Runs may overlap.
@@ -57,7 +58,7 @@ pub enum Policy {
     Replace,
 }
 
-/// `spec.jobTemplate` as JSON texts, so that fields unknown to us pass through unchanged.
+/// `spec.jobTemplate` as JSON text, so that fields unknown to this controller reach the Jobs unchanged.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct JobTemplate {
     /// `metadata.labels`, a JSON object.
@@ -69,7 +70,7 @@ pub struct JobTemplate {
 }
 
 impl fmt::Debug for JobTemplate {
-    /// Its length alone: variables of containers can hold passwords, and this ends in logs.
+    /// Prints only the length, because environment variables can hold passwords and this output is logged.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = [&self.labels_json, &self.annotations_json, &self.spec_json];
         let length: usize = parts.into_iter().flatten().map(|json| json.len()).sum();
@@ -82,13 +83,13 @@ impl fmt::Debug for JobTemplate {
 pub struct CronJobStatus {
     /// `status.active`, in order.
     pub active: Vec<ObjectReference>,
-    /// `status.lastScheduleTime`: the due instant of the newest Job created, not the instant of its creation.
+    /// `status.lastScheduleTime`: the scheduled time of the newest Job, not the time when that Job was created.
     pub last_schedule_time: Option<WallTime>,
     /// `status.lastSuccessfulTime`.
     pub last_successful_time: Option<WallTime>,
 }
 
-/// An entry of `status.active` (core/v1 ObjectReference). Absent fields are empty texts.
+/// An entry of `status.active` (a `core/v1` ObjectReference). Absent fields are empty strings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectReference {
     /// `kind`.
@@ -103,7 +104,7 @@ pub struct ObjectReference {
     pub uid: Uid,
     /// `resourceVersion`.
     pub resource_version: Box<str>,
-    /// `fieldPath`; written by nobody here, kept when somebody else did.
+    /// `fieldPath`. This controller never sets it, but preserves a value that another client has written.
     pub field_path: Box<str>,
 }
 
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_shows_how_long_a_template_is_and_no_password() {
+    fn debug_output_has_only_the_length_of_the_template() {
         let spec = r#"{"env":[{"name":"PASSWORD","value":"secret"}]}"#;
         let template = JobTemplate { spec_json: Some(spec.into()), ..JobTemplate::default() };
         assert_eq!(format!("{template:?}"), format!("JobTemplate({} bytes)", spec.len()));

@@ -1,10 +1,11 @@
-//! The outcomes of a CronJob, counted by the UTC day of their scheduled time.
+//! Daily counts of a CronJob's succeeded, failed and missed runs, for the last 30 days. A run counts for the UTC day of
+//! its scheduled time.
 
 use super::{JobResult, RunRecord, WallTime};
 
 const DAY_S: i64 = 86_400;
 
-/// The number of days since 1970.
+/// A UTC day, as the number of days since 1970-01-01.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Day(pub(crate) i64);
 
@@ -23,18 +24,20 @@ impl Day {
     }
 }
 
-/// Small, since each cached CronJob has 30. A day has at most 1,440 scheduled Jobs.
+/// The outcomes of one day. The fields are small because each cached CronJob has 30 of these, and a day has at most
+/// 1,440 scheduled Jobs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub(crate) struct DayCounts {
     pub(crate) succeeded: u16,
-    /// With the runs that timed out or were replaced.
+    /// Includes the runs that timed out or were replaced.
     pub(crate) failed: u16,
-    /// The skips that no user asked for.
+    /// The skipped runs that no user asked to skip.
     pub(crate) missed: u16,
+    /// The duration of the longest run.
     pub(crate) longest_s: u32,
 }
 
-impl Counts {
+impl DayCounts {
     fn plus(self, other: Self) -> Self {
         Self {
             succeeded: self.succeeded.saturating_add(other.succeeded),
@@ -45,11 +48,11 @@ impl Counts {
     }
 }
 
-/// Up to [`Self::KEPT`] consecutive days. The first and the last of them have a count.
+/// The counts of up to [`Self::KEPT`] consecutive days. Those of the first and the last day are not all zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Days {
     first: Day,
-    counts: Vec<Counts>,
+    counts: Vec<DayCounts>,
 }
 
 impl Default for Days {
@@ -62,20 +65,21 @@ impl Days {
     pub(crate) const KEPT: usize = 30;
     pub(crate) const NONE: Self = Self { first: Day(0), counts: Vec::new() };
 
-    pub(crate) fn get(&self, day: Day) -> Counts {
+    pub(crate) fn get(&self, day: Day) -> DayCounts {
         usize::try_from(day.0 - self.first.0).ok().and_then(|index| self.counts.get(index)).copied().unwrap_or_default()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Day, Counts)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Day, DayCounts)> {
         (self.first.0..).map(Day).zip(self.counts.iter().copied())
     }
 
+    /// Counts an entry of the run history, unless its result is unknown or a user asked for the skip.
     pub(crate) fn count(&mut self, record: &RunRecord) {
         match record {
             RunRecord::Finished(run) if run.reported_result() != JobResult::Unknown => {
                 self.count_run(run.at, run.result == JobResult::Succeeded, run.duration_s);
             }
-            RunRecord::Skipped(runs) if !runs.cause.reason.is_wanted() => {
+            RunRecord::Skipped(runs) if !runs.cause.reason.by_user() => {
                 self.count_misses(runs.first, runs.last, runs.count);
             }
             _ => {}
@@ -84,12 +88,14 @@ impl Days {
 
     pub(crate) fn count_run(&mut self, at: WallTime, has_succeeded: bool, duration_s: Option<u32>) {
         let (succeeded, failed) = (has_succeeded.into(), (!has_succeeded).into());
-        self.add(Day::of(at), Counts { succeeded, failed, missed: 0, longest_s: duration_s.unwrap_or(0) });
+        self.add(Day::of(at), DayCounts { succeeded, failed, missed: 0, longest_s: duration_s.unwrap_or(0) });
     }
 
-    /// A range does not store the times within it, so they are taken to be evenly spaced.
+    /// Divides `count` missed runs among the days from `first` to `last`. The history does not store the times within
+    /// such a range, so they are assumed to be evenly spaced.
     pub(crate) fn count_misses(&mut self, first: WallTime, last: WallTime, count: u32) {
         let (span_s, count) = (i128::from((last - first).num_seconds()), i128::from(count));
+        // The number of missed runs before a day begins.
         let before = |day: Day| match i128::from(day.0 * DAY_S - first.timestamp()) {
             ..=0 => 0,
             offset_s if offset_s > span_s => count,
@@ -97,33 +103,34 @@ impl Days {
         };
         for day in Day::of(last).window() {
             let missed = (before(Day(day.0 + 1)) - before(day)).try_into().unwrap_or(u16::MAX);
-            self.add(day, Counts { missed, ..Counts::default() });
+            self.add(day, DayCounts { missed, ..DayCounts::default() });
         }
     }
 
-    fn add(&mut self, day: Day, counts: Counts) {
+    fn add(&mut self, day: Day, counts: DayCounts) {
         match usize::try_from(day.0 - self.first.0).ok().and_then(|index| self.counts.get_mut(index)) {
             Some(old) => *old = old.plus(counts),
-            None if counts == Counts::default() => {}
+            None if counts == DayCounts::default() => {}
             None => *self = self.iter().chain([(day, counts)]).collect(),
         }
     }
 
-    /// Drops what was counted under a clock that was ahead, since it would keep the present out of the window.
+    /// Returns a copy without the days after `last`, or `None` if there are none. Such days were counted while the
+    /// clock was ahead, and would push the present day out of the 30-day window.
     pub(crate) fn until(&self, last: Day) -> Option<Self> {
         let is_ahead = self.iter().last().is_some_and(|(day, _)| day > last);
         is_ahead.then(|| self.iter().filter(|(day, _)| *day <= last).collect())
     }
 }
 
-/// Keeps the window of the newest day with a count.
-impl FromIterator<(Day, Counts)> for Days {
-    fn from_iter<I: IntoIterator<Item = (Day, Counts)>>(days: I) -> Self {
-        let mut days = Vec::from_iter(days.into_iter().filter(|(_, counts)| *counts != Counts::default()));
+/// Keeps the 30 days that end with the newest day that has a count.
+impl FromIterator<(Day, DayCounts)> for Days {
+    fn from_iter<I: IntoIterator<Item = (Day, DayCounts)>>(days: I) -> Self {
+        let mut days = Vec::from_iter(days.into_iter().filter(|(_, counts)| *counts != DayCounts::default()));
         let Some(last) = days.iter().map(|(day, _)| *day).max() else { return Self::NONE };
         days.retain(|(day, _)| last.0 - day.0 < Self::KEPT as i64);
         let first = days.iter().map(|(day, _)| *day).fold(last, Day::min);
-        let mut this = Self { first, counts: vec![Counts::default(); (last.0 - first.0) as usize + 1] };
+        let mut this = Self { first, counts: vec![DayCounts::default(); (last.0 - first.0) as usize + 1] };
         days.into_iter().for_each(|(day, counts)| this.add(day, counts));
         this
     }
@@ -157,13 +164,13 @@ mod tests {
         let mut days = Days::NONE;
         (0..24 * 100).for_each(|hour| days.count_run(at(hour), hour % 24 > 0, Some(hour as u32 % 24)));
         days.count_run(at(0), true, None);
-        let day = Counts { succeeded: 23, failed: 1, missed: 0, longest_s: 23 };
-        assert_eq!(Vec::from_iter(days.iter()), Vec::from_iter(Day(20_099).window().map(|it| (it, day))));
-        assert!(size_of::<Days>() + days.counts.capacity() * size_of::<Counts>() < 512);
+        let day = DayCounts { succeeded: 23, failed: 1, missed: 0, longest_s: 23 };
+        assert_eq!(Vec::from_iter(days.iter()), Vec::from_iter(Day(20_099).window().map(|date| (date, day))));
+        assert!(size_of::<Days>() + days.counts.capacity() * size_of::<DayCounts>() < 512);
     }
 
     #[test]
-    fn counting_goes_on_after_a_clock_was_ahead() {
+    fn counting_continues_after_a_clock_was_ahead() {
         let mut days = Days::NONE;
         days.count_run(at(24 * 365), true, None);
         let mut days = days.until(Day::of(at(0))).unwrap();

@@ -1,4 +1,5 @@
-//! Why a run failed, or why it makes no progress.
+//! [`Diagnosis`]: why a run failed or makes no progress, and the sentence that users read about it. The module
+//! `diagnosis/` derives it from a Job's Pods and events.
 
 use std::fmt;
 
@@ -6,7 +7,7 @@ use super::UnreadLog;
 use super::run::named;
 
 named! {
-    /// The names are stored in histories and are label values of a metric.
+    /// What went wrong. The names are stored in run histories and are label values of a metric.
     FailureKind {
         Exit "Error",
         OomKilled "OOMKilled",
@@ -32,34 +33,35 @@ named! {
         PodRejected "PodRejected",
         /// The main container has finished, and another keeps the Pod running.
         Sidecar "Sidecar",
-        /// Nothing was wrong but the time that it took.
+        /// `activeDeadlineSeconds` was exceeded, and nothing else was wrong.
         Deadline "DeadlineExceeded",
-        /// Only the Job's own reason is known.
+        /// No Pod shows a cause, so only the reason in the Job's status is known.
         JobFailed "JobFailed",
     }
 }
 
 named! {
-    /// Tells apart the cases of one [`FailureKind`] that need different advice. The names are stored in histories.
-    Circumstance {
-        /// Evicted for its own limit of ephemeral storage or of an emptyDir volume.
+    /// Distinguishes the cases of one [`FailureKind`] that need different advice. The names are stored in run
+    /// histories.
+    CauseDetail {
+        /// The Pod was evicted for exceeding its own ephemeral storage limit, or the size limit of an emptyDir volume.
         StorageLimit "StorageLimit",
-        /// Failed with the condition `DisruptionTarget`.
+        /// The Pod failed with the condition `DisruptionTarget`.
         Disruption "Disruption",
-        /// OOM-killed without a limit of its own, under that of the Pod.
+        /// The OOM-killed container has no memory limit of its own, but the Pod has one.
         PodMemoryLimit "PodMemoryLimit",
-        /// Unschedulable until a claim is bound.
+        /// The Pod cannot be scheduled until a PersistentVolumeClaim is bound.
         UnboundClaim "UnboundClaim",
-        /// Unschedulable only because of other Pods of its gang.
+        /// The Pod cannot be scheduled only because of other Pods that must be scheduled together with it.
         Gang "Gang",
-        /// Not started because its postStart hook failed.
+        /// The container's postStart hook failed.
         PostStartHook "PostStartHook",
         /// The Job waits in a Volcano queue.
         NotAdmitted "NotAdmitted",
     }
 }
 
-/// The place of a Pod in a parallel Job, which its retries share.
+/// Which part of a parallel Job a Pod works on. A Pod and its replacements have the same value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Member {
     /// The task of a Volcano Job.
@@ -85,12 +87,12 @@ impl fmt::Display for Member {
 }
 
 impl FailureKind {
-    /// Whether it keeps a Job from ending without failing it.
+    /// Whether this is an obstacle: something that keeps a Job from finishing, but does not fail it.
     pub(crate) fn is_obstacle(self) -> bool {
         self.prevents_start() || self == Self::Sidecar
     }
 
-    /// Whether it is a wait that the autoscaler or the kubelet often ends without a user.
+    /// Whether the cluster autoscaler or the kubelet often resolves this without a user's help.
     pub(crate) fn usually_heals(self) -> bool {
         matches!(self, Self::Unschedulable | Self::PodSetup)
     }
@@ -111,10 +113,11 @@ impl FailureKind {
     }
 }
 
+/// The cause of a failure or of a lack of progress. The optional fields are set where they apply to `kind`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub(crate) kind: FailureKind,
-    pub(crate) circumstance: Option<Circumstance>,
+    pub(crate) detail: Option<CauseDetail>,
     pub(crate) member: Member,
     /// The reason of the Job's failure, such as `BackoffLimitExceeded`.
     pub(crate) job_reason: Option<Box<str>>,
@@ -123,14 +126,13 @@ pub(crate) struct Diagnosis {
     pub(crate) memory_limit: Option<Box<str>>,
     /// The image or the object that is missing, or the probe that failed.
     pub(crate) object: Option<Box<str>>,
-    /// Failed Pods and restarts of `member`.
+    /// The number of failed Pods and container restarts of `member`.
     pub(crate) attempts: u32,
-    /// From the kubelet, the scheduler or the Job controller.
+    /// The message of the kubelet, the scheduler or the Job controller.
     pub(crate) message: Option<Box<str>>,
-    /// The container's termination message, or an excerpt of its log. It may hold secrets, so it is no part of the
-    /// sentence.
+    /// The container's termination message, or an excerpt of its log. It may hold secrets, so `Display` omits it.
     pub(crate) termination_message: Option<Box<str>>,
-    /// Why the controller has got nothing from the container's log, if it has tried.
+    /// Why the controller got no output from the container's log, if it tried to read it.
     pub(crate) unread_log: Option<UnreadLog>,
 }
 
@@ -138,7 +140,7 @@ impl From<FailureKind> for Diagnosis {
     fn from(kind: FailureKind) -> Self {
         Self {
             kind,
-            circumstance: None,
+            detail: None,
             member: Member::default(),
             job_reason: None,
             container: None,
@@ -157,7 +159,7 @@ impl Diagnosis {
     /// The `job_reason` of a Volcano Job that waits to be resumed.
     pub(crate) const ABORTED: &str = "Aborted";
 
-    /// Whether it says more than the Job does.
+    /// Whether this gives more information than the Job's own status.
     pub(crate) fn is_specific(&self) -> bool {
         match self.kind {
             FailureKind::JobFailed => false,
@@ -177,19 +179,19 @@ impl Diagnosis {
     /// Whether the Pod has the condition `DisruptionTarget`.
     pub(crate) fn is_disruption(&self) -> bool {
         let is_usual = matches!(self.kind, FailureKind::Evicted | FailureKind::Preempted);
-        self.circumstance.map_or(is_usual, |it| it == Circumstance::Disruption)
+        self.detail.map_or(is_usual, |detail| detail == CauseDetail::Disruption)
     }
 
-    /// Whether it is worth a mention even if the Job succeeds.
-    pub(crate) fn is_setback(&self) -> bool {
+    /// Whether this failure is reported even if the Job succeeds afterwards, because it may have left work undone.
+    pub(crate) fn matters_if_survived(&self) -> bool {
         matches!(self.kind, FailureKind::OomKilled | FailureKind::Evicted | FailureKind::ProbeFailed)
             || self.is_disruption()
-            || self.circumstance == Some(Circumstance::PostStartHook)
+            || self.detail == Some(CauseDetail::PostStartHook)
     }
 
-    /// Whether the Job only waits for its turn, which may take any time.
+    /// Whether the Job only waits in a Volcano queue, which may take any length of time.
     pub(crate) fn is_queued(&self) -> bool {
-        self.circumstance == Some(Circumstance::NotAdmitted)
+        self.detail == Some(CauseDetail::NotAdmitted)
     }
 
     fn headline(&self) -> String {
@@ -202,12 +204,12 @@ impl Diagnosis {
                 None => format!("{container} failed"),
             },
             FailureKind::OomKilled => {
-                let is_shared = self.circumstance == Some(Circumstance::PodMemoryLimit);
+                let is_shared = self.detail == Some(CauseDetail::PodMemoryLimit);
                 let limit = if is_shared { ", the Pod's memory limit " } else { ", memory limit " };
                 format!("{container} was OOM-killed{}", with(limit, &self.memory_limit).unwrap_or_default())
             }
             FailureKind::ProbeFailed => format!("{container} was stopped by its{object} probe"),
-            FailureKind::StartError if self.circumstance == Some(Circumstance::PostStartHook) => {
+            FailureKind::StartError if self.detail == Some(CauseDetail::PostStartHook) => {
                 format!("{container} was stopped because its postStart hook failed")
             }
             FailureKind::StartError => format!("{container} could not be started"),
@@ -237,7 +239,7 @@ impl Diagnosis {
     }
 }
 
-/// A sentence without its full stop.
+/// Writes the cause as a sentence without its full stop.
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.exceeded_deadline() && self.kind != FailureKind::Deadline {

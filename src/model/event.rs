@@ -1,24 +1,27 @@
-//! What is told to users about an object: the content of a Kubernetes Event, before anybody gives it a name or sends it.
+//! Kubernetes Events: those that are read to diagnose a run ([`StoredEvent`]), and the content of those that the
+//! controllers emit ([`EventContent`]).
 
 use super::{ObjectKey, Uid, WallTime};
 
-/// A stored Event, as far as a diagnosis reads it.
+/// An Event that was read from the API server, reduced to the fields that a diagnosis needs.
 #[derive(Debug)]
-pub(crate) struct Event {
+pub(crate) struct StoredEvent {
     pub(crate) key: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) resource_version: Box<str>,
-    /// The object that it is about. For a Volcano PodGroup, that is its Job.
+    /// The uid of the involved object. For an Event about a Volcano PodGroup, it is the uid of the group's Job.
     pub(crate) object: Uid,
     pub(crate) object_kind: Box<str>,
     pub(crate) object_name: Box<str>,
-    /// The container of a Pod.
+    /// The container that the Event is about, if the involved object is a Pod.
     pub(crate) container: Option<Box<str>>,
     pub(crate) is_warning: bool,
     pub(crate) reason: String,
     pub(crate) message: String,
     pub(crate) count: u32,
+    /// When the Event first occurred.
     pub(crate) first: WallTime,
+    /// When the Event last occurred.
     pub(crate) last: WallTime,
 }
 
@@ -41,7 +44,7 @@ impl EventType {
     }
 }
 
-/// One thing that happened to an object.
+/// The content of an Event to emit, before the event recorder names and sends it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventContent {
     /// `type`.
@@ -50,19 +53,20 @@ pub struct EventContent {
     pub reason: &'static str,
     /// `message`, the sentence that users read.
     pub message: String,
-    /// Unix minutes of the due instant it speaks of. Set where a repetition for the same instant must be recognised as said
-    /// already: the Event is then named `<object>.<reason>.<minutes>` (and the group of a custom kind), also by the next leader.
+    /// The scheduled time that the Event is about, in Unix minutes. It is set if the Event should be emitted only once
+    /// for that time. The Event is then named `<object>.<reason>.<minutes>` (plus the API group for a custom kind), so
+    /// that the next leader uses the same name.
     pub due_minutes: Option<i64>,
 }
 
-/// The longest message that is kept, in bytes: what a webhook says in refusing is told in full, but a server may quote megabytes of
-/// what it refuses.
+/// The longest message that is kept, in bytes. It is enough for a webhook's reason for rejecting a request, but the API
+/// server may also quote megabytes of the rejected object.
 pub const LONGEST_MESSAGE_BYTES: usize = 16 * 1024;
 
-/// Ends a message that was cut.
+/// The suffix of a truncated message.
 const CUT: &str = "...";
 
-/// Cuts a message that has more bytes than `longest`, at the end of a character and with a sign that it went on.
+/// Truncates a message of more than `longest` bytes at a character boundary, and appends `...`.
 pub fn shortened(mut message: String, longest: usize) -> String {
     if message.len() > longest {
         let end = (0..=longest.saturating_sub(CUT.len())).rev().find(|at| message.is_char_boundary(*at));
@@ -78,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_cut_at_a_character_and_shows_it() {
+    fn a_long_message_is_cut_at_a_character_boundary_and_ends_with_dots() {
         let text = format!("{}é and more", "x".repeat(20));
         assert_eq!(shortened(text.clone(), 24), format!("{}...", "x".repeat(20)));
         assert_eq!(shortened(text.clone(), 25), format!("{}é...", "x".repeat(20)));

@@ -1,19 +1,20 @@
-//! Chooses the part of a container's output that says what went wrong.
+//! Chooses the part of a container's output that shows what went wrong.
 //!
-//! The end of a log is often a stack trace or a shutdown, so [`excerpt`] takes the lines that matter first and fills
-//! the rest with their context. An excerpt can be cut again to a smaller size.
+//! The end of a log is often a stack trace or shutdown messages. So [`excerpt`] first takes the exception, the last
+//! error and the last message, and then fills the remaining bytes with their context. An excerpt can be cut again to a
+//! smaller size.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Stands for omitted lines, or for the middle of a long line.
 const GAP: &str = "...";
-/// A shorter part of a line says nothing.
+/// A line is omitted rather than shortened to less than this.
 const SHORTEST_LINE_BYTES: usize = 24;
 const FRAMES_BESIDE_EXCEPTION: usize = 3;
 
 const EXCEPTION_STARTS: [&str; 4] = ["panic: ", "fatal error: ", "Caused by: ", "Exception in thread "];
-/// Lines of a trace that are not indented.
+/// How those lines of a stack trace begin that are not indented.
 const FRAME_STARTS: [&str; 8] = [
     GAP,
     "}",
@@ -45,14 +46,14 @@ const ERROR_WORDS: [&str; 14] = [
 enum Kind {
     /// The line of a trace that names the exception.
     Exception,
-    /// It has a word that errors have.
+    /// A line that contains one of [`ERROR_WORDS`].
     Error,
     Plain,
-    /// The rest of a trace.
+    /// Any other line of a stack trace.
     Frame,
 }
 
-/// At most `bytes` of `text`, with its lines in their order.
+/// Returns at most `bytes` bytes of `text`, with the lines in their original order. Returns `None` if nothing fits.
 pub(crate) fn excerpt(text: &str, bytes: usize) -> Option<Box<str>> {
     if text.len() <= bytes {
         return (!text.is_empty()).then(|| text.into());
@@ -73,7 +74,7 @@ pub(crate) fn excerpt(text: &str, bytes: usize) -> Option<Box<str>> {
     Some(selection.text().into())
 }
 
-/// The lines of a text that are not empty, and those that are chosen so far.
+/// The non-empty lines of a text, and those of them that have been chosen so far.
 struct Selection<'a> {
     lines: Vec<&'a str>,
     kinds: Vec<Kind>,
@@ -91,7 +92,8 @@ impl<'a> Selection<'a> {
         Self { lines, kinds, chosen: BTreeMap::new(), bytes }
     }
 
-    /// The last exception, a later line that looks like an error, and the last line that is no frame.
+    /// The indexes of the last exception, of a later line that looks like an error, and of the last line that is not a
+    /// stack frame.
     fn key_lines(&self) -> Vec<usize> {
         let exception = self.kinds.iter().rposition(|kind| *kind == Kind::Exception);
         let error = self.kinds.iter().rposition(|kind| matches!(kind, Kind::Exception | Kind::Error));
@@ -109,7 +111,7 @@ impl<'a> Selection<'a> {
         trace.filter(|index| self.kinds[*index] == Kind::Exception).collect()
     }
 
-    /// The innermost frames. Python prints them before the exception, and the others after it.
+    /// The innermost stack frames. Python prints them before the exception, and other languages after it.
     fn frames_beside(&self, exception: usize) -> Vec<usize> {
         let is_frame = |index: &usize| self.kinds.get(*index) == Some(&Kind::Frame);
         if is_frame(&(exception + 1)) {
@@ -118,7 +120,7 @@ impl<'a> Selection<'a> {
         (0..exception).rev().take_while(is_frame).take(FRAMES_BESIDE_EXCEPTION).collect()
     }
 
-    /// The lines that are no frames, the last first.
+    /// The lines that are not stack frames, the last one first.
     fn last_messages(&self) -> Vec<usize> {
         (0..self.lines.len()).rev().filter(|index| self.kinds[*index] != Kind::Frame).collect()
     }
@@ -129,18 +131,18 @@ impl<'a> Selection<'a> {
         indexes
     }
 
-    /// Each line leaves up to a third of the size to those after it.
+    /// Adds these lines, shortened where necessary. Each leaves up to a third of the size for the lines after it.
     fn add_shortened(&mut self, indexes: &[usize]) {
         for (position, index) in indexes.iter().enumerate() {
             self.chosen.insert(*index, Cow::Borrowed(""));
             let free = self.bytes.saturating_sub(self.text().len());
             let later: usize = indexes[position + 1..].iter().map(|later| self.lines[*later].len() + 1).sum();
             let line = self.lines[*index];
-            let room = free.saturating_sub(later.min(self.bytes / 3));
-            if line.len() <= room {
+            let available = free.saturating_sub(later.min(self.bytes / 3));
+            if line.len() <= available {
                 self.chosen.insert(*index, line.into());
-            } else if room >= SHORTEST_LINE_BYTES {
-                self.chosen.insert(*index, without_middle(line, room).into());
+            } else if available >= SHORTEST_LINE_BYTES {
+                self.chosen.insert(*index, without_middle(line, available).into());
             } else {
                 self.chosen.remove(index);
             }
@@ -160,7 +162,8 @@ impl<'a> Selection<'a> {
         }
     }
 
-    /// Marks what is omitted, except at the start: an excerpt is always from the end of a log.
+    /// Joins the chosen lines and marks the gaps. A gap at the start is not marked, because an excerpt always comes
+    /// from the end of a log.
     fn text(&self) -> String {
         let mut lines: Vec<&str> = Vec::new();
         for (index, line) in &self.chosen {
@@ -193,7 +196,8 @@ fn kind_of(line: &str, next: &str) -> Kind {
     if ERROR_WORDS.iter().any(|word| line.contains(word)) { Kind::Error } else { Kind::Plain }
 }
 
-/// An exception begins with the point, and a chain of wrapped errors ends with it.
+/// Cuts out the middle of a line. The most useful part is at the start of an exception, but at the end of a chain of
+/// wrapped errors.
 fn without_middle(line: &str, bytes: usize) -> String {
     let half = (bytes - GAP.len()) / 2;
     let head = (0..=half).rev().find_map(|end| line.get(..end)).unwrap_or_default();
@@ -218,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_outlasts_the_shutdown_after_it() {
+    fn an_error_is_kept_although_shutdown_messages_follow() {
         let log = format!("start\ncp: write error: No space left on device\n{}bye", "closing\n".repeat(100));
         assert_eq!(cut(&log, 60), "cp: write error: No space left on device\n...\nclosing\nbye");
     }
@@ -237,7 +241,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_excerpt_exceeds_its_size(text in "((\tat |Error: |fail|\\.\\.\\.| |é|x{1,60})*\n){0,30}", bytes in 0..400_usize) {
+        fn no_excerpt_exceeds_its_size(
+            text in "((\tat |Error: |fail|\\.\\.\\.| |é|x{1,60})*\n){0,30}",
+            bytes in 0..400_usize
+        ) {
             prop_assert!(cut(&text, bytes).len() <= bytes);
         }
     }

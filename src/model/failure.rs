@@ -1,37 +1,39 @@
-//! A failed call to the API server, as decisions see it.
+//! [`ApiFailure`]: a failed request to the API server, with the tests that decide whether to retry it.
 
 use std::fmt;
 use std::time::Duration;
 
-/// A call that did not succeed: the server's `metav1.Status`, or no answer at all.
+/// A request that did not succeed: either the API server returned a `metav1.Status`, or there was no usable response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ApiFailure {
-    /// HTTP status code; 0 when no answer came (then the write may or may not have been applied, unless it was withheld).
+    /// The HTTP status code, or 0 if there was no usable response. With 0, a write may or may not have been applied,
+    /// unless it was [withheld](Self::withheld).
     pub code: u16,
     /// `reason` of the Status, for example `NotFound`, `AlreadyExists`, `Conflict`; empty when the server gave none.
     pub reason: Box<str>,
-    /// `message` of the Status, or what the transport said.
+    /// `message` of the Status, or the transport's error message.
     pub message: Box<str>,
     /// Whether `details.causes` holds `NamespaceTerminating`.
     pub namespace_terminating: bool,
-    /// How long the server asked us to wait (`Retry-After`, `details.retryAfterSeconds`); see [`ApiFailure::wait_of`].
+    /// The delay that the API server asked for (`Retry-After`, `details.retryAfterSeconds`); see
+    /// [`ApiFailure::wait_of`].
     pub retry_after: Option<Duration>,
 }
 
-/// `reason` of what was not sent.
+/// The `reason` of a request that was not sent.
 const WITHHELD: &str = "NotLeading";
 
-/// `reason` of an answer that cannot be read.
+/// The `reason` of a response that cannot be decoded.
 const UNREADABLE: &str = "UnreadableAnswer";
 
-/// Longest wait that the server may ask for: a mistaken `Retry-After` must not cost a day's run, nor make a watch deaf.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// The cap on `Retry-After`. A mistaken value must not make a daily run be missed, nor keep a watch from reconnecting.
+const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(60);
 
-/// How long it takes until it is known whether this process leads again.
+/// The delay before a withheld write is retried. By then this process may be the leader again.
 const WITHHELD_FOR: Duration = Duration::from_secs(1);
 
 impl ApiFailure {
-    /// A write that was not sent, since this process may not write now.
+    /// A write that was not sent, because this process is not the leader.
     pub fn withheld() -> Self {
         Self {
             reason: WITHHELD.into(),
@@ -41,17 +43,17 @@ impl ApiFailure {
         }
     }
 
-    /// The wait that a server gets which asks for so many seconds.
+    /// The delay for a `Retry-After` of `seconds`, capped at one minute.
     pub fn wait_of(seconds: u64) -> Duration {
-        Duration::from_secs(seconds).min(LONGEST_WAIT)
+        Duration::from_secs(seconds).min(LONGEST_RETRY_AFTER)
     }
 
-    /// It was never sent: see [`ApiFailure::withheld`].
+    /// Whether the request was never sent; see [`ApiFailure::withheld`].
     pub fn is_withheld(&self) -> bool {
         self.code == 0 && &*self.reason == WITHHELD
     }
 
-    /// A good answer came that cannot be read; `message` says what is wrong with it. It leaves open what the server did.
+    /// A successful response that cannot be decoded, for the reason in `message`. A write may have been applied.
     pub fn unreadable(message: String) -> Self {
         Self { reason: UNREADABLE.into(), message: message.into(), ..Self::default() }
     }
@@ -61,28 +63,29 @@ impl ApiFailure {
         Self { message: message.into(), ..Self::default() }
     }
 
-    /// No answer came that fits the request.
+    /// There was no response that matches the request.
     pub fn no_answer() -> Self {
         Self { message: "no response to this request".into(), ..Self::default() }
     }
 
-    /// The object is there and cannot be read: see [`ApiFailure::unreadable`].
+    /// Whether the object exists but cannot be decoded; see [`ApiFailure::unreadable`].
     pub fn is_unreadable(&self) -> bool {
         self.code == 0 && &*self.reason == UNREADABLE
     }
 
-    /// The same request may well succeed a while later. Not if the object is gone, or if the server would not have it: it lacks a right,
-    /// or is wrong in itself.
+    /// Whether the same request may succeed later. It will not if the object is gone, if an RBAC permission is missing,
+    /// or if the request itself is invalid.
     pub fn is_retriable(&self) -> bool {
         !self.is_not_found() && !matches!(self.code, 400 | 403 | 405 | 406 | 413 | 415 | 422)
     }
 
-    /// The object exists, and the same request would fail again.
+    /// Whether the same request would fail again, for another reason than `NotFound`.
     pub(crate) fn is_permanent(&self) -> bool {
         !self.is_retriable() && !self.is_not_found()
     }
 
-    /// Authorization, validation or admission rejected the request. A webhook that cannot be called gives 500.
+    /// Whether authorization, validation or admission rejected the request. That includes status 500, which the API
+    /// server returns if it cannot call a webhook.
     pub(crate) fn is_rejection(&self) -> bool {
         self.is_permanent() || self.code == 500
     }
@@ -97,35 +100,37 @@ impl ApiFailure {
         }
     }
 
-    /// The server says that the object does not exist. Code 404 alone does not say it: a misrouted proxy answers so, too.
+    /// Whether the API server reports that the object does not exist. Status 404 alone is not enough, because a
+    /// misrouted proxy returns it too.
     pub fn is_not_found(&self) -> bool {
         &*self.reason == "NotFound"
     }
 
-    /// An object of that name exists.
+    /// Whether an object of that name already exists.
     pub fn is_already_exists(&self) -> bool {
         &*self.reason == "AlreadyExists"
     }
 
-    /// The resource version sent is not the current one.
+    /// Whether the reason is `Conflict`, as when the request had an outdated resource version.
     pub fn is_conflict(&self) -> bool {
         &*self.reason == "Conflict"
     }
 
-    /// A deletion that names a uid found another object under the name: what it meant is gone. The server says it in other words if it
-    /// finds that out only in its storage.
+    /// Whether a deletion with a uid precondition found another object under the name, so the intended one is gone. The
+    /// API server words this differently if only its storage layer notices it.
     pub fn is_other_uid(&self) -> bool {
         let names = |text: &str| self.message.contains(text);
         self.is_conflict() && (names("UID in the precondition") || names("UID in precondition"))
     }
 
-    /// No answer came, so a write may have been applied all the same.
+    /// Whether there was no usable response, so that a write may have been applied nevertheless.
     pub fn is_ambiguous(&self) -> bool {
         self.code == 0 && !self.is_withheld()
     }
 
-    /// Whether what was to be created may be there all the same: no answer came, or the server or a proxy gave up waiting. What the
-    /// API server calls an internal error it met before it stored anything, such as a webhook that it cannot call.
+    /// Whether a create request may have succeeded nevertheless: there was no response, or the API server or a proxy
+    /// timed out. An "Internal error", such as a webhook that cannot be called, occurs before the API server stores
+    /// anything.
     pub fn may_have_created(&self) -> bool {
         self.is_ambiguous() || self.code >= 500 && !self.message.starts_with("Internal error occurred: ")
     }

@@ -1,4 +1,10 @@
-//! The run history of one CronJob, as stored in its annotation.
+//! The run history of one CronJob, which the controller stores in an annotation of that CronJob.
+//!
+//! Begin with [`History`]. It holds the outcomes of the last runs, and all other state that must survive a restart of
+//! the controller. `findings` handles the causes of failures, the incident and the size limit, and `trimming` drops the
+//! oldest entries.
+//!
+//! A *requested* run is a manual run or part of a backfill. All others are *scheduled* runs.
 
 mod findings;
 mod trimming;
@@ -7,7 +13,7 @@ use std::sync::Arc;
 
 pub(crate) use self::trimming::TrimmedEnds;
 use super::{
-    Announcement, Cause, Days, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkippedRuns, SuccessClock,
+    Announcement, Days, FinishedRun, Incident, JobObject, JobResult, RunRecord, SkipCause, SkippedRuns, SuccessClock,
     Suspension, WallTime,
 };
 
@@ -16,41 +22,41 @@ use super::{
 pub(crate) enum StoredHistory {
     #[default]
     Missing,
-    /// Belongs to a CronJob with another uid.
+    /// The annotation was copied from a CronJob with another uid.
     Copied,
     Valid(Arc<History>),
-    /// Cannot be parsed; the text says why.
+    /// The annotation cannot be parsed, for the given reason.
     Corrupt(Box<str>),
-    /// Written by a newer release. It is neither read nor overwritten.
+    /// A newer release wrote the annotation. It is neither read nor overwritten.
     Newer,
 }
 
 impl StoredHistory {
-    /// An empty history unless it is valid.
+    /// Returns the history if it is valid, and otherwise an empty one.
     pub(crate) fn get(&self) -> &History {
         if let Self::Valid(history) = self { history } else { History::empty() }
     }
 }
 
-/// How far a manual run or a backfill has come.
+/// The progress of a request for a manual run or a backfill.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Progress {
+pub(crate) struct RunRequestProgress {
     pub(crate) id: Arc<str>,
-    /// The hash of the value that was last acted on.
+    /// The hash of the request's annotation value when the controller last acted on it.
     pub(crate) hash: u32,
     pub(crate) is_backfill: bool,
     /// The scheduled time of the last run that started.
     pub(crate) through: Option<WallTime>,
-    /// No further run starts.
+    /// Whether the request starts no further run.
     pub(crate) done: bool,
-    /// The scheduled times of the started runs without an outcome.
+    /// The scheduled times of the runs that have started and have no outcome yet.
     pub(crate) active: Vec<WallTime>,
 }
 
-/// Scheduled times up to an edit of the schedule do not start.
+/// An edit of the schedule. Runs that the new schedule has before the edit are not started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cutoff {
-    /// When the edit was seen.
+    /// When the controller saw the edit.
     pub(crate) at: WallTime,
     /// The exception: a run that was pending at the edit and that the new schedule includes too.
     pub(crate) pending: Option<WallTime>,
@@ -61,7 +67,7 @@ pub(crate) struct Cutoff {
 pub(crate) struct Blocked {
     /// The first scheduled time that was affected.
     pub(crate) since: WallTime,
-    pub(crate) cause: Cause,
+    pub(crate) cause: SkipCause,
 }
 
 /// The API server's response to the last scheduled Job that it rejected.
@@ -72,48 +78,54 @@ pub(crate) struct CreateError {
     pub(crate) message: String,
 }
 
+/// What the controller remembers about one CronJob.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History {
-    /// In the order in which the outcomes became final.
+    /// The last outcomes, in the order in which they became final.
     pub(crate) runs: Vec<RunRecord>,
     /// The latest scheduled time among the entries that were dropped from `runs`.
     pub(crate) trimmed_through: Option<WallTime>,
     pub(crate) trimmed_ends: TrimmedEnds,
-    /// The outcomes that were dropped from `runs`. Until then an entry can still be corrected, or merged with a copy.
+    /// Daily counts of the outcomes that were dropped from `runs`. An entry is counted only when it is dropped, because
+    /// until then it can still be corrected or merged with a copy.
     pub(crate) days: Days,
+    /// The latest run that failed or timed out. It is kept even after its entry is dropped from `runs`.
     pub(crate) last_failure: Option<FinishedRun>,
-    /// The newest dropped entry of skips that no policy asked for.
+    /// The newest range of skips that was dropped from `runs` and that no policy annotation asked for.
     pub(crate) last_miss: Option<Box<SkippedRuns>>,
-    /// Of scheduled runs, in scheduled order.
+    /// The number of scheduled runs that have failed in a row, in the order of their scheduled times.
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
-    /// Since when the CronJob waits for a slot in its pool.
+    /// When the CronJob began to wait for a slot in its pool.
     pub(crate) queued: Option<WallTime>,
     /// The time of the latest successful run, if its entry was dropped.
     pub(crate) dropped_success: Option<WallTime>,
     pub(crate) create_error: Option<Box<CreateError>>,
+    /// The next scheduled time.
     pub(crate) next: Option<WallTime>,
     /// The cutoff, and the fingerprint of the schedule that it belongs to.
     pub(crate) cutoff: Option<(Cutoff, u32)>,
-    /// A policy has skipped this run, and neither it nor an earlier one starts.
+    /// The latest scheduled time that a policy has skipped. Neither that run nor an earlier one may start.
     pub(crate) closed_through: Option<WallTime>,
-    /// Since when `pause-after-failures` is in effect.
+    /// When `pause-after-failures` paused the CronJob.
     pub(crate) paused: Option<WallTime>,
     /// The hash of the last `resume` annotation that took effect.
     pub(crate) resume: Option<u32>,
     /// The hash of the last `ping` annotation.
     pub(crate) ping: Option<u32>,
-    /// Written in marked mode, so the built-in controller runs the CronJob once it loses its marks.
+    /// Whether the CronJob was adopted when this was written. If it is not adopted any more, the built-in controller
+    /// runs it.
     pub(crate) marked: bool,
-    pub(crate) requests: Vec<Progress>,
-    /// Since when the runs of another controller are recorded.
+    pub(crate) requests: Vec<RunRequestProgress>,
+    /// When this controller began to record the runs that another controller starts.
     pub(crate) observed: Option<WallTime>,
     /// The fingerprint of the schedule that an observed CronJob had when this was written.
     pub(crate) observed_schedule: Option<u32>,
-    /// Identifies the schedule and the assumed time zone that the Jobs of another controller have contradicted.
+    /// A hash of the schedule and the assumed time zone, set if another controller's Jobs were created at other times
+    /// than these imply.
     pub(crate) wrong_zone: Option<u32>,
     pub(crate) suspension: Option<Suspension>,
-    /// Only with `succeed-within`.
+    /// Set only if the CronJob has the annotation `succeed-within`.
     pub(crate) success_clock: Option<Box<SuccessClock>>,
     pub(crate) incident: Option<Box<Incident>>,
     /// The notifications that some receiver has not accepted yet, oldest first.
@@ -164,35 +176,45 @@ impl History {
         self.runs.iter().filter_map(|record| if let RunRecord::Skipped(runs) = record { Some(runs) } else { None })
     }
 
-    /// The finished runs without the requested ones.
+    /// The finished runs, without manual runs and backfills.
     pub(crate) fn scheduled(&self) -> impl Iterator<Item = &FinishedRun> {
         self.finished().filter(|run| run.request.is_none())
     }
 
-    pub(crate) fn progress(&self, id: &str) -> Option<&Progress> {
+    pub(crate) fn progress(&self, id: &str) -> Option<&RunRequestProgress> {
         self.requests.iter().find(|progress| *progress.id == *id)
     }
 
-    pub(crate) fn progress_mut(&mut self, id: &Arc<str>) -> &mut Progress {
-        let index = self.requests.iter().position(|progress| progress.id == *id).unwrap_or_else(|| {
-            self.requests.push(Progress { id: id.clone(), ..Progress::default() });
-            self.requests.len() - 1
-        });
+    /// The progress of the request `id`, which is added if it is missing.
+    pub(crate) fn progress_mut(&mut self, id: &Arc<str>) -> &mut RunRequestProgress {
+        if let Some(index) = self.requests.iter().position(|progress| progress.id == *id) {
+            return &mut self.requests[index];
+        }
+        let index = self.requests.len();
+        self.requests.push(RunRequestProgress { id: id.clone(), ..RunRequestProgress::default() });
         &mut self.requests[index]
     }
 
-    /// Skips up to this scheduled time are recorded.
-    pub(crate) fn skipped_through(&self, now: WallTime) -> Option<WallTime> {
-        self.skipped().map(|runs| runs.last).max().max(self.trimmed_through.filter(|at| *at <= now))
+    /// When the controller last saw an edit of the schedule.
+    pub(crate) fn edited_at(&self) -> Option<WallTime> {
+        self.cutoff.map(|(cutoff, _)| cutoff.at)
     }
 
-    /// The latest time that a run has succeeded for, requested runs included.
+    /// The scheduled time up to which skips have been recorded.
+    pub(crate) fn skipped_through(&self, now: WallTime) -> Option<WallTime> {
+        let last_skip = self.skipped().map(|runs| runs.last).max();
+        let last_dropped = self.trimmed_through.filter(|at| *at <= now);
+        last_skip.max(last_dropped)
+    }
+
+    /// The latest scheduled time of a successful run, requested runs included.
     pub(crate) fn succeeded_through(&self) -> Option<WallTime> {
         let successes = self.finished().filter(|run| run.result == JobResult::Succeeded);
         successes.map(|run| run.at).max().max(self.dropped_success)
     }
 
-    /// The same with the `jobs` of the CronJob. No scheduled time up to then is owed, to a dependent or to `succeed-within`.
+    /// Like [`Self::succeeded_through`], but also considers the CronJob's `jobs`. Neither a dependent CronJob nor
+    /// `succeed-within` waits for a success of any scheduled time up to the result.
     pub(crate) fn succeeded_with<'a>(&self, jobs: impl IntoIterator<Item = &'a JobObject>) -> Option<WallTime> {
         jobs.into_iter().filter_map(JobObject::succeeded_for).chain(self.succeeded_through()).max()
     }
@@ -201,39 +223,50 @@ impl History {
         self.skipped().find(|runs| runs.covers(at))
     }
 
-    /// Whether `run` adds anything. A known result is final; an unknown one can still be corrected.
+    /// Whether `run` is new to the history. A known result is final, but an unknown one can still be corrected.
     pub(crate) fn lacks(&self, run: &FinishedRun) -> bool {
-        self.finished()
-            .find(|old| old.is_same(run))
-            .is_none_or(|old| old.result == JobResult::Unknown && run.result != old.result)
+        match self.finished().find(|old| old.is_same(run)) {
+            Some(old) => old.result == JobResult::Unknown && run.result != JobResult::Unknown,
+            None => true,
+        }
     }
 
-    /// Adds a run that the history [lacks](Self::lacks), and removes what contradicts it.
+    /// Adds a run that the history [lacks](Self::lacks), and removes the entries that contradict it.
     pub(crate) fn add_finished(&mut self, run: FinishedRun) {
         self.runs.retain(|record| match record {
             RunRecord::Finished(old) => !old.is_same(&run),
             RunRecord::Skipped(runs) => run.request.is_some() || !runs.covers(run.at),
         });
-        if let Some(progress) = self.requests.iter_mut().find(|progress| Some(&progress.id) == run.request.as_ref()) {
+        if let Some(id) = &run.request
+            && let Some(progress) = self.requests.iter_mut().find(|progress| progress.id == *id)
+        {
             progress.active.retain(|at| *at != run.at);
         }
-        let has_failed = |run: &FinishedRun| matches!(run.result, JobResult::Failed | JobResult::TimedOut);
         if has_failed(&run) && self.last_failure.as_ref().is_none_or(|last| last.at <= run.at) {
             self.last_failure = Some(run.clone());
         }
-        let newer = || self.scheduled().filter(|other| other.at > run.at);
-        if run.request.is_none() && !newer().any(|other| other.result == JobResult::Succeeded) {
-            self.consecutive_failures = match run.result {
-                JobResult::Succeeded => {
-                    self.consecutive_failures.min(newer().filter(|it| has_failed(it)).count() as u32)
-                }
-                _ => self.consecutive_failures.saturating_add(has_failed(&run).into()),
-            };
+        if run.request.is_none() {
+            self.update_consecutive_failures(&run);
         }
         self.push(RunRecord::Finished(run));
     }
 
-    /// Adds skipped runs. `previous` is the scheduled time before them: a range that ends there is extended.
+    /// Accounts for the scheduled `run`, which may have finished after runs with later scheduled times.
+    fn update_consecutive_failures(&mut self, run: &FinishedRun) {
+        let has_later_success = self.scheduled().any(|other| other.at > run.at && other.result == JobResult::Succeeded);
+        if has_later_success {
+            return;
+        }
+        if run.result == JobResult::Succeeded {
+            let later_failures = self.scheduled().filter(|other| other.at > run.at && has_failed(other)).count();
+            self.consecutive_failures = self.consecutive_failures.min(later_failures as u32);
+        } else if has_failed(run) {
+            self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+        }
+    }
+
+    /// Adds skipped runs. `previous` is the scheduled time just before them. If a range with the same cause ends there,
+    /// that range is extended.
     pub(crate) fn add_skipped(&mut self, runs: SkippedRuns, previous: Option<WallTime>) {
         for record in &mut self.runs {
             if let RunRecord::Skipped(old) = record
@@ -259,46 +292,63 @@ impl History {
         }
     }
 
-    /// Adds the outcomes that only `local` has. Where the two disagree, this one wins.
+    /// Adds what only `local`, the controller's copy in memory, has. Where the outcomes differ, those of `self` win.
     pub(crate) fn merge(&mut self, local: &Self) {
-        let through = self.runs.iter().filter_map(RunRecord::last).max().max(self.trimmed_through);
-        for record in &local.runs {
-            match record {
-                RunRecord::Finished(run) if self.awaits(run) && self.lacks(run) => {
-                    self.add_finished(run.clone());
-                }
-                RunRecord::Skipped(runs) if Some(runs.first) > through => self.push(record.clone()),
-                RunRecord::Skipped(runs)
-                    if Some(runs.last) > through
-                        && self.skipped().any(|old| old.first == runs.first && Some(old.last) == through) =>
-                {
-                    self.split_skipped(runs.first, vec![runs.clone()]);
-                }
-                _ => {}
-            }
-        }
+        self.merge_runs(local);
         self.closed_through = self.closed_through.max(local.closed_through);
         self.dropped_success = self.dropped_success.max(local.dropped_success);
         self.merge_findings(local);
-        // An older copy of the record must not end a pause.
+        // An outdated copy of the history must not end a pause.
         if local.paused.is_some() && self.paused.is_none() {
-            (self.paused, self.resume) = (local.paused, local.resume);
+            self.paused = local.paused;
+            self.resume = local.resume;
         }
-        let errors = self.create_error.take().into_iter().chain(local.create_error.clone());
-        self.create_error = errors.rev().max_by_key(|error| error.at);
-        for newer in &local.requests {
-            let progress = self.progress_mut(&newer.id);
-            if (progress.through, progress.done) < (newer.through, newer.done) {
-                progress.clone_from(newer);
+        if let Some(local_error) = &local.create_error
+            && self.create_error.as_ref().is_none_or(|error| error.at < local_error.at)
+        {
+            self.create_error = Some(local_error.clone());
+        }
+        for local_progress in &local.requests {
+            let progress = self.progress_mut(&local_progress.id);
+            if (progress.through, progress.done) < (local_progress.through, local_progress.done) {
+                progress.clone_from(local_progress);
             }
         }
     }
 
-    /// False if the outcome of `run` may have been added and trimmed already.
+    fn merge_runs(&mut self, local: &Self) {
+        let recorded_through = self.runs.iter().filter_map(RunRecord::last).max().max(self.trimmed_through);
+        for record in &local.runs {
+            match record {
+                RunRecord::Finished(run) if self.awaits(run) && self.lacks(run) => self.add_finished(run.clone()),
+                RunRecord::Finished(_) => {}
+                RunRecord::Skipped(runs) => self.merge_skipped(runs, recorded_through),
+            }
+        }
+    }
+
+    /// Adds `runs` if they all lie after `recorded_through`, or if they extend the range that ends there.
+    fn merge_skipped(&mut self, runs: &SkippedRuns, recorded_through: Option<WallTime>) {
+        if Some(runs.first) > recorded_through {
+            self.push(RunRecord::Skipped(runs.clone()));
+            return;
+        }
+        let extends_last_range = Some(runs.last) > recorded_through
+            && self.skipped().any(|old| old.first == runs.first && Some(old.last) == recorded_through);
+        if extends_last_range {
+            self.split_skipped(runs.first, vec![runs.clone()]);
+        }
+    }
+
+    /// Whether the outcome of `run` is still expected. It is not if it may have been added and dropped already.
     fn awaits(&self, run: &FinishedRun) -> bool {
         match run.request.as_ref().and_then(|id| self.progress(id)) {
             Some(progress) => progress.through < Some(run.at) || progress.active.contains(&run.at),
             None => self.was_never_trimmed(run),
         }
     }
+}
+
+fn has_failed(run: &FinishedRun) -> bool {
+    matches!(run.result, JobResult::Failed | JobResult::TimedOut)
 }

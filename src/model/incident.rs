@@ -1,4 +1,5 @@
-//! The health of a CronJob, and the incident that its run history stores.
+//! The health states of a CronJob, and its incident: the problems that receivers have been notified of. The incident is
+//! stored in the run history, and `health/` computes both.
 
 use std::sync::Arc;
 
@@ -6,24 +7,25 @@ use super::run::named;
 use super::{Diagnosis, Kinds, NotificationKind, RunKey, WallTime};
 
 named! {
-    /// In the order of urgency.
+    /// The health of a CronJob. The most urgent state comes first.
     #[derive(PartialOrd, Ord)]
     Health {
-        /// Its schedule, deadline or annotations let no run start.
+        /// No run can start because of the CronJob's schedule, starting deadline or annotations.
         Invalid "Invalid",
         /// A scheduled time has had no success for longer than `succeed-within`.
         Behind "Behind",
         /// A run is due, and nothing visible keeps it from starting.
         Overdue "Overdue",
+        /// A run cannot start or does not end.
         Blocked "Blocked",
         Failing "Failing",
-        /// A run was skipped that no policy asked to skip, and no later one has succeeded.
+        /// A run was skipped although no policy asked for that, and no later run has succeeded.
         Missed "Missed",
         Suspended "Suspended",
         Paused "Paused",
-        /// A run waits for something that usually comes by itself.
+        /// A run waits for something that usually happens without a user's help.
         Waiting "Waiting",
-        /// The result of its newest run cannot be seen.
+        /// The result of the newest run cannot be determined.
         Unknown "Unknown",
         Healthy "Healthy",
     }
@@ -34,7 +36,7 @@ impl Health {
         self <= Self::Missed
     }
 
-    /// How an unhealthy state is announced.
+    /// The kind of notification that reports an unhealthy state.
     pub(crate) fn kind(self) -> NotificationKind {
         match self {
             Self::Behind => NotificationKind::Behind,
@@ -51,34 +53,38 @@ impl std::fmt::Display for Health {
     }
 }
 
-/// What has been wrong with a CronJob, and which receivers know. Chat hears of its end when both conditions have ended.
+/// What has been wrong with a CronJob, and which receivers were notified. A chat receiver is notified of the recovery
+/// once both conditions have ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Incident {
     /// Failed, missed or stuck runs.
-    pub(crate) problem: Option<Condition>,
-    pub(crate) behind: Option<Condition>,
-    /// For callers that cannot read Pods.
+    pub(crate) problem: Option<IncidentCondition>,
+    /// The deadline of `succeed-within` has passed.
+    pub(crate) behind: Option<IncidentCondition>,
+    /// The stuck run and its cause, stored for clients that may not read Pods.
     pub(crate) stuck: Option<Stuck>,
 }
 
+/// One of the two conditions of an [`Incident`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Condition {
-    /// Its alert fires from then on.
+pub(crate) struct IncidentCondition {
+    /// When its alert begins to fire.
     pub(crate) since: WallTime,
-    /// An ended condition is kept for a while, to tell whether it returns.
+    /// When it ended. It is kept for a while afterwards, to detect flapping.
     pub(crate) ended: Option<WallTime>,
     pub(crate) health: Health,
-    /// The newest run that it was about.
+    /// The newest run that it has been about.
     pub(crate) run: RunKey,
-    /// Every kind that it has had.
+    /// Every kind of problem that it has had.
     pub(crate) kinds: Kinds,
-    /// The successes in a row that it needs to end, because it has returned.
+    /// How many successes in a row are needed to end it. This is 0 unless it reopened soon after it had ended.
     pub(crate) needs: u8,
-    /// The receivers that know of it and not of its end. `None`: release 0.3.0 has told all that it had.
+    /// The receivers that were notified of it, but not yet of its end. It is `None` in a history of release 0.3.0,
+    /// which notified all receivers.
     pub(crate) notified: Option<Vec<Arc<str>>>,
     pub(crate) notified_at: WallTime,
-    /// It has changed since then.
-    pub(crate) has_news: bool,
+    /// Whether it has changed since `notified_at`.
+    pub(crate) has_unreported_change: bool,
 }
 
 /// A run that cannot start or does not end.
@@ -93,25 +99,26 @@ pub(crate) struct Stuck {
     pub(crate) cause: Option<Arc<Diagnosis>>,
 }
 
-/// The last time that `spec.suspend` or an annotation stopped all runs.
+/// The latest period in which `spec.suspend` or an annotation stopped all runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Suspension {
     pub(crate) since: WallTime,
     pub(crate) until: Option<WallTime>,
 }
 
-/// The state of `succeed-within`, which outlasts suspensions, edits, `adopt` and `release`.
+/// The state of the annotation `succeed-within`. It survives suspensions, edits, `adopt` and `release`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SuccessClock {
-    /// The creation, the first observation or the last edit of the schedule. No time up to it becomes owed.
+    /// When the CronJob was created, was first observed, or last had its schedule edited. Only later scheduled times
+    /// can become `owed`.
     pub(crate) after: WallTime,
     /// The oldest scheduled time that has passed without a success.
     pub(crate) owed: Option<WallTime>,
-    /// How long the CronJob has been suspended since then, without its last [`Suspension`].
+    /// For how long the CronJob has been suspended since `owed`, not counting its latest [`Suspension`].
     pub(crate) paused_s: u32,
 }
 
-impl Condition {
+impl IncidentCondition {
     pub(crate) fn new(health: Health, run: RunKey, since: WallTime) -> Self {
         Self {
             since,
@@ -122,7 +129,7 @@ impl Condition {
             needs: 0,
             notified: Some(Vec::new()),
             notified_at: since,
-            has_news: false,
+            has_unreported_change: false,
         }
     }
 
@@ -134,12 +141,12 @@ impl Condition {
 impl Incident {
     pub(crate) const NONE: Self = Self { problem: None, behind: None, stuck: None };
 
-    pub(crate) fn conditions(&self) -> impl Iterator<Item = &Condition> {
+    pub(crate) fn conditions(&self) -> impl Iterator<Item = &IncidentCondition> {
         self.problem.iter().chain(&self.behind)
     }
 
     /// When a condition last began, ended or was announced.
     pub(crate) fn changed(&self) -> Option<WallTime> {
-        self.conditions().map(|it| it.ended.unwrap_or(it.notified_at)).max()
+        self.conditions().map(|condition| condition.ended.unwrap_or(condition.notified_at)).max()
     }
 }

@@ -1,13 +1,13 @@
-//! Why a CronJob cannot run.
+//! The reasons for which a CronJob cannot run, as its metric reports them.
 
-/// Why a CronJob cannot run: label `reason` of `cron_invalid`.
+/// Why a CronJob cannot run. This is the label `reason` of the metric `cron_invalid`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidReason {
     /// `spec.schedule` does not parse.
     Schedule,
-    /// `spec.timeZone` is not a zone.
+    /// `spec.timeZone` is not a known time zone.
     TimeZone,
-    /// `status.lastScheduleTime` lies ahead of the clock, so that nothing is due.
+    /// `status.lastScheduleTime` is in the future, so no run is due.
     LastScheduleTime,
 }
 

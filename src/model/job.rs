@@ -1,4 +1,4 @@
-//! A Job of either API, pruned to what its CronJob's decision needs.
+//! A `batch/v1` or Volcano Job, reduced to the fields that the CronJob controller reads.
 
 use super::{ObjectKey, Uid, WallTime, job_name};
 
@@ -11,9 +11,9 @@ pub struct Job {
     pub uid: Uid,
     /// `metadata.resourceVersion`.
     pub resource_version: Box<str>,
-    /// `metadata.creationTimestamp`; orders Volcano history.
+    /// `metadata.creationTimestamp`. The history limits delete Volcano Jobs in this order.
     pub creation_time: Option<WallTime>,
-    /// `status.startTime`; orders batch/v1 history.
+    /// `status.startTime`. The history limits delete `batch/v1` Jobs in this order.
     pub start_time: Option<WallTime>,
     /// Whether `metadata.deletionTimestamp` is set.
     pub deleting: bool,
@@ -21,17 +21,21 @@ pub struct Job {
     pub controller: Option<OwnerReference>,
     /// The scheduled-timestamp annotation of the Job's API, if present and readable.
     pub scheduled_time: Option<WallTime>,
-    /// How it ended, if it did: batch/v1, the first condition of type Complete or Failed that is True; Volcano, the phase.
+    /// How the Job ended, if it has. For `batch/v1` this is the first condition `Complete` or `Failed` that is `True`,
+    /// and for Volcano it is the phase.
     pub finish: Option<Finish>,
-    /// batch/v1: any Complete condition is True, even behind a Failed one; Volcano: phase Completed.
+    /// For `batch/v1`, whether any condition `Complete` is `True`, even after a `Failed` one. For Volcano, whether the
+    /// phase is `Completed`.
     pub succeeded: bool,
-    /// batch/v1 `status.completionTime`, or since when it has failed; Volcano `status.state.lastTransitionTime`.
+    /// For `batch/v1`, `status.completionTime` or the time at which the Job failed. For Volcano,
+    /// `status.state.lastTransitionTime`.
     pub completion_time: Option<WallTime>,
 }
 
 impl Job {
-    /// The due instant that it names twice, as a run of the CronJob of this name does: its annotation gives the minute in its name. A Job
-    /// made by hand has another name or no such annotation.
+    /// The Job's scheduled time, if it is a scheduled run of the CronJob named `cronjob`: its name and its
+    /// scheduled-timestamp annotation must give the same minute. A Job that was created by hand has another name or
+    /// lacks the annotation.
     pub fn run_of(&self, cronjob: &str) -> Option<WallTime> {
         self.scheduled_time.filter(|at| job_name(cronjob, *at) == *self.key.name)
     }

@@ -1,11 +1,11 @@
-//! The policies of a batch/v1 Job, as plain values.
+//! The rules of a `batch/v1` Job's `spec.podFailurePolicy` and `spec.successPolicy`.
 
 use super::ConditionStatus;
 
 /// A rule of `spec.podFailurePolicy`: the first one that matches a failed Pod decides.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodFailureRule {
-    /// What a match leads to.
+    /// `action`: what happens if the rule matches.
     pub action: PodFailureAction,
     /// `onExitCodes`.
     pub on_exit_codes: Option<ExitCodes>,
@@ -24,7 +24,7 @@ pub enum PodFailureAction {
     Ignore,
     /// The failure counts, as without a policy.
     Count,
-    /// A text that this controller does not know; the rule is passed over.
+    /// A value that this controller does not know. The rule is skipped.
     Unknown,
 }
 
@@ -42,11 +42,11 @@ pub struct ExitCodes {
 /// `operator` of [`ExitCodes`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExitCodeOperator {
-    /// The code is one of the values.
+    /// The exit code is one of the values.
     In,
-    /// It is none of them.
+    /// The exit code is none of the values.
     NotIn,
-    /// A text that this controller does not know; nothing matches.
+    /// A value that this controller does not know. No exit code matches.
     Unknown,
 }
 

@@ -1,4 +1,4 @@
-//! Names: object keys, uids, resource versions, and the name of a Job.
+//! Identifiers: object keys, uids, resource versions, and the name of a CronJob's Job.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -36,13 +36,13 @@ impl ObjectKey {
 }
 
 impl fmt::Display for ObjectKey {
-    /// `namespace/name`, the form of a work-queue key in the peers.
+    /// Writes `namespace/name`, like a work queue key of the upstream controllers.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.namespace, self.name)
     }
 }
 
-/// `metadata.uid`: one incarnation of an object. Cheap to clone; may be empty in objects that never saw a server.
+/// `metadata.uid`. Cheap to clone. It may be empty in an object that does not come from an API server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Uid(Arc<str>);
 
@@ -70,25 +70,27 @@ impl fmt::Display for Uid {
     }
 }
 
-/// Minutes since the Unix epoch of a due instant, truncated toward zero as the peers do: the suffix of the Job's name.
+/// A scheduled time in minutes since the Unix epoch, which is the suffix of its Job's name. It is truncated toward
+/// zero, as in the upstream controllers.
 pub fn unix_minutes(at: WallTime) -> i64 {
     at.timestamp() / 60
 }
 
-/// Name of the Job that a CronJob starts for a due instant: `<cronjob>-<unix minutes>`.
+/// The name of the Job that a CronJob creates for the scheduled time `at`: `<cronjob>-<unix minutes>`.
 pub fn job_name(cronjob: &str, at: WallTime) -> String {
     format!("{cronjob}-{}", unix_minutes(at))
 }
 
-/// Orders two resource versions of one resource type (KEP-5504: decimal numbers without leading zero, compared by length,
-/// then by digits). `None` when either is not such a number; then nobody may conclude anything from the order.
+/// Orders two resource versions of one resource type. Following KEP-5504, they are decimal numbers without a leading
+/// zero, compared by length and then by digits. Returns `None` if either is not such a number, in which case their
+/// order is unknown.
 pub fn compare_versions(a: &str, b: &str) -> Option<Ordering> {
-    let sound = |v: &str| !v.is_empty() && !v.starts_with('0') && v.bytes().all(|c| c.is_ascii_digit());
-    (sound(a) && sound(b)).then(|| a.len().cmp(&b.len()).then_with(|| a.cmp(b)))
+    let is_number = |v: &str| !v.is_empty() && !v.starts_with('0') && v.bytes().all(|c| c.is_ascii_digit());
+    (is_number(a) && is_number(b)).then(|| a.len().cmp(&b.len()).then_with(|| a.cmp(b)))
 }
 
-/// Whether version `own`, which the server returned, is newer than what a cache shows. Where the two can't be ordered, only if the cache
-/// still shows a version that was written `over`.
+/// Whether the resource version `own`, which the API server returned for a write, is newer than the `cached` one. If
+/// the two cannot be ordered, it counts as newer only if `cached` is among the overwritten versions in `over`.
 pub fn is_newer_than_cached(own: &str, over: &[Box<str>], cached: &str) -> bool {
     match compare_versions(own, cached) {
         Some(order) => order == Ordering::Greater,
@@ -124,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn an_own_write_is_newer_by_its_version_or_as_long_as_the_cache_shows_what_was_written_over() {
+    fn a_write_is_newer_if_its_version_is_higher_or_the_cache_has_an_overwritten_version() {
         let over = ["7".into(), "a".into()];
         for (own, cached, is_newer) in [("9", "8", true), ("9", "9", false), ("b", "a", true), ("b", "c", false)] {
             assert_eq!(is_newer_than_cached(own, &over, cached), is_newer, "{own} {cached}");

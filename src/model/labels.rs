@@ -1,4 +1,4 @@
-//! Labels and the selectors of objects that carry them.
+//! Labels and label selectors.
 
 use std::collections::BTreeMap;
 
@@ -30,16 +30,16 @@ pub struct LabelRequirement {
 pub enum LabelOperator {
     /// The label has one of the values.
     In,
-    /// It has none of them, or is missing.
+    /// The label has none of the values, or is missing.
     NotIn,
-    /// The label is there.
+    /// The label exists.
     Exists,
-    /// It is not.
+    /// The label does not exist.
     DoesNotExist,
 }
 
 impl LabelSelector {
-    /// It selects no object, and is smaller than one with a label.
+    /// A selector that matches no object. It takes less memory than one with `matchLabels`.
     pub(crate) fn nothing() -> Self {
         let never = LabelRequirement { key: Box::default(), operator: LabelOperator::In, values: Vec::new() };
         Self { match_expressions: vec![never], ..Self::default() }

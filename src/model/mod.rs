@@ -1,10 +1,17 @@
-//! The plain values that every room speaks: a CronJob as it is decided on, a summary of each of its Jobs, a Job as it is decided
-//! on with its Pods, references, events and answers of the API server. Nothing here does I/O, reads a clock or knows a wire format.
+//! Domain types shared by all modules. No I/O: nothing here sends a request, reads a clock or knows a wire format.
 //!
-//! Invariants
-//! - Every time is an instant in UTC ([`WallTime`]); zones exist only inside `schedule/`.
-//! - Uids and resource versions are opaque texts, except for [`compare_versions`], which orders two versions of one resource.
-//! - A Job's name follows from its CronJob's name and its due instant alone ([`job_name`]); it is the last lock against a double start.
+//! - [`CronJob`] and [`Job`] have the fields that the CronJob controller reads. Begin with these.
+//! - [`BatchJob`] and [`Pod`] have the fields that the Job controller reads.
+//! - `History` is the run history that is stored in an annotation of each CronJob. It holds the outcomes of the runs,
+//!   the `Diagnosis` of each failure, and the `Incident`.
+//! - [`ApiFailure`] is a failed API request.
+//!
+//! Invariants:
+//! - Every time is in UTC ([`WallTime`]). Time zones exist only inside `schedule/`.
+//! - Uids and resource versions are opaque strings, except to [`compare_versions`], which orders two versions of one
+//!   resource.
+//! - A Job's name depends only on its CronJob's name and its scheduled time ([`job_name`]). The API server rejects a
+//!   second Job of that name, which is the last defense against starting a run twice.
 
 mod adoption;
 mod batch_job;
@@ -35,21 +42,22 @@ pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,
 };
 pub use cronjob::{CronJob, CronJobSpec, CronJobStatus, JobTemplate, ObjectReference, Policy};
-pub(crate) use days::{Counts, Day, Days};
-pub(crate) use diagnosis::{Circumstance, Diagnosis, FailureKind, Member};
-pub(crate) use event::Event;
+pub(crate) use days::{Day, DayCounts, Days};
+pub(crate) use diagnosis::{CauseDetail, Diagnosis, FailureKind, Member};
+pub(crate) use event::StoredEvent;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub(crate) use excerpt::excerpt;
 pub use failure::ApiFailure;
-pub(crate) use history::{Blocked, CreateError, Cutoff, History, Progress, StoredHistory, TrimmedEnds};
-pub(crate) use incident::{Condition, Health, Incident, Stuck, SuccessClock, Suspension};
+pub(crate) use history::{Blocked, CreateError, Cutoff, History, RunRequestProgress, StoredHistory, TrimmedEnds};
+pub(crate) use incident::{Health, Incident, IncidentCondition, Stuck, SuccessClock, Suspension};
 pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};
 pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailureAction, PodFailureRule, SuccessRule};
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use notification::{
-    AlertLabels, Announcement, JobSpan, Kinds, Notification, NotificationKind, Recipient, Route, Subscription,
+    AlertLabels, Announcement, JobSpan, Kinds, Notification, NotificationKind, NotificationRoute, Recipient,
+    Subscription,
 };
 pub(crate) use object::{
     CronJobGauges, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,
@@ -63,8 +71,10 @@ pub use pod::{
 };
 pub(crate) use role::{CronJobSelector, Role};
 pub(crate) use rules::named_rules;
-pub(crate) use run::{Cause, FinishedRun, JobResult, Reason, RunKey, RunRecord, SkippedRuns, seconds_between};
+pub(crate) use run::{
+    FinishedRun, JobResult, Reason, RunKey, RunRecord, SkipCause, SkippedRuns, earlier_of, later_of, seconds_between,
+};
 pub use run_result::RunResult;
 
-/// An instant on the wall clock, in UTC.
+/// A wall-clock time in UTC.
 pub type WallTime = chrono::DateTime<chrono::Utc>;

@@ -1,4 +1,7 @@
-//! What owners of CronJobs are notified of.
+//! Notifications about a CronJob's runs, and which receivers get them.
+//!
+//! An [`Announcement`] is the short form that the run history stores until every receiver has accepted it. A
+//! [`Notification`] is the full content, which is built from it for delivery.
 
 use std::sync::Arc;
 
@@ -70,7 +73,7 @@ pub(crate) struct Subscription {
     pub(crate) kinds: Option<Kinds>,
 }
 
-/// One receiver of a CronJob, and what it takes.
+/// One receiver of a CronJob's notifications, and the kinds that it gets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Recipient {
     pub(crate) name: Arc<str>,
@@ -84,52 +87,54 @@ pub(crate) struct Recipient {
 
 /// The receivers of one CronJob.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Route(pub(crate) Vec<Recipient>);
+pub(crate) struct NotificationRoute(pub(crate) Vec<Recipient>);
 
-impl Route {
-    /// The receivers that get an announcement of this `kind` that is addressed `to` them.
+impl NotificationRoute {
+    /// The receivers of an announcement: those named in `to`, or without `to` those that get `kind` for each run.
     pub(crate) fn of<'a>(
         &'a self,
         kind: NotificationKind,
         to: Option<&'a [Arc<str>]>,
     ) -> impl Iterator<Item = &'a Recipient> {
-        self.0.iter().filter(move |it| to.map_or(it.runs.contains(kind), |names| names.contains(&it.name)))
+        self.0.iter().filter(move |recipient| match to {
+            Some(names) => names.contains(&recipient.name),
+            None => recipient.runs.contains(kind),
+        })
     }
 }
 
 /// The labels of a CronJob that `notifications.labels` selects, under the names that it gives them.
 pub(crate) type AlertLabels = Vec<(Arc<str>, Box<str>)>;
 
-/// What the run history stores of a [`Notification`]. The rest follows from the run.
+/// What the run history stores of a [`Notification`]. The rest is derived from the run.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Announcement {
     pub(crate) kind: NotificationKind,
-    /// For a range of skips, the last.
+    /// The run that it is about. For a range of skipped runs, this is the last one.
     pub(crate) run: RunKey,
     pub(crate) failures_in_a_row: u32,
-    /// When it became known. Release 0.3.0 did not store that.
+    /// When the controller learned of it. Release 0.3.0 did not store that.
     pub(crate) time: Option<WallTime>,
-    /// The receivers of a change of the incident. `None`: those that get this kind for each run.
+    /// The receivers, if this reports a change of the incident. With `None`, it goes to the receivers that get this
+    /// kind for each run.
     pub(crate) to: Option<Vec<Arc<str>>>,
     /// The receivers that have accepted it, or for which it was dropped.
     pub(crate) settled: Vec<Arc<str>>,
 }
 
 impl Announcement {
-    /// An event for the receivers that get this `kind` for each run.
+    /// An announcement for the receivers that get this `kind` for each run.
     pub(crate) fn new(kind: NotificationKind, run: RunKey, failures_in_a_row: u32, time: WallTime) -> Self {
         Self { kind, run, failures_in_a_row, time: Some(time), to: None, settled: Vec::new() }
     }
 
-    /// The event of a final outcome, unless its result is unknown.
+    /// The announcement of a run's final outcome, or `None` if its result is unknown.
     pub(crate) fn of(record: &RunRecord, failures_in_a_row: u32, now: WallTime) -> Option<Self> {
         let (kind, run) = match record {
             RunRecord::Skipped(runs) => {
-                let is_wanted = runs.cause.reason.is_wanted();
-                (
-                    if is_wanted { NotificationKind::Skipped } else { NotificationKind::Missed },
-                    RunKey::scheduled(runs.last),
-                )
+                let kind =
+                    if runs.cause.reason.by_user() { NotificationKind::Skipped } else { NotificationKind::Missed };
+                (kind, RunKey::scheduled(runs.last))
             }
             RunRecord::Finished(run) => {
                 let kind = match run.reported_result() {
@@ -143,7 +148,7 @@ impl Announcement {
         Some(Self::new(kind, run, failures_in_a_row, now))
     }
 
-    /// Whether both are the same delivery, however far it has come.
+    /// Whether both are the same delivery, regardless of which receivers have accepted it.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (self.kind, &self.run, self.time, &self.to) == (other.kind, &other.run, other.time, &other.to)
     }
@@ -177,15 +182,16 @@ impl Announcement {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JobSpan {
     pub(crate) name: Arc<str>,
-    /// How much of `name` the names of its Pods start with.
+    /// The length of the prefix of `name` with which the names of the Job's Pods begin.
     pub(crate) pod_prefix_len: usize,
     pub(crate) created: WallTime,
     pub(crate) ended: Option<WallTime>,
 }
 
+/// Everything that a receiver's message can contain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notification {
-    /// The same each time that it is sent, by any replica.
+    /// Stays the same if the notification is sent again, even by another replica.
     pub(crate) id: Arc<str>,
     /// Identifies one delivery. A reminder, or a later receiver, gets the same `id` under another key.
     pub(crate) key: Arc<str>,
@@ -196,14 +202,15 @@ pub(crate) struct Notification {
     pub(crate) kind: NotificationKind,
     /// The kinds of problems that the CronJob has now. The late result of an older run can contradict them.
     pub(crate) open_problems: Kinds,
-    /// False for a skip that does not stand for a success.
+    /// Whether it may count as a check-in with a heartbeat monitor. This is false for a skip that does not stand for a
+    /// success.
     pub(crate) may_check_in: bool,
     pub(crate) labels: AlertLabels,
     pub(crate) flavor: Flavor,
     pub(crate) cronjob: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) scheduled_time: WallTime,
-    /// When it became known.
+    /// When the run ended, or else when the controller learned of the event.
     pub(crate) time: WallTime,
     /// The id of a manual run or a backfill.
     pub(crate) request: Option<Arc<str>>,
@@ -212,19 +219,19 @@ pub(crate) struct Notification {
     pub(crate) blocker: Option<JobSpan>,
     /// As in `kubectl cron history -o json`: `Failed`, `TimedOut`, `Skipped`, `Running` and so on.
     pub(crate) outcome: String,
-    /// Its outcome is `Running`, but no container has started.
+    /// Whether the outcome is `Running` although no container has started.
     pub(crate) is_pending: bool,
     /// One word, such as `OOMKilled` or `Forbid`.
     pub(crate) cause: Option<String>,
-    /// The cause as a sentence. It contains text of users.
+    /// The cause as a sentence. It contains text that users control.
     pub(crate) message: Option<String>,
     pub(crate) exit_code: Option<i32>,
     /// May hold secrets, so it goes only to receivers that ask for it.
     pub(crate) termination_message: Option<String>,
-    /// `--read-logs` asks for that on behalf of every receiver.
+    /// Whether `--read-logs` asks for `termination_message` on behalf of every receiver.
     pub(crate) shares_output: bool,
     pub(crate) duration_s: Option<u32>,
     pub(crate) failures_in_a_row: u32,
-    /// What to run next.
+    /// The `kubectl cron` command that shows more.
     pub(crate) command: String,
 }

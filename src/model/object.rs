@@ -1,4 +1,5 @@
-//! The metadata that this controller adds to Jobs and CronJobs.
+//! The labels, annotations and finalizer that this controller adds to Jobs and CronJobs, and the types that carry them:
+//! [`JobObject`] for an existing Job and [`NewJob`] for one to create. Also the values of a CronJob's metrics.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -8,7 +9,7 @@ use super::{CronJob, Health, Job, ObjectKey, Reason, WallTime, job_name};
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
-/// The annotation in which commands note the field managers that they took a field from.
+/// The annotation in which the commands record which field managers owned a field before they changed it.
 pub(crate) const PREVIOUS_MANAGERS_ANNOTATION: &str = "cronjob-controller.dev/previous-managers";
 /// The label that includes a CronJob in the per-CronJob metrics, or excludes it.
 pub(crate) const METRICS_LABEL: &str = "cronjob-controller.dev/metrics";
@@ -23,6 +24,7 @@ pub(crate) const RUN_FINALIZER: &str = "cronjob-controller.dev/record-run";
 pub(crate) const REQUEST_ANNOTATIONS: [&str; 2] =
     ["cronjob-controller.dev/request", "cronjob-controller.dev/scheduled-time"];
 
+/// A [`Job`] with this controller's own metadata and the state of its Pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JobObject {
     pub(crate) job: Arc<Job>,
@@ -34,15 +36,16 @@ pub(crate) struct JobObject {
     pub(crate) pool: Option<Arc<str>>,
     /// Whether it has [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) is_ours: bool,
-    /// From [`REQUEST_ANNOTATIONS`].
+    /// The request id and the scheduled time from [`REQUEST_ANNOTATIONS`].
     pub(crate) request: Option<Box<(Arc<str>, WallTime)>>,
-    /// `None` if it has succeeded.
+    /// `None` if the Job has succeeded.
     pub(crate) progress: Option<Box<JobProgress>>,
-    /// Only in the cache, if the Job controller or the TTL controller runs and can decode it.
+    /// The Job in full. It is set only in the cache, if the Job controller or the TTL controller runs and can decode
+    /// it.
     pub(crate) batch: Option<Arc<super::BatchJob>>,
 }
 
-/// What the status of a Job says about its Pods.
+/// What the status of a Job shows about its Pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JobProgress {
     pub(crate) state: JobState,
@@ -51,28 +54,28 @@ pub(crate) struct JobProgress {
     pub(crate) condition: Option<(Box<str>, Box<str>)>,
     /// When that condition began.
     pub(crate) since: Option<WallTime>,
-    /// `status.completedIndexes`, such as `1,3-5`, once a Pod has failed.
+    /// `status.completedIndexes`, such as `1,3-5`. It is kept only once a Pod has failed.
     pub(crate) completed: Box<str>,
-    /// The containers of its templates, separated by spaces, once it has Pods.
+    /// The container names in the Job's Pod templates, separated by spaces. They are kept only once it has Pods.
     pub(crate) containers: Box<str>,
-    /// Its `podFailurePolicy`, likewise.
+    /// The rules of the Job's `podFailurePolicy`. They too are kept only once it has Pods.
     pub(crate) rules: Box<[super::PodFailureRule]>,
 }
 
 impl JobProgress {
-    /// Whether a container of this name must have been injected.
+    /// Whether the templates are known to have no container of this name, so that a webhook must have injected it.
     pub(crate) fn lacks_container(&self, name: &str) -> bool {
-        !self.containers.is_empty() && self.containers.split(' ').all(|it| it != name)
+        !self.containers.is_empty() && self.containers.split(' ').all(|container| container != name)
     }
 
-    /// Whether a rule of its `podFailurePolicy` failed it for `pod`.
+    /// Whether the Job's condition says that `pod` matched a rule of its `podFailurePolicy` and so failed it.
     pub(crate) fn blames(&self, pod: &ObjectKey) -> bool {
         let message = self.condition.as_ref().filter(|(reason, _)| &**reason == "PodFailurePolicy");
         let is_pod = |word: &str| word.split_once('/') == Some((&pod.namespace, &pod.name));
         message.is_some_and(|(_, message)| message.split(' ').any(is_pod))
     }
 
-    /// Returns the test of whether an index has succeeded.
+    /// Returns a function that tests whether an index has succeeded.
     pub(crate) fn completed_indexes(&self) -> impl Fn(u32) -> bool + use<> {
         let range = |part: &str| {
             let (first, last) = part.split_once('-').unwrap_or((part, part));
@@ -85,6 +88,7 @@ impl JobProgress {
     }
 }
 
+/// The state of a Job that has not succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JobState {
     NoPod,
@@ -119,7 +123,7 @@ pub(crate) enum JobController {
 }
 
 impl JobObject {
-    /// The time that it has succeeded for: its scheduled time, or the creation of a manual run.
+    /// If the Job has succeeded, the time that this counts for: its scheduled time, or else its creation time.
     pub(crate) fn succeeded_for(&self) -> Option<WallTime> {
         let requested = self.request.as_deref().map(|(_, at)| *at);
         self.scheduled_time.or(requested).or(self.creation_time).filter(|_| self.succeeded)
@@ -131,7 +135,7 @@ impl JobObject {
 
     /// Whether it waits in a Volcano queue, or for Volcano to create its Pods.
     pub(crate) fn is_queued(&self) -> bool {
-        self.progress.as_ref().is_some_and(|it| it.state == JobState::Held && it.condition.is_none())
+        self.progress.as_ref().is_some_and(|progress| progress.state == JobState::Held && progress.condition.is_none())
     }
 
     pub(crate) fn may_have_pods(&self) -> bool {
@@ -155,10 +159,13 @@ pub(crate) type Environment = BTreeMap<String, String>;
 pub(crate) struct NewJob {
     pub(crate) cronjob: Arc<CronJob>,
     pub(crate) name: Box<str>,
+    /// The scheduled time.
     pub(crate) at: WallTime,
+    /// The UTC offset of the CronJob's time zone at `at`.
     pub(crate) offset_s: i32,
+    /// Whether it gets [`RUN_FINALIZER`].
     pub(crate) finalizer: bool,
-    /// The CronJob's choice, if it makes one.
+    /// The Job controller that the CronJob asks for, if any.
     pub(crate) job_controller: Option<JobController>,
     /// Whether it gets [`CREATED_BY_ANNOTATION`](super::CREATED_BY_ANNOTATION).
     pub(crate) signed: bool,
@@ -174,7 +181,7 @@ pub(crate) struct NewJob {
 }
 
 impl NewJob {
-    /// The Job as upstream creates it.
+    /// The Job as the upstream controller creates it.
     pub(crate) fn plain(cronjob: Arc<CronJob>, at: WallTime, offset_s: i32) -> Self {
         Self {
             name: job_name(&cronjob.key.name, at).into(),
@@ -199,18 +206,18 @@ pub(crate) struct CronJobGauges {
     pub(crate) unhealthy: Option<Health>,
     pub(crate) next_run: Option<WallTime>,
     pub(crate) last_success: Option<WallTime>,
-    /// The deadline of `succeed-within`, or else when the schedule implies another success at the latest.
+    /// The deadline of `succeed-within`, or else the latest time at which the schedule implies another success.
     pub(crate) success_expected: Option<WallTime>,
     pub(crate) has_policy: bool,
     pub(crate) invalid_annotations: bool,
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<(WallTime, Reason)>,
-    /// The pool or the upstream that it is blocked by.
+    /// The pool or the upstream CronJob that it waits for.
     pub(crate) waits_for: Option<Arc<str>>,
 }
 
 impl CronJobGauges {
-    /// Whether a shipped alert may need them.
+    /// Whether one of the alerting rules that ship with the controller may need these values.
     pub(crate) fn are_urgent(&self, now: WallTime) -> bool {
         self.unhealthy.is_some() || self.success_expected.is_some_and(|by| by < now)
     }

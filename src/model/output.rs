@@ -1,4 +1,5 @@
-//! The output of a failed container: its termination message, or an excerpt of its log. It may hold secrets.
+//! Limits on storing the output of a failed container, which is its termination message or an excerpt of its log. That
+//! output may hold secrets.
 
 use super::run::named;
 use super::{Diagnosis, excerpt};
@@ -10,7 +11,7 @@ pub(crate) enum KeepOutput {
     Unset,
     /// The run history stores the output of the last failure.
     Yes,
-    /// The output is neither read, nor stored, nor sent. An invalid value also means that.
+    /// The output is not read, stored or sent. An invalid value of the annotation means this too.
     No,
 }
 
@@ -44,10 +45,10 @@ impl UnreadLog {
     }
 }
 
-/// How much output a run history stores.
+/// How many bytes of output a run history stores for each run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OutputLimits {
-    /// For the last failure, and for a stuck run.
+    /// The limit for the last failure, and for a stuck run.
     pub(crate) last: usize,
     pub(crate) others: usize,
 }

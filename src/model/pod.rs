@@ -1,4 +1,4 @@
-//! A Pod, pruned to what the Job controller decides on.
+//! A Pod, reduced to the fields that the Job controller reads.
 
 use super::{Labels, ObjectKey, OwnerReference, Uid, WallTime};
 
@@ -22,7 +22,7 @@ pub struct Pod {
     pub resource_version: Box<str>,
     /// `metadata.creationTimestamp`.
     pub creation_time: Option<WallTime>,
-    /// `metadata.deletionTimestamp`: by when it is to be gone.
+    /// `metadata.deletionTimestamp`: the end of the grace period.
     pub deletion_time: Option<WallTime>,
     /// `metadata.deletionGracePeriodSeconds`.
     pub deletion_grace_s: i64,
@@ -30,7 +30,7 @@ pub struct Pod {
     pub labels: Labels,
     /// The owner reference with `controller: true`.
     pub controller: Option<OwnerReference>,
-    /// Whether `metadata.finalizers` holds [`TRACKING_FINALIZER`]: it is not counted yet, or not known to be.
+    /// Whether `metadata.finalizers` has [`TRACKING_FINALIZER`], so that the Job's status may not count the Pod yet.
     pub tracked: bool,
     /// Annotation [`COMPLETION_INDEX`], as text.
     pub completion_index: Option<Box<str>>,
@@ -38,8 +38,8 @@ pub struct Pod {
     pub failure_count: Option<Box<str>>,
     /// Annotation [`INDEX_IGNORED_FAILURE_COUNT`], as text.
     pub ignored_failure_count: Option<Box<str>>,
-    /// Whether it ends by itself: `spec.restartPolicy` is not `Always`. Other Pods are a Job's only where it was adopted by another
-    /// controller, or an admission policy wrote the field.
+    /// Whether the Pod can terminate by itself, that is, `spec.restartPolicy` is not `Always`. A Job has other Pods
+    /// only if another controller adopted them for it, or if an admission policy set the field.
     pub ends: bool,
     /// Whether `spec.nodeName` is set.
     pub scheduled: bool,
@@ -59,7 +59,8 @@ impl Pod {
         self.deletion_time.is_some()
     }
 
-    /// Whether a Job has, may have or had to do with it: most Pods of a cluster belong to its services.
+    /// Whether the Pod belongs to a Job, did so, or could be adopted by one. Most Pods of a cluster belong to services
+    /// instead.
     pub fn concerns_jobs(&self) -> bool {
         self.ends || self.tracked || self.controller.as_ref().is_some_and(|owner| &*owner.kind == "Job")
     }
@@ -70,19 +71,19 @@ impl Pod {
     }
 }
 
-/// `status.phase` of a Pod, in the order of the way it goes.
+/// `status.phase` of a Pod, ordered by its life cycle.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PodPhase {
-    /// Not all containers started; also no phase at all.
+    /// Not all containers have started, or the Pod has no phase.
     #[default]
     Pending,
-    /// The node is not heard of.
+    /// The node does not report the Pod's state.
     Unknown,
-    /// Bound and started.
+    /// The Pod is bound to a node and has started.
     Running,
-    /// All containers ended well.
+    /// All containers have terminated successfully.
     Succeeded,
-    /// All containers ended, one of them badly.
+    /// All containers have terminated, and at least one has failed.
     Failed,
 }
 
@@ -100,11 +101,11 @@ pub struct PodCondition {
 /// `status` of a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConditionStatus {
-    /// It holds.
+    /// The condition holds.
     True,
-    /// It does not.
+    /// The condition does not hold.
     False,
-    /// Nobody knows.
+    /// It is not known whether the condition holds.
     Unknown,
 }
 
@@ -115,7 +116,7 @@ pub struct ContainerStatus {
     pub name: Box<str>,
     /// `restartCount`.
     pub restart_count: i32,
-    /// Whether it is an init container with restartPolicy Always: it runs beside the others.
+    /// Whether this is a native sidecar: an init container with `restartPolicy: Always`.
     pub sidecar: bool,
     /// `state.terminated`.
     pub terminated: Option<Termination>,

@@ -5,6 +5,7 @@ use super::Adoption;
 /// What this controller does with one CronJob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
+    /// This controller starts the runs.
     Runs,
     /// Another controller starts the runs, and this one records them.
     Observes,
@@ -17,9 +18,9 @@ pub(crate) enum Role {
 pub enum CronJobScope {
     /// All of them. The built-in controller must be off.
     All,
-    /// Those with the label `cronjob-controller.dev/managed=true` and `startingDeadlineSeconds: 0`.
+    /// The adopted ones, which have the label `cronjob-controller.dev/managed=true` and `startingDeadlineSeconds: 0`.
     Marked,
-    /// None: it only observes.
+    /// None. The controller only observes CronJobs.
     None,
 }
 
@@ -52,7 +53,8 @@ impl CronJobSelector {
     /// Runs the adopted CronJobs and observes the others.
     pub(crate) const MANAGED: Self = Self { scope: CronJobScope::Marked, observe: Observe::All };
 
-    /// The built-in controller runs too, and does the upkeep of all CronJobs (rule `marked-only`).
+    /// Whether the built-in CronJob controller runs too. It then does the housekeeping for all CronJobs, adopted ones
+    /// included (rule `marked-only` in `docs/parity.md`).
     pub(crate) fn is_beside_built_in(self) -> bool {
         self.scope != CronJobScope::All
     }

@@ -1,9 +1,9 @@
-//! How a room names its deviations from its peer.
+//! The macro with which each controller lists its intended deviations from the upstream controller.
 
-/// Makes the enum `Rule` of a room: a variant, a name for documentation and tests, and what is done, in one line, for each.
+/// Defines an enum `Rule`. Each rule has a variant, a name for documentation and tests, and a one-line description.
 macro_rules! named_rules {
     ($($variant:ident $name:literal $statement:literal)*) => {
-        /// A named deviation from the peers.
+        /// A named, intended deviation from the upstream controllers.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Rule {
             $(#[doc = $statement] $variant,)*

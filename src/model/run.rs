@@ -1,4 +1,7 @@
-//! The final outcome of a run.
+//! The entries of a run history. A [`RunRecord`] is either a [`FinishedRun`], which had a Job, or a range of
+//! [`SkippedRuns`] with the [`Reason`] why they did not start.
+//!
+//! An *upstream* here is another CronJob, which this one waits for because of the annotation `after`.
 
 use std::sync::Arc;
 
@@ -62,16 +65,21 @@ named! {
         Superseded "Superseded",
         /// The schedule was edited and no longer includes the run.
         ScheduleChanged "ScheduleChanged",
+        /// As many Jobs were active as the annotation `max-active` allows.
         MaxActive "MaxActive",
-        /// `pause-until`.
+        /// The annotation `pause-until` was in effect.
         Paused "Paused",
+        /// The time was earlier than the annotation `not-before`.
         NotBefore "NotBefore",
+        /// The time was later than the annotation `not-after`.
         NotAfter "NotAfter",
+        /// The annotation `exclude` listed the time.
         Excluded "Excluded",
+        /// The CronJob's calendar listed the time.
         Calendar "Calendar",
-        /// `missed-runs: skip`, after a suspension.
+        /// The run was late after a suspension, and the annotation `missed-runs` was `skip`.
         NoCatchUp "NoCatchUp",
-        /// `pause-after-failures`.
+        /// The annotation `pause-after-failures` had paused the CronJob.
         Failures "Failures",
         /// Its pool had no free slot.
         Pool "Pool",
@@ -79,14 +87,14 @@ named! {
         Dependency "Dependency",
         /// A policy skipped the run of an upstream.
         UpstreamSkipped "UpstreamSkipped",
-        /// Requests for earlier runs of its CronJob had not been answered.
+        /// The API server had not yet responded to the requests for earlier runs of the CronJob.
         Backlog "Backlog",
     }
 }
 
 impl Reason {
     /// Whether a policy annotation asks for the skip. Such a run does not count as missed.
-    pub(crate) fn is_deliberate(self) -> bool {
+    pub(crate) fn by_policy(self) -> bool {
         matches!(
             self,
             Self::Paused
@@ -100,16 +108,18 @@ impl Reason {
         )
     }
 
-    /// Whether a user asked for the skip, by a policy or otherwise.
-    pub(crate) fn is_wanted(self) -> bool {
-        self.is_deliberate() || matches!(self, Self::Suspended | Self::ScheduleChanged)
+    /// Whether a user asked for the skip: with a policy annotation, by suspending the CronJob or by editing its
+    /// schedule.
+    pub(crate) fn by_user(self) -> bool {
+        self.by_policy() || matches!(self, Self::Suspended | Self::ScheduleChanged)
     }
 
     pub(crate) fn is_concurrency(self) -> bool {
         matches!(self, Self::Forbid | Self::MaxActive)
     }
 
-    /// Whether the run waits for something that leaves no other trace, so that the reason has to be stored.
+    /// Whether the run waits for something that the CronJob and its Jobs do not show, so that the reason has to be
+    /// stored.
     pub(crate) fn is_wait(self) -> bool {
         self.is_coordination() || self == Self::Backlog
     }
@@ -119,7 +129,8 @@ impl Reason {
         matches!(self, Self::Pool | Self::Dependency)
     }
 
-    /// Whether it stops all runs until a user changes the CronJob. It leaves no other trace, so it has to be stored.
+    /// Whether this stops all runs until a user changes the CronJob. Nothing shows it after that change, so it has to
+    /// be stored.
     pub(crate) fn is_hold(self) -> bool {
         matches!(self, Self::Suspended | Self::InvalidAnnotation)
     }
@@ -127,15 +138,15 @@ impl Reason {
 
 /// A [`Reason`] with its details.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Cause {
+pub(crate) struct SkipCause {
     pub(crate) reason: Reason,
     /// The blocking Job, or the CronJob of [`Self::upstream`].
     pub(crate) job: Option<Arc<str>>,
-    /// When the outage began that the scheduled time falls into.
+    /// If the controller had no leader at the scheduled time, when that outage began.
     pub(crate) no_leader_since: Option<WallTime>,
 }
 
-impl Cause {
+impl SkipCause {
     pub(crate) fn with_job(reason: Reason, job: Option<Arc<str>>) -> Self {
         Self { reason, job, no_leader_since: None }
     }
@@ -150,13 +161,13 @@ impl Cause {
     }
 }
 
-impl From<Reason> for Cause {
+impl From<Reason> for SkipCause {
     fn from(reason: Reason) -> Self {
         Self::with_job(reason, None)
     }
 }
 
-/// Identifies a run in the history, the incident and the notifications, whoever has started or recorded it.
+/// Identifies a run in the history, the incident and the notifications, no matter which controller or user started it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RunKey {
     /// The scheduled time. For a manual run, the creation of its Job.
@@ -172,8 +183,8 @@ impl RunKey {
         Self { at, request: None, job: None }
     }
 
-    /// A run is its Job. Users reuse the names of deleted Jobs, so the time counts too. A name that is not stored
-    /// follows from the request and the minute.
+    /// Whether both identify the same run. If both have a Job name, the times must match too, because users reuse the
+    /// names of deleted Jobs. Otherwise the request and the minute are compared, which determine the Job's name.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         match (&self.job, &other.job) {
             (Some(job), Some(other_job)) => job == other_job && self.at == other.at,
@@ -192,7 +203,7 @@ pub(crate) struct FinishedRun {
     /// The name of its Job, unless it is a scheduled run. Releases up to 0.4.0 left it out for their own requests.
     pub(crate) job: Option<Arc<str>>,
     pub(crate) result: JobResult,
-    /// Its Job was stuck when it was deleted. See [`Self::reported_result`].
+    /// Whether its Job was stuck when it was deleted. See [`Self::reported_result`].
     pub(crate) was_stuck: bool,
     /// From the scheduled time to the creation of the Job.
     pub(crate) delay_s: Option<u32>,
@@ -227,7 +238,8 @@ impl FinishedRun {
         self.key().is_same(&other.key())
     }
 
-    /// Reports count a stuck run that was deleted as failed. Decisions read `result`, so that a report changes no run.
+    /// The result for reports, which count a stuck run that was deleted as failed. Scheduling decisions read `result`
+    /// instead, so that reporting never changes which runs start.
     pub(crate) fn reported_result(&self) -> JobResult {
         if self.was_stuck { JobResult::Failed } else { self.result }
     }
@@ -235,6 +247,16 @@ impl FinishedRun {
 
 pub(crate) fn seconds_between(from: Option<WallTime>, to: Option<WallTime>) -> Option<u32> {
     u32::try_from(to?.signed_duration_since(from?).num_seconds().max(0)).ok()
+}
+
+/// The later of the two times, or `time` if there is no `other`.
+pub(crate) fn later_of(time: WallTime, other: Option<WallTime>) -> WallTime {
+    other.map_or(time, |other| time.max(other))
+}
+
+/// The earlier of the two times, or `time` if there is no `other`.
+pub(crate) fn earlier_of(time: WallTime, other: Option<WallTime>) -> WallTime {
+    other.map_or(time, |other| time.min(other))
 }
 
 /// Consecutive scheduled times that were skipped for the same cause.
@@ -247,11 +269,11 @@ pub(crate) struct SkippedRuns {
     pub(crate) at_least: bool,
     /// The API server was unreachable at all these times.
     pub(crate) api_server_down: bool,
-    pub(crate) cause: Cause,
+    pub(crate) cause: SkipCause,
 }
 
 impl SkippedRuns {
-    pub(crate) fn one(at: WallTime, cause: Cause) -> Self {
+    pub(crate) fn one(at: WallTime, cause: SkipCause) -> Self {
         Self { first: at, last: at, count: 1, at_least: false, api_server_down: false, cause }
     }
 

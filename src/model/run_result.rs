@@ -1,24 +1,24 @@
-//! What became of the due instants of a CronJob.
+//! The result of an attempt to start a scheduled run, as the metrics report it.
 
-/// What became of one due instant, or of an attempt to start it.
+/// The result of one scheduled time, or of an attempt to create its Job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunResult {
     /// Its Job was created.
     Created,
-    /// Its Job was created after active ones were deleted in the same step (policy Replace).
+    /// Its Job was created after the same reconcile had deleted the active ones (`concurrencyPolicy: Replace`).
     Replaced,
-    /// Skipped because an earlier Job is active (policy Forbid).
+    /// It was skipped because an earlier Job is active (`concurrencyPolicy: Forbid`).
     SkippedForbid,
     /// Not started within `startingDeadlineSeconds`.
     MissedDeadline,
-    /// A Job of its name was there already.
+    /// A Job with its name already existed.
     AlreadyExists,
-    /// Its Job was refused, got no answer, or came back without our owner reference.
+    /// The API server rejected the Job, did not respond, or returned the Job without the CronJob's owner reference.
     Failed,
 }
 
 impl RunResult {
-    /// Each of them, in order.
+    /// All variants, in the order of their declaration.
     pub const ALL: [Self; 6] =
         [Self::Created, Self::Replaced, Self::SkippedForbid, Self::MissedDeadline, Self::AlreadyExists, Self::Failed];
 

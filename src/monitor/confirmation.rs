@@ -1,5 +1,8 @@
-//! A stale cache looks like a run that does not start or end. Before the monitor records or announces such a run, it has
-//! the objects read from the API server. No reconcile waits for that.
+//! Confirms the caches before a missed or overdue run is reported.
+//!
+//! A stale cache looks the same as a run that does not start or does not end. So before the monitor records such a run
+//! or notifies about it, it asks the caller to read the objects from the API server. No reconcile waits for those
+//! reads.
 
 use std::cmp::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -7,25 +10,26 @@ use std::sync::{Arc, OnceLock};
 use chrono::TimeDelta;
 
 use super::{Effect, Monitor};
-use crate::model::{ApiFailure, Job, ObjectKey, Route, WallTime, compare_versions, job_name};
+use crate::model::{ApiFailure, Job, NotificationRoute, ObjectKey, WallTime, compare_versions, job_name};
 use crate::query::{Observed, Review};
 use crate::reconcile::HistoryHandle;
 
-/// When to read again after the API server has not confirmed the caches. The watch event usually comes first.
+/// How long to wait before reading again if the API server disagreed with the caches. The missing watch event usually
+/// arrives first.
 const CONFIRM_AGAIN_AFTER: TimeDelta = TimeDelta::seconds(20);
 
-/// A request to read one CronJob and some of its Jobs, and then what was read.
+/// A request to read one CronJob and some of its Jobs. The reader stores the responses in it.
 #[derive(Debug)]
 pub(crate) struct Confirmation {
     /// The reads show the objects as they were at this time or later.
-    asked_at: WallTime,
+    requested_at: WallTime,
     pub(crate) jobs: Vec<ObjectKey>,
-    reading: OnceLock<Reading>,
+    live_objects: OnceLock<LiveObjects>,
 }
 
 /// The responses of the API server.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub(crate) struct LiveObjects {
     /// The `resourceVersion` of the CronJob.
     pub(crate) version: Result<Box<str>, ApiFailure>,
     /// In the order of [`Confirmation::jobs`].
@@ -34,71 +38,84 @@ pub(crate) struct Reading {
 
 impl Confirmation {
     pub(crate) fn is_read(&self) -> bool {
-        self.reading.get().is_some()
+        self.live_objects.get().is_some()
     }
 
-    pub(crate) fn store(&self, reading: Reading) {
-        self.reading.get_or_init(|| reading);
+    pub(crate) fn store(&self, live_objects: LiveObjects) {
+        self.live_objects.get_or_init(|| live_objects);
     }
 }
 
 /// Whether the conclusions of a review may be acted on.
-pub(super) enum Trust {
-    /// They do not rest on the absence of something.
+pub(super) enum CacheTrust {
+    /// They would also hold with a stale cache.
     NotNeeded,
     /// The caches have everything that the API server had at this time.
     ConfirmedAsOf(WallTime),
-    /// Not yet. The effect, if any, starts the reads.
+    /// The caches are not confirmed yet. The effect, if any, starts the reads.
     Unconfirmed(Option<Effect>),
 }
 
 impl Monitor<'_> {
-    pub(super) fn trust(&mut self, handle: &HistoryHandle<'_, '_>, review: &Review, route: &Route) -> Trust {
+    /// Decides whether `review` may be acted on. It uses the responses to an earlier request for confirmation, or makes
+    /// a new request.
+    pub(super) fn trust(
+        &mut self,
+        handle: &HistoryHandle<'_, '_>,
+        review: &Review,
+        route: &NotificationRoute,
+    ) -> CacheTrust {
         let previous = self.state.take_confirmation();
         if !self.needs_confirmation(handle, review, route) {
-            return Trust::NotNeeded;
+            return CacheTrust::NotNeeded;
         }
         let (now, jobs) = (handle.now(), decisive_jobs(handle, review));
         if let Some(confirmation) = previous {
-            let Some(reading) = confirmation.reading.get() else {
+            let Some(live_objects) = confirmation.live_objects.get() else {
                 self.state.set_confirmation(confirmation);
-                return Trust::Unconfirmed(None);
+                return CacheTrust::Unconfirmed(None);
             };
-            if !self.caches_agree(handle, &confirmation, reading) {
-                if (now - confirmation.asked_at).abs() < CONFIRM_AGAIN_AFTER {
-                    self.revisit_at = Some(confirmation.asked_at + CONFIRM_AGAIN_AFTER);
+            if !self.caches_agree(handle, &confirmation, live_objects) {
+                if (now - confirmation.requested_at).abs() < CONFIRM_AGAIN_AFTER {
+                    self.revisit_at = Some(confirmation.requested_at + CONFIRM_AGAIN_AFTER);
                     self.state.set_confirmation(confirmation);
-                    return Trust::Unconfirmed(None);
+                    return CacheTrust::Unconfirmed(None);
                 }
             } else if jobs.iter().all(|job| confirmation.jobs.contains(job)) {
-                return Trust::ConfirmedAsOf(confirmation.asked_at.min(now));
+                return CacheTrust::ConfirmedAsOf(confirmation.requested_at.min(now));
             }
         }
-        let confirmation = Arc::new(Confirmation { asked_at: now, jobs, reading: OnceLock::new() });
+        let confirmation = Arc::new(Confirmation { requested_at: now, jobs, live_objects: OnceLock::new() });
         self.state.set_confirmation(confirmation.clone());
-        Trust::Unconfirmed(Some(Effect::Confirm(confirmation)))
+        CacheTrust::Unconfirmed(Some(Effect::Confirm(confirmation)))
     }
 
-    /// Whether `review` records a miss, or opens or ends an incident, for a reason that a stale cache also shows.
-    fn needs_confirmation(&self, handle: &HistoryHandle<'_, '_>, review: &Review, route: &Route) -> bool {
+    /// Whether `review` records a missed run, or opens or ends an incident, in a way that a stale cache could also
+    /// cause.
+    fn needs_confirmation(&self, handle: &HistoryHandle<'_, '_>, review: &Review, route: &NotificationRoute) -> bool {
         let is_miss =
-            |outcome: &Observed| matches!(outcome, Observed::Skipped(runs, _) if !runs.cause.reason.is_wanted());
+            |outcome: &Observed| matches!(outcome, Observed::Skipped(runs, _) if !runs.cause.reason.by_user());
         if review.wrong_zone.is_some() || review.outcomes.iter().any(is_miss) {
             return true;
         }
         let would_announce = !route.0.is_empty() && !self.awaits_evidence;
-        would_announce && review.assessment.suspects(handle.history().incident())
+        would_announce && review.assessment.may_rest_on_stale_cache(handle.history().incident())
     }
 
-    fn caches_agree(&self, handle: &HistoryHandle<'_, '_>, confirmation: &Confirmation, reading: &Reading) -> bool {
-        let Ok(version) = &reading.version else { return false };
-        let mut jobs = confirmation.jobs.iter().zip(&reading.jobs);
+    fn caches_agree(
+        &self,
+        handle: &HistoryHandle<'_, '_>,
+        confirmation: &Confirmation,
+        live_objects: &LiveObjects,
+    ) -> bool {
+        let Ok(version) = &live_objects.version else { return false };
+        let mut jobs = confirmation.jobs.iter().zip(&live_objects.jobs);
         has_reached(&handle.stored().resource_version, version)
             && jobs.all(|(key, live)| job_agrees(self.sources.cached_job(key).as_deref(), live))
     }
 }
 
-/// The Jobs that the conclusions rest on.
+/// The Jobs that the conclusions of `review` depend on, including one whose create got no response.
 fn decisive_jobs(handle: &HistoryHandle<'_, '_>, review: &Review) -> Vec<ObjectKey> {
     let cronjob = &handle.stored().key;
     let mut names = review.assessment.decisive_jobs.clone();
@@ -108,13 +125,14 @@ fn decisive_jobs(handle: &HistoryHandle<'_, '_>, review: &Review) -> Vec<ObjectK
     names.into_iter().map(|name| ObjectKey::new(cronjob.namespace.clone(), name)).collect()
 }
 
+/// Whether the `cached` resourceVersion is at least as new as the `live` one.
 fn has_reached(cached: &str, live: &str) -> bool {
     cached == live || compare_versions(cached, live) == Some(Ordering::Greater)
 }
 
 fn job_agrees(cached: Option<&Job>, live: &Result<Arc<Job>, ApiFailure>) -> bool {
     match (cached, live) {
-        // The status of a Job with many Pods changes all the time, and its start and its end are what matters.
+        // The status of a Job with many Pods changes all the time, so it is enough that its start and its end agree.
         (Some(cached), Ok(live)) => {
             has_reached(&cached.resource_version, &live.resource_version)
                 || (&cached.uid, cached.finish, cached.start_time) == (&live.uid, live.finish, live.start_time)

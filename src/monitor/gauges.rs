@@ -1,4 +1,4 @@
-//! The values of the per-CronJob metrics.
+//! Computes the values of the per-CronJob Prometheus gauges from the run history and the health assessment.
 
 use crate::health::Assessment;
 use crate::model::{CronJobGauges, Reason, Role};

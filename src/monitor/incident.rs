@@ -1,17 +1,20 @@
-//! Keeps the incident, its clocks and its deliveries in the history in line with the assessment.
+//! Updates the incident in a CronJob's run history from the health assessment, and tracks which notifications have been
+//! stored and delivered.
 
 use chrono::TimeDelta;
 
 use super::Monitor;
-use crate::health::{Assessment, Change, advance};
-use crate::model::{Announcement, Incident, Role, Route, WallTime};
+use crate::health::{Assessment, IncidentChange, advance};
+use crate::model::{Announcement, Incident, NotificationRoute, Role, WallTime};
 use crate::reconcile::HistoryHandle;
 
-/// How long a change of the incident waits to be stored before it is announced anyway.
+/// How long the notification about a change of the incident waits for that change to be stored. After that it is sent
+/// anyway.
 const STORED_WITHIN: TimeDelta = TimeDelta::minutes(1);
-/// The same for an observed CronJob, whose write may wait for its own controller indefinitely.
+/// The same for an observed CronJob, whose write may wait indefinitely for the controller that runs it.
 const OBSERVED_STORED_WITHIN: TimeDelta = TimeDelta::seconds(5);
-/// Most deliveries end sooner, and then need no write for each receiver.
+/// How long a partly delivered notification waits before its progress is stored. Most deliveries complete sooner, and
+/// then need no write for each receiver.
 const STORE_DELIVERY_AFTER: TimeDelta = TimeDelta::seconds(5);
 
 /// The notifications that may be sent now.
@@ -19,22 +22,25 @@ pub(crate) fn announcements<'h>(handle: &'h HistoryHandle<'_, '_>) -> &'h [Annou
     if unstored_until(handle).is_some() { &[] } else { &handle.history().unsent }
 }
 
-/// Until when the notifications wait for a write. A new leader cannot announce the end of what it does not know.
+/// Until when the notifications wait for the history to be written, or `None` if they need not wait. The incident is
+/// stored first, because a new leader could not report the end of an incident that it does not know.
 pub(super) fn unstored_until(handle: &HistoryHandle<'_, '_>) -> Option<WallTime> {
     let (history, stored) = (handle.history(), handle.stored().history.get());
     let is_stored = |change: &Announcement| stored.unsent.iter().any(|known| known.is_same(change));
     let changes = history.unsent.iter().filter(|change| change.to.is_some() && !is_stored(change));
     let since = changes.filter_map(|change| change.time).min()?;
-    if !handle.can_be_stored() || !history.has_room_for_unsent() {
+    if !handle.can_be_stored() || !history.can_store_all_unsent() {
         return None;
     }
     let limit = if handle.role() == Role::Observes { OBSERVED_STORED_WITHIN } else { STORED_WITHIN };
     ((handle.time() - since).abs() < limit).then(|| since + limit)
 }
 
-/// A suspension needs a write, because its time decides what it acknowledges. The clock of `succeed-within` changes with
-/// each run, and whatever it has to outlast causes a write.
-pub(super) fn follow_clocks(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment) {
+/// Copies the suspension and the `succeed-within` clock from the assessment into the history.
+///
+/// A change of the suspension is written at once, because its time determines which failures it acknowledges. The clock
+/// changes with each run, so it waits for the next write. Anything that the clock has to outlast causes a write anyway.
+pub(super) fn update_clocks(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment) {
     if !handle.is_followed() {
         return;
     }
@@ -47,9 +53,9 @@ pub(super) fn follow_clocks(handle: &mut HistoryHandle<'_, '_>, assessment: &Ass
 }
 
 impl Monitor<'_> {
-    /// Stores which receivers are done with each notification, so that the next leader sends it only to the others.
-    /// Returns when that will need a write.
-    pub(super) fn follow_deliveries(&self, handle: &mut HistoryHandle<'_, '_>) -> Option<WallTime> {
+    /// Records which receivers are done with each notification, so that the next leader sends it only to the others. If
+    /// the write is deferred, returns when it will be due.
+    pub(super) fn record_deliveries(&self, handle: &mut HistoryHandle<'_, '_>) -> Option<WallTime> {
         let mut unsent = handle.history().unsent.clone();
         let mut oldest_unstored = None;
         for announcement in &mut unsent {
@@ -70,24 +76,26 @@ impl Monitor<'_> {
         None
     }
 
-    pub(super) fn follow_incident(
+    /// Opens, updates or closes the incident, and adds the resulting notifications to the unsent ones in the history.
+    pub(super) fn update_incident(
         &self,
         handle: &mut HistoryHandle<'_, '_>,
         assessment: &mut Assessment,
-        route: &Route,
+        route: &NotificationRoute,
         now: WallTime,
     ) {
         let history = handle.history();
-        if history.incident.is_none() && history.unsent.is_empty() && assessment.concerns().next().is_none() {
+        if history.incident.is_none() && history.unsent.is_empty() && assessment.reasons().next().is_none() {
             return;
         }
         let has_receivers = !route.0.is_empty();
-        let Change { incident, mut unsent, look_again_at, .. } = advance(history, assessment, route, now);
+        let IncidentChange { incident, mut unsent, look_again_at, .. } = advance(history, assessment, route, now);
         unsent.retain(|announcement| !self.sources.is_settled(&announcement.key(&handle.stored().uid)));
         if has_receivers {
             assessment.look_again_at = assessment.look_again_at.into_iter().chain(look_again_at).min();
         }
-        // Without receivers, the incident can wait for the next write. The commands need a stuck Job's cause at once.
+        // Without receivers, the incident can wait for the next write. The exception is the cause of a stuck Job, which
+        // the CLI commands need at once.
         let is_needed = has_receivers || has_stuck_cause(&incident) || has_stuck_cause(history.incident());
         let needs_write = unsent != history.unsent || is_needed && incident != *history.incident();
         let incident = incident.without_old(now);

@@ -1,4 +1,4 @@
-//! Has the log of each failed container read once, and keeps its output for as long as notifications may need it.
+//! Requests the log of each failed container once, and keeps the output for as long as notifications may need it.
 
 use std::sync::{Arc, OnceLock};
 
@@ -7,25 +7,26 @@ use chrono::TimeDelta;
 use crate::diagnosis::{FailedContainer, LogEnd};
 use crate::model::{History, UnreadLog, WallTime};
 
-/// How long a read may be queued and take, and so how long notifications wait.
+/// The time limit for a read, including its wait in the queue. Notifications wait no longer than this.
 const READ_WITHIN: TimeDelta = TimeDelta::seconds(4);
-/// The notification about a failure is normally queued well within this time.
+/// How long an output is kept. The notification about a failure is normally queued well within this time.
 const NEEDED_FOR: TimeDelta = TimeDelta::minutes(1);
 
-/// A request to read one log, and then what was read.
+/// A request to read one log. The reader stores the output in it.
 #[derive(Debug)]
 pub(crate) struct LogRead {
     pub(crate) container: FailedContainer,
-    asked_at: WallTime,
+    requested_at: WallTime,
     output: OnceLock<Result<Box<str>, UnreadLog>>,
-    /// That of an earlier attempt that failed alike. Under `OnFailure`, the last attempt is deleted at once.
+    /// The output of an earlier attempt that failed in the same way, as a fallback. With `restartPolicy: OnFailure`,
+    /// the Pod is deleted right after its last attempt, so that log may be gone.
     earlier_output: Option<Box<str>>,
 }
 
 impl LogRead {
-    /// How much longer its result is awaited; `None` if it is no longer.
+    /// How much longer the monitor waits for the output, or `None` if it has arrived or the time is up.
     pub(crate) fn time_left(&self, now: WallTime) -> Option<TimeDelta> {
-        let elapsed = (now - self.asked_at).abs();
+        let elapsed = (now - self.requested_at).abs();
         (self.output.get().is_none() && elapsed < READ_WITHIN).then(|| READ_WITHIN - elapsed)
     }
 
@@ -33,11 +34,12 @@ impl LogRead {
         self.output.get_or_init(|| output);
     }
 
-    /// `None` while there is neither a result nor an earlier one.
+    /// The end of the log, or the reason why it is missing. Returns `None` while the read is pending and there is no
+    /// earlier output.
     fn end(&self, now: WallTime) -> Option<LogEnd> {
         let output = match (self.output.get(), &self.earlier_output) {
             (Some(Ok(text)), _) | (_, Some(text)) => Ok(text.clone()),
-            (Some(Err(why)), None) => Err(*why),
+            (Some(Err(unread)), None) => Err(*unread),
             (None, None) if self.time_left(now).is_some() => return None,
             (None, None) => Err(UnreadLog::Late),
         };
@@ -58,8 +60,9 @@ impl Logs {
         self.reads.is_empty()
     }
 
-    /// Returns the reads of the failures that are new. `containers` has at most one for each Job, oldest first.
-    pub(super) fn follow(
+    /// Starts a read for each new failure among `containers` and returns those reads. `containers` has at most one
+    /// entry for each Job, oldest first.
+    pub(super) fn read_new_failures(
         &mut self,
         containers: &[FailedContainer],
         history: &History,
@@ -79,20 +82,21 @@ impl Logs {
         let earlier = self.reads.iter().find(|read| read.container.is_like(container));
         let earlier_output = earlier.and_then(|read| read.end(now)?.output.ok());
         self.reads.retain(|read| read.container.job != container.job);
-        let read = LogRead { container: container.clone(), asked_at: now, output: OnceLock::new(), earlier_output };
+        let read = LogRead { container: container.clone(), requested_at: now, output: OnceLock::new(), earlier_output };
         let read = Arc::new(read);
         self.reads.push(read.clone());
         read
     }
 
-    /// An open incident needs the newest output for its alert and its reminders, even if the Job is deleted.
+    /// Drops the reads that are no longer needed. An open incident keeps the newest output for its alert and its
+    /// reminders, even if the Job is deleted.
     fn forget_old(&mut self, containers: &[FailedContainer], history: &History, now: WallTime) {
         let has_incident = history.incident().conditions().any(|condition| condition.ended.is_none());
         let mut newer_reads = self.reads.len();
         self.reads.retain(|read| {
             newer_reads -= 1;
             let is_current = containers.iter().any(|container| container.is_same(&read.container));
-            let is_recent = (now - read.asked_at).abs() < NEEDED_FOR && newer_reads < History::KEPT;
+            let is_recent = (now - read.requested_at).abs() < NEEDED_FOR && newer_reads < History::KEPT;
             is_current || is_recent || has_incident && newer_reads == 0
         });
     }
@@ -106,6 +110,7 @@ impl Logs {
         waits
     }
 
+    /// The log ends of all reads that have a result.
     pub(super) fn ends(&self, now: WallTime) -> Vec<LogEnd> {
         self.reads.iter().filter_map(|read| read.end(now)).collect()
     }

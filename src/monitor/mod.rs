@@ -1,8 +1,13 @@
-//! Reports on one CronJob: the causes of its failures, the runs that others start, its health and its incident.
+//! Works out what to report about one CronJob: the causes of its failures, the runs that users or other controllers
+//! start, its health, and its incident (the period of bad health that receivers are notified of).
+//!
+//! Start with [`Monitor`], which accompanies one reconcile. It reads the caches through [`Sources`], keeps a
+//! [`MonitorState`] between reconciles, and returns [`Effect`]s for the caller to carry out.
 //!
 //! - It sends no request and reads no clock, so it cannot delay a run.
 //! - It changes only the run history, through a [`HistoryHandle`].
-//! - It assesses between a reconcile's decision and its writes, so that the incident goes out with the status.
+//! - It assesses health between a reconcile's decision and its writes, so that the incident is written together with
+//!   the status.
 
 mod confirmation;
 mod gauges;
@@ -16,30 +21,33 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use self::confirmation::Trust;
-pub(crate) use self::confirmation::{Confirmation, Reading};
+use self::confirmation::CacheTrust;
+pub(crate) use self::confirmation::{Confirmation, LiveObjects};
 pub(crate) use self::incident::announcements;
 pub(crate) use self::logs::LogRead;
 pub(crate) use self::state::MonitorState;
-use crate::diagnosis::{FailedContainer, Findings};
+use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::health::Assessment;
 use crate::model::{
-    CronJobGauges, EventContent, Job, JobObject, ObjectKey, OutputLimits, Route, RunRecord, Uid, WallTime,
+    CronJobGauges, EventContent, Job, JobObject, NotificationRoute, ObjectKey, OutputLimits, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, Evidence, Review, Subject, Watch};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Review, Watch};
 use crate::reconcile::HistoryHandle;
 
-const LOOK_FOR_EVIDENCE_AFTER: TimeDelta = TimeDelta::seconds(1);
+/// How soon to reconcile again while Pods, events or logs are still being read.
+const RECHECK_EVIDENCE_AFTER: TimeDelta = TimeDelta::seconds(1);
 
 /// The caches and the settings that the monitor reads. No method sends a request.
 pub(crate) trait Sources: Sync {
+    /// `now` together with the default time zone.
     fn as_of(&self, now: WallTime) -> AsOf;
 
-    /// `cronjob` with its Jobs, the recently deleted ones that had finished, and what their Pods show.
-    fn subject(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (Subject, Evidence);
+    /// `cronjob` with its Jobs, including the recently deleted ones that had finished, and their Pods and events.
+    fn snapshot(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (CronJobSnapshot, Evidence);
 
-    /// `None` while the Jobs are unknown.
+    /// Since when the Job watch has had no gaps, and the Jobs that it saw deleted unfinished. Returns `None` while the
+    /// Job cache has not synced.
     fn watch(&self, cronjob: &Uid) -> Option<Watch>;
 
     /// The last period in which the API server was unreachable.
@@ -47,38 +55,38 @@ pub(crate) trait Sources: Sync {
 
     fn cached_job(&self, key: &ObjectKey) -> Option<Arc<Job>>;
 
-    /// The cached or last state of `job`.
+    /// The cached state of `job`, or its last state if it was deleted recently.
     fn find_job(&self, job: &Job) -> Option<Arc<JobObject>>;
 
     /// What the Pods and events of `job` show.
-    fn findings(&self, job: &JobObject) -> Findings;
+    fn findings(&self, job: &JobObject) -> JobFindings;
 
     /// The recent failures whose logs are wanted, one for each Job at most, oldest first.
     fn failed_containers(&self, cronjob: &CronJobObject, now: WallTime) -> Vec<FailedContainer>;
 
-    /// Whether a Job of `cronjob` may need a cause, and the evidence for it is still being read.
+    /// Whether a Job of `cronjob` may need a diagnosis, and the Pods or events for it are still being read.
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool;
 
+    /// How much container output may be stored in the history of `cronjob`.
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits;
 
-    fn route(&self, cronjob: &CronJobObject) -> Route;
+    /// The receivers of the notifications about `cronjob`.
+    fn route(&self, cronjob: &CronJobObject) -> NotificationRoute;
 
     /// Whether all receivers are done with the notification that has this key.
     fn is_settled(&self, key: &str) -> bool;
 
-    /// The receivers that are done with it, while others are not.
+    /// The receivers that are done with that notification, while others are not.
     fn settled_receivers(&self, key: &str) -> Vec<Arc<str>>;
 }
 
 /// Something for the caller to do.
 #[derive(Debug)]
 pub(crate) enum Effect {
+    /// Emit this event on the CronJob.
     Event(EventContent),
     /// Log a final outcome, and count it unless the previous leader has.
-    Outcome {
-        record: RunRecord,
-        counted_before: bool,
-    },
+    Outcome { record: RunRecord, counted_before: bool },
     /// Read the objects, [store](Confirmation::store) the responses and reconcile again.
     Confirm(Arc<Confirmation>),
     /// Read the log, [store](LogRead::store) its output and reconcile again.
@@ -86,8 +94,8 @@ pub(crate) enum Effect {
 }
 
 /// What the monitor has found in one reconcile.
-pub(crate) struct Summary {
-    /// `None` if they are unknown.
+pub(crate) struct MonitorSummary {
+    /// `None` if the health could not be assessed.
     pub(crate) gauges: Option<CronJobGauges>,
     /// When there may be more outcomes to record without a watch event.
     pub(crate) revisit_at: Option<WallTime>,
@@ -95,11 +103,11 @@ pub(crate) struct Summary {
     pub(crate) assess_at: Option<WallTime>,
 }
 
-/// Accompanies one reconcile.
+/// Monitors one CronJob for the duration of one reconcile.
 pub(crate) struct Monitor<'a> {
     sources: &'a dyn Sources,
     state: &'a mut MonitorState,
-    /// See [`Sources::awaits_evidence`]. Outcomes are recorded in the meantime, but not announced.
+    /// See [`Sources::awaits_evidence`]. Outcomes are recorded in the meantime, but no notifications are sent.
     awaits_evidence: bool,
     /// `None` until the decision is made, and while the caches are unconfirmed.
     assessment: Option<Box<Assessment>>,
@@ -118,23 +126,23 @@ impl<'a> Monitor<'a> {
             return Vec::new();
         }
         let mut logs = self.state.take_logs();
-        let reads = logs.follow(&containers, cronjob.history.get(), now);
+        let reads = logs.read_new_failures(&containers, cronjob.history.get(), now);
         self.awaits_evidence |= logs.are_awaited(now);
         self.state.set_logs(logs);
         reads.into_iter().map(Effect::ReadLog).collect()
     }
 
-    /// Like [`Sources::subject`], with the logs that were read.
-    pub(crate) fn subject(&self, handle: &HistoryHandle<'_, '_>) -> (Subject, Evidence) {
-        let (subject, mut evidence) = self.sources.subject(handle.current(), handle.calendar());
+    /// Like [`Sources::snapshot`], with the logs that were read.
+    pub(crate) fn snapshot(&self, handle: &HistoryHandle<'_, '_>) -> (CronJobSnapshot, Evidence) {
+        let (snapshot, mut evidence) = self.sources.snapshot(handle.current(), handle.calendar());
         if let Some(logs) = self.state.logs() {
             evidence.logs = logs.ends(handle.time());
         }
-        (subject, evidence)
+        (snapshot, evidence)
     }
 
-    /// Records the runs of others, assesses the health and advances the incident. Call it at
-    /// [`Progress::Decided`](crate::reconcile::Progress::Decided), after [`Self::follow`].
+    /// Records the runs that users or other controllers have started, assesses the health and updates the incident.
+    /// Call it at the end of the decision, before the writes, and after [`Self::handle_notices`].
     pub(crate) fn assess(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
         let effects = self.assess_health(handle);
         self.limit_output(handle);
@@ -146,10 +154,11 @@ impl<'a> Monitor<'a> {
         let Some(mut review) = self.review(handle, now) else { return Vec::new() };
         let route = self.sources.route(handle.stored());
         match self.trust(handle, &review, &route) {
-            Trust::NotNeeded => {}
-            Trust::Unconfirmed(effect) => return Vec::from_iter(effect),
-            // What has become due since then is left to the next reconcile, which the review's timers bring at once.
-            Trust::ConfirmedAsOf(time) => {
+            CacheTrust::NotNeeded => {}
+            CacheTrust::Unconfirmed(effect) => return Vec::from_iter(effect),
+            // Review again as of the confirmed time. Whatever has become due since then is left to the next reconcile,
+            // which the review's timers trigger at once.
+            CacheTrust::ConfirmedAsOf(time) => {
                 let Some(confirmed) = self.review(handle, time) else { return Vec::new() };
                 (now, review) = (time, confirmed);
             }
@@ -161,25 +170,26 @@ impl<'a> Monitor<'a> {
             review = again;
         }
         self.revisit_at = review.revisit_at;
-        incident::follow_clocks(handle, &review.assessment);
+        incident::update_clocks(handle, &review.assessment);
         if self.awaits_evidence {
             if !route.0.is_empty() || handle.history().last_failure.is_some() {
-                review.assessment.look_again_at = Some(handle.time() + LOOK_FOR_EVIDENCE_AFTER);
+                review.assessment.look_again_at = Some(handle.time() + RECHECK_EVIDENCE_AFTER);
             }
         } else if !review.is_ahead {
-            self.follow_incident(handle, &mut review.assessment, &route, now);
+            self.update_incident(handle, &mut review.assessment, &route, now);
         }
-        let store_at = self.follow_deliveries(handle);
+        let store_at = self.record_deliveries(handle);
         review.assessment.look_again_at = review.assessment.look_again_at.into_iter().chain(store_at).min();
         self.assessment = Some(Box::new(review.assessment));
         effects
     }
 
-    /// `None` while the Jobs are unknown.
+    /// Assesses the CronJob and finds the outcomes that its history lacks. Returns `None` while the Job cache has not
+    /// synced.
     fn review(&self, handle: &HistoryHandle<'_, '_>, now: WallTime) -> Option<Review> {
         let watch = self.sources.watch(&handle.stored().uid)?;
-        let (subject, evidence) = self.subject(handle);
-        let mut review = subject.review(self.sources.as_of(now), &evidence, &watch);
+        let (snapshot, evidence) = self.snapshot(handle);
+        let mut review = snapshot.review(self.sources.as_of(now), &evidence, &watch);
         if let Some(stuck) = &mut review.assessment.stuck
             && let Some(run) = &mut stuck.job
             && let Some(cause) = &mut run.cause
@@ -189,7 +199,8 @@ impl<'a> Monitor<'a> {
         Some(review)
     }
 
-    /// Removes the text that must not be stored, or no longer.
+    /// Removes container output from the history that exceeds the current limits. If the stored history has any, it is
+    /// written at once.
     fn limit_output(&self, handle: &mut HistoryHandle<'_, '_>) {
         let limits = self.sources.output_limits(handle.stored());
         if let Some(limited) = handle.history().with_output_within(limits) {
@@ -205,11 +216,11 @@ impl<'a> Monitor<'a> {
         self.assessment.as_deref().filter(|_| !self.awaits_evidence)
     }
 
-    /// Call it once the reconcile has finished.
-    pub(crate) fn summary(&self, handle: &mut HistoryHandle<'_, '_>) -> Summary {
+    /// Returns the gauges and the requeue times. Call it once the reconcile has finished.
+    pub(crate) fn summary(&self, handle: &mut HistoryHandle<'_, '_>) -> MonitorSummary {
         let assessment = self.assessment.as_deref();
         let look_again_at = assessment.and_then(|assessment| assessment.look_again_at);
-        Summary {
+        MonitorSummary {
             gauges: assessment.map(|assessment| gauges::gauges(handle, assessment)),
             revisit_at: self.revisit_at,
             assess_at: look_again_at.into_iter().chain(incident::unstored_until(handle)).min(),

@@ -1,4 +1,5 @@
-//! Adds causes and notifications to the outcomes in the history, and records the runs that others have started.
+//! Adds causes and notifications to the outcomes in the run history, and records the runs that users or other
+//! controllers have started.
 
 use std::sync::Arc;
 
@@ -14,19 +15,20 @@ use crate::query::{Observed, Review};
 use crate::reconcile::{HistoryHandle, Notice};
 
 impl Monitor<'_> {
-    /// Takes in what the reconcile has recorded. Call it each time that the reconcile returns.
-    pub(crate) fn follow(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
+    /// Processes the outcomes and events that the reconcile has recorded since the last call. Call it each time the
+    /// reconcile returns.
+    pub(crate) fn handle_notices(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
         let mut effects = Vec::new();
         for notice in handle.take_notices() {
             match notice {
                 Notice::Event(event) => effects.push(Effect::Event(event)),
                 Notice::Recorded { run, job } => self.explain(handle, run, &job),
-                Notice::LacksCause { run, job } => self.amend(handle, run, &job),
+                Notice::LacksCause { run, job } => self.add_missing_cause(handle, run, &job),
                 Notice::Final { record, counted_before, failures_in_a_row } => {
                     let record = match record {
                         RunRecord::Finished(run) => RunRecord::Finished(as_reported(handle.history(), run)),
                         RunRecord::Skipped(runs) => {
-                            self.name_outage(handle, &runs);
+                            self.mark_outage(handle, &runs);
                             RunRecord::Skipped(runs)
                         }
                     };
@@ -34,7 +36,7 @@ impl Monitor<'_> {
                     if let RunRecord::Finished(run) = &record
                         && let Some(unexplained) = self.state.find_unexplained(run)
                     {
-                        unexplained.is_news = true;
+                        unexplained.needs_report = true;
                         continue;
                     }
                     effects.push(Effect::Outcome { record, counted_before });
@@ -49,7 +51,8 @@ impl Monitor<'_> {
         effects
     }
 
-    /// Gives the new entry of `run` its cause.
+    /// Adds the cause to the new history entry of `run`. If evidence is still being read, the run is diagnosed again
+    /// later.
     fn explain(&mut self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
         let known = self.sources.find_job(job);
         let run = with_stuck(handle.history(), self.with_cause(run, job, known.as_deref()), job);
@@ -59,15 +62,16 @@ impl Monitor<'_> {
             && self.awaits_evidence
             && run.result != JobResult::Succeeded
         {
-            self.state.add_unexplained(Unexplained { run, job, is_news: false });
+            self.state.add_unexplained(Unexplained { run, job, needs_report: false });
         }
     }
 
-    /// The evidence has been read. Returns the outcome if it has yet to be logged.
+    /// Diagnoses a run again after its evidence has been read. Returns the outcome if it has yet to be logged.
     fn explain_again(&self, handle: &mut HistoryHandle<'_, '_>, unexplained: Unexplained) -> Option<Effect> {
-        let Unexplained { mut run, job, is_news } = unexplained;
+        let Unexplained { mut run, job, needs_report } = unexplained;
         let explained = self.with_cause(run.clone(), &job, Some(&job));
-        // The Pods of a deleted Job are forgotten once its outcome is stored.
+        // Keep the earlier cause if no specific one is found: the Pods of a deleted Job are forgotten once its outcome
+        // is stored.
         let explained = if has_specific_cause(&explained) { explained } else { run.clone() };
         let explained = self.with_output(handle, explained, &job);
         if explained.cause != run.cause {
@@ -75,11 +79,11 @@ impl Monitor<'_> {
             run = explained;
         }
         let record = RunRecord::Finished(FinishedRun { result: run.reported_result(), ..run });
-        is_news.then_some(Effect::Outcome { record, counted_before: false })
+        needs_report.then_some(Effect::Outcome { record, counted_before: false })
     }
 
-    /// Notes in the entry that has `runs` whether it lies within an outage of the API server.
-    fn name_outage(&self, handle: &mut HistoryHandle<'_, '_>, runs: &SkippedRuns) {
+    /// Marks the history entry of the skipped `runs` if it lies within an outage of the API server.
+    fn mark_outage(&self, handle: &mut HistoryHandle<'_, '_>, runs: &SkippedRuns) {
         if !matches!(runs.cause.reason, Reason::Deadline | Reason::Superseded | Reason::CreateFailed) {
             return;
         }
@@ -93,7 +97,8 @@ impl Monitor<'_> {
     /// Records what `review` has found.
     pub(super) fn record_review(&mut self, handle: &mut HistoryHandle<'_, '_>, review: &mut Review) -> Vec<Effect> {
         let is_observed = handle.role() == Role::Observes;
-        // Jobs that ended before the observation, or before the last stored run, are listed but not counted or announced.
+        // Jobs that ended before observation began, or before the last stored run, are added to the history but cause
+        // no metrics or notifications.
         let since = match is_observed {
             true => handle.history().observed,
             false => handle.stored().history.get().finished().filter_map(FinishedRun::end).max(),
@@ -101,14 +106,14 @@ impl Monitor<'_> {
         for outcome in std::mem::take(&mut review.outcomes) {
             match outcome {
                 Observed::Finished(run, job) if handle.history().lacks(&run) => {
-                    let is_news = run.end().is_none_or(|end| Some(end) >= since);
-                    handle.record_end(run, &job, is_news);
+                    let needs_report = run.end().is_none_or(|end| Some(end) >= since);
+                    handle.record_end(run, &job, needs_report);
                 }
-                Observed::Finished(run, job) => self.amend(handle, run, &job),
+                Observed::Finished(run, job) => self.add_missing_cause(handle, run, &job),
                 Observed::Skipped(runs, previous) => handle.record_skips(runs, previous),
             }
         }
-        let mut effects = self.follow(handle);
+        let mut effects = self.handle_notices(handle);
         if let Some((mark, message)) = review.wrong_zone.take() {
             handle.edit_and_flush().wrong_zone = Some(mark);
             let (event_type, reason) = (EventType::Warning, "TimeZoneDiffers");
@@ -120,7 +125,7 @@ impl Monitor<'_> {
         effects
     }
 
-    /// Marks a final outcome as unsent, so that the write that records it also records the notification.
+    /// Queues the notification about a final outcome in the history, so that one write stores both.
     fn announce(&self, handle: &mut HistoryHandle<'_, '_>, record: &RunRecord, failures_in_a_row: u32) {
         let Some(event) = Announcement::of(record, failures_in_a_row, handle.now().trunc_subsecs(0)) else { return };
         if self.sources.route(handle.stored()).of(event.kind, None).next().is_some() {
@@ -128,8 +133,9 @@ impl Monitor<'_> {
         }
     }
 
-    /// The watch of Pods can be behind that of Jobs, and an entry may be older than the permission to watch Pods.
-    fn amend(&self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
+    /// Adds a specific cause to an existing entry that lacks one. The Pod watch can be behind the Job watch, and an
+    /// entry may be older than the permission to watch Pods.
+    fn add_missing_cause(&self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
         if !handle.history().lacks_cause(&run) {
             return;
         }
@@ -140,7 +146,7 @@ impl Monitor<'_> {
         }
     }
 
-    /// `run` with what the log of its `job` gave, and with no more output than may be stored.
+    /// Adds the output from the log of `job` to the cause of `run`, cut to the size that may be stored.
     fn with_output(&self, handle: &HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) -> FinishedRun {
         let Some(mut cause) = run.cause.as_deref().cloned() else { return run };
         if let Some(logs) = self.state.logs().filter(|_| run.result != JobResult::Succeeded) {
@@ -152,7 +158,8 @@ impl Monitor<'_> {
         FinishedRun { cause: Some(Arc::new(cause.with_output_within(limit))), ..run }
     }
 
-    /// `run` with the cause and the start time that the Pods of its `job` show. `known` is that Job in the cache.
+    /// Adds the cause and the start time that the Pods of `job` show to `run`. `known` is the cached or last state of
+    /// that Job.
     fn with_cause(&self, run: FinishedRun, job: &Job, known: Option<&JobObject>) -> FinishedRun {
         let findings = match known {
             Some(known) if matches!(run.result, JobResult::Succeeded | JobResult::Failed) => {
@@ -166,7 +173,7 @@ impl Monitor<'_> {
             None => Default::default(),
         };
         let cause = match run.result {
-            JobResult::Succeeded => findings.setback,
+            JobResult::Succeeded => findings.survived_failure,
             // The watch of Jobs may be behind the response that showed the failure.
             JobResult::Failed => findings.cause.or(Some(FailureKind::JobFailed.into())),
             _ => findings.cause,
@@ -180,8 +187,8 @@ fn has_specific_cause(run: &FinishedRun) -> bool {
     run.cause.as_ref().is_some_and(|cause| cause.is_specific())
 }
 
-/// `run` with whether its `job` was stuck when it was deleted. The incident names only the oldest stuck Job, and stands
-/// for the others with the same cause.
+/// Records in `run` whether its `job` was stuck when it was deleted. The incident names only the oldest stuck Job, but
+/// also covers the others with the same cause.
 fn with_stuck(history: &History, run: FinishedRun, job: &Job) -> FinishedRun {
     let Some(stuck) = &history.incident().stuck else { return run };
     if run.result != JobResult::Unknown {

@@ -6,12 +6,13 @@ use super::confirmation::Confirmation;
 use super::logs::Logs;
 use crate::model::{FinishedRun, JobObject};
 
-/// It is nearly always empty, and then takes one word.
+/// The monitor's unfinished work for one CronJob. There is nearly always none, and the state then takes one word of
+/// memory.
 #[derive(Default)]
-pub(crate) struct MonitorState(Option<Box<Pending>>);
+pub(crate) struct MonitorState(Option<Box<PendingWork>>);
 
 #[derive(Default)]
-struct Pending {
+struct PendingWork {
     unexplained: Vec<Unexplained>,
     confirmation: Option<Arc<Confirmation>>,
     logs: Logs,
@@ -21,8 +22,8 @@ struct Pending {
 pub(super) struct Unexplained {
     pub(super) run: FinishedRun,
     pub(super) job: Arc<JobObject>,
-    /// It has yet to be logged and counted.
-    pub(super) is_news: bool,
+    /// Whether the outcome has yet to be logged and counted.
+    pub(super) needs_report: bool,
 }
 
 impl MonitorState {
@@ -46,7 +47,7 @@ impl MonitorState {
         self.take(|pending| &mut pending.confirmation)
     }
 
-    /// `None` if there are none.
+    /// The log reads, or `None` if there are none.
     pub(super) fn logs(&self) -> Option<&Logs> {
         Some(&self.0.as_ref()?.logs).filter(|logs| !logs.is_empty())
     }
@@ -61,7 +62,8 @@ impl MonitorState {
         self.take(|pending| &mut pending.logs)
     }
 
-    fn take<T: Default>(&mut self, field: impl FnOnce(&mut Pending) -> &mut T) -> T {
+    /// Takes the value out of one field, and frees the allocation if nothing is left.
+    fn take<T: Default>(&mut self, field: impl FnOnce(&mut PendingWork) -> &mut T) -> T {
         let Some(pending) = &mut self.0 else { return T::default() };
         let taken = std::mem::take(field(pending));
         if pending.unexplained.is_empty() && pending.confirmation.is_none() && pending.logs.is_empty() {

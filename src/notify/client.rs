@@ -1,8 +1,9 @@
-//! The HTTP transport. It reads a receiver's files for every request, so that Secrets can rotate.
+//! The `Transport` that sends over HTTP. It reads a receiver's URL, token and CA files for every request, so that the
+//! Secrets that hold them can be rotated.
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -12,26 +13,28 @@ use reqwest::{Client, Url, redirect};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use super::files::Files;
+use super::files::EndpointFiles;
 use super::{DeliveryError, HEARTBEAT, NotificationConfig, Request, Response, Transport};
 use crate::clock::Clock;
+use crate::util::lock::Mutex;
 
 const MAX_BODY_BYTES: usize = 4096;
 
-pub(super) struct Http {
+pub(super) struct HttpTransport {
+    /// By receiver name, and under `HEARTBEAT` for the heartbeat.
     endpoints: BTreeMap<String, Arc<Endpoint>>,
     clock: Clock,
 }
 
 struct Endpoint {
-    files: Files,
+    files: EndpointFiles,
     /// The compiled-in and the system's CA certificates, shared by all endpoints.
     public_roots: Arc<OnceLock<RootCertStore>>,
-    /// With the content of `caFile` that it was built for.
+    /// The cached client, and the certificates from `caFile` that it was built with.
     client: Mutex<Option<(RootCertStore, Client)>>,
 }
 
-impl Http {
+impl HttpTransport {
     pub(super) fn new(config: &NotificationConfig, clock: Clock) -> Self {
         let roots = Arc::default();
         let endpoint = |files| Arc::new(Endpoint { files, public_roots: Arc::clone(&roots), client: Mutex::default() });
@@ -44,7 +47,7 @@ impl Http {
         let endpoint = self.endpoints.get(&request.receiver).cloned();
         let endpoint = endpoint.ok_or(DeliveryError::UnknownReceiver(request.receiver))?;
         let loaded = tokio::task::spawn_blocking(move || endpoint.load()).await;
-        let (client, url, authorization) = loaded.map_err(|error| failure(&error))??;
+        let (client, url, authorization) = loaded.map_err(|error| connection_error(&error))??;
         let secrets = Secrets::of(&url, authorization.as_ref());
         let mut post = client.post(with_suffix(url, &request.suffix)).header(CONTENT_TYPE, request.content_type);
         if let Some(authorization) = authorization {
@@ -54,7 +57,7 @@ impl Http {
         let mut response =
             sent.map_err(|error| DeliveryError::Connection(secrets.redact(root_cause(&error.without_url()))))?;
         let retry_after = response.headers().get(RETRY_AFTER).and_then(|value| self.retry_after(value));
-        // The status decides, so a body that is cut off or never ends is no failure.
+        // Only the status decides about success, so a body that is cut off or never ends is not an error.
         let mut body = Vec::new();
         let read = async {
             while body.len() < 2 * MAX_BODY_BYTES
@@ -65,10 +68,11 @@ impl Http {
         };
         let _ = tokio::time::timeout(Duration::from_secs(1), read).await;
         let body = secrets.redact(String::from_utf8_lossy(&body).into_owned());
-        let body = super::text::start(&body, MAX_BODY_BYTES).into_owned();
+        let body = super::text::truncate(&body, MAX_BODY_BYTES).into_owned();
         Ok(Response { status: response.status().as_u16(), retry_after, body })
     }
 
+    /// Parses a `Retry-After` header, which holds a number of seconds or a date.
     fn retry_after(&self, value: &HeaderValue) -> Option<Duration> {
         let text = value.to_str().ok()?.trim();
         let date = || chrono::DateTime::parse_from_rfc2822(text).ok().map(|at| self.clock.until(at.to_utc()));
@@ -76,16 +80,17 @@ impl Http {
     }
 }
 
-impl Transport for Http {
+impl Transport for HttpTransport {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
         Box::pin(self.post(request))
     }
 }
 
 impl Endpoint {
+    /// Reads the files, and rebuilds the client if the CA certificates have changed. This blocks.
     fn load(&self) -> Result<(Client, Url, Option<HeaderValue>), DeliveryError> {
         let (url, authorization, own) = (self.files.url()?, self.files.authorization()?, self.files.certificates()?);
-        let mut cached = self.client.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.client.lock();
         let client = match &*cached {
             Some((built_for, client)) if built_for.roots == own.roots => client.clone(),
             _ => {
@@ -109,7 +114,7 @@ fn public_roots() -> RootCertStore {
 fn client(roots: RootCertStore) -> Result<Client, DeliveryError> {
     let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(|error| failure(&error))?
+        .map_err(|error| connection_error(&error))?
         .with_root_certificates(roots)
         .with_no_client_auth();
     Client::builder()
@@ -117,10 +122,11 @@ fn client(roots: RootCertStore) -> Result<Client, DeliveryError> {
         .redirect(redirect::Policy::none())
         .user_agent(concat!("cronjob-controller/", env!("CARGO_PKG_VERSION")))
         .build()
-        .map_err(|error| failure(&error))
+        .map_err(|error| connection_error(&error))
 }
 
-/// Keeps the URL's own query. A URL that already ends in the suffix, such as `/api/v2/alerts`, does not get it twice.
+/// Appends the path and query in `suffix` to the URL, and keeps the URL's own query. A URL that already ends in that
+/// path, such as `/api/v2/alerts`, does not get it twice.
 fn with_suffix(mut url: Url, suffix: &str) -> Url {
     let (path, query) = suffix.split_once('?').unwrap_or((suffix, ""));
     if !path.is_empty() {
@@ -135,7 +141,7 @@ fn with_suffix(mut url: Url, suffix: &str) -> Url {
     url
 }
 
-fn failure(error: &dyn Error) -> DeliveryError {
+fn connection_error(error: &dyn Error) -> DeliveryError {
     DeliveryError::Connection(root_cause(error))
 }
 
@@ -146,14 +152,14 @@ fn root_cause(mut error: &dyn Error) -> String {
     error.to_string()
 }
 
-/// The parts of a request that a TLS error or an error page may repeat.
+/// The token and the parts of the URL, which must be redacted because a TLS error or an error page may echo them.
 struct Secrets(Vec<String>);
 
 impl Secrets {
     fn of(url: &Url, authorization: Option<&HeaderValue>) -> Self {
         let token = authorization.and_then(|header| header.to_str().ok()?.strip_prefix("Bearer "));
         let parts = [token, url.password(), url.query(), Some(url.path().trim_matches('/')), url.host_str()];
-        // Shorter parts are no secrets, and replacing them would garble ordinary words.
+        // Shorter parts are not secrets, and replacing them would garble ordinary words.
         Self(parts.into_iter().flatten().filter(|part| part.len() >= 6).map(str::to_owned).collect())
     }
 

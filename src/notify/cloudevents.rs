@@ -1,14 +1,48 @@
-//! CloudEvents 1.0 in the structured mode of the HTTP binding.
+//! The `cloudevents` receiver type: one CloudEvents 1.0 event per notification, in the structured mode of the HTTP
+//! binding.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::Request;
-use super::text::{self, Audience, api_version, timestamp};
-use crate::model::Notification;
+use super::protocol::{Batch, CONCURRENCY, Protocol};
+use super::state::Outbox;
+use super::text::{self, MessageContext, api_version, timestamp};
+use crate::model::{Notification, WallTime};
 
-pub(super) fn event(notification: &Notification, audience: Audience) -> Request {
+pub(super) struct CloudEvents;
+
+impl Protocol for CloudEvents {
+    fn next_batches(&self, outbox: &mut Outbox, now: Instant, _wall: WallTime) -> Vec<Batch> {
+        let ready = outbox.queue.next(CONCURRENCY, now);
+        ready.into_iter().map(|notification| Batch::Single { notification, encode: event }).collect()
+    }
+
+    /// The test event has a type of its own, so that no program acts on a failure that did not happen.
+    fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
+        let event = json!({
+            "id": sample.id,
+            "source": "/cronjob-controller",
+            "type": "dev.cronjob-controller.test",
+            "subject": sample.cronjob.to_string(),
+            "time": timestamp(sample.time),
+        });
+        request(event, data(&sample, context), context)
+    }
+
+    fn supports_all_outcomes(&self) -> bool {
+        true
+    }
+
+    /// A Knative sink responds with 404 or 409 while it is not ready or is busy.
+    fn retries_status(&self, status: u16) -> bool {
+        matches!(status, 404 | 409)
+    }
+}
+
+fn event(notification: &Notification, context: MessageContext) -> Request {
     let (key, api_version) = (&notification.cronjob, api_version(notification.flavor));
     let event = json!({
         "id": notification.id,
@@ -17,13 +51,13 @@ pub(super) fn event(notification: &Notification, audience: Audience) -> Request 
         "subject": key.to_string(),
         "time": timestamp(notification.time),
     });
-    request(event, data(notification, audience), audience)
+    request(event, data(notification, context), context)
 }
 
-fn data(notification: &Notification, audience: Audience) -> Value {
+fn data(notification: &Notification, context: MessageContext) -> Value {
     let (key, api_version) = (&notification.cronjob, api_version(notification.flavor));
     let labels: BTreeMap<_, _> = notification.labels.iter().map(|(name, value)| (name, value)).collect();
-    let links: BTreeMap<_, _> = audience.links(notification).into_iter().map(|link| (link.name, link.url)).collect();
+    let links: BTreeMap<_, _> = context.links(notification).into_iter().map(|link| (link.name, link.url)).collect();
     json!({
         "kind": notification.kind.as_str(),
         "apiVersion": api_version,
@@ -37,7 +71,7 @@ fn data(notification: &Notification, audience: Audience) -> Value {
         "cause": notification.cause,
         "message": text::message(notification),
         "exitCode": notification.exit_code,
-        "terminationMessage": audience.termination_message(notification),
+        "terminationMessage": context.termination_message(notification),
         "durationSeconds": notification.duration_s,
         "failuresInARow": notification.failures_in_a_row,
         "command": notification.command,
@@ -46,25 +80,14 @@ fn data(notification: &Notification, audience: Audience) -> Value {
     })
 }
 
-/// It has a type of its own, so that no program acts on a failure that did not happen.
-pub(super) fn test(sample: &Notification, audience: Audience) -> Request {
-    let event = json!({
-        "id": sample.id,
-        "source": "/cronjob-controller",
-        "type": "dev.cronjob-controller.test",
-        "subject": sample.cronjob.to_string(),
-        "time": timestamp(sample.time),
-    });
-    request(event, data(sample, audience), audience)
-}
-
-fn request(mut event: Value, mut data: Value, audience: Audience) -> Request {
-    data["cluster"] = audience.cluster.into();
+/// Completes the event and adds `data` to it, without the fields that are null.
+fn request(mut event: Value, mut data: Value, context: MessageContext) -> Request {
+    data["cluster"] = context.cluster.into();
     if let Some(fields) = data.as_object_mut() {
         fields.retain(|_, value| !value.is_null());
     }
     event["specversion"] = "1.0".into();
     event["datacontenttype"] = text::JSON.into();
     event["data"] = data;
-    Request::new(&audience.receiver.name, "", "application/cloudevents+json; charset=utf-8", event.to_string())
+    Request::new(&context.receiver.name, "", "application/cloudevents+json; charset=utf-8", event.to_string())
 }

@@ -1,4 +1,4 @@
-//! The `notifications` section of the configuration file.
+//! The `notifications` section of the configuration file, and its validation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Directory;
-use super::alertmanager::IDENTITY;
-use super::files::{self, FileError, Files};
+use super::alerts::IDENTITY_LABELS;
+use super::files::{self, EndpointFiles, FileError};
 use crate::links::{LinkConfig, LinkProblem, Links};
 
-const MOST_LABELS: usize = 10;
+const MAX_LABELS: usize = 10;
 
 /// Where notifications and the heartbeat are sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -126,7 +126,7 @@ pub enum ConfigProblem {
     NotAPath,
     #[error(transparent)]
     File(FileError),
-    #[error("must have at most {MOST_LABELS} entries")]
+    #[error("must have at most {MAX_LABELS} entries")]
     TooManyLabels,
     #[error("an alert label must be 1 to 63 letters, digits or '_', and start with neither a digit nor \"__\"")]
     InvalidLabelName,
@@ -154,19 +154,24 @@ impl ReceiverConfig {
         }
     }
 
-    pub(super) fn files(&self) -> Files {
-        let takes_slug = self.kind == ReceiverType::Healthchecks;
-        Files { url: self.url_file.clone(), token: self.token_file.clone(), ca: self.ca_file.clone(), takes_slug }
+    pub(super) fn files(&self) -> EndpointFiles {
+        let receiver_type = Some(self.kind);
+        EndpointFiles {
+            url: self.url_file.clone(),
+            token: self.token_file.clone(),
+            ca: self.ca_file.clone(),
+            receiver_type,
+        }
     }
 }
 
 impl HeartbeatConfig {
-    pub(super) fn files(&self) -> Files {
-        Files {
+    pub(super) fn files(&self) -> EndpointFiles {
+        EndpointFiles {
             url: self.url_file.clone(),
             token: self.token_file.clone(),
             ca: self.ca_file.clone(),
-            takes_slug: false,
+            receiver_type: None,
         }
     }
 }
@@ -194,7 +199,7 @@ impl NotificationConfig {
                     report(&format!("namespaces[{index}]"), ConfigProblem::InvalidName(namespace.clone()));
                 }
             }
-            if receiver.all_outcomes && receiver.kind != ReceiverType::CloudEvents {
+            if receiver.all_outcomes && !receiver.kind.protocol().supports_all_outcomes() {
                 report("allOutcomes", ConfigProblem::OnlyCloudEvents);
             }
         }
@@ -202,12 +207,12 @@ impl NotificationConfig {
         if self.cluster_name.as_ref().is_some_and(is_invalid) {
             errors.push(error("clusterName", ConfigProblem::InvalidClusterName));
         }
-        errors.extend((self.labels.len() > MOST_LABELS).then(|| error("labels", ConfigProblem::TooManyLabels)));
+        errors.extend((self.labels.len() > MAX_LABELS).then(|| error("labels", ConfigProblem::TooManyLabels)));
         for (name, key) in &self.labels {
             errors.extend(label_problem(name, key).map(|problem| error(&format!("labels.{name}"), problem)));
         }
-        let (_, of_links) = Links::new(&self.links, self.cluster_name.as_deref());
-        errors.extend(of_links.into_iter().map(|(field, problem)| error(&field, ConfigProblem::Link(problem))));
+        let (_, link_problems) = Links::new(&self.links, self.cluster_name.as_deref());
+        errors.extend(link_problems.into_iter().map(|(field, problem)| error(&field, ConfigProblem::Link(problem))));
         for (section, files) in self.sections() {
             let misplaced = files.fields().filter(|(_, path)| !files::is_path(path));
             errors.extend(misplaced.map(|(field, _)| error(&format!("{section}.{field}"), ConfigProblem::NotAPath)));
@@ -229,7 +234,8 @@ impl NotificationConfig {
         Directory::of(&self.receivers)
     }
 
-    fn sections(&self) -> impl Iterator<Item = (String, Files)> {
+    /// The files of each receiver and of the heartbeat, with the path of their section in the configuration.
+    fn sections(&self) -> impl Iterator<Item = (String, EndpointFiles)> {
         let receivers = self.receivers.iter().enumerate();
         let receivers = receivers.map(|(index, receiver)| (format!("receivers[{index}]"), receiver.files()));
         receivers.chain(self.heartbeat.iter().map(|heartbeat| ("heartbeat".to_owned(), heartbeat.files())))
@@ -240,6 +246,8 @@ fn error(field: &str, problem: ConfigProblem) -> ConfigError {
     ConfigError { field: format!("notifications.{field}"), problem }
 }
 
+/// Checks one entry of `notifications.labels`: `name` is the alert label, and `key` the CronJob label that supplies its
+/// value.
 fn label_problem(name: &str, key: &str) -> Option<ConfigProblem> {
     let is_name = (1..=63).contains(&name.len())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
@@ -249,7 +257,7 @@ fn label_problem(name: &str, key: &str) -> Option<ConfigProblem> {
         return Some(ConfigProblem::InvalidLabelName);
     }
     let is_key = crate::schema::names::qualified_name(key).is_empty();
-    let reserved = IDENTITY.contains(&name).then_some(ConfigProblem::ReservedLabel);
+    let reserved = IDENTITY_LABELS.contains(&name).then_some(ConfigProblem::ReservedLabel);
     reserved.or_else(|| (!is_key).then(|| ConfigProblem::InvalidLabelKey(key.to_owned())))
 }
 

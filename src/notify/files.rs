@@ -8,6 +8,8 @@ use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
+use super::ReceiverType;
+
 /// Why a receiver's file cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -27,37 +29,42 @@ pub enum FileError {
     UrlOfOneCheck(PathBuf),
 }
 
+/// The paths of the files of one receiver, or of the heartbeat.
 #[derive(Clone, Debug)]
-pub(super) struct Files {
+pub(super) struct EndpointFiles {
     pub(super) url: PathBuf,
     pub(super) token: Option<PathBuf>,
     pub(super) ca: Option<PathBuf>,
-    /// The slug of a Healthchecks check is appended to the URL.
-    pub(super) takes_slug: bool,
+    /// `None` for the heartbeat.
+    pub(super) receiver_type: Option<ReceiverType>,
 }
 
-impl Files {
+impl EndpointFiles {
+    /// Each configured path, with the name of its configuration field.
     pub(super) fn fields(&self) -> impl Iterator<Item = (&'static str, &PathBuf)> {
         let paths = [Some(&self.url), self.token.as_ref(), self.ca.as_ref()];
         FIELDS.into_iter().zip(paths).filter_map(|(field, path)| Some((field, path?)))
     }
 
+    /// Reads all files and returns the errors, each with the name of its configuration field.
     pub(super) fn check(&self) -> impl Iterator<Item = (&'static str, FileError)> + use<> {
         let errors = [self.url().err(), self.authorization().err(), self.certificates().err()];
         FIELDS.into_iter().zip(errors).filter_map(|(field, error)| Some((field, error?)))
     }
 
     pub(super) fn url(&self) -> Result<Url, FileError> {
-        let url = word(&read(&self.url)?).and_then(|text| Url::parse(text).ok());
+        let url = single_word(&read(&self.url)?).and_then(|text| Url::parse(text).ok());
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or_else(|| FileError::InvalidUrl(self.url.clone()))?;
-        let is_of_check = self.takes_slug && url.path().split('/').any(is_uuid);
-        if is_of_check { Err(FileError::UrlOfOneCheck(self.url.clone())) } else { Ok(url) }
+        if let Some(receiver_type) = self.receiver_type {
+            receiver_type.protocol().check_url(&url, &self.url)?;
+        }
+        Ok(url)
     }
 
     pub(super) fn authorization(&self) -> Result<Option<HeaderValue>, FileError> {
         let Some(path) = &self.token else { return Ok(None) };
-        let header = word(&read(path)?).and_then(|token| HeaderValue::try_from(format!("Bearer {token}")).ok());
+        let header = single_word(&read(path)?).and_then(|token| HeaderValue::try_from(format!("Bearer {token}")).ok());
         let mut header = header.ok_or_else(|| FileError::InvalidToken(path.clone()))?;
         header.set_sensitive(true);
         Ok(Some(header))
@@ -74,7 +81,8 @@ impl Files {
 
 const FIELDS: [&str; 3] = ["urlFile", "tokenFile", "caFile"];
 
-/// False for a URL that was written in place of its file's path, which errors must not repeat.
+/// False for an empty path, and for a URL that was configured in place of a path. Errors must not quote such a URL,
+/// because it may be secret.
 pub(super) fn is_path(path: &Path) -> bool {
     !path.as_os_str().is_empty() && !path.to_string_lossy().contains("://")
 }
@@ -87,11 +95,8 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
         .map_err(|error| FileError::Unreadable { path: path.to_owned(), reason: error.to_string() })
 }
 
-fn word(bytes: &[u8]) -> Option<&str> {
+/// The content without a byte order mark and surrounding whitespace, if that is exactly one word.
+fn single_word(bytes: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}').trim();
     (!text.is_empty() && !text.contains(char::is_whitespace)).then_some(text)
-}
-
-fn is_uuid(text: &str) -> bool {
-    text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }

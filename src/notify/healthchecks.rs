@@ -1,70 +1,123 @@
-//! Check-ins with the slug URLs of the Healthchecks pinging API.
+//! The `healthchecks` receiver type, which uses the slug URLs of the Healthchecks pinging API.
+//!
+//! Each CronJob has one *check* there. A ping, or check-in, sets the check to up, or to down if its path ends in
+//! `/fail`. Healthchecks also sets a check to down when an expected ping does not arrive.
 
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::TimeDelta;
+use reqwest::Url;
 use ring::digest::{SHA256, digest};
 use tokio::time::Instant;
 
-use super::Request;
-use super::text::{self, Audience};
-use crate::lru::Lru;
-use crate::model::{Flavor, Kinds, Notification, ObjectKey, Recipient};
+use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Protocol, incident_changes};
+use super::state::Outbox;
+use super::text::{self, MessageContext};
+use super::{FileError, Request};
+use crate::model::{Flavor, Kinds, Notification, NotificationKind, Recipient, WallTime};
 
-/// Healthchecks may ignore further pings of one check within [`PING_WINDOW`].
-const MOST_PINGS: usize = 5;
-const PING_WINDOW: Duration = Duration::from_secs(60);
+/// Healthchecks records a check-in at its time of arrival, so a late success would count for a later run.
+const MAX_CHECK_IN_AGE: TimeDelta = TimeDelta::minutes(5);
 
-/// The times of each check's pings within [`PING_WINDOW`], oldest first.
-pub(super) struct PingLimit(Lru<(Flavor, ObjectKey), Vec<Instant>>);
+pub(super) struct Healthchecks;
 
-impl PingLimit {
-    pub(super) fn new(capacity: usize) -> Self {
-        Self(Lru::new(capacity))
+impl Protocol for Healthchecks {
+    /// A check gets only its newest state, and waits while it is at its limit of pings.
+    fn next_batches(&self, outbox: &mut Outbox, now: Instant, _wall: WallTime) -> Vec<Batch> {
+        let mut batches = Vec::new();
+        while batches.is_empty() {
+            let round = outbox.queue.next(CONCURRENCY, now);
+            if round.is_empty() {
+                break;
+            }
+            for oldest in round {
+                let outdated = outbox.queue.outdated_of(&oldest, is_outdated);
+                outbox.withdraw(&outdated);
+                if outdated.iter().any(|withdrawn| withdrawn.key == oldest.key) {
+                    continue;
+                }
+                match outbox.pings.reached_until(&oldest, now) {
+                    Some(until) => outbox.queue.hold(&oldest, until),
+                    None => batches.push(Batch::Single { notification: oldest, encode: check_in }),
+                }
+            }
+        }
+        batches
     }
 
-    pub(super) fn record(&mut self, ping: &Notification, now: Instant) {
-        let times = self.0.get_or_put((ping.flavor, ping.cronjob.clone()), || Vec::with_capacity(1));
-        times.retain(|at| now < *at + PING_WINDOW);
-        times.push(now);
+    /// Sends a log entry, which changes no check's state. `create=1` lets it succeed with any valid ping key.
+    fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
+        let suffix = "/cronjob-controller-test/log?create=1";
+        Request::new(&context.receiver.name, suffix, text::PLAIN, body(&sample, context))
     }
 
-    /// When the check of `ping` takes the next one, unless it does now.
-    pub(super) fn reached_until(&self, ping: &Notification, now: Instant) -> Option<Instant> {
-        let times = self.0.get(&(ping.flavor, ping.cronjob.clone()))?;
-        let until = times[times.len().checked_sub(MOST_PINGS)?] + PING_WINDOW;
-        (until > now).then_some(until)
+    /// Each CronJob's slug is appended to the URL, so it must be that of the project. A UUID identifies a single check.
+    fn check_url(&self, url: &Url, url_file: &Path) -> Result<(), FileError> {
+        if url.path().split('/').any(is_uuid) { Err(FileError::UrlOfOneCheck(url_file.to_owned())) } else { Ok(()) }
+    }
+
+    /// A check would go down without its successes, so the subscription selects only among the problems.
+    fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
+        let all = NotificationKind::ALL.iter().copied();
+        let runs: Kinds = all.filter(|kind| !kind.is_problem() || subscribed.contains(*kind)).collect();
+        Recipient { name, runs, changes: incident_changes(runs), alerts: Kinds::default() }
+    }
+
+    /// The check of a suspended CronJob would otherwise go down.
+    fn takes_suspended_run(&self, age: TimeDelta) -> bool {
+        age < MAX_CHECK_IN_AGE
+    }
+
+    fn should_queue(&self, _outbox: &mut Outbox, notification: &Notification, recipient: &Recipient) -> bool {
+        is_current(notification, recipient)
+    }
+
+    fn lifetime(&self, notification: &Notification, now: WallTime) -> Duration {
+        if !notification.kind.is_routine() {
+            return DEFAULT_LIFETIME;
+        }
+        let age = (now - notification.time).max(TimeDelta::zero());
+        (MAX_CHECK_IN_AGE - age).to_std().unwrap_or_default()
+    }
+
+    fn on_accepted(&self, outbox: &mut Outbox, notification: &Notification, now: Instant) {
+        outbox.pings.record(notification, now);
+    }
+
+    fn slug(&self, notification: &Notification) -> Option<String> {
+        Some(slug(notification))
     }
 }
 
-/// Whether the ping agrees with the state that the check should show. Only the problems that `recipient` gets count.
-pub(super) fn is_current(notification: &Notification, recipient: &Recipient) -> bool {
+/// Whether the ping agrees with the state that the check should show now. A change of the incident always does. The
+/// result of a single run may not, for example if an older run ends late. Only the kinds of problems that `recipient`
+/// gets can make its check go down.
+fn is_current(notification: &Notification, recipient: &Recipient) -> bool {
     let is_change = notification.to.is_some() && !notification.kind.is_routine();
     let is_down = notification.open_problems.iter().any(|kind| recipient.changes.contains(kind));
     is_change || notification.may_check_in && notification.kind.is_problem() == is_down
 }
 
-/// Whether one of the `later` kinds replaces the ping. A routine ping expires soon, so it replaces only its like.
-pub(super) fn is_outdated(notification: &Notification, later: Kinds) -> bool {
+/// Whether a `later` ping for the same CronJob replaces this one. A routine ping (a success or a skip) expires soon, so
+/// it replaces only other routine pings.
+fn is_outdated(notification: &Notification, later: Kinds) -> bool {
     later.iter().any(|new| !new.is_routine() || notification.kind.is_routine())
 }
 
-pub(super) fn check_in(notification: &Notification, audience: Audience) -> Request {
+fn check_in(notification: &Notification, context: MessageContext) -> Request {
     let signal = if notification.kind.is_problem() { "/fail" } else { "" };
-    let body = body(notification, audience);
-    Request::new(&audience.receiver.name, &format!("/{}{signal}", slug(notification)), text::PLAIN, body)
+    let body = body(notification, context);
+    Request::new(&context.receiver.name, &format!("/{}{signal}", slug(notification)), text::PLAIN, body)
 }
 
-fn body(notification: &Notification, audience: Audience) -> String {
-    format!("{}\n{}", text::summary(notification), text::description(notification, audience))
+fn body(notification: &Notification, context: MessageContext) -> String {
+    format!("{}\n{}", text::summary(notification), text::description(notification, context))
 }
 
-/// A log entry changes no check's state, and `create` lets it succeed with any valid ping key.
-pub(super) fn test(sample: &Notification, audience: Audience) -> Request {
-    let suffix = "/cronjob-controller-test/log?create=1";
-    Request::new(&audience.receiver.name, suffix, text::PLAIN, body(sample, audience))
-}
-
-/// At most 50 characters. The hash keeps a tenant from choosing a name that gives another CronJob's slug.
+/// The slug of the CronJob's check, at most 50 characters long. The hash keeps a tenant from choosing a name that
+/// results in the slug of another CronJob.
 pub(super) fn slug(notification: &Notification) -> String {
     let key = &notification.cronjob;
     let prefix = if notification.flavor == Flavor::Volcano { "volcano:" } else { "" };
@@ -73,4 +126,8 @@ pub(super) fn slug(notification: &Notification) -> String {
     let allowed = |c: char| if c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' { c } else { '_' };
     let readable: String = key.to_string().chars().map(allowed).take(33).collect();
     format!("{readable}-{hash:016x}")
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }

@@ -1,4 +1,5 @@
-//! Metrics of delivery. Every series exists from the start, so that `increase()` sees the first drop.
+//! The Prometheus metrics of notification delivery. Every series exists from the start, so that `increase()` sees its
+//! first increment.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -9,7 +10,7 @@ use crate::telemetry::Registry;
 type Labels = Vec<(&'static str, String)>;
 
 #[derive(Default)]
-pub(super) struct Metrics {
+pub(super) struct NotifierMetrics {
     notifications: Family<Labels, Counter>,
     errors: Family<Labels, Counter>,
     depth: Family<Labels, Gauge>,
@@ -24,7 +25,7 @@ pub(super) struct ReceiverMetrics {
     pub(super) depth: Gauge,
 }
 
-impl Metrics {
+impl NotifierMetrics {
     pub(super) fn register(&self, registry: &Registry) {
         registry.register(|metrics| {
             let help = "Notifications that a receiver accepted, or that were dropped for good";

@@ -1,19 +1,30 @@
-//! Delivery of notifications to the receivers that the administrator configured.
+//! Delivers notifications to the receivers that the administrator has configured.
 //!
-//! Invariants
+//! Begin with [`Notifier`], the handle that the controllers use. Each receiver has a queue (`state.rs`, `queue.rs`) and
+//! a worker (`worker.rs`) that sends from it through a [`Transport`]. Whatever depends on the type of a receiver is
+//! behind the `Protocol` trait in `protocol.rs`. [`NotificationConfig`] is the section of the configuration file.
+//!
+//! A notification is *settled* once each of its receivers has accepted it, or it was dropped for that receiver.
+//!
+//! # Invariants
+//!
 //! - No method of [`Notifier`] that the controllers call waits for a receiver.
 //! - Only the HTTP transport sees URLs and tokens, and nothing that it returns contains them.
-//! - Queues live in memory. The caller keeps a notification until it is settled, and submits it again after a failover.
+//! - Queues exist only in memory. The caller stores a notification until it is settled, and submits it again after a
+//!   failover.
 
 mod alertmanager;
+mod alerts;
 mod client;
 mod cloudevents;
 mod config;
 mod directory;
 mod files;
 mod healthchecks;
+mod limits;
 mod metrics;
 mod notifier;
+mod protocol;
 mod queue;
 mod sample;
 mod slack;
@@ -24,7 +35,7 @@ mod text;
 mod transport;
 mod worker;
 
-pub(crate) use alertmanager::Alert;
+pub(crate) use alerts::Alert;
 pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig, ReceiverConfig, ReceiverType};
 pub(crate) use directory::Directory;
 pub use files::FileError;

@@ -1,7 +1,10 @@
-//! The handle that the controllers and the commands use.
+//! `Notifier`, the handle through which the controllers and the commands send notifications.
+//!
+//! The methods that the controllers call only change the in-memory queues. `Notifier::run` drives the workers that
+//! send. A notification is *settled* once each of its receivers has accepted it, or it was dropped for that receiver.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
@@ -9,21 +12,22 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::client::Http;
-use super::metrics::Metrics;
+use super::client::HttpTransport;
+use super::metrics::NotifierMetrics;
 use super::state::{Callback, Outbox, State};
-use super::text::Audience;
+use super::text::MessageContext;
 use super::worker::{self, Worker};
-use super::{Alert, DeliveryError, Directory, NotificationConfig, ReceiverType, Request, Response, Sample, Transport};
-use super::{alertmanager, cloudevents, healthchecks, slack};
-use crate::bucket::Bucket;
+use super::{Alert, DeliveryError, Directory, NotificationConfig, Request, Response, Sample, Transport};
 use crate::clock::Clock;
 use crate::links::Links;
-use crate::model::{Flavor, Notification, ObjectKey, Route, Subscription, WallTime};
+use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Subscription, WallTime};
 use crate::telemetry::Registry;
+use crate::util::bucket::Bucket;
+use crate::util::lock::Mutex;
 
-const TIMEOUT: Duration = Duration::from_secs(10);
-const FLUSH: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the workers may keep sending during shutdown.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Sends notifications and the heartbeat. Clones share their queues. The default has no receivers.
@@ -31,14 +35,17 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
 #[non_exhaustive]
 pub struct Notifier {
     directory: Arc<Directory>,
+    /// `None` if there is neither a receiver nor a heartbeat.
     shared: Option<Arc<Shared>>,
 }
 
+/// What the clones of a `Notifier` and its workers share.
 pub(super) struct Shared {
     pub(super) config: NotificationConfig,
     pub(super) clock: Clock,
     pub(super) seed: u64,
-    pub(super) metrics: Metrics,
+    pub(super) metrics: NotifierMetrics,
+    /// Signals the heartbeat loop that a ping is due.
     pub(super) heartbeat: Notify,
     links: Links,
     transport: Arc<dyn Transport>,
@@ -47,8 +54,10 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    /// Runs `update` under the lock. The progress callbacks that it has collected are called after the lock is
+    /// released.
     pub(super) fn update<R>(&self, update: impl FnOnce(&mut State) -> R) -> R {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let result = update(&mut state);
         let callbacks = std::mem::take(&mut state.callbacks);
         drop(state);
@@ -56,20 +65,21 @@ impl Shared {
         result
     }
 
-    pub(super) fn audience(&self, index: usize) -> Audience<'_> {
+    /// The context for a message to the receiver at `index` in the configuration.
+    pub(super) fn message_context(&self, index: usize) -> MessageContext<'_> {
         let (receiver, cluster) = (&self.config.receivers[index], self.config.cluster_name.as_deref());
-        Audience { receiver, cluster, links: &self.links, now: self.clock.wall() }
+        MessageContext { receiver, cluster, links: &self.links, now: self.clock.wall() }
     }
 
     pub(super) async fn send(&self, request: Request) -> Result<Response, DeliveryError> {
-        timeout(TIMEOUT, self.transport.send(request)).await.unwrap_or(Err(DeliveryError::Timeout))
+        timeout(REQUEST_TIMEOUT, self.transport.send(request)).await.unwrap_or(Err(DeliveryError::Timeout))
     }
 }
 
 impl Notifier {
     /// A notifier that sends over HTTP. It reads no file yet. `seed` decides the jitter of retries.
     pub fn new(config: &NotificationConfig, clock: Clock, seed: u64) -> Self {
-        Self::with_transport(config, clock.clone(), seed, Arc::new(Http::new(config, clock)))
+        Self::with_transport(config, clock.clone(), seed, Arc::new(HttpTransport::new(config, clock)))
     }
 
     /// A notifier that sends through `transport` and ignores the files in `config`.
@@ -77,11 +87,11 @@ impl Notifier {
         if config.receivers.is_empty() && config.heartbeat.is_none() {
             return Self::default();
         }
-        let metrics = Metrics::default();
+        let metrics = NotifierMetrics::default();
         let receivers = config.receivers.iter().enumerate().map(|(index, receiver)| {
-            let (metrics, wake) = (metrics.receiver(&receiver.name), Arc::<Notify>::default());
-            let outbox = Outbox::new(receiver, metrics.clone(), Arc::clone(&wake), &clock);
-            (outbox, Worker { index, metrics, wake, error_logs: Bucket::new(&clock, 3, Duration::from_secs(60)) })
+            let (metrics, has_work) = (metrics.receiver(&receiver.name), Arc::<Notify>::default());
+            let outbox = Outbox::new(receiver, metrics.clone(), Arc::clone(&has_work), &clock);
+            (outbox, Worker { index, metrics, has_work, error_logs: Bucket::new(&clock, 3, Duration::from_secs(60)) })
         });
         let (outboxes, workers) = receivers.unzip();
         let state = Mutex::new(State::new(outboxes, clock.clone()));
@@ -98,8 +108,8 @@ impl Notifier {
         }
     }
 
-    /// Sends until `stop` is cancelled, and for up to two more seconds what is queued. Run it once for all clones.
-    /// It spawns nothing, so dropping the future stops all sending.
+    /// Sends notifications until `stop` is cancelled, and then flushes the queues for up to two seconds. Run it once
+    /// for all clones. It spawns no task, so dropping the future stops all sending.
     pub async fn run(&self, stop: CancellationToken) {
         let Some(shared) = &self.shared else { return stop.cancelled().await };
         let workers = join_all(shared.workers.iter().map(|worker| worker.run(shared, &stop)));
@@ -110,7 +120,7 @@ impl Notifier {
         tokio::select! {
             biased;
             _ = join(workers, heartbeat) => {}
-            () = async { stop.cancelled().await; sleep(FLUSH).await } => {}
+            () = async { stop.cancelled().await; sleep(FLUSH_TIMEOUT).await } => {}
         }
     }
 
@@ -118,23 +128,31 @@ impl Notifier {
         &self.directory
     }
 
-    pub(crate) fn route(&self, namespace: &str, subscription: &Subscription) -> Route {
+    /// The receivers of a CronJob in `namespace` with this subscription, and the kinds that each of them gets.
+    pub(crate) fn route(&self, namespace: &str, subscription: &Subscription) -> NotificationRoute {
         let route = |shared: &Arc<Shared>| self.directory.route(&shared.config.receivers, namespace, subscription);
         self.shared.as_ref().map(route).unwrap_or_default()
     }
 
-    /// The name of each alert label, and the label of the CronJob that has its value.
+    /// The name of each alert label, with the key of the CronJob label that supplies its value.
     pub(crate) fn labels(&self) -> Vec<(Arc<str>, String)> {
         let labels = self.shared.iter().flat_map(|shared| &shared.config.labels);
         labels.map(|(name, key)| (name.as_str().into(), key.clone())).collect()
     }
 
-    /// Queues the notifications of one CronJob whose keys are not known. They enter together, so that a later one can
-    /// replace an earlier one. True if one of them is settled: each of its receivers has accepted it, or it was dropped.
+    /// Queues the notifications of one CronJob, except those whose keys are already queued or settled. They are queued
+    /// under one lock, so that a later one can replace an earlier one before either is sent. Returns true if at least
+    /// one of them is already settled.
     ///
-    /// For the others, the latest `on_progress` is called whenever a receiver is done, until the term ends. Another
-    /// call of `submit` may make that call, so `on_progress` must not take a lock that callers of `submit` hold.
-    pub(crate) fn submit(&self, route: &Route, notifications: &[Arc<Notification>], on_progress: Callback) -> bool {
+    /// For the others, the most recently passed `on_progress` is called each time a receiver is done with one, until
+    /// the leadership term ends. It may be called from within another call of `submit`, so it must not take a lock that
+    /// callers of `submit` hold.
+    pub(crate) fn submit(
+        &self,
+        route: &NotificationRoute,
+        notifications: &[Arc<Notification>],
+        on_progress: Callback,
+    ) -> bool {
         let submit_all = |state: &mut State| {
             let mut has_settled = false;
             for notification in notifications {
@@ -145,23 +163,31 @@ impl Notifier {
         self.update(submit_all).unwrap_or(!notifications.is_empty())
     }
 
-    /// The receivers that are done with a notification that is not settled.
+    /// The receivers that are already done with a notification that others still have queued.
     pub(crate) fn settled_receivers(&self, key: &str) -> Vec<Arc<str>> {
         self.update(|state| state.settled_receivers(key)).unwrap_or_default()
     }
 
-    /// Only the most recently settled keys are remembered.
+    /// Whether all receivers are done with the notification. Only the most recently settled keys are remembered.
     pub(crate) fn is_settled(&self, key: &str) -> bool {
         self.update(|state| state.is_settled(&key.into())).unwrap_or(true)
     }
 
-    /// Keeps the Healthchecks check of a suspended CronJob up. Only the first call for a `skip` has an effect.
-    pub(crate) fn keep_up(&self, route: &Route, skip: &Notification) {
+    /// Reports a scheduled time that passed while the CronJob was suspended to the receivers that expect a check-in for
+    /// every run, so that their checks stay up. Only the first call for a `skip` has an effect.
+    pub(crate) fn keep_up(&self, route: &NotificationRoute, skip: &Notification) {
         self.update(|state| state.keep_up(route, skip));
     }
 
-    /// Sets the alerts of one CronJob, and resolves its others, including those `inherited` from an earlier leader.
-    pub(crate) fn set_alerts(&self, route: &Route, key: (Flavor, &ObjectKey), firing: &[Alert], inherited: &[Alert]) {
+    /// Fires the `firing` alerts of one CronJob and resolves its other alerts, including those `inherited` from the
+    /// previous leader.
+    pub(crate) fn set_alerts(
+        &self,
+        route: &NotificationRoute,
+        key: (Flavor, &ObjectKey),
+        firing: &[Alert],
+        inherited: &[Alert],
+    ) {
         self.update(|state| state.set_alerts(route, key, firing, inherited));
     }
 
@@ -170,7 +196,8 @@ impl Notifier {
         self.update(|state| state.forget_alerts(key));
     }
 
-    /// Forgets what is queued, and the alerts without resolving them: the next leader takes them over.
+    /// Ends the leadership term. It discards the queues, and the alerts without resolving them, because the next leader
+    /// sends them.
     pub(crate) fn end_term(&self) {
         self.update(State::end_term);
     }
@@ -179,7 +206,7 @@ impl Notifier {
         self.shared.as_ref().is_some_and(|shared| shared.config.heartbeat.is_some())
     }
 
-    /// Reports that the leader is reconciling. This pings the heartbeat URL if the last ping is a minute old.
+    /// Reports that the leader is reconciling. This pings the heartbeat URL, at most once a minute.
     pub(crate) fn beat(&self) {
         let Some(shared) = &self.shared else { return };
         let now = shared.clock.mono();
@@ -192,7 +219,7 @@ impl Notifier {
     }
 
     /// Makes one attempt to send a test message. `heartbeat` names the heartbeat, unless a receiver has that name.
-    /// Control characters in the response's body are escaped.
+    /// Control characters in the response's body are escaped, except line feeds and tabs.
     ///
     /// # Errors
     /// There is no such receiver, one of its files cannot be used, or it did not respond.
@@ -210,22 +237,17 @@ impl Notifier {
         let unknown = || DeliveryError::UnknownReceiver(receiver.to_owned());
         let shared = self.shared.as_ref().ok_or_else(unknown)?;
         let index = shared.config.receivers.iter().position(|config| config.name == receiver);
-        let request = match index.map(|index| shared.audience(index)) {
-            Some(audience) => {
-                let namespaces = audience.receiver.namespaces.as_deref();
+        let request = match index.map(|index| shared.message_context(index)) {
+            Some(context) => {
+                let namespaces = context.receiver.namespaces.as_deref();
                 let sample = sample.notification(namespaces, shared.config.labels.keys(), now);
-                match audience.receiver.kind {
-                    ReceiverType::Slack => slack::test(&sample, audience),
-                    ReceiverType::Alertmanager => alertmanager::test(sample, audience),
-                    ReceiverType::Healthchecks => healthchecks::test(&sample, audience),
-                    ReceiverType::CloudEvents => cloudevents::test(&sample, audience),
-                }
+                context.receiver.kind.protocol().test_request(sample, context)
             }
-            None if receiver == "heartbeat" && shared.config.heartbeat.is_some() => worker::ping(),
+            None if receiver == "heartbeat" && shared.config.heartbeat.is_some() => worker::heartbeat_request(),
             None => return Err(unknown()),
         };
         let response = shared.send(request).await?;
-        Ok(Response { body: crate::escape::lines(&response.body).into_owned(), ..response })
+        Ok(Response { body: crate::util::escape::lines(&response.body).into_owned(), ..response })
     }
 
     fn update<R>(&self, update: impl FnOnce(&mut State) -> R) -> Option<R> {

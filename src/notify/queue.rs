@@ -1,6 +1,7 @@
-//! A receiver's bounded queue. Namespaces take turns, as do the CronJobs of a namespace; each CronJob's notifications keep their order.
+//! The bounded queue of one receiver.
 //!
-//! A notification stays in the queue while it is being sent. One that fails backs off alone, with its CronJob.
+//! Namespaces are served round-robin, and so are the CronJobs within a namespace. The notifications of one CronJob keep
+//! their order. A notification stays in the queue while it is being sent. If that fails, only its CronJob backs off.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -16,19 +17,22 @@ pub(super) const CAPACITY: usize = 20_000;
 pub(super) const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 pub(super) const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
+/// The notifications of one CronJob, oldest first.
 type Fifo = VecDeque<Item>;
 
 struct Item {
     notification: Arc<Notification>,
     expires: Instant,
+    /// The order of arrival in the whole queue.
     sequence: u64,
-    /// When to try again, and the backoff that leads there.
+    /// When the next attempt is due, and the length of the current backoff.
     retry: Option<(Instant, Duration)>,
 }
 
 #[derive(Default)]
 pub(super) struct Queue {
-    namespaces: Ring<Ring<Fifo>>,
+    /// The notifications by namespace and then by CronJob name.
+    namespaces: RoundRobin<RoundRobin<Fifo>>,
     pushed: u64,
 }
 
@@ -37,7 +41,8 @@ impl Queue {
         self.namespaces.items
     }
 
-    /// If the queue overflows, removes and returns the oldest notification of the fullest CronJob of the fullest namespace.
+    /// Adds a notification. If the queue overflows, this evicts and returns the oldest notification of the fullest
+    /// CronJob in the fullest namespace.
     pub(super) fn push(&mut self, notification: &Arc<Notification>, expires: Instant) -> Option<Arc<Notification>> {
         self.pushed += 1;
         let item = Item { notification: Arc::clone(notification), expires, sequence: self.pushed, retry: None };
@@ -50,7 +55,7 @@ impl Queue {
         Some(evicted)
     }
 
-    /// False if it was not in the queue.
+    /// Returns false if the notification was not in the queue.
     pub(super) fn remove(&mut self, notification: &Notification) -> bool {
         self.edit(notification, |fifo| {
             let index = fifo.iter().position(|item| item.notification.key == notification.key);
@@ -58,6 +63,7 @@ impl Queue {
         })
     }
 
+    /// Delays the next attempt of a notification that has failed, with exponential backoff.
     pub(super) fn back_off(&mut self, notification: &Notification, now: Instant) {
         self.edit(notification, |fifo| {
             if let Some(item) = fifo.front_mut().filter(|item| item.notification.key == notification.key) {
@@ -95,13 +101,14 @@ impl Queue {
         fifos.flat_map(|fifo| outdated(fifo, &is_outdated)).collect()
     }
 
-    /// The oldest notification of each of the next CronJobs in turn that are not backing off.
+    /// Returns the oldest notification of up to `at_most` CronJobs, in round-robin order. CronJobs that are backing off
+    /// are skipped.
     pub(super) fn next(&mut self, at_most: usize, now: Instant) -> Vec<Arc<Notification>> {
         let mut round: Vec<Arc<Notification>> = Vec::new();
         while round.len() < at_most {
             let is_ready = |item: &&Item| {
                 item.retry.is_none_or(|(at, _)| at <= now)
-                    && !round.iter().any(|it| Arc::ptr_eq(it, &item.notification))
+                    && !round.iter().any(|picked| Arc::ptr_eq(picked, &item.notification))
             };
             let pick = |fifo: &mut Fifo| fifo.front().filter(is_ready).map(|item| Arc::clone(&item.notification));
             let Some(next) = self.namespaces.next(|namespace| namespace.next(pick)) else { break };
@@ -110,13 +117,13 @@ impl Queue {
         round
     }
 
-    /// When the first backoff ends.
+    /// When the earliest backoff ends.
     pub(super) fn retry_at(&self) -> Option<Instant> {
         let fifos = self.namespaces.entries.values().flat_map(|namespace| namespace.entries.values());
         fifos.filter_map(|fifo| Some(fifo.front()?.retry?.0)).min()
     }
 
-    /// Everything: each namespace's oldest notification, then each one's second, and so on.
+    /// All notifications: first the oldest of each namespace, then the second oldest of each, and so on.
     pub(super) fn all(&self) -> Vec<Arc<Notification>> {
         let mut ranked = Vec::with_capacity(self.len());
         for namespace in self.namespaces.entries.values() {
@@ -139,13 +146,13 @@ impl Queue {
     }
 }
 
-/// Judges a notification by the kinds of those that follow it for the same CronJob.
+/// A predicate for whether a notification is outdated, given the kinds that are queued after it for the same CronJob.
 pub(super) trait IsOutdated: Fn(&Notification, Kinds) -> bool {}
 
 impl<F: Fn(&Notification, Kinds) -> bool> IsOutdated for F {}
 
 fn outdated(fifo: &Fifo, is_outdated: &impl IsOutdated) -> Vec<Arc<Notification>> {
-    // CronJobs of both APIs can have the same name.
+    // A Kubernetes and a Volcano CronJob can have the same name, and then share a `Fifo`.
     let mut later_by_uid = FxHashMap::default();
     let mut found = Vec::new();
     for Item { notification, .. } in fifo.iter().rev() {
@@ -159,32 +166,35 @@ fn outdated(fifo: &Fifo, is_outdated: &impl IsOutdated) -> Vec<Arc<Notification>
     found
 }
 
-trait Items: Default {
+/// A container that counts the notifications in it.
+trait ItemCount: Default {
     fn items(&self) -> usize;
 }
 
-impl Items for Fifo {
+impl ItemCount for Fifo {
     fn items(&self) -> usize {
         self.len()
     }
 }
 
-impl<V: Items> Items for Ring<V> {
+impl<V: ItemCount> ItemCount for RoundRobin<V> {
     fn items(&self) -> usize {
         self.items
     }
 }
 
-/// Non-empty entries that take turns in the order of their names.
+/// A map whose entries are served round-robin, in the order of their names. Empty entries are removed.
 #[derive(Default)]
-struct Ring<V> {
+struct RoundRobin<V> {
     entries: BTreeMap<Arc<str>, V>,
+    /// The entries ordered by their number of notifications, to find the fullest.
     by_size: BTreeSet<(usize, Arc<str>)>,
-    last_turn: Arc<str>,
+    last_served: Arc<str>,
+    /// The number of notifications in all entries.
     items: usize,
 }
 
-impl<V: Items> Ring<V> {
+impl<V: ItemCount> RoundRobin<V> {
     fn edit<R>(&mut self, name: &Arc<str>, edit: impl FnOnce(&mut V) -> R) -> R {
         let entry = self.entries.entry(Arc::clone(name)).or_default();
         let before = entry.items();
@@ -200,14 +210,15 @@ impl<V: Items> Ring<V> {
         result
     }
 
-    /// What `pick` takes from the next entry that has anything. It must not change the entry's size.
+    /// Calls `pick` on the entries in round-robin order, and returns the first `Some`. `pick` must not change the size
+    /// of an entry.
     fn next<R>(&mut self, mut pick: impl FnMut(&mut V) -> Option<R>) -> Option<R> {
-        let last = Arc::clone(&self.last_turn);
+        let last = Arc::clone(&self.last_served);
         let (name, picked) =
             [(Excluded(&*last), Unbounded), (Unbounded, Included(&*last))].into_iter().find_map(|range| {
                 self.entries.range_mut::<str, _>(range).find_map(|(name, entry)| Some((Arc::clone(name), pick(entry)?)))
             })?;
-        self.last_turn = name;
+        self.last_served = name;
         Some(picked)
     }
 

@@ -1,4 +1,4 @@
-//! The failure that `notify test` reports. It is written by the same code as a real one.
+//! The made-up failure that the command `notify test` sends. It is encoded by the same code as a real notification.
 
 use std::sync::Arc;
 
@@ -9,16 +9,17 @@ const CRONJOB: &str = "cronjob-controller-test";
 /// The value of each label that the caller does not choose.
 const LABEL_VALUE: &str = "test";
 
-/// What routes the sample.
+/// The namespace and the labels of the test notification, which a receiver may use for routing.
 #[derive(Default)]
 pub(crate) struct Sample {
-    /// Default: the first namespace of the receiver.
+    /// Defaults to the first namespace that may use the receiver, or else to `default`.
     pub(crate) namespace: Option<String>,
     pub(crate) labels: Vec<(String, String)>,
 }
 
 impl Sample {
-    /// `label_names` are those of `notifications.labels`.
+    /// Builds the notification. `namespaces` are those that may use the receiver, and `label_names` are the keys of
+    /// `notifications.labels`.
     pub(super) fn notification<'a>(
         &self,
         namespaces: Option<&[String]>,
@@ -65,7 +66,7 @@ impl Sample {
         for name in names {
             match self.labels.iter().rfind(|(chosen, _)| chosen == name) {
                 Some((_, value)) => labels.push((name.as_str().into(), value.as_str().into())),
-                // It has a default, which routes know.
+                // Alerts have a default severity, which Alertmanager's routes are more likely to match than `test`.
                 None if name == "severity" => {}
                 None => labels.push((name.as_str().into(), LABEL_VALUE.into())),
             }

@@ -1,64 +1,95 @@
-//! Messages for Slack's incoming webhooks.
+//! The `slack` receiver type: messages for Slack's incoming webhooks.
+//!
+//! One message, a *digest*, covers all queued notifications that fit into it. Text from users is always put into code
+//! spans or blocks, so that it cannot mention anyone or add links.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chrono::TimeDelta;
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::Request;
-use super::text::{self, Audience};
-use crate::escape;
-use crate::lru::Lru;
-use crate::model::{Kinds, Notification, NotificationKind, Uid, WallTime, excerpt};
+use super::protocol::{Batch, Pacing, Protocol, incident_changes, is_incident_change};
+use super::queue::MAX_BACKOFF;
+use super::state::Outbox;
+use super::text::{self, MessageContext};
+use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime, excerpt};
+use crate::util::escape;
 
-const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
-/// A digest and a few retries take less, so a receiver that is up hears of every change.
+/// Notifications that arrive within this time after a message are merged into the next one.
+const DIGEST_INTERVAL: Duration = Duration::from_secs(20);
+/// Only an incident change that is older than this can be replaced by a later one. The pause between digests and a few
+/// retries take less time, so a receiver that is up gets every change.
 const OUTDATED_AFTER: TimeDelta = TimeDelta::minutes(2);
-/// With the cluster's name and the heading, a message stays within the 2,000 characters that Discord accepts.
+/// The limit for the entries of a message. Together with the cluster's name and the heading, a message then stays
+/// within the 2,000 characters that Discord's Slack-compatible webhooks accept.
 const MAX_DETAIL_BYTES: usize = 1400;
+/// The limit for a container's termination message.
 const MAX_OUTPUT_BYTES: usize = 300;
+/// The limit for the summary of the notifications that did not fit.
 const MAX_COUNTS_BYTES: usize = 350;
-/// Up to this many notifications that do not fit wait for the next message. More are only counted.
+/// If at most this many notifications do not fit, they wait for the next message. If there are more, the message only
+/// summarizes them.
 const MAX_POSTPONED: usize = 20;
 
-/// The last skip of each CronJob that was announced, with its cause.
-pub(super) struct Skips(Lru<Uid, (WallTime, Option<String>)>);
+pub(super) struct Slack;
 
-impl Skips {
-    pub(super) fn new(capacity: usize) -> Self {
-        Self(Lru::new(capacity))
+impl Protocol for Slack {
+    /// Merges everything that is queued into one digest, except for incident changes that later ones have replaced.
+    fn next_batches(&self, outbox: &mut Outbox, _now: Instant, wall: WallTime) -> Vec<Batch> {
+        if outbox.queue.len() == 0 {
+            return Vec::new();
+        }
+        let outdated = outbox.queue.all_outdated(|old: &Notification, later| is_outdated(old, later, wall));
+        outbox.withdraw(&outdated);
+        vec![Batch::Digest { notifications: outbox.queue.all(), encode: digest }]
     }
 
-    /// Whether it repeats a recent skip. Otherwise it is recorded.
-    pub(super) fn repeats(&mut self, new: &Notification) -> bool {
-        let last = self.0.remove(&new.uid).filter(|_| new.kind == NotificationKind::Skipped);
-        let last = last.filter(|(time, cause)| *cause == new.cause && (new.time - *time).abs() < REPEAT_AFTER);
-        if new.kind == NotificationKind::Skipped {
-            self.0.get_or_put(new.uid.clone(), || last.clone().unwrap_or((new.time, new.cause.clone())));
-        }
-        last.is_some()
+    fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
+        request(&entry(&sample, context), context)
+    }
+
+    /// Slack is notified of problems and recoveries only when the incident changes, not for each run.
+    fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
+        let runs = subscribed.iter().filter(|kind| !is_incident_change(*kind)).collect();
+        Recipient { name, runs, changes: incident_changes(subscribed), alerts: Kinds::default() }
+    }
+
+    fn should_queue(&self, outbox: &mut Outbox, notification: &Notification, _recipient: &Recipient) -> bool {
+        !outbox.skips.repeats(notification)
+    }
+
+    fn max_backoff(&self) -> Duration {
+        MAX_BACKOFF
+    }
+
+    fn pacing(&self) -> Option<Pacing> {
+        // Slack allows one message per second, also during shutdown.
+        Some(Pacing { interval: DIGEST_INTERVAL, min_interval: Duration::from_secs(1) })
     }
 }
 
-/// Whether an old change of the incident is replaced by one of the `later` kinds.
-pub(super) fn is_outdated(notification: &Notification, later: Kinds, now: WallTime) -> bool {
+/// Whether a change of the incident has waited long enough to be replaced, and one of the `later` kinds replaces it.
+fn is_outdated(notification: &Notification, later: Kinds, now: WallTime) -> bool {
     use NotificationKind::{Behind, Recovered};
     let old = notification.kind;
     if old.is_routine() || now - notification.time < OUTDATED_AFTER {
         return false;
     }
-    // Being behind is a condition of its own, and a recovery ends both.
+    // `Behind` is tracked separately from the other problems, and a recovery ends both.
     let replaces = |new: NotificationKind| new == Recovered || old == Recovered || (new == Behind) == (old == Behind);
     later.iter().any(|new| !new.is_routine() && replaces(new))
 }
 
-/// One message, and how many of the first `waiting` notifications it covers.
-pub(super) fn digest(waiting: &[Arc<Notification>], audience: Audience) -> (Request, usize) {
+/// Builds one message. Also returns how many notifications from the start of `waiting` it covers.
+fn digest(waiting: &[Arc<Notification>], context: MessageContext) -> (Request, usize) {
     let (mut parts, mut bytes) = (Vec::new(), 0);
     for notification in waiting {
-        let entry = entry(notification, audience);
+        let entry = entry(notification, context);
         bytes += entry.len() + 2;
         if bytes > MAX_DETAIL_BYTES && !parts.is_empty() {
             break;
@@ -68,42 +99,40 @@ pub(super) fn digest(waiting: &[Arc<Notification>], audience: Audience) -> (Requ
     let rest = &waiting[parts.len()..];
     let covered = if rest.len() > MAX_POSTPONED { waiting.len() } else { parts.len() };
     if covered > parts.len() {
-        parts.push(counts(rest));
+        parts.push(overflow_summary(rest));
     }
     if covered > 1 {
         parts.insert(0, format!("*{covered} notifications*"));
     }
-    (request(&parts.join("\n\n"), audience), covered)
+    (request(&parts.join("\n\n"), context), covered)
 }
 
-pub(super) fn test(sample: &Notification, audience: Audience) -> Request {
-    request(&entry(sample, audience), audience)
-}
-
-fn request(text: &str, audience: Audience) -> Request {
-    let cluster = audience.cluster.map(|name| format!("Cluster {}\n", code(name, 100))).unwrap_or_default();
+fn request(text: &str, context: MessageContext) -> Request {
+    let cluster = context.cluster.map(|name| format!("Cluster {}\n", code_span(name, 100))).unwrap_or_default();
     let body = json!({"text": cluster + text, "unfurl_links": false, "unfurl_media": false});
-    Request::new(&audience.receiver.name, "", text::JSON, body.to_string())
+    Request::new(&context.receiver.name, "", text::JSON, body.to_string())
 }
 
-fn entry(notification: &Notification, audience: Audience) -> String {
+/// The part of a message that describes one notification.
+fn entry(notification: &Notification, context: MessageContext) -> String {
     let Notification { flavor, cronjob, kind, cause, message, .. } = notification;
     let outcome = text::outcome(notification);
-    let name = code(&cronjob.to_string(), 120);
-    let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
-    let failures = text::failures(notification).map(|it| format!(" Failures in a row: {it}.")).unwrap_or_default();
+    let name = code_span(&cronjob.to_string(), 120);
+    let cause = cause.as_ref().map(|cause| format!(": {}", code_span(cause, 100))).unwrap_or_default();
+    let failures =
+        text::failures(notification).map(|count| format!(" Failures in a row: {count}.")).unwrap_or_default();
     let mut lines = vec![
         format!("{} {name} *{}*{cause}", text::noun(*flavor), text::predicate(*kind)),
         format!("Scheduled time: {}. Outcome: {outcome}.{failures}", text::timestamp(notification.scheduled_time)),
     ];
-    lines.extend(message.as_ref().map(|message| code(message, 450)));
-    if let Some(output) = audience.termination_message(notification) {
+    lines.extend(message.as_ref().map(|message| code_span(message, 450)));
+    if let Some(output) = context.termination_message(notification) {
         lines.extend(code_block(&output));
     }
-    lines.push(format!("Next: {}", code(&notification.command, 200)));
+    lines.push(format!("Next: {}", code_span(&notification.command, 200)));
     let (mut text, mut separator) = (lines.join("\n"), "\n");
-    for link in audience.links(notification).iter().filter(|_| kind.is_problem()) {
-        let link = format!("{separator}<{}|{}>", literal(&link.url), link.name);
+    for link in context.links(notification).iter().filter(|_| kind.is_problem()) {
+        let link = format!("{separator}<{}|{}>", escape_markup(&link.url), link.name);
         if text.len() + link.len() <= MAX_DETAIL_BYTES {
             (text, separator) = (text + &link, " · ");
         }
@@ -111,18 +140,20 @@ fn entry(notification: &Notification, audience: Audience) -> String {
     text
 }
 
-/// The largest groups by namespace, kind and cause.
-fn counts(rest: &[Arc<Notification>]) -> String {
+/// Summarizes the notifications that did not fit, by counting the largest groups with the same namespace, kind and
+/// cause.
+fn overflow_summary(rest: &[Arc<Notification>]) -> String {
     let mut groups = BTreeMap::new();
-    for one in rest {
-        *groups.entry((&one.cronjob.namespace, one.kind.as_str(), &one.cause)).or_insert(0_usize) += 1;
+    for notification in rest {
+        let group = (&notification.cronjob.namespace, notification.kind.as_str(), &notification.cause);
+        *groups.entry(group).or_insert(0_usize) += 1;
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, count)| Reverse(*count));
     let (mut text, mut left) = (format!("*{} more:*", rest.len()), rest.len());
     for ((namespace, kind, cause), count) in groups {
-        let cause = cause.as_ref().map(|cause| format!(": {}", code(cause, 100))).unwrap_or_default();
-        let line = format!("\n{count} {kind} in {}{cause}", code(namespace, 63));
+        let cause = cause.as_ref().map(|cause| format!(": {}", code_span(cause, 100))).unwrap_or_default();
+        let line = format!("\n{count} {kind} in {}{cause}", code_span(namespace, 63));
         if text.len() + line.len() > MAX_COUNTS_BYTES {
             text += &format!("\n{left} others");
             break;
@@ -130,20 +161,20 @@ fn counts(rest: &[Arc<Notification>]) -> String {
         text += &line;
         left -= count;
     }
-    let filter = if rest.iter().any(|it| it.kind.is_problem()) { " --unhealthy" } else { "" };
+    let filter = if rest.iter().any(|notification| notification.kind.is_problem()) { " --unhealthy" } else { "" };
     format!("{text}\nNext: `kubectl cron list --all-namespaces{filter}`")
 }
 
 fn code_block(output: &str) -> Option<String> {
-    let text = excerpt(&literal(&escape::lines(output.trim_end())), MAX_OUTPUT_BYTES)?;
+    let text = excerpt(&escape_markup(&escape::lines(output.trim_end())), MAX_OUTPUT_BYTES)?;
     Some(format!("```\n{text}\n```"))
 }
 
-fn code(text: &str, max_bytes: usize) -> String {
-    format!("`{}`", text::start(&literal(&escape::line(&text::start(text, max_bytes))), max_bytes))
+fn code_span(text: &str, max_bytes: usize) -> String {
+    format!("`{}`", text::truncate(&escape_markup(&escape::line(&text::truncate(text, max_bytes))), max_bytes))
 }
 
 /// Slack reads `<…>` as a mention or a link, and has no escape for the backtick that would end a code span.
-fn literal(text: &str) -> String {
+fn escape_markup(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('`', "'")
 }

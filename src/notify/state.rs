@@ -1,31 +1,31 @@
-//! What waits to be sent, and which notifications are settled. Nothing here does I/O.
+//! The notifier's in-memory state: an `Outbox` for each receiver, and the delivery progress of each notification.
+//!
+//! A notification is *settled* once each of its receivers has accepted it, or it was dropped for that receiver. All of
+//! this is behind the notifier's lock and does no I/O. A worker calls `State::next` to get the batches to send and
+//! `State::on_outcome` with each result. A parameter `index` is a receiver's position in the configuration.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::TimeDelta;
 use rustc_hash::FxHashMap;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alert, Alerts, Update};
-use super::healthchecks::PingLimit;
+use super::ReceiverConfig;
+use super::alerts::{Alert, AlertSet};
+use super::limits::{PingLimit, RecentSkips};
 use super::metrics::ReceiverMetrics;
+use super::protocol::{Batch, Protocol};
 use super::queue::{CAPACITY, Queue};
-use super::slack::Skips;
-use super::{ReceiverConfig, ReceiverType, healthchecks, slack};
-use crate::bucket::Bucket;
 use crate::clock::Clock;
-use crate::lru::Lru;
-use crate::model::{Flavor, Notification, ObjectKey, Recipient, Route};
+use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
+use crate::util::bucket::Bucket;
+use crate::util::lru::Lru;
 
-const MAX_AGE: Duration = Duration::from_secs(25 * 3600);
-/// The monitor stamps a check-in on arrival, so a late success would be taken for that of a later run.
-const MAX_CHECK_IN_AGE: TimeDelta = TimeDelta::minutes(5);
-const EXPIRE_EVERY: Duration = Duration::from_secs(10);
-/// Requests in flight to one receiver, each for another CronJob.
-const CONCURRENCY: usize = 8;
+/// The minimum time between two scans of a queue for expired notifications.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Called when a receiver is done with a notification.
 pub(crate) type Callback = Arc<dyn Fn() + Send + Sync>;
 
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -40,79 +40,91 @@ pub(super) enum DropReason {
 
 /// The result of a request.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Outcome {
+pub(super) enum DeliveryOutcome {
     Sent,
     Dropped(DropReason),
-    /// With the least time for which the receiver asked to be left alone.
+    /// The request should be retried. The value is the minimum delay that the receiver asked for.
     Retry(Option<Duration>),
 }
 
-/// What one request carries.
-pub(super) enum Batch {
-    Digest(Vec<Arc<Notification>>),
-    Event(Arc<Notification>),
-    CheckIn(Arc<Notification>),
-    Alerts(Vec<Update>),
-}
-
+/// Everything that waits to be sent to one receiver.
 pub(super) struct Outbox {
     name: String,
-    kind: ReceiverType,
+    protocol: &'static dyn Protocol,
     metrics: ReceiverMetrics,
-    wake: Arc<Notify>,
+    /// Signals the receiver's worker.
+    has_work: Arc<Notify>,
+    /// Limits the rate of log lines about dropped notifications.
     drop_logs: Bucket,
+    /// When the queue is next scanned for expired notifications.
     expire_at: Instant,
-    queue: Queue,
-    skips: Skips,
-    pings: PingLimit,
-    alerts: Alerts,
+    /// The keys that `withdraw` has removed from the queue, until `State::next` releases them.
+    withdrawn: Vec<Arc<str>>,
+    pub(super) queue: Queue,
+    pub(super) skips: RecentSkips,
+    pub(super) pings: PingLimit,
+    pub(super) alerts: AlertSet,
 }
 
 impl Outbox {
-    pub(super) fn new(config: &ReceiverConfig, metrics: ReceiverMetrics, wake: Arc<Notify>, clock: &Clock) -> Self {
+    pub(super) fn new(config: &ReceiverConfig, metrics: ReceiverMetrics, has_work: Arc<Notify>, clock: &Clock) -> Self {
         Self {
             name: config.name.clone(),
-            kind: config.kind,
+            protocol: config.kind.protocol(),
             metrics,
-            wake,
+            has_work,
             drop_logs: Bucket::new(clock, 20, Duration::from_secs(10)),
             expire_at: clock.mono(),
+            withdrawn: Vec::new(),
             queue: Queue::default(),
-            skips: Skips::new(CAPACITY),
+            skips: RecentSkips::new(CAPACITY),
             pings: PingLimit::new(CAPACITY),
-            alerts: Alerts::default(),
+            alerts: AlertSet::default(),
+        }
+    }
+
+    /// Removes notifications that later ones have replaced. Nothing is lost, so they do not count as dropped. Only
+    /// `Protocol::next_batches` may call this.
+    pub(super) fn withdraw(&mut self, notifications: &[Arc<Notification>]) {
+        for notification in notifications {
+            if self.queue.remove(notification) {
+                self.withdrawn.push(Arc::clone(&notification.key));
+            }
         }
     }
 
     fn on_dropped(&mut self, notification: &Notification, reason: DropReason) {
         self.metrics.dropped.inc();
         if self.drop_logs.take().is_ok() {
-            let slug = (self.kind == ReceiverType::Healthchecks).then(|| healthchecks::slug(notification));
+            let slug = self.protocol.slug(notification);
             let (receiver, cronjob, id) = (&self.name, &notification.cronjob, &notification.id);
             tracing::warn!(%receiver, %cronjob, %id, slug, %reason, "dropped a notification");
         }
     }
 
+    /// Updates the queue depth gauge and returns its value.
     fn update_depth(&self) -> usize {
         let depth = self.queue.len() + self.alerts.due();
         self.metrics.depth.set(i64::try_from(depth).unwrap_or(i64::MAX));
         depth
     }
 
+    /// Counts the notification that a full queue has evicted, if any, and signals the worker if there is work.
     fn on_changed(&mut self, evicted: Option<&Notification>) {
         if let Some(evicted) = evicted {
             self.on_dropped(evicted, DropReason::QueueFull);
         }
         if self.update_depth() > 0 {
-            self.wake.notify_one();
+            self.has_work.notify_one();
         }
     }
 }
 
-struct Pending {
+/// A notification that at least one receiver still has queued.
+struct PendingNotification {
     /// How many receivers have it in their queues.
     waiting: usize,
-    /// The names of the others.
+    /// The names of the receivers that are done with it.
     settled: Vec<Arc<str>>,
     on_progress: Callback,
 }
@@ -120,11 +132,13 @@ struct Pending {
 pub(super) struct State {
     clock: Clock,
     outboxes: Vec<Outbox>,
-    pending: FxHashMap<Arc<str>, Pending>,
+    /// The unsettled notifications by key.
+    pending: FxHashMap<Arc<str>, PendingNotification>,
+    /// The keys of the most recently settled notifications.
     settled: Lru<Arc<str>, ()>,
-    /// Counts ended terms, so that a response from an earlier one is ignored.
+    /// Incremented when a leadership term ends, so that a response to a request of an earlier term is ignored.
     pub(super) term: u64,
-    /// To be called once the lock is released.
+    /// The progress callbacks to call once the lock is released.
     pub(super) callbacks: Vec<Callback>,
     pub(super) heartbeat_due: bool,
     pub(super) last_heartbeat: Option<Instant>,
@@ -152,8 +166,13 @@ impl State {
         self.pending.get(key).map(|pending| pending.settled.clone()).unwrap_or_default()
     }
 
-    /// Returns whether the notification is settled.
-    pub(super) fn submit(&mut self, route: &Route, notification: &Arc<Notification>, on_progress: Callback) -> bool {
+    /// Queues a notification for its receivers, unless its key is already known. Returns whether it is settled.
+    pub(super) fn submit(
+        &mut self,
+        route: &NotificationRoute,
+        notification: &Arc<Notification>,
+        on_progress: Callback,
+    ) -> bool {
         let key = &notification.key;
         if let Some(pending) = self.pending.get_mut(key) {
             pending.on_progress = on_progress;
@@ -162,7 +181,7 @@ impl State {
         if self.is_settled(key) {
             return true;
         }
-        let mut pending = Pending { waiting: 0, settled: Vec::new(), on_progress };
+        let mut pending = PendingNotification { waiting: 0, settled: Vec::new(), on_progress };
         for recipient in route.of(notification.kind, notification.to.as_deref()) {
             if !notification.settled.contains(&recipient.name) && self.enqueue(recipient, notification) {
                 pending.waiting += 1;
@@ -178,30 +197,27 @@ impl State {
         false
     }
 
-    /// Checks in for a scheduled time that a suspension leaves without an outcome.
-    pub(super) fn keep_up(&mut self, route: &Route, skip: &Notification) {
-        let is_check = |name: &&Arc<str>| {
-            self.outboxes.iter().any(|it| *it.name == ***name && it.kind == ReceiverType::Healthchecks)
+    /// Submits `skip`, a scheduled time that passed while the CronJob was suspended, to the receivers that take it.
+    pub(super) fn keep_up(&mut self, route: &NotificationRoute, skip: &Notification) {
+        let age = self.clock.wall() - skip.time;
+        let takes_run = |name: &&Arc<str>| {
+            self.outboxes.iter().any(|outbox| *outbox.name == ***name && outbox.protocol.takes_suspended_run(age))
         };
-        let to = Vec::from_iter(route.0.iter().map(|it| &it.name).filter(is_check).cloned());
-        if !to.is_empty() && self.clock.wall() - skip.time < MAX_CHECK_IN_AGE {
+        let to = Vec::from_iter(route.0.iter().map(|recipient| &recipient.name).filter(takes_run).cloned());
+        if !to.is_empty() {
             self.submit(route, &Arc::new(Notification { to: Some(to), ..skip.clone() }), Arc::new(|| ()));
         }
     }
 
-    /// Whether the notification now waits for this receiver.
+    /// Adds the notification to one receiver's queue. Returns false if it was left out or dropped instead.
     fn enqueue(&mut self, recipient: &Recipient, notification: &Arc<Notification>) -> bool {
         let Some(index) = self.outboxes.iter().position(|outbox| outbox.name == *recipient.name) else { return false };
         let outbox = &mut self.outboxes[index];
-        let lifetime = match outbox.kind {
-            ReceiverType::Slack if outbox.skips.repeats(notification) => return false,
-            ReceiverType::Healthchecks if !healthchecks::is_current(notification, recipient) => return false,
-            ReceiverType::Healthchecks if notification.kind.is_routine() => {
-                let age = (self.clock.wall() - notification.time).max(TimeDelta::zero());
-                (MAX_CHECK_IN_AGE - age).to_std().unwrap_or_default()
-            }
-            _ => MAX_AGE,
-        };
+        let protocol = outbox.protocol;
+        if !protocol.should_queue(outbox, notification, recipient) {
+            return false;
+        }
+        let lifetime = protocol.lifetime(notification, self.clock.wall());
         if lifetime.is_zero() {
             outbox.on_dropped(notification, DropReason::TooOld);
             return false;
@@ -213,7 +229,7 @@ impl State {
         evicted.key != notification.key
     }
 
-    /// The receiver `index` no longer holds the notification.
+    /// Records that the receiver `index` is done with a notification, which settles it if that was its last receiver.
     fn release(&mut self, index: usize, key: &Arc<str>) {
         let Some(pending) = self.pending.get_mut(key) else { return };
         pending.waiting -= 1;
@@ -227,13 +243,14 @@ impl State {
 
     pub(super) fn set_alerts(
         &mut self,
-        route: &Route,
+        route: &NotificationRoute,
         key: (Flavor, &ObjectKey),
         firing: &[Alert],
         inherited: &[Alert],
     ) {
-        for outbox in self.outboxes.iter_mut().filter(|outbox| outbox.kind == ReceiverType::Alertmanager) {
-            let wanted = route.0.iter().find(|it| *it.name == outbox.name).map(|it| it.alerts).unwrap_or_default();
+        for outbox in self.outboxes.iter_mut().filter(|outbox| outbox.protocol.takes_alerts()) {
+            let recipient = route.0.iter().find(|recipient| *recipient.name == outbox.name);
+            let wanted = recipient.map(|recipient| recipient.alerts).unwrap_or_default();
             let is_wanted = |alert: &&Alert| alert.kinds.iter().any(|kind| wanted.contains(kind));
             inherited.iter().filter(is_wanted).for_each(|alert| outbox.alerts.inherit(alert));
             outbox.alerts.set(key, &Vec::from_iter(firing.iter().filter(is_wanted)), self.clock.wall());
@@ -251,97 +268,60 @@ impl State {
         self.heartbeat_due = false;
         for outbox in &mut self.outboxes {
             outbox.queue = Queue::default();
-            outbox.skips = Skips::new(CAPACITY);
-            outbox.alerts = Alerts::default();
+            outbox.skips = RecentSkips::new(CAPACITY);
+            outbox.alerts = AlertSet::default();
             outbox.update_depth();
         }
     }
 
-    /// The requests to send together now, and when to ask again if there are none.
+    /// Returns the batches to send concurrently now. If there are none, it also returns when the next retry or repeat
+    /// is due.
     pub(super) fn next(&mut self, index: usize) -> (Vec<Batch>, Option<Instant>) {
         let now = self.clock.mono();
         self.expire(index, now);
         let outbox = &mut self.outboxes[index];
-        let batches = match outbox.kind {
-            ReceiverType::Alertmanager => {
-                let updates = outbox.alerts.next(now, self.clock.wall());
-                Vec::from_iter((!updates.is_empty()).then_some(Batch::Alerts(updates)))
-            }
-            _ if outbox.queue.len() == 0 => Vec::new(),
-            ReceiverType::Slack => vec![self.next_digest(index)],
-            ReceiverType::CloudEvents => outbox.queue.next(CONCURRENCY, now).into_iter().map(Batch::Event).collect(),
-            ReceiverType::Healthchecks => self.next_check_ins(index, now),
-        };
+        let protocol = outbox.protocol;
+        let batches = protocol.next_batches(outbox, now, self.clock.wall());
+        let withdrawn = std::mem::take(&mut outbox.withdrawn);
+        for key in &withdrawn {
+            self.release(index, key);
+        }
         let outbox = &self.outboxes[index];
         outbox.update_depth();
-        let ask_at = batches.is_empty().then(|| outbox.alerts.repeat_at().or_else(|| outbox.queue.retry_at()));
-        (batches, ask_at.flatten())
+        let next_at = batches.is_empty().then(|| outbox.alerts.repeat_at().or_else(|| outbox.queue.retry_at()));
+        (batches, next_at.flatten())
     }
 
-    fn next_digest(&mut self, index: usize) -> Batch {
-        let now = self.clock.wall();
-        let outdated =
-            self.outboxes[index].queue.all_outdated(|old: &Notification, later| slack::is_outdated(old, later, now));
-        self.withdraw(index, &outdated);
-        Batch::Digest(self.outboxes[index].queue.all())
-    }
-
-    /// A check gets only its newest state, and waits while it is at its limit of pings.
-    fn next_check_ins(&mut self, index: usize, now: Instant) -> Vec<Batch> {
-        let mut batches = Vec::new();
-        while batches.is_empty() {
-            let round = self.outboxes[index].queue.next(CONCURRENCY, now);
-            if round.is_empty() {
-                break;
-            }
-            for oldest in round {
-                let outdated = self.outboxes[index].queue.outdated_of(&oldest, healthchecks::is_outdated);
-                self.withdraw(index, &outdated);
-                if outdated.iter().any(|withdrawn| withdrawn.key == oldest.key) {
-                    continue;
-                }
-                let outbox = &mut self.outboxes[index];
-                match outbox.pings.reached_until(&oldest, now) {
-                    Some(until) => outbox.queue.hold(&oldest, until),
-                    None => batches.push(Batch::CheckIn(oldest)),
-                }
-            }
-        }
-        batches
-    }
-
-    /// Removes notifications that later ones have replaced. That is no loss, so it is not counted as a drop.
-    fn withdraw(&mut self, index: usize, notifications: &[Arc<Notification>]) {
-        for notification in notifications {
-            if self.outboxes[index].queue.remove(notification) {
-                self.release(index, &notification.key);
-            }
-        }
-    }
-
+    /// Drops the notifications whose lifetime has passed.
     fn expire(&mut self, index: usize, now: Instant) {
         let outbox = &mut self.outboxes[index];
         if now < outbox.expire_at {
             return;
         }
-        outbox.expire_at = now + EXPIRE_EVERY;
+        outbox.expire_at = now + EXPIRY_INTERVAL;
         let expired = outbox.queue.expired(now);
         self.dequeue(index, &expired, Some(DropReason::TooOld));
     }
 
-    pub(super) fn on_outcome(&mut self, index: usize, batch: &Batch, outcome: Outcome) {
+    /// Applies the result of the request that carried `batch`.
+    pub(super) fn on_outcome(&mut self, index: usize, batch: &Batch, outcome: DeliveryOutcome) {
         let outbox = &mut self.outboxes[index];
-        let dropped = if let Outcome::Dropped(reason) = outcome { Some(reason) } else { None };
-        if let (Batch::CheckIn(ping), Outcome::Sent) = (batch, outcome) {
-            outbox.pings.record(ping, self.clock.mono());
+        let dropped = if let DeliveryOutcome::Dropped(reason) = outcome { Some(reason) } else { None };
+        if let (Batch::Single { notification, .. }, DeliveryOutcome::Sent) = (batch, outcome) {
+            let protocol = outbox.protocol;
+            protocol.on_accepted(outbox, notification, self.clock.mono());
         }
         match (batch, outcome) {
-            (Batch::Alerts(updates), Outcome::Retry(_)) => updates.iter().for_each(|one| outbox.alerts.on_failed(one)),
-            (Batch::Event(one) | Batch::CheckIn(one), Outcome::Retry(_)) => {
-                outbox.queue.back_off(one, self.clock.mono())
+            (Batch::Single { notification, .. }, DeliveryOutcome::Retry(_)) => {
+                outbox.queue.back_off(notification, self.clock.mono());
             }
-            (Batch::Digest(_), Outcome::Retry(_)) => {}
-            (Batch::Alerts(updates), _) => {
+            (Batch::Single { notification, .. }, _) => self.dequeue(index, std::slice::from_ref(notification), dropped),
+            (Batch::Digest { .. }, DeliveryOutcome::Retry(_)) => {}
+            (Batch::Digest { notifications, .. }, _) => self.dequeue(index, notifications, dropped),
+            (Batch::Alerts { updates, .. }, DeliveryOutcome::Retry(_)) => {
+                updates.iter().for_each(|update| outbox.alerts.on_failed(update));
+            }
+            (Batch::Alerts { updates, .. }, _) => {
                 for update in updates {
                     match dropped {
                         Some(reason) => outbox.on_dropped(&update.alert.notification, reason),
@@ -349,12 +329,11 @@ impl State {
                     }
                 }
             }
-            (Batch::Digest(notifications), _) => self.dequeue(index, notifications, dropped),
-            (Batch::Event(one) | Batch::CheckIn(one), _) => self.dequeue(index, std::slice::from_ref(one), dropped),
         }
         self.outboxes[index].update_depth();
     }
 
+    /// Removes notifications from a queue and counts them as sent, or as dropped if there is a reason for that.
     fn dequeue(&mut self, index: usize, notifications: &[Arc<Notification>], dropped: Option<DropReason>) {
         for notification in notifications {
             let outbox = &mut self.outboxes[index];

@@ -1,4 +1,4 @@
-//! The wording and the size limits that the formats share.
+//! The wording and the size limits that the messages of all receiver types share.
 
 use std::borrow::Cow;
 
@@ -14,20 +14,24 @@ pub(super) const PLAIN: &str = "text/plain; charset=utf-8";
 
 const MAX_TEXT_BYTES: usize = 2048;
 
-/// The receiver that a message is written for.
+/// What is needed to write a message besides the notification: its receiver, the cluster's name, the link templates and
+/// the time.
 #[derive(Clone, Copy)]
-pub(super) struct Audience<'a> {
+pub(super) struct MessageContext<'a> {
     pub(super) receiver: &'a ReceiverConfig,
     pub(super) cluster: Option<&'a str>,
     pub(super) links: &'a Links,
     pub(super) now: WallTime,
 }
 
-impl Audience<'_> {
+impl MessageContext<'_> {
+    /// The links for the run's Job or, if it has none, for the Job that keeps it from starting.
     pub(super) fn links(&self, notification: &Notification) -> Vec<Link> {
         self.links.of(&notification.cronjob, notification.job.as_ref().or(notification.blocker.as_ref()), self.now)
     }
 
+    /// The container's termination message, shortened. It may contain secrets, so it is `None` unless the receiver sets
+    /// `terminationMessages` or the controller runs with `--read-logs`.
     pub(super) fn termination_message<'n>(&self, notification: &'n Notification) -> Option<Cow<'n, str>> {
         if !self.receiver.termination_messages && !notification.shares_output {
             return None;
@@ -38,10 +42,11 @@ impl Audience<'_> {
 }
 
 pub(super) fn message(notification: &Notification) -> Option<Cow<'_, str>> {
-    notification.message.as_deref().map(|message| start(message, MAX_TEXT_BYTES))
+    notification.message.as_deref().map(|message| truncate(message, MAX_TEXT_BYTES))
 }
 
-/// The failures in a row, if it is about a problem and there are any. Manual and replaced runs do not count.
+/// The number of consecutive failures, if the notification is about a problem and the number is not zero. Manual and
+/// replaced runs do not count.
 pub(super) fn failures(notification: &Notification) -> Option<String> {
     let count = notification.failures_in_a_row;
     (notification.kind.is_problem() && count > 0).then(|| count.to_string())
@@ -81,7 +86,7 @@ pub(super) fn predicate(kind: NotificationKind) -> &'static str {
     }
 }
 
-/// Such as `CronJob shop/report failed: OOMKilled`.
+/// A one-line summary, such as `CronJob shop/report failed: OOMKilled`.
 pub(super) fn summary(notification: &Notification) -> String {
     let Notification { flavor, cronjob, kind, cause, .. } = notification;
     let cause = cause.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default();
@@ -89,22 +94,23 @@ pub(super) fn summary(notification: &Notification) -> String {
 }
 
 /// The notification as lines of plain text.
-pub(super) fn description(notification: &Notification, audience: Audience) -> String {
+pub(super) fn description(notification: &Notification, context: MessageContext) -> String {
     let lines = [
-        ("Cluster", audience.cluster.map(Cow::from)),
+        ("Cluster", context.cluster.map(Cow::from)),
         ("Scheduled time", Some(timestamp(notification.scheduled_time).into())),
         ("Outcome", Some(outcome(notification).into())),
         ("Cause", message(notification).or(notification.cause.as_deref().map(Cow::from))),
         ("Job", notification.job.as_ref().map(|job| Cow::from(&*job.name))),
         ("Failures in a row", failures(notification).map(Cow::from)),
         ("Next", Some(notification.command.as_str().into())),
-        ("Termination message", audience.termination_message(notification)),
+        ("Termination message", context.termination_message(notification)),
     ];
     let lines = lines.into_iter().filter_map(|(label, value)| Some(format!("{label}: {}", value?)));
     lines.collect::<Vec<_>>().join("\n")
 }
 
-pub(super) fn start(text: &str, max_bytes: usize) -> Cow<'_, str> {
+/// Cuts `text` to at most `max_bytes` at a character boundary, and appends an ellipsis if anything was cut.
+pub(super) fn truncate(text: &str, max_bytes: usize) -> Cow<'_, str> {
     if text.len() <= max_bytes {
         return text.into();
     }

@@ -1,4 +1,5 @@
-//! What the notifier needs of HTTP. The simulation and the sandbox have transports of their own.
+//! The `Transport` trait, through which the notifier sends HTTP requests. `client.rs` has the real implementation; the
+//! simulation and the sandbox have their own.
 
 use std::time::Duration;
 
@@ -59,7 +60,7 @@ impl Response {
     }
 }
 
-/// Why there is no response.
+/// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]

@@ -1,4 +1,6 @@
-//! The loops that send: one for each receiver, and one for the heartbeat.
+//! The loops that send requests: a `Worker` for each receiver, and one loop for the heartbeat.
+//!
+//! A worker takes batches from the shared state, sends them, reports the results, and backs off while they all fail.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,49 +14,50 @@ use tokio_util::sync::CancellationToken;
 
 use super::metrics::ReceiverMetrics;
 use super::notifier::Shared;
-use super::queue::{FIRST_BACKOFF, MAX_BACKOFF};
-use super::state::{Batch, DropReason, Outcome};
+use super::protocol::{Batch, Protocol};
+use super::queue::FIRST_BACKOFF;
+use super::state::{DeliveryOutcome, DropReason};
 use super::text::PLAIN;
-use super::{DeliveryError, HEARTBEAT, ReceiverType, Request, Response};
-use super::{alertmanager, cloudevents, healthchecks, slack};
-use crate::bucket::Bucket;
+use super::{DeliveryError, HEARTBEAT, Request, Response};
+use crate::util::bucket::Bucket;
 
+/// A longer `Retry-After` is shortened to this.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
-/// What arrives in this time after a Slack message is merged into the next.
-const DIGEST_INTERVAL: Duration = Duration::from_secs(20);
 
 pub(super) struct Worker {
+    /// The receiver's position in the configuration.
     pub(super) index: usize,
     pub(super) metrics: ReceiverMetrics,
-    pub(super) wake: Arc<Notify>,
+    /// Signalled when the receiver's outbox has something new to send.
+    pub(super) has_work: Arc<Notify>,
+    /// Limits the rate of log lines about failed requests.
     pub(super) error_logs: Bucket,
 }
 
 impl Worker {
-    /// After `stop`, it goes on until the queue is empty or the receiver needs a pause.
+    /// Sends the receiver's notifications. Once `stop` is cancelled, it continues until nothing is ready to be sent or
+    /// it would have to back off.
     pub(super) async fn run(&self, shared: &Shared, stop: &CancellationToken) {
         let mut random = StdRng::seed_from_u64(shared.seed.wrapping_add(self.index as u64));
         let mut backoff = FIRST_BACKOFF;
-        let kind = shared.audience(self.index).receiver.kind;
-        let is_chat = kind == ReceiverType::Slack;
-        // Where a request has one notification, the queue backs off for each, and this only limits the rate.
-        let longest_backoff = if is_chat || kind == ReceiverType::Alertmanager { MAX_BACKOFF } else { FIRST_BACKOFF };
+        let protocol = shared.message_context(self.index).receiver.kind.protocol();
         loop {
-            let (term, (batches, ask_at)) = shared.update(|state| (state.term, state.next(self.index)));
+            let (term, (batches, next_at)) = shared.update(|state| (state.term, state.next(self.index)));
             if batches.is_empty() {
                 tokio::select! {
                     biased;
-                    () = self.wake.notified() => continue,
+                    () = self.has_work.notified() => continue,
                     () = stop.cancelled() => return,
-                    Some(()) = async { sleep_until(ask_at?).await; Some(()) } => continue,
+                    Some(()) = async { sleep_until(next_at?).await; Some(()) } => continue,
                 }
             }
             let outcomes = join_all(batches.into_iter().map(|batch| self.deliver(shared, batch, term))).await;
-            let asked = |outcome: &Outcome| if let Outcome::Retry(after) = outcome { *after } else { None };
-            let mut pause = outcomes.iter().filter_map(asked).max();
-            if outcomes.iter().all(|outcome| matches!(outcome, Outcome::Retry(_))) {
+            let retry_after =
+                |outcome: &DeliveryOutcome| if let DeliveryOutcome::Retry(after) = outcome { *after } else { None };
+            let mut pause = outcomes.iter().filter_map(retry_after).max();
+            if outcomes.iter().all(|outcome| matches!(outcome, DeliveryOutcome::Retry(_))) {
                 pause = pause.max(Some(backoff.mul_f64(random.random_range(0.75..=1.0))));
-                backoff = (backoff * 2).min(longest_backoff);
+                backoff = (backoff * 2).min(protocol.max_backoff());
             } else {
                 backoff = FIRST_BACKOFF;
             }
@@ -62,10 +65,9 @@ impl Worker {
                 if stop.run_until_cancelled(sleep(pause)).await.is_none() {
                     return;
                 }
-            } else if is_chat {
-                // Slack allows one message per second, also at shutdown.
-                let earliest = shared.clock.mono() + Duration::from_secs(1);
-                stop.run_until_cancelled(sleep(DIGEST_INTERVAL)).await;
+            } else if let Some(pacing) = protocol.pacing() {
+                let earliest = shared.clock.mono() + pacing.min_interval;
+                stop.run_until_cancelled(sleep(pacing.interval)).await;
                 if self.metrics.depth.get() > 0 {
                     sleep_until(earliest).await;
                 }
@@ -75,26 +77,26 @@ impl Worker {
         }
     }
 
-    async fn deliver(&self, shared: &Shared, mut batch: Batch, term: u64) -> Outcome {
-        let audience = shared.audience(self.index);
+    /// Sends one batch. The result is recorded only if the leadership `term` has not ended in the meantime.
+    async fn deliver(&self, shared: &Shared, mut batch: Batch, term: u64) -> DeliveryOutcome {
+        let context = shared.message_context(self.index);
         let request = match &mut batch {
-            Batch::Digest(waiting) => {
-                let (request, covered) = slack::digest(waiting, audience);
-                waiting.truncate(covered);
+            Batch::Single { notification, encode } => encode(notification, context),
+            Batch::Digest { notifications, encode } => {
+                let (request, covered) = encode(notifications, context);
+                notifications.truncate(covered);
                 request
             }
-            Batch::Event(notification) => cloudevents::event(notification, audience),
-            Batch::CheckIn(notification) => healthchecks::check_in(notification, audience),
-            Batch::Alerts(updates) => alertmanager::alerts(updates, shared.clock.wall(), audience),
+            Batch::Alerts { updates, encode } => encode(updates, shared.clock.wall(), context),
         };
         let result = shared.send(request).await;
-        if let Some(error) = failure(&result) {
+        if let Some(error) = error_text(&result) {
             self.metrics.errors.inc();
             if self.error_logs.take().is_ok() {
-                tracing::warn!(receiver = %audience.receiver.name, %error, "cannot deliver a notification");
+                tracing::warn!(receiver = %context.receiver.name, %error, "cannot deliver a notification");
             }
         }
-        let outcome = outcome(&result, audience.receiver.kind);
+        let outcome = classify(&result, context.receiver.kind.protocol());
         shared.update(|state| {
             if state.term == term {
                 state.on_outcome(self.index, &batch, outcome);
@@ -104,31 +106,31 @@ impl Worker {
     }
 }
 
-fn outcome(result: &Result<Response, DeliveryError>, kind: ReceiverType) -> Outcome {
-    let Ok(response) = result else { return Outcome::Retry(None) };
+fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn Protocol) -> DeliveryOutcome {
+    let Ok(response) = result else { return DeliveryOutcome::Retry(None) };
     let retry_after = response.retry_after.map(|after| after.min(MAX_RETRY_AFTER));
     match response.status {
-        _ if response.is_success() => Outcome::Sent,
-        429 => Outcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
-        408 | 500.. => Outcome::Retry(retry_after),
-        // A Knative sink responds so while it is not ready or is busy.
-        404 | 409 if kind == ReceiverType::CloudEvents => Outcome::Retry(retry_after),
-        status => Outcome::Dropped(DropReason::Rejected(status)),
+        _ if response.is_success() => DeliveryOutcome::Sent,
+        429 => DeliveryOutcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
+        408 | 500.. => DeliveryOutcome::Retry(retry_after),
+        status if protocol.retries_status(status) => DeliveryOutcome::Retry(retry_after),
+        status => DeliveryOutcome::Dropped(DropReason::Rejected(status)),
     }
 }
 
-/// Leaves out the body, which may repeat the request.
-fn failure(result: &Result<Response, DeliveryError>) -> Option<String> {
+/// Describes a failed request for the log. The response body is left out, because it may echo the request.
+fn error_text(result: &Result<Response, DeliveryError>) -> Option<String> {
     match result {
         Ok(response) => (!response.is_success()).then(|| format!("HTTP status {}", response.status)),
         Err(error) => Some(error.to_string()),
     }
 }
 
-pub(super) fn ping() -> Request {
+pub(super) fn heartbeat_request() -> Request {
     Request::new(HEARTBEAT, "", PLAIN, "cronjob-controller is reconciling.".to_owned())
 }
 
+/// Pings the heartbeat URL each time `Notifier::beat` marks a ping as due. A failed ping is not retried.
 pub(super) async fn heartbeat(shared: &Shared) {
     if shared.config.heartbeat.is_none() {
         return;
@@ -139,7 +141,7 @@ pub(super) async fn heartbeat(shared: &Shared) {
         if !shared.update(|state| std::mem::take(&mut state.heartbeat_due)) {
             continue;
         }
-        if let Some(error) = failure(&shared.send(ping()).await) {
+        if let Some(error) = error_text(&shared.send(heartbeat_request()).await) {
             failed.inc();
             tracing::warn!(%error, "cannot ping the heartbeat URL");
         } else {

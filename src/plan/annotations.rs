@@ -1,103 +1,79 @@
-//! From annotations to a [`RunPolicy`]. Each problem names the annotation and says what to write.
+//! Parses the annotations of a CronJob into a [`RunPolicy`]. Each problem that it reports names the annotation and says
+//! what to write instead.
+//!
+//! Begin with [`RunPolicy::parse_trusted`]. The submodule `table` lists the annotations, each with its parse function.
+//! This file has what concerns all of them: unknown keys, checks across annotations, and helpers for values.
 
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzz;
+mod table;
 
 use chrono::TimeDelta;
 
-use super::moment::unquoted;
-use super::{
-    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Moment, Pool, ProblemKind, RunPolicy, RunRequest,
-    duration, stable_hash, subscription, upstream,
-};
-use crate::model::{
-    CronJob, HISTORY_ANNOTATION, JobController, KeepOutput, Kinds, NotificationKind, PREVIOUS_MANAGERS_ANNOTATION,
-    Policy,
-};
+use self::table::{ANNOTATIONS, Annotation, AnnotationInput, AnnotationKind, PolicyDraft};
+use super::user_time::unquoted;
+use super::{MissedRuns, Mistake, ProblemKind, RunPolicy, duration};
+use crate::model::{CronJob, HISTORY_ANNOTATION, Kinds, NotificationKind, PREVIOUS_MANAGERS_ANNOTATION, Policy};
 use crate::schedule::Zone;
 
+/// The prefix of the keys of this controller's annotations and labels.
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
-/// The annotations that users write, without [`PREFIX`]. The first [`POLICIES`] are policies.
-const ANNOTATIONS: [&str; 25] = [
-    "jitter",
-    "missed-runs",
-    "missed-runs-limit",
-    "pause-until",
-    "not-before",
-    "not-after",
-    "exclude",
-    "calendar",
-    "dst",
-    "schedules",
-    "max-active",
-    "max-duration",
-    "pause-after-failures",
-    "pool",
-    "after",
-    "resume",
-    "run.ID",
-    "lint-ignore",
-    "starting-deadline-seconds",
-    "job-controller",
-    "ping",
-    "notify",
-    "notify-on",
-    "succeed-within",
-    "keep-output",
-];
-const POLICIES: usize = 15;
-/// Our annotations that users do not write.
-const RECORDS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
-pub(super) const LONGEST_VALUE_BYTES: usize = 4096;
-pub(crate) const MOST_REQUESTS: usize = 10;
-const MOST_WARNINGS: usize = 100;
-const DEFAULT_MISSED_RUNS: u32 = 100;
+/// The annotations with [`PREFIX`] that this program writes for itself. They are not part of the policy.
+const INTERNAL_ANNOTATIONS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
+pub(super) const MAX_VALUE_BYTES: usize = 4096;
+/// How many `run.ID` annotations a CronJob can have at once.
+pub(crate) const MAX_REQUESTS: usize = 10;
+const MAX_WARNINGS: usize = 100;
 
 impl RunPolicy {
-    /// `None` if `cronjob` has no policy annotation.
+    /// Like [`Self::parse_trusted`], with all keys trusted.
     #[cfg(any(test, fuzzing))]
     pub(crate) fn parse<'a>(cronjob: &CronJob, annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Self> {
         Self::parse_trusted(cronjob, annotations, |_| true)
     }
 
-    /// Ignores, with a warning, the annotations whose key is not trusted.
+    /// Parses the key-value pairs `annotations`. Returns `None` if none of them is for this controller.
+    ///
+    /// An annotation for whose key `is_trusted` returns false is ignored with a warning.
     pub(crate) fn parse_trusted<'a>(
         cronjob: &CronJob,
         annotations: impl Iterator<Item = (&'a str, &'a str)>,
         is_trusted: impl Fn(&str) -> bool,
     ) -> Option<Self> {
-        let ours = annotations.filter(|(key, _)| key.starts_with("cronjob-controller") && !RECORDS.contains(key));
+        // This matches more than `PREFIX`, so that a misspelled prefix gets a warning.
+        let ours =
+            annotations.filter(|(key, _)| key.starts_with("cronjob-controller") && !INTERNAL_ANNOTATIONS.contains(key));
         let mut ours = ours.filter_map(|(full, value)| Some((full, full.split_once('/')?.1, value.trim()))).peekable();
         ours.peek()?;
-        let (mut policy, mut limit) = (Self::default(), None);
+        let mut draft = PolicyDraft::default();
         for (full, key, value) in ours {
             if !full.starts_with(PREFIX) {
                 let misspelled = || Mistake::new("the prefix is misspelled", format!("rename it to {PREFIX}{key}"));
-                policy.warn(full, ProblemKind::Ignored, misspelled);
+                draft.policy.warn(full, ProblemKind::Ignored, misspelled);
             } else if !is_trusted(full) {
                 let why = "metadata.managedFields does not show that it was set on the CronJob itself, rather than \
                            through its status subresource";
-                policy.warn(full, ProblemKind::Ignored, || {
+                draft.policy.warn(full, ProblemKind::Ignored, || {
                     Mistake::new(why, "if you want it, remove it and set it again")
                 });
-            } else if let Some(id) = key.strip_prefix("run.") {
-                policy
-                    .add_request(id, value)
-                    .unwrap_or_else(|mistake| policy.warn(full, ProblemKind::Ignored, || mistake));
-            } else if let Some(mistakes) = subscription::set(&mut policy.subscription, key, value) {
-                mistakes.into_iter().for_each(|mistake| policy.warn(full, ProblemKind::Doubtful, || mistake));
-            } else if !ANNOTATIONS.contains(&key) {
-                policy.warn(full, ProblemKind::Ignored, || unknown(key));
-            } else {
-                match policy.set(cronjob, key, value, &mut limit) {
-                    Ok(doubts) => {
-                        doubts.into_iter().for_each(|doubt| policy.warn(full, ProblemKind::Doubtful, || doubt))
+            } else if let Some(annotation) = Annotation::find(key) {
+                match annotation.apply(&mut draft, AnnotationInput { cronjob, key, value }) {
+                    Ok(warnings) => {
+                        for warning in warnings {
+                            draft.policy.warn(full, ProblemKind::Doubtful, || warning);
+                        }
                     }
-                    Err(mistake) => policy.errors.push(mistake.of(full, ProblemKind::Invalid)),
+                    Err(mistake) if annotation.kind.holds_runs_if_invalid() => {
+                        draft.policy.errors.push(mistake.of(full, ProblemKind::Invalid));
+                    }
+                    Err(mistake) => draft.policy.warn(full, ProblemKind::Ignored, || mistake),
                 }
+            } else {
+                draft.policy.warn(full, ProblemKind::Ignored, || unknown(key));
             }
         }
-        policy.check_combinations(cronjob, limit);
+        let PolicyDraft { mut policy, missed_runs_limit } = draft;
+        policy.check_combinations(cronjob, missed_runs_limit);
         Some(policy)
     }
 
@@ -109,105 +85,8 @@ impl RunPolicy {
         seconds.map_or_else(|| length(value, expected, is_whole).map(|length| length.num_seconds()), Ok)
     }
 
-    /// Applies an annotation of [`ANNOTATIONS`], and returns what is doubtful about its value.
-    fn set(
-        &mut self,
-        cronjob: &CronJob,
-        key: &str,
-        value: &str,
-        limit: &mut Option<u32>,
-    ) -> Result<Vec<Mistake>, Mistake> {
-        let (word, mut doubts) = (unquoted(value), Vec::new());
-        match key {
-            "ping" => self.ping = Some(stable_hash([value])),
-            // These decide no run, so a mistake holds none.
-            "keep-output" => {
-                let is_on = word.to_ascii_lowercase().parse::<bool>();
-                self.keep_output = if is_on == Ok(true) { KeepOutput::Yes } else { KeepOutput::No };
-                if is_on.is_err() {
-                    self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || {
-                        Mistake::expected(value, "true or false")
-                    });
-                }
-            }
-            "succeed-within" if word.eq_ignore_ascii_case("none") => {}
-            "succeed-within" => match length(value, "a duration such as 30m or 2h, or none", |it| it.num_seconds() > 0)
-            {
-                Ok(within) => self.succeed_within = Some(within),
-                Err(mistake) => self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ignored, || mistake),
-            },
-            _ if value.len() > LONGEST_VALUE_BYTES => {
-                return Err(too_long(if key == "exclude" {
-                    "put long lists of dates in a calendar"
-                } else {
-                    "shorten it"
-                }));
-            }
-            "jitter" => {
-                let max =
-                    length(value, "a duration such as 90s or 10m, at most 168h", |max| max <= TimeDelta::days(7))?;
-                self.jitter =
-                    Some(Jitter { max, hash: stable_hash([&*cronjob.key.namespace, "/", &cronjob.key.name]) });
-            }
-            "missed-runs" => {
-                self.missed_runs = match &*word.to_ascii_lowercase() {
-                    "latest" => MissedRuns::Latest,
-                    "skip" => MissedRuns::Skip,
-                    "all" => MissedRuns::All { limit: DEFAULT_MISSED_RUNS },
-                    _ => return Err(Mistake::expected(value, "latest, skip or all")),
-                }
-            }
-            "missed-runs-limit" => *limit = Some(number(value)?),
-            "pause-until" => self.pause_until = Some(Moment::parse(value)?),
-            "not-before" => self.not_before = Some(Moment::parse(value)?),
-            "not-after" => self.not_after = Some(Moment::parse_end(value)?),
-            "exclude" => (self.exclude, doubts) = Exclusions::parse(value)?,
-            "calendar" if is_name(word, 253) => self.calendar = Some(word.into()),
-            "calendar" => {
-                return Err(Mistake::expected(value, "the name of one ConfigMap in the namespace of the CronJob"));
-            }
-            "dst" => {
-                let dst = [Dst::Auto, Dst::Once].into_iter().find(|dst| word.eq_ignore_ascii_case(dst.as_str()));
-                self.dst = dst
-                    .ok_or_else(|| Mistake::expected(value, "auto (recommended) or once, or remove the annotation"))?;
-            }
-            "schedules" => {
-                (self.schedules, doubts) = Expressions::parse(value).map(|(it, doubts)| (Some(it), doubts))?
-            }
-            "max-active" => self.max_active = Some(number(value)?),
-            "max-duration" => {
-                self.max_duration = Some(length(value, "a duration such as 30m or 48h", |max| max.num_seconds() > 0)?);
-            }
-            "pause-after-failures" => self.pause_after_failures = Some(number(value)?),
-            "pool" => self.pool = Some(Pool::parse(value)?),
-            "after" => self.after = upstream::parse(value)?,
-            "resume" => self.resume = Some(stable_hash([value])),
-            "job-controller" => {
-                self.job_controller = Some(match &*word.to_ascii_lowercase() {
-                    "built-in" | "builtin" => JobController::BuiltIn,
-                    "cronjob-controller" => JobController::Configured,
-                    _ => return Err(Mistake::expected(value, "built-in or cronjob-controller")),
-                });
-            }
-            "starting-deadline-seconds" => self.starting_deadline_s = Some(Self::parse_deadline_s(value)?),
-            // Only `lint` reads `lint-ignore`.
-            _ => {}
-        }
-        self.is_set |= key == "resume" || is_policy(key) && key != "missed-runs-limit";
-        Ok(doubts)
-    }
-
-    fn add_request(&mut self, id: &str, value: &str) -> Result<(), Mistake> {
-        if self.requests.len() == MOST_REQUESTS {
-            return Err(Mistake::new(
-                format!("a CronJob takes {MOST_REQUESTS} requests"),
-                "remove those that are done",
-            ));
-        }
-        self.requests.push(RunRequest::parse(id, value)?);
-        Ok(())
-    }
-
+    /// Applies `limit`, the value of `missed-runs-limit`, and reports the annotations that conflict with each other or
+    /// with the spec.
     fn check_combinations(&mut self, cronjob: &CronJob, limit: Option<u32>) {
         match (&mut self.missed_runs, limit) {
             (MissedRuns::All { limit }, Some(given)) => *limit = given,
@@ -238,39 +117,46 @@ impl RunPolicy {
         }
     }
 
+    /// Warns that the annotation `key` has no effect without `setting`.
     fn needs(&mut self, key: &str, setting: &str) {
         let mistake =
             || Mistake::new(format!("it has no effect without {setting}"), "set that, or remove the annotation");
         self.warn(&format!("{PREFIX}{key}"), ProblemKind::Ineffective, mistake);
     }
 
-    /// An object can have thousands of unknown keys, so the search for a fix stops with the warnings.
+    /// Adds a warning, unless there are too many already. `mistake` is a closure because an object can have thousands
+    /// of unknown keys, and finding a suggestion for each would be slow.
     fn warn(&mut self, key: &str, kind: ProblemKind, mistake: impl FnOnce() -> Mistake) {
-        if self.warnings.len() < MOST_WARNINGS {
+        if self.warnings.len() < MAX_WARNINGS {
             self.warnings.push(mistake().of(key, kind));
         }
     }
 }
 
-/// Whether the annotation sets a policy that the built-in controller lacks. Requests are not policies.
+/// Whether the annotation with this full key configures a scheduling policy that the upstream controllers lack. A
+/// request for a run is not a policy.
 pub(crate) fn is_policy_key(key: &str) -> bool {
-    key.strip_prefix(PREFIX).is_some_and(is_policy)
+    kind_of(key).is_some_and(AnnotationKind::is_policy)
 }
 
-fn is_policy(key: &str) -> bool {
-    ANNOTATIONS[..POLICIES].contains(&key)
-}
-
+/// Whether this full key is that of a `run.ID` annotation, which requests a manual run or a backfill.
 pub(crate) fn is_request_key(key: &str) -> bool {
-    key.strip_prefix(PREFIX).is_some_and(|key| key.starts_with("run."))
+    kind_of(key) == Some(AnnotationKind::Request)
 }
 
+/// The kind of the annotation with this full key, or `None` if the table does not have it.
+fn kind_of(key: &str) -> Option<AnnotationKind> {
+    let annotation = Annotation::find(key.strip_prefix(PREFIX)?)?;
+    Some(annotation.kind)
+}
+
+/// The warning for a key that is not in the table. It suggests the most similar known key.
 fn unknown(key: &str) -> Mistake {
     if matches!(key, "managed" | "metrics" | "observed") {
         return Mistake::new("it is not an annotation", "set it as a label");
     }
     let key = key.to_ascii_lowercase();
-    let similar = ANNOTATIONS.into_iter().map(|known| (strsim::jaro_winkler(&key, known), known));
+    let similar = ANNOTATIONS.iter().map(|known| (strsim::jaro_winkler(&key, known.key), known.key));
     let fix = match similar.max_by(|one, other| one.0.total_cmp(&other.0)) {
         Some((0.7.., nearest)) => format!("did you mean {PREFIX}{nearest}?"),
         _ => format!("remove it, or give it another prefix than {PREFIX}"),
@@ -279,19 +165,22 @@ fn unknown(key: &str) -> Mistake {
 }
 
 pub(super) fn too_long(fix: &str) -> Mistake {
-    Mistake::new(format!("longer than {LONGEST_VALUE_BYTES} bytes"), fix)
+    Mistake::new(format!("longer than {MAX_VALUE_BYTES} bytes"), fix)
 }
 
+/// Whether `text` consists of 1 to `longest` ASCII letters, digits, dashes, underscores and dots.
 pub(super) fn is_name(text: &str, longest: usize) -> bool {
     (1..=longest).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }
 
+/// Parses a number from 1 to 1000.
 pub(super) fn number(text: &str) -> Result<u32, Mistake> {
     let number = unquoted(text).parse().ok().filter(|number| (1..=1000).contains(number));
     number.ok_or_else(|| Mistake::expected(text, "a number from 1 to 1000"))
 }
 
-/// A duration of up to 292 years, like Go's, so that adding it to a time cannot overflow.
+/// Parses a duration that `is_valid` accepts. `expected` describes the valid values for the error message. Like Go's
+/// `Duration`, the result is at most 292 years, so adding it to a time cannot overflow.
 fn length(text: &str, expected: &str, is_valid: impl Fn(TimeDelta) -> bool) -> Result<TimeDelta, Mistake> {
     let general = || Mistake::expected(text, expected);
     let length =

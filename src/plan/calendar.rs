@@ -1,4 +1,9 @@
-//! A calendar: a ConfigMap whose values are lists of exclusions or iCalendar files.
+//! Parses a calendar: a ConfigMap that lists the times at which the CronJobs that name it skip their runs. Each of its
+//! values is either a list in the syntax of the annotation `exclude`, or an iCalendar file (RFC 5545).
+//!
+//! Begin with [`Calendar::parse_fields`]. An iCalendar file passes through these submodules: `icalendar` splits it into
+//! components, `series` resolves revised and moved events, `event` reads each event, and `recurrence` expands its
+//! `RRULE`s. `omission` collects the warnings.
 
 mod event;
 mod extent;
@@ -16,41 +21,46 @@ use std::sync::Arc;
 
 use self::extent::Extent;
 use self::omission::{Omission, Omissions};
-use super::exclusions::{ListReader, MOST_WARNINGS};
+use super::exclusions::{ListReader, MAX_WARNINGS};
 use super::problem::CalendarField;
-use super::{Exclusions, Mistake, PREFIX, Problem, ProblemKind, offset};
+use super::{Exclusions, Mistake, PREFIX, PolicyProblem, ProblemKind, offset};
 use crate::model::{ObjectKey, Uid, WallTime};
 use crate::schedule::Zone;
 
 /// Only ConfigMaps with this label set to `true` are watched.
 pub(crate) const CALENDAR_LABEL: &str = "cronjob-controller.dev/calendar";
+/// How many days before the last excluded day the warning about the end of a calendar begins.
 const NOTICE_DAYS: i64 = 30;
-/// Other calendars than feeds whose dates lie closer together are taken to be one-off freezes, which need no extension.
+/// A calendar whose dates span fewer days than this is assumed to be a one-off freeze, unless it is a holiday feed. It
+/// gets no warning before it ends.
 const SHORTEST_SERIES_DAYS: i64 = 180;
 
+/// A parsed calendar ConfigMap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Calendar {
     pub(crate) key: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) resource_version: Box<str>,
-    pub(crate) exclusions: Result<Arc<Exclusions>, Problem>,
-    pub(crate) warnings: Vec<Problem>,
-    /// Whether it has all-day events, as a holiday feed does.
+    /// An error keeps all runs of the CronJobs that use the calendar from starting.
+    pub(crate) exclusions: Result<Arc<Exclusions>, PolicyProblem>,
+    pub(crate) warnings: Vec<PolicyProblem>,
+    /// Whether it has all-day iCalendar events, as a holiday feed does.
     pub(crate) is_feed: bool,
 }
 
 impl Calendar {
-    fn new(key: ObjectKey, exclusions: Result<Arc<Exclusions>, Problem>) -> Self {
+    fn new(key: ObjectKey, exclusions: Result<Arc<Exclusions>, PolicyProblem>) -> Self {
         let (uid, resource_version) = Default::default();
         Self { key, uid, resource_version, exclusions, warnings: Vec::new(), is_feed: false }
     }
 
-    /// A calendar that cannot be used; see [`CalendarField::path`].
+    /// A calendar with an error in the field `path`. See [`CalendarField::path`] for the meaning of `None`.
     pub(crate) fn unusable(key: ObjectKey, path: Option<String>, mistake: Mistake) -> Self {
         let problem = problem(&key, path, ProblemKind::InvalidCalendar, mistake);
         Self::new(key, Err(problem))
     }
 
+    /// The calendar for a ConfigMap that was not found.
     pub(crate) fn missing(key: ObjectKey) -> Self {
         Self::unusable(
             key,
@@ -59,17 +69,17 @@ impl Calendar {
         )
     }
 
-    /// `data` has the names and values of the field `data`.
+    /// Parses the keys and values of the ConfigMap's `data`.
     #[cfg(any(test, fuzzing))]
     pub(crate) fn parse<'a>(key: ObjectKey, data: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         Self::parse_fields(key, data.map(|(name, text)| (format!("data.{name}"), text)))
     }
 
-    /// `fields` has the path and the text of each value.
+    /// Parses the values of a ConfigMap. `fields` has the path of each, such as `data.holidays`, and its text.
     pub(crate) fn parse_fields<'a>(key: ObjectKey, fields: impl Iterator<Item = (String, &'a str)>) -> Self {
         let (mut lists, mut files, mut warnings) = (ListReader::default(), Vec::new(), Vec::new());
         let mut warn = |path: &str, kind: fn(CalendarField) -> ProblemKind, mistake| {
-            if warnings.len() < 2 * MOST_WARNINGS {
+            if warnings.len() < 2 * MAX_WARNINGS {
                 warnings.push(problem(&key, Some(path.to_owned()), kind, mistake));
             }
         };
@@ -106,9 +116,9 @@ impl Calendar {
         Self { warnings, is_feed, ..Self::new(key, exclusions) }
     }
 
-    /// A warning if no excluded day is left, or if the last one is near and the calendar looks as if more should follow.
-    /// Its text does not change from day to day.
-    pub(crate) fn ending(&self, now: WallTime, zone: Zone) -> Option<Problem> {
+    /// A warning if the calendar excludes no day in the future, or if its last day is near and it looks as if more
+    /// should follow. The text of the warning does not change from day to day.
+    pub(crate) fn ending(&self, now: WallTime, zone: Zone) -> Option<PolicyProblem> {
         let exclusions = self.exclusions.as_ref().ok().filter(|exclusions| !exclusions.is_endless())?;
         let today = now.checked_add_signed(offset(zone, now))?.date_naive();
         let add = if self.is_feed { "load a newer iCalendar file" } else { "add the coming dates" };
@@ -128,7 +138,13 @@ impl Calendar {
     }
 }
 
-fn problem(key: &ObjectKey, path: Option<String>, kind: fn(CalendarField) -> ProblemKind, mistake: Mistake) -> Problem {
+/// Attributes a `mistake` in the ConfigMap `key` to the annotation `calendar`.
+fn problem(
+    key: &ObjectKey,
+    path: Option<String>,
+    kind: fn(CalendarField) -> ProblemKind,
+    mistake: Mistake,
+) -> PolicyProblem {
     mistake.of(&format!("{PREFIX}calendar"), kind(CalendarField { config_map: key.clone(), path }))
 }
 

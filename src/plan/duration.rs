@@ -1,16 +1,19 @@
-//! Durations as users write them, in annotations and flags. A spelling is accepted if it has only one meaning.
+//! Parses durations as users write them in annotations and flags. A spelling is accepted if it has only one meaning.
 
 use std::time::Duration;
 
-use super::moment::unquoted;
+use super::user_time::unquoted;
 use crate::schedule::parse_duration_ns;
 
 const SECOND_NS: u128 = 1_000_000_000;
 
+/// Why a text is not accepted as a duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DurationError {
+pub(crate) enum DurationSyntaxError {
     Invalid,
+    /// A number without a unit.
     NoUnit(u32),
+    /// A capital `M`, which could mean minutes or months.
     MinutesOrMonths,
     /// Months and years, whose lengths vary.
     CalendarUnit,
@@ -18,8 +21,8 @@ pub(crate) enum DurationError {
     Colon,
 }
 
-impl DurationError {
-    /// `None` if only an example helps, which the caller chooses.
+impl DurationSyntaxError {
+    /// Specific advice for this error. If there is none, the caller should show an example of a valid value.
     pub(crate) fn fix(self) -> Option<String> {
         Some(match self {
             Self::Invalid => return None,
@@ -31,44 +34,44 @@ impl DurationError {
     }
 }
 
-/// `1h30m`, `1.5d`, `2 weeks, 1 day`, `PT30M`, `01:30:00` or `0`. A day has 24 hours.
-pub(crate) fn parse(text: &str) -> Result<Duration, DurationError> {
+/// Parses a duration such as `1h30m`, `1.5d`, `2 weeks, 1 day`, `PT30M`, `01:30:00` or `0`. A day has 24 hours.
+pub(crate) fn parse(text: &str) -> Result<Duration, DurationSyntaxError> {
     let text = unquoted(text);
-    // Jitter offsets depend on how Go rounds.
+    // Go's syntax comes first, because jitter offsets depend on the exact value and so on how Go rounds fractions.
     if let Ok(ns) = parse_duration_ns(text) {
-        return u64::try_from(ns).map(Duration::from_nanos).map_err(|_| DurationError::Invalid);
+        return u64::try_from(ns).map(Duration::from_nanos).map_err(|_| DurationSyntaxError::Invalid);
     }
     if let Ok(number) = text.parse() {
-        return Err(DurationError::NoUnit(number));
+        return Err(DurationSyntaxError::NoUnit(number));
     }
     let ns = if let Some(iso) = text.strip_prefix(['P', 'p']) {
         match iso.split_once(['T', 't']).unwrap_or((iso, "0s")) {
             ("", time) if !iso.is_empty() => sum_ns(&time.to_ascii_lowercase())?,
-            (days, _) if days.contains(['M', 'm']) => return Err(DurationError::CalendarUnit),
+            (days, _) if days.contains(['M', 'm']) => return Err(DurationSyntaxError::CalendarUnit),
             (days, time) => sum_ns(days)?.saturating_add(sum_ns(&time.to_ascii_lowercase())?),
         }
     } else {
         let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         match text.split(':').collect::<Vec<_>>()[..] {
-            [one, other] if is_number(one) && is_number(other) => return Err(DurationError::Colon),
+            [one, other] if is_number(one) && is_number(other) => return Err(DurationSyntaxError::Colon),
             [h, m, s] if [h, m, s].into_iter().all(is_number) => sum_ns(&format!("{h}h{m}m{s}s"))?,
             _ => sum_ns(text.strip_prefix('+').unwrap_or(text))?,
         }
     };
-    let seconds = u64::try_from(ns / SECOND_NS).map_err(|_| DurationError::Invalid)?;
+    let seconds = u64::try_from(ns / SECOND_NS).map_err(|_| DurationSyntaxError::Invalid)?;
     Ok(Duration::new(seconds, (ns % SECOND_NS) as u32))
 }
 
-/// One or more numbers, each with a unit.
-fn sum_ns(text: &str) -> Result<u128, DurationError> {
+/// Parses one or more numbers, each with a unit, and returns their sum in nanoseconds.
+fn sum_ns(text: &str) -> Result<u128, DurationSyntaxError> {
     let (mut rest, mut total) = (text, 0u128);
     loop {
         let (number, after) = split_while(rest, |c| c.is_ascii_digit() || c == '.');
         let (unit, after) = split_while(after.trim_start(), char::is_alphabetic);
-        let number: f64 = number.parse().map_err(|_| DurationError::Invalid)?;
+        let number: f64 = number.parse().map_err(|_| DurationSyntaxError::Invalid)?;
         // Beside hours or seconds, a capital M can only be minutes.
         if unit == "M" && !text.contains(['H', 'h']) && !after.ends_with(['S', 's']) {
-            return Err(DurationError::MinutesOrMonths);
+            return Err(DurationSyntaxError::MinutesOrMonths);
         }
         let unit_ns = unit_ns(&unit.to_ascii_lowercase())?;
         let fraction_ns = (number.fract() * unit_ns as f64).round() as u128;
@@ -85,8 +88,8 @@ fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|c| !belongs(c)).unwrap_or(text.len()))
 }
 
-fn unit_ns(unit: &str) -> Result<u128, DurationError> {
-    // Two letters keep their `s`: `ms` is not the plural of `m`.
+fn unit_ns(unit: &str) -> Result<u128, DurationSyntaxError> {
+    // Remove a plural `s`, except from a unit of two letters: `ms` is not the plural of `m`.
     let singular = unit.strip_suffix('s').filter(|singular| singular.chars().count() > 1);
     Ok(match singular.unwrap_or(unit) {
         "ns" | "nanosecond" => 1,
@@ -97,14 +100,14 @@ fn unit_ns(unit: &str) -> Result<u128, DurationError> {
         "h" | "hr" | "hour" => 3_600 * SECOND_NS,
         "d" | "day" => 86_400 * SECOND_NS,
         "w" | "wk" | "week" => 604_800 * SECOND_NS,
-        "mo" | "month" | "y" | "yr" | "year" => return Err(DurationError::CalendarUnit),
-        _ => return Err(DurationError::Invalid),
+        "mo" | "month" | "y" | "yr" | "year" => return Err(DurationSyntaxError::CalendarUnit),
+        _ => return Err(DurationSyntaxError::Invalid),
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::DurationError::*;
+    use super::DurationSyntaxError::*;
     use super::*;
 
     #[test]
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_spellings_are_told_apart_from_invalid_ones() {
+    fn ambiguous_spellings_get_another_error_than_invalid_ones() {
         for (error, texts) in [
             (NoUnit(60), &["60", "\"60\""][..]),
             (MinutesOrMonths, &["1M", "1 M", "1M2D"]),

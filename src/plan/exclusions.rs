@@ -1,4 +1,10 @@
-//! Dates, periods and recurring windows in which runs are skipped, merged so that a look-up is a few binary searches.
+//! The times at which runs are skipped: the dates, periods and recurring windows of the annotation `exclude` or of a
+//! calendar.
+//!
+//! Begin with [`Exclusions`]. The submodule `syntax` parses a list into [`Rule`]s. Those are merged into sorted periods
+//! (`spans`) and tables (`recurring`), so that looking up a time takes only a few binary searches.
+//!
+//! An `i64` time counts seconds since 1970. A local time is counted as if it were UTC.
 
 mod recurring;
 mod rule;
@@ -14,24 +20,30 @@ use self::recurring::Recurring;
 use self::rule::{DAY_S, date_of, day_of};
 pub(super) use self::rule::{Days, Rule, midnight_s};
 use self::spans::Spans;
-pub(super) use self::syntax::{ListReader, MOST_WARNINGS};
-use super::{Mistake, Moment};
+pub(super) use self::syntax::{ListReader, MAX_WARNINGS};
+use super::{Mistake, UserTime};
 use crate::model::WallTime;
 use crate::schedule::Zone;
 
-/// How often one look-up passes from one kind of rule, or one day of a recurring rule, to the next.
-pub(super) const MOST_STEPS: usize = 64;
-const MOST_COUNTED_DAYS: usize = 3 * 366;
+/// Limits the work of finding the end of an excluded period. A step goes from one kind of rule to the next, or from one
+/// day of a recurring rule to the next.
+pub(super) const MAX_STEPS: usize = 64;
+const MAX_COUNTED_DAYS: usize = 3 * 366;
 const LOOK_UPS_PER_DAY: usize = 8;
+/// Stands for "no end". It is small enough that adding to it does not overflow.
 const FOREVER: i64 = i64::MAX / 2;
 
+/// A set of excluded times. It is cheap to clone, and the default is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Exclusions(Option<Arc<Merged>>);
 
 #[derive(Debug, PartialEq, Eq)]
 struct Merged {
+    /// Periods in UTC.
     exact: Spans,
+    /// Periods in the time zone of the CronJob.
     local: Spans,
+    /// Rules that repeat from day to day, in the time zone of the CronJob.
     recurring: Recurring,
 }
 
@@ -43,7 +55,7 @@ pub(crate) struct ExcludedDays {
 }
 
 impl Exclusions {
-    /// The exclusions, and warnings about entries that may not mean what their author meant.
+    /// Parses a list of exclusions. Also returns warnings about entries that may not mean what their author meant.
     pub(crate) fn parse(text: &str) -> Result<(Self, Vec<Mistake>), Mistake> {
         let mut reader = ListReader::default();
         let warnings = reader.read(text)?;
@@ -64,16 +76,17 @@ impl Exclusions {
         Self((!rules.is_empty()).then(|| Arc::new(merged)))
     }
 
-    /// If `at` is excluded, the end of the excluded stretch, or [`WallTime::MAX_UTC`] if it has none. For a stretch
-    /// that takes more than [`MOST_STEPS`] steps, the time reached; it may be excluded too.
+    /// If `at` is excluded, the end of the excluded period, or [`WallTime::MAX_UTC`] if it has none. If finding the end
+    /// takes more than [`MAX_STEPS`] steps, the result is the time that the search reached, which may be excluded too.
     pub(crate) fn excluded_until(&self, at: WallTime, zone: Zone) -> Option<WallTime> {
-        self.end_within(at, zone, MOST_STEPS)
+        self.end_within(at, zone, MAX_STEPS)
     }
 
     pub(crate) fn contains(&self, at: WallTime, zone: Zone) -> bool {
         self.end_within(at, zone, 1).is_some()
     }
 
+    /// Like [`Self::excluded_until`], with the given limit on the steps.
     fn end_within(&self, at: WallTime, zone: Zone, mut steps: usize) -> Option<WallTime> {
         let (merged, mut end) = (self.0.as_deref()?, at.timestamp());
         while steps > 0 {
@@ -87,12 +100,13 @@ impl Exclusions {
         (end > at.timestamp()).then(|| WallTime::from_timestamp(end, 0).unwrap_or(WallTime::MAX_UTC))
     }
 
-    /// Counts what `lists` exclude together from `from` to `to`, both included, over at most three years.
+    /// Counts the days from `from` to `to`, both included, that `lists` together exclude. At most three years are
+    /// counted.
     pub(crate) fn days_within(lists: &[&Self], from: NaiveDate, to: NaiveDate, zone: Zone) -> ExcludedDays {
-        let start = |date: NaiveDate| Moment::Local(date.and_time(NaiveTime::MIN)).resolve(zone);
+        let start = |date: NaiveDate| UserTime::Local(date.and_time(NaiveTime::MIN)).resolve(zone);
         let (mut count, mut reached) = (ExcludedDays::default(), WallTime::MIN_UTC);
         let dates = from.iter_days().zip(from.iter_days().skip(1));
-        for (date, next) in dates.take(MOST_COUNTED_DAYS).take_while(|(date, _)| *date <= to) {
+        for (date, next) in dates.take(MAX_COUNTED_DAYS).take_while(|(date, _)| *date <= to) {
             let (begin, end) = (start(date), start(next));
             reached = reached.max(begin);
             for _ in 0..LOOK_UPS_PER_DAY {
@@ -115,6 +129,7 @@ impl Exclusions {
         count
     }
 
+    /// Whether a weekly or yearly rule goes on excluding times forever.
     pub(super) fn is_endless(&self) -> bool {
         self.0.as_ref().is_some_and(|merged| merged.recurring.is_endless())
     }
@@ -131,12 +146,13 @@ impl Exclusions {
 }
 
 impl Merged {
-    /// If a rule in local time excludes `at`, a later time up to which such rules exclude everything.
+    /// If a rule in local time excludes `at`, a later time in UTC up to which such rules exclude everything.
     fn end_in_zone(&self, at: WallTime, zone: Zone, steps: &mut usize) -> Option<i64> {
         let (at_s, offset_s) = (at.timestamp(), i64::from(zone.offset_s(at)));
         let mut end = self.local_end(at_s + offset_s, steps)?;
         let change = zone.next_change(at).map_or(FOREVER, |change| change.timestamp());
-        // An offset is less than a day, so no clock change that is two days from both ends leads out of the stretch.
+        // The result normally stops at the next clock change. But a UTC offset is less than a day, so a clock change
+        // that is two days from both ends of the excluded period cannot move the local time out of it.
         let is_far = change - at_s > 2 * DAY_S;
         while *steps > 0
             && (is_far || end - offset_s < change)
@@ -147,6 +163,7 @@ impl Merged {
         Some((end - offset_s).min(change).max(if is_far { end - DAY_S } else { at_s }))
     }
 
+    /// If the local time `local` is excluded, a later local time up to which everything is.
     fn local_end(&self, local: i64, steps: &mut usize) -> Option<i64> {
         self.local.end_after(local).or_else(|| self.recurring.end_after(local, steps))
     }

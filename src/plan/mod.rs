@@ -1,15 +1,21 @@
-//! Which runs a CronJob has, from its schedule, its policy annotations and its calendar. The controller, shadow mode,
-//! the commands and the dashboard all ask a [`Plan`]. It does no I/O and reads no clock.
+//! Decides which runs a CronJob has, from its schedule, its annotations and its calendar. This module does no I/O and
+//! does not read the clock.
+//!
+//! Begin with [`Plan`], which the controller, shadow mode, the commands and the dashboard all use. It combines:
+//! - [`CronJobObject`], a CronJob with its parsed annotations ([`RunPolicy`]) and its run history;
+//! - [`Times`], the scheduled times, and [`Exclusions`] and [`Calendar`], the times at which runs are skipped;
+//! - [`PendingRuns`], which follows from them: the runs that are due, the one to start, and the next one.
+//!
+//! Throughout, a parameter `local` is the default time zone, which applies to a CronJob that does not set its own.
 
-mod agenda;
 mod annotations;
 mod calendar;
 pub(crate) mod duration;
 mod exclusions;
 mod list;
 mod load;
-pub(crate) mod moment;
 mod object;
+mod pending_runs;
 mod policy;
 mod pool;
 mod problem;
@@ -18,68 +24,77 @@ mod run;
 mod subscription;
 mod times;
 mod upstream;
+pub(crate) mod user_time;
 mod zones;
 
 use std::sync::Arc;
 
 use chrono::Days;
 
-pub(crate) use self::agenda::{Agenda, Budget, Rejection};
-pub(crate) use self::annotations::{MOST_REQUESTS, PREFIX, is_policy_key, is_request_key};
+pub(crate) use self::annotations::{MAX_REQUESTS, PREFIX, is_policy_key, is_request_key};
 pub(crate) use self::calendar::{CALENDAR_LABEL, Calendar};
 pub(crate) use self::exclusions::{ExcludedDays, Exclusions};
 use self::list::entries;
 pub(crate) use self::load::starts_per_minute;
-pub(crate) use self::moment::Moment;
-use self::moment::offset;
 pub(crate) use self::object::CronJobObject;
+pub(crate) use self::pending_runs::{Budget, PendingRuns, Rejection};
 pub(crate) use self::policy::{Dst, Jitter, MissedRuns, RunPolicy};
-pub(crate) use self::pool::{Place, Pool};
+pub(crate) use self::pool::{Pool, QueuePosition};
 use self::problem::quoted;
-pub(crate) use self::problem::{Mistake, Problem, ProblemKind};
+pub(crate) use self::problem::{Mistake, PolicyProblem, ProblemKind};
 pub(crate) use self::request::RunRequest;
 pub(crate) use self::run::{RunId, needs_short_names};
 pub(crate) use self::times::{Expressions, Times};
-pub(crate) use self::upstream::{BrokenChain, Supply, cycle_through, upstream_apis};
+pub(crate) use self::upstream::{BrokenChain, UpstreamState, cycle_through, upstream_apis};
+pub(crate) use self::user_time::UserTime;
+use self::user_time::offset;
 pub(crate) use self::zones::{InvalidSchedule, are_due_alike, fingerprint, load_zone, schedule_fix, source, times_of};
 pub use self::zones::{can_run, effective_schedule};
 #[cfg(fuzzing)]
 pub(crate) use self::{annotations::fuzz::run as fuzz_annotations, calendar::fuzz::run as fuzz_calendar};
-use crate::model::{Cause, Cutoff, History, Policy, Reason, WallTime};
+use crate::model::{Cutoff, History, Policy, Reason, SkipCause, WallTime};
 use crate::schedule::Zone;
 
-/// The runs of one CronJob as of one time.
+/// The runs of one CronJob at one point in time.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     cronjob: Arc<CronJobObject>,
     calendar: Option<Arc<Calendar>>,
-    timetable: Result<Agenda, InvalidSchedule>,
-    /// What is wrong with its upstreams, which only a caller that has the other CronJobs can tell.
-    broken: Option<Arc<Problem>>,
+    /// See [`Self::pending_runs`].
+    pending_runs: Result<PendingRuns, InvalidSchedule>,
+    /// The problem with the CronJobs that the annotation `after` names. Only a caller that has those CronJobs can find
+    /// it, so it is set with [`Self::set_broken_chain`].
+    broken_chain: Option<Arc<PolicyProblem>>,
 }
 
 /// Why no scheduled run starts until a user changes something.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Hold<'a> {
+pub(crate) enum RunHold<'a> {
+    /// The CronJob has a `deletionTimestamp`.
     Deleting,
+    /// `spec.suspend` is true.
     Suspended,
-    Problem(&'a Problem),
+    /// An annotation or the calendar is invalid.
+    PolicyProblem(&'a PolicyProblem),
+    /// `spec.schedule` or `spec.timeZone` is invalid.
     Schedule(&'a InvalidSchedule),
-    /// `pause-after-failures`, as the stored history shows it.
+    /// The stored run history shows that `pause-after-failures` has paused the CronJob.
     Failures,
 }
 
 impl Plan {
-    /// Without its `calendar`, the calendar of a CronJob excludes nothing. `local` applies if it names no time zone.
+    /// `calendar` is the ConfigMap that the annotation `calendar` names. If it is `None` or has another name, no
+    /// calendar applies. `local` is the time zone of a CronJob that does not set one.
     pub(crate) fn of(cronjob: Arc<CronJobObject>, calendar: Option<Arc<Calendar>>, local: Zone, now: WallTime) -> Self {
         let calendar = calendar.filter(|calendar| cronjob.policy().calendar.as_ref() == Some(&calendar.key.name));
         let days = calendar.as_ref().and_then(|calendar| calendar.exclusions.clone().ok());
-        let timetable = times_of(&cronjob, local).map(|times| Agenda::of(times, &cronjob, days, local, now));
-        Self { cronjob, calendar, timetable, broken: None }
+        let pending_runs = times_of(&cronjob, local).map(|times| PendingRuns::of(times, &cronjob, days, local, now));
+        Self { cronjob, calendar, pending_runs, broken_chain: None }
     }
 
-    pub(crate) fn set_broken(&mut self, chain: &BrokenChain) {
-        self.broken = Some(chain.problem().into());
+    /// Records that the annotation `after` can never be satisfied, which holds all runs.
+    pub(crate) fn set_broken_chain(&mut self, chain: &BrokenChain) {
+        self.broken_chain = Some(chain.problem().into());
     }
 
     pub(crate) fn cronjob(&self) -> &CronJobObject {
@@ -90,83 +105,95 @@ impl Plan {
         self.calendar.as_ref()
     }
 
-    /// See [`Agenda::keep_jitter`].
+    /// See [`PendingRuns::keep_jitter`].
     pub(crate) fn keep_jitter(&mut self, former: Jitter, until: WallTime) {
-        self.timetable.iter_mut().for_each(|agenda| agenda.keep_jitter(former, until));
+        self.pending_runs.iter_mut().for_each(|pending_runs| pending_runs.keep_jitter(former, until));
     }
 
-    /// The agenda that the spec, the annotations and the status give, without the run history.
-    pub(crate) fn timetable(&self) -> Result<&Agenda, &InvalidSchedule> {
-        self.timetable.as_ref()
+    /// The pending runs according to the spec, the annotations and the status. The run history is not considered.
+    pub(crate) fn pending_runs(&self) -> Result<&PendingRuns, &InvalidSchedule> {
+        self.pending_runs.as_ref()
     }
 
-    /// The agenda as the API server's copy shows it.
-    pub(crate) fn agenda(&self) -> Result<Agenda, &InvalidSchedule> {
+    /// The pending runs according to the status and the run history that are stored on the API server.
+    pub(crate) fn stored_pending_runs(&self) -> Result<PendingRuns, &InvalidSchedule> {
         let (cronjob, history) = (self.cronjob(), self.cronjob.history.get());
         let cutoff = history.cutoff.filter(|(_, schedule)| *schedule == fingerprint(cronjob));
-        self.agenda_after(cronjob.status.last_schedule_time, cutoff.map(|(cutoff, _)| cutoff), history)
+        self.pending_runs_after(cronjob.status.last_schedule_time, cutoff.map(|(cutoff, _)| cutoff), history)
     }
 
-    /// The agenda for the leader, which may know more than it has stored.
-    pub(crate) fn agenda_after(
+    /// The pending runs according to the given state. The leader uses this, because its state in memory can be newer
+    /// than what it has written to the API server.
+    pub(crate) fn pending_runs_after(
         &self,
         last_run: Option<WallTime>,
         cutoff: Option<Cutoff>,
         history: &History,
-    ) -> Result<Agenda, &InvalidSchedule> {
-        let agenda = self.timetable()?.clone();
+    ) -> Result<PendingRuns, &InvalidSchedule> {
+        let pending_runs = self.pending_runs()?.clone();
         // Catching up must not revive runs that already have an outcome.
         let catches_up = matches!(self.cronjob.policy().missed_runs, MissedRuns::All { .. });
-        let skipped = catches_up.then(|| history.skipped_through(agenda.now())).flatten();
-        Ok(agenda.after_run(last_run).with_cutoff(cutoff).closed(history.closed_through.max(skipped)))
+        let skipped = catches_up.then(|| history.skipped_through(pending_runs.now())).flatten();
+        Ok(pending_runs.after_run(last_run).with_cutoff(cutoff).closed(history.closed_through.max(skipped)))
     }
 
-    /// The agenda, unless the runs are held.
-    pub(crate) fn running(&self) -> Option<Agenda> {
-        self.agenda().ok().filter(|_| self.hold().is_none())
+    /// Like [`Self::stored_pending_runs`], but `None` if there is a [`RunHold`].
+    pub(crate) fn pending_runs_unless_held(&self) -> Option<PendingRuns> {
+        self.stored_pending_runs().ok().filter(|_| self.hold().is_none())
     }
 
-    /// The first of the holds, in the order in which the controller checks them.
-    pub(crate) fn hold(&self) -> Option<Hold<'_>> {
-        (self.cronjob.deleting.then_some(Hold::Deleting))
-            .or(self.cronjob.spec.suspend.then_some(Hold::Suspended))
-            .or(self.errors().next().map(Hold::Problem))
-            .or(self.timetable().err().map(Hold::Schedule))
-            .or(self.cronjob.is_paused_after_failures().then_some(Hold::Failures))
+    /// Why no scheduled run starts. Of several reasons, it returns the one that the controller checks first.
+    pub(crate) fn hold(&self) -> Option<RunHold<'_>> {
+        if self.cronjob.deleting {
+            return Some(RunHold::Deleting);
+        }
+        if self.cronjob.spec.suspend {
+            return Some(RunHold::Suspended);
+        }
+        if let Some(problem) = self.errors().next() {
+            return Some(RunHold::PolicyProblem(problem));
+        }
+        if let Err(invalid) = self.pending_runs() {
+            return Some(RunHold::Schedule(invalid));
+        }
+        self.cronjob.is_paused_after_failures().then_some(RunHold::Failures)
     }
 
-    /// The problems that hold all runs, requested ones included.
-    pub(crate) fn errors(&self) -> impl Iterator<Item = &Problem> {
+    /// The problems that keep all runs from starting, including manual runs and backfills.
+    pub(crate) fn errors(&self) -> impl Iterator<Item = &PolicyProblem> {
         let calendar = self.calendar.as_ref().and_then(|calendar| calendar.exclusions.as_ref().err());
-        self.cronjob.policy().errors.iter().chain(calendar).chain(self.broken.as_deref())
+        self.cronjob.policy().errors.iter().chain(calendar).chain(self.broken_chain.as_deref())
     }
 
-    /// The problems that hold no run.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = Problem> {
+    /// The problems that do not keep any run from starting.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = PolicyProblem> {
         let calendar = self.calendar.iter().flat_map(|calendar| &calendar.warnings);
-        let ending = self.calendar.as_ref().zip(self.timetable().ok());
-        let ending = ending.and_then(|(calendar, agenda)| calendar.ending(agenda.now(), agenda.zone()));
+        let ending = self.calendar.as_ref().zip(self.pending_runs().ok());
+        let ending =
+            ending.and_then(|(calendar, pending_runs)| calendar.ending(pending_runs.now(), pending_runs.zone()));
         ending.into_iter().chain(self.cronjob.policy().warnings.iter().chain(calendar).cloned())
     }
 
-    /// What `exclude` and the calendar take out of the 365 days from today on, if there is either.
+    /// How many of the 365 days from today on are excluded by `exclude` and the calendar. `None` without either.
     pub(crate) fn excluded_days(&self) -> Option<ExcludedDays> {
-        let (agenda, own) = (self.timetable().ok()?, &self.cronjob.policy().exclude);
+        let (pending_runs, own) = (self.pending_runs().ok()?, &self.cronjob.policy().exclude);
         let calendar = self.calendar.as_ref().and_then(|calendar| calendar.exclusions.as_deref().ok());
         let lists: Vec<_> = calendar.into_iter().chain((*own != Exclusions::default()).then_some(own)).collect();
-        let today = agenda.now().checked_add_signed(offset(agenda.zone(), agenda.now()))?.date_naive();
+        let today =
+            pending_runs.now().checked_add_signed(offset(pending_runs.zone(), pending_runs.now()))?.date_naive();
         let last = today.checked_add_days(Days::new(364))?;
-        (!lists.is_empty()).then(|| Exclusions::days_within(&lists, today, last, agenda.zone()))
+        (!lists.is_empty()).then(|| Exclusions::days_within(&lists, today, last, pending_runs.zone()))
     }
 
-    /// Why a further run has to wait for the `active` Jobs, if it does. The cause names the first of them.
-    pub(crate) fn blocker<'a>(&self, mut active: impl Iterator<Item = &'a str>) -> Option<Cause> {
+    /// Whether `concurrencyPolicy: Forbid` or `max-active` makes a new run wait, given the names of the `active` Jobs.
+    /// The cause names the first of those Jobs.
+    pub(crate) fn blocker<'a>(&self, mut active: impl Iterator<Item = &'a str>) -> Option<SkipCause> {
         let (limit, reason) = match self.cronjob.spec.policy {
             Policy::Forbid => (1, Reason::Forbid),
             _ => (self.cronjob.policy().max_active? as usize, Reason::MaxActive),
         };
         let first = active.next()?;
-        (1 + active.take(limit - 1).count() == limit).then(|| Cause::with_job(reason, Some(first.into())))
+        (1 + active.take(limit - 1).count() == limit).then(|| SkipCause::with_job(reason, Some(first.into())))
     }
 }
 

@@ -1,4 +1,4 @@
-//! A CronJob together with the metadata that only this controller reads.
+//! [`CronJobObject`]: a CronJob together with the labels and annotations that only this controller reads.
 
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
@@ -9,12 +9,13 @@ use crate::model::{
     StoredHistory, Subscription, WallTime,
 };
 
+/// A decoded CronJob with its parsed labels and annotations. It dereferences to the [`CronJob`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CronJobObject {
-    /// Its starting deadline is the effective one, which may come from an annotation.
+    /// Its starting deadline is the effective one, which may come from an annotation instead of the spec.
     pub(crate) cronjob: Arc<CronJob>,
     pub(crate) adoption: Adoption,
-    /// `None` without policy annotations.
+    /// `None` if the CronJob has no annotation for this controller.
     pub(crate) policy: Option<Arc<RunPolicy>>,
     pub(crate) history: StoredHistory,
     /// From the annotation `job-controller`, or else from Kueue's queue label.
@@ -25,14 +26,15 @@ pub(crate) struct CronJobObject {
     pub(crate) metrics: Option<bool>,
     /// The value of [`OBSERVED_LABEL`](crate::model::OBSERVED_LABEL).
     pub(crate) observed: Option<bool>,
-    /// See [`needs_short_names`](super::needs_short_names).
+    /// Whether the Jobs of manual runs and backfills get the shorter names. See
+    /// [`needs_short_names`](super::needs_short_names).
     pub(crate) short_names: bool,
-    /// Only the controller's cache has them.
+    /// The labels that are copied into alerts. Only the controller's cache fills them in.
     pub(crate) alert_labels: AlertLabels,
 }
 
 impl CronJobObject {
-    /// A CronJob without any of our metadata.
+    /// A CronJob without any of this controller's labels and annotations.
     pub(crate) fn plain(cronjob: Arc<CronJob>) -> Self {
         let (adoption, history) = (Adoption::Unmarked, StoredHistory::Missing);
         Self {
@@ -57,12 +59,13 @@ impl CronJobObject {
         selector.role(self.adoption, self.observed)
     }
 
+    /// The parsed annotations, or the default policy if there are none.
     pub(crate) fn policy(&self) -> &RunPolicy {
         static DEFAULT: LazyLock<RunPolicy> = LazyLock::new(RunPolicy::default);
         self.policy.as_deref().unwrap_or(&DEFAULT)
     }
 
-    /// The CronJob as a controller sees it that knows none of our annotations.
+    /// A copy without the parsed annotations, for computing what an upstream controller does with the CronJob.
     pub(crate) fn without_policy(&self) -> Self {
         Self { policy: None, ..self.clone() }
     }
@@ -76,13 +79,15 @@ impl CronJobObject {
         self.policy().schedules.as_ref().map_or(&self.spec.schedule, |expressions| expressions.text())
     }
 
-    /// The requests that the stored history does not show as done.
+    /// The requests for manual runs and backfills that the stored run history does not show as done.
     pub(crate) fn open_requests(&self) -> impl Iterator<Item = &RunRequest> {
-        let is_open = |request: &&RunRequest| self.history.get().progress(&request.id).is_none_or(|it| !it.done);
+        let is_open =
+            |request: &&RunRequest| self.history.get().progress(&request.id).is_none_or(|progress| !progress.done);
         self.policy().requests.iter().filter(is_open)
     }
 
-    /// Whether the stored history shows a pause after failures that the annotations have not ended.
+    /// Whether the stored run history shows a pause by `pause-after-failures` that is still in effect. Removing that
+    /// annotation, or giving `resume` a new value, ends the pause.
     pub(crate) fn is_paused_after_failures(&self) -> bool {
         let (policy, history) = (self.policy(), self.history.get());
         let is_resumed = policy.resume.is_some() && policy.resume != history.resume;
@@ -91,8 +96,9 @@ impl CronJobObject {
 
     /// The cutoff to assume if the schedule of an observed CronJob was edited after the last write of its history.
     ///
-    /// The upstream controller does not look at an edited CronJob until its timer fires, and no write of ours may wake
-    /// it. So the time of the edit is not stored, and no run is known to be owed before the stored next one.
+    /// The upstream controller does not reconcile an edited CronJob until its timer fires, and this controller must not
+    /// make it reconcile earlier by writing to the CronJob. So the time of the edit is not stored, and no run is known
+    /// to be due before the next one that the history names.
     pub(crate) fn unstored_edit(&self, now: WallTime) -> Option<Cutoff> {
         let history = self.history.get();
         let is_edited = history.observed_schedule.is_some_and(|stored| stored != fingerprint(self));
@@ -100,7 +106,7 @@ impl CronJobObject {
         (is_edited && !has_timer_fired).then_some(Cutoff { at: now, pending: None })
     }
 
-    /// The key of its calendar ConfigMap.
+    /// The key of the ConfigMap that the annotation `calendar` names.
     pub(crate) fn calendar(&self) -> Option<ObjectKey> {
         Some(ObjectKey::new(self.key.namespace.clone(), self.policy().calendar.clone()?))
     }

@@ -1,4 +1,7 @@
-//! What is wrong with the annotations or the calendar of a CronJob. Events, `lint` and the commands each word it.
+//! Describes what is wrong with the annotations or the calendar of a CronJob.
+//!
+//! A parser returns a [`Mistake`], which becomes a [`PolicyProblem`] once the annotation and the consequence are known.
+//! Events, `lint` and the other commands each build their own message from it.
 
 use std::fmt;
 
@@ -11,19 +14,21 @@ pub(crate) struct Mistake {
     pub(crate) fix: String,
 }
 
+/// A mistake in one annotation, or in the calendar that it names.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Problem {
-    /// The annotation, with its prefix.
+pub(crate) struct PolicyProblem {
+    /// The key of the annotation, with its prefix.
     pub(crate) key: Box<str>,
     pub(crate) kind: ProblemKind,
     pub(crate) mistake: Mistake,
 }
 
+/// What a problem means for the CronJob. Only `Invalid` and `InvalidCalendar` keep runs from starting.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ProblemKind {
     /// The value of a policy is invalid.
     Invalid,
-    /// The annotation is unknown, untrusted or an invalid request.
+    /// The annotation is unknown or untrusted, or it has an invalid value that does not affect scheduled runs.
     Ignored,
     /// The annotation has no effect without another setting.
     Ineffective,
@@ -33,16 +38,18 @@ pub(crate) enum ProblemKind {
     InvalidCalendar(CalendarField),
     /// A part of the calendar is left out, or may not mean what its author meant.
     IncompleteCalendar(CalendarField),
-    /// An event is left out because it marks a working day, which needs no correction.
+    /// An event of the calendar is left out because it marks a working day. This needs no correction.
     WorkingDay(CalendarField),
-    /// The calendar has few or no days left.
+    /// The calendar excludes few or no days in the future.
     EndingCalendar(CalendarField),
 }
 
+/// Where in a calendar a problem is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct CalendarField {
     pub(crate) config_map: ObjectKey,
-    /// Such as `data.holidays`. `None`: the whole ConfigMap; the message then continues the sentence "ConfigMap NAME".
+    /// The field, such as `data.holidays`. It is `None` for a problem of the whole ConfigMap, and the message must then
+    /// continue a sentence that begins with "ConfigMap NAME".
     pub(crate) path: Option<String>,
 }
 
@@ -51,21 +58,24 @@ impl Mistake {
         Self { message: message.into(), fix: fix.into() }
     }
 
-    /// `value` is not one of the `expected` forms.
+    /// The mistake that `value` is not valid. The fix is "write " followed by `expected`.
     pub(crate) fn expected(value: &str, expected: &str) -> Self {
         Self::new(format!("{} is not valid", quoted(value)), format!("write {expected}"))
     }
 
-    pub(crate) fn of(self, key: &str, kind: ProblemKind) -> Problem {
-        Problem { key: key.into(), kind, mistake: self }
+    /// Attributes the mistake to the annotation with the full key `key`.
+    pub(crate) fn of(self, key: &str, kind: ProblemKind) -> PolicyProblem {
+        PolicyProblem { key: key.into(), kind, mistake: self }
     }
 }
 
-impl Problem {
+impl PolicyProblem {
+    /// Whether the problem keeps all runs from starting.
     pub(crate) fn holds_runs(&self) -> bool {
         matches!(self.kind, ProblemKind::Invalid | ProblemKind::InvalidCalendar(_))
     }
 
+    /// Whether the key is `notify`, `notify-on` or `succeed-within`, or an unknown key that begins like them.
     pub(crate) fn is_about_notifications(&self) -> bool {
         self.key.strip_prefix(super::PREFIX).is_some_and(|key| key.starts_with("notif") || key.starts_with("succe"))
     }
@@ -91,7 +101,7 @@ impl fmt::Display for Mistake {
 
 impl std::error::Error for Mistake {}
 
-impl fmt::Display for Problem {
+impl fmt::Display for PolicyProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { key, kind, mistake } = self;
         match kind {
@@ -112,7 +122,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// A user's value in a message: quoted, and cut if it is long.
+/// Quotes a user's value for a message, and shortens it if it is long.
 pub(super) fn quoted(text: &str) -> String {
     format!("{:?}", shortened(text.to_owned(), 80))
 }

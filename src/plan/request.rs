@@ -1,34 +1,36 @@
-//! Requests for a manual run or a backfill: the annotations `cronjob-controller.dev/run.ID`.
+//! Parses the annotations `cronjob-controller.dev/run.ID`, each of which requests a manual run or a backfill.
 
 use std::sync::Arc;
 
-use super::annotations::{LONGEST_VALUE_BYTES, is_name, too_long};
-use super::moment::unquoted;
-use super::{Mistake, Moment, quoted, stable_hash};
+use super::annotations::{MAX_VALUE_BYTES, is_name, too_long};
+use super::user_time::unquoted;
+use super::{Mistake, UserTime, quoted, stable_hash};
 use crate::model::Environment;
 
-const LONGEST_ID: usize = 40;
+const MAX_ID_LEN: usize = 40;
 
+/// One parsed `run.ID` annotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RunRequest {
     pub(crate) id: Arc<str>,
-    /// Ignores the concurrency policy.
+    /// Whether the runs start regardless of the concurrency policy.
     pub(crate) force: bool,
-    /// The range of a backfill, both ends included. `None`: one run, now.
-    pub(crate) range: Option<(Moment, Moment)>,
+    /// The range of a backfill, with both ends included. `None` requests one manual run.
+    pub(crate) range: Option<(UserTime, UserTime)>,
+    /// Environment variables for the containers of the Jobs.
     pub(crate) env: Environment,
-    /// Of the value without `force`. It shows when an id is reused for other runs.
+    /// The hash of the value without `force`. It reveals when an id is reused for a different request.
     pub(crate) hash: u32,
 }
 
 impl RunRequest {
     /// Parses `now` or `FROM..TO`, optionally followed by `force` and a JSON object of environment variables.
     pub(crate) fn parse(id: &str, value: &str) -> Result<Self, Mistake> {
-        if !is_name(id, LONGEST_ID) {
-            let fix = format!("write an id of at most {LONGEST_ID} letters, digits, dots or dashes");
+        if !is_name(id, MAX_ID_LEN) {
+            let fix = format!("write an id of at most {MAX_ID_LEN} letters, digits, dots or dashes");
             return Err(Mistake::new("the id after run. is not valid", fix));
         }
-        if value.len() > LONGEST_VALUE_BYTES {
+        if value.len() > MAX_VALUE_BYTES {
             return Err(too_long("put long variables in a ConfigMap or a Secret"));
         }
         let value = unquoted(value);
@@ -38,7 +40,7 @@ impl RunRequest {
         let unforced = last_word.filter(|(_, word)| word.eq_ignore_ascii_case("force"));
         let when = unforced.map_or(value, |(rest, _)| rest.trim_end_matches([' ', ',']));
         let (when, range) = match when.split_once("..") {
-            Some((from, to)) => (when, Some((Moment::parse(from.trim())?, Moment::parse_end(to.trim())?))),
+            Some((from, to)) => (when, Some((UserTime::parse(from.trim())?, UserTime::parse_end(to.trim())?))),
             None if when.trim().eq_ignore_ascii_case("now") => ("now", None),
             None => return Err(Mistake::expected(value, "\"now\", \"now force\" or 2026-12-01..2026-12-07")),
         };
@@ -46,7 +48,7 @@ impl RunRequest {
     }
 }
 
-/// The errors quote no value, since it may be confidential.
+/// Parses the JSON object of environment variables. The errors do not quote a value, since it may be confidential.
 fn environment(json: &str) -> Result<Environment, Mistake> {
     if json.is_empty() {
         return Ok(Environment::new());

@@ -1,4 +1,8 @@
-//! The scheduled times of a CronJob: from `spec.schedule`, or from the annotations `schedules` and `dst`.
+//! The scheduled times of a CronJob, before any exclusions. They come from `spec.schedule`, or from the annotations
+//! `schedules` and `dst`.
+//!
+//! Begin with [`Times`]. [`Expressions`] is the parsed value of `schedules`, whose extended cron syntax the submodules
+//! `expression` and `field` parse. Throughout, `local` is the time zone for a schedule that has none.
 
 mod expression;
 mod field;
@@ -7,30 +11,33 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::moment::unquoted;
+use super::user_time::unquoted;
 use super::{Dst, Mistake, RunPolicy, entries, list};
 use crate::model::WallTime;
-use crate::schedule::pattern::Pattern;
+use crate::schedule::pattern::CronPattern;
 use crate::schedule::{
     COUNTED, Missed, MissedCount, MissedKind, NeverTwice, ParseError, Schedule, Timing, Zone, missed_since, next_start,
 };
 
-const MOST_EXPRESSIONS: usize = 20;
+const MAX_EXPRESSIONS: usize = 20;
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 
+/// The scheduled times of a CronJob.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Times {
-    /// Exactly as upstream computes them.
+    /// The times of `spec.schedule`, exactly as the upstream controllers compute them.
     Upstream(Schedule),
-    /// Whenever the clock in `zone` matches an expression.
+    /// The times at which the clock in `zone` matches one of the expressions. This is used with `schedules` or `dst`.
     Matching { expressions: Expressions, zone: Zone, dst: Dst },
 }
 
+/// Compiled cron expressions, and their text joined by semicolons.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Expressions(Arc<(Vec<Pattern>, Box<str>)>);
+pub(crate) struct Expressions(Arc<(Vec<CronPattern>, Box<str>)>);
 
 impl Times {
-    /// `schedule` compiles `spec.schedule` with its time zone, unless `schedules` replaces it. `zone` is `spec.timeZone`.
+    /// `schedule` compiles `spec.schedule` with its time zone, and is not called if the annotation `schedules` is set.
+    /// `zone` is the zone of `spec.timeZone`.
     pub(crate) fn of(
         policy: &RunPolicy,
         schedule: impl FnOnce() -> Result<Schedule, ParseError>,
@@ -42,7 +49,7 @@ impl Times {
             return Ok(Self::Matching { expressions, zone: zone.unwrap_or(local), dst });
         }
         let schedule = schedule()?;
-        let pattern = if dst == Dst::Upstream { None } else { Pattern::of(&schedule) };
+        let pattern = if dst == Dst::Upstream { None } else { CronPattern::of(&schedule) };
         Ok(pattern.map_or(Self::Upstream(schedule), |pattern| Self::Matching {
             expressions: Expressions(Arc::new((vec![pattern], "".into()))),
             zone: schedule.zone().unwrap_or(local),
@@ -50,10 +57,10 @@ impl Times {
         }))
     }
 
-    /// The times as with `dst: auto`, unless that annotation is set.
+    /// The times that the CronJob would have with `dst: auto`. `None` if `dst` is set already, and for an `@every`.
     pub(super) fn with_skipped_times(&self, zone: Zone) -> Option<Self> {
         let expressions = match self {
-            Self::Upstream(schedule) => Expressions(Arc::new((vec![Pattern::of(schedule)?], "".into()))),
+            Self::Upstream(schedule) => Expressions(Arc::new((vec![CronPattern::of(schedule)?], "".into()))),
             Self::Matching { expressions, dst, .. } => (*dst == Dst::Upstream).then(|| expressions.clone())?,
         };
         Some(Self::Matching { expressions, zone, dst: Dst::Auto })
@@ -71,39 +78,42 @@ impl Times {
         if let Self::Matching { expressions, .. } = self { expressions.0.0.len() as u32 } else { 1 }
     }
 
-    /// The interval of an `@every`.
+    /// The interval in seconds, if the schedule is an `@every`.
     pub(crate) fn interval_s(&self) -> Option<i64> {
         let Self::Upstream(schedule) = self else { return None };
         if let Timing::Every { delay_s } = schedule.timing() { Some(delay_s) } else { None }
     }
 
-    /// Whether every hour has the same times. An `@every` counts as such.
+    /// Whether every hour has the same scheduled minutes. This is also true for an `@every`.
     pub(crate) fn repeats_hourly(&self) -> bool {
         match self {
-            Self::Upstream(schedule) => Pattern::of(schedule).is_none_or(|pattern| pattern.matches_every_hour()),
-            Self::Matching { expressions, .. } => expressions.patterns().all(Pattern::matches_every_hour),
+            Self::Upstream(schedule) => CronPattern::of(schedule).is_none_or(|pattern| pattern.matches_every_hour()),
+            Self::Matching { expressions, .. } => expressions.patterns().all(CronPattern::matches_every_hour),
         }
     }
 
-    /// Whether `dst: once` keeps a frequent expression from running while an hour repeats. `dst: auto` does not.
+    /// Whether `dst: once` keeps a frequent expression, such as `*/5 * * * *`, from running during the hour that a
+    /// clock change repeats. With `dst: auto` it keeps running.
     pub(crate) fn pauses_in_repeated_hour(&self) -> bool {
         let Self::Matching { expressions, zone, dst: Dst::Once } = self else { return false };
         expressions.patterns().any(|pattern| pattern.is_frequent() && pattern.has_repeated_hour(*zone))
     }
 
+    /// Whether both are equal, or are different spellings of the same `spec.schedule`.
     pub(crate) fn is_like(&self, other: &Self, local: Zone) -> bool {
         self == other
             || matches!((self, other), (Self::Upstream(one), Self::Upstream(other)) if one.is_due_like(other, local))
     }
 
+    /// The first scheduled time after `after`.
     pub(crate) fn next(&self, after: WallTime, local: Zone) -> Option<WallTime> {
         match self {
             Self::Upstream(schedule) => next_start(schedule, local, after),
             Self::Matching { expressions, zone, dst } => {
-                let is_once = |pattern: &Pattern| *dst == Dst::Once || *dst == Dst::Auto && !pattern.is_frequent();
+                let is_once = |pattern: &CronPattern| *dst == Dst::Once || *dst == Dst::Auto && !pattern.is_frequent();
                 let next = |once, limit| {
                     let patterns = expressions.patterns().filter(move |pattern| is_once(pattern) == once);
-                    Pattern::next(patterns, *zone, once, after, limit)
+                    CronPattern::next(patterns, *zone, once, after, limit)
                 };
                 let first = next(true, None);
                 next(false, first).or(first)
@@ -111,6 +121,7 @@ impl Times {
         }
     }
 
+    /// All scheduled times after `start`.
     pub(crate) fn after(&self, start: WallTime, local: Zone) -> impl Iterator<Item = WallTime> {
         let mut last = Some(start);
         std::iter::from_fn(move || {
@@ -119,7 +130,8 @@ impl Times {
         })
     }
 
-    /// The times after `start` up to `now`. Unlike `spec.schedule`, expressions may come to an end.
+    /// The newest of the scheduled times after `start` up to `now`, and their number. Only `spec.schedule` can cause an
+    /// error: the expressions of `schedules` are allowed to have no further time.
     pub(crate) fn missed(&self, start: WallTime, now: WallTime, local: Zone) -> Result<Missed, NeverTwice> {
         if let Self::Upstream(schedule) = self {
             return missed_since(schedule, local, start, now);
@@ -131,7 +143,8 @@ impl Times {
                 Missed { newest: Some(at), kind: MissedKind::Few, count: MissedCount::Exactly(count) }
             }
             Some((_, mut newest)) => {
-                // Bisection: nothing is scheduled after `end` up to `now`.
+                // There are too many to count, so use a binary search for the newest. Nothing is scheduled after `end`
+                // and up to `now`.
                 let mut end = now;
                 while end - newest >= SECOND {
                     let middle = newest + (end - newest) / 2;
@@ -147,11 +160,12 @@ impl Times {
 }
 
 impl Expressions {
-    /// The expressions, and a warning for each that may not mean what its author meant.
+    /// Parses the annotation `schedules`. Also returns a warning for each expression that may not mean what its author
+    /// meant.
     pub(super) fn parse(text: &str) -> Result<(Self, Vec<Mistake>), Mistake> {
         let texts: Vec<&str> = entries(unquoted(text)).map(unquoted).collect();
-        if !(1..=MOST_EXPRESSIONS).contains(&texts.len()) {
-            let fix = format!("write 1 to {MOST_EXPRESSIONS} cron expressions, separated by semicolons or line breaks");
+        if !(1..=MAX_EXPRESSIONS).contains(&texts.len()) {
+            let fix = format!("write 1 to {MAX_EXPRESSIONS} cron expressions, separated by semicolons or line breaks");
             return Err(Mistake::new(format!("it has {} expressions", texts.len()), fix));
         }
         let (patterns, warnings): (Vec<_>, Vec<_>) =
@@ -165,7 +179,8 @@ impl Expressions {
         &self.0.1
     }
 
-    /// The values of the field at `index` (0 to 4) as in `Fields`; `None` if it is invalid or uses `L`, `W` or `#`.
+    /// Parses `text` as the cron field at `index` (0 to 4), and returns its values as a bit set like those of `Fields`.
+    /// `None` if it is invalid or uses `L`, `W` or `#`.
     pub(crate) fn field_set(index: usize, text: &str) -> Option<u64> {
         field::parse(index, text).ok().filter(|field| field.relative.is_empty()).map(|field| field.set)
     }
@@ -175,7 +190,7 @@ impl Expressions {
         field::without_plus(weekdays).is_some()
     }
 
-    fn patterns(&self) -> impl Iterator<Item = &Pattern> + Clone {
+    fn patterns(&self) -> impl Iterator<Item = &CronPattern> + Clone {
         self.0.0.iter()
     }
 }

@@ -1,4 +1,8 @@
-//! The annotation `after`: which run of an upstream a run needs, whether it has succeeded, and cycles.
+//! The annotation `after`, which makes the runs of a CronJob wait for those of other CronJobs.
+//!
+//! In this file, an *upstream* is a CronJob that `after` names, and the *dependent* is the CronJob with the annotation.
+//! A run of the dependent needs the newest run of each upstream that is scheduled no later than itself. This file finds
+//! that run, determines whether it has succeeded, and detects cycles.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
@@ -7,114 +11,121 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::annotations::is_name;
-use super::moment::unquoted;
-use super::{Agenda, Mistake, PREFIX, Plan, Problem, ProblemKind, entries};
-use crate::model::{Cause, Flavor, JobObject, Reason, WallTime};
+use super::user_time::unquoted;
+use super::{Mistake, PREFIX, PendingRuns, Plan, PolicyProblem, ProblemKind, entries};
+use crate::model::{Flavor, JobObject, Reason, SkipCause, WallTime};
 
-const MOST_UPSTREAMS: usize = 20;
-const LONGEST_NAME: usize = 63;
-/// How many CronJobs a search for a cycle visits. The runs in a cycle that it misses still wait.
-const MOST_VISITED: usize = 1000;
-/// A look back of 2^23 minutes covers the 8 years between two leap days.
+const MAX_UPSTREAMS: usize = 20;
+const MAX_NAME_LEN: usize = 63;
+/// How many CronJobs the search for a cycle visits. A cycle that it misses is not reported, but its runs still wait.
+const MAX_VISITED: usize = 1000;
+/// The search for the previous scheduled time goes back up to 2^23 minutes, which covers the longest gap between two
+/// leap days, 8 years.
 const LOOK_BACK_DOUBLINGS: u32 = 23;
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 
-/// The names in `after`, without repetitions.
+/// Parses the value of `after` into CronJob names, without duplicates.
 pub(super) fn parse(value: &str) -> Result<Box<[Arc<str>]>, Mistake> {
     let mut names: Vec<Arc<str>> = Vec::new();
     for name in entries(unquoted(value)).flat_map(|entry| entry.split(',')).map(|name| unquoted(name.trim())) {
-        if !is_name(name, LONGEST_NAME) || name.contains(|c: char| c.is_ascii_uppercase() || c == '_') {
+        if !is_name(name, MAX_NAME_LEN) || name.contains(|c: char| c.is_ascii_uppercase() || c == '_') {
             return Err(Mistake::expected(name, "names of CronJobs in the same namespace, separated by semicolons"));
         }
         names.extend(names.iter().all(|known| **known != *name).then(|| name.into()));
     }
-    if !(1..=MOST_UPSTREAMS).contains(&names.len()) {
-        let fix = format!("write 1 to {MOST_UPSTREAMS} names, or remove the annotation");
+    if !(1..=MAX_UPSTREAMS).contains(&names.len()) {
+        let fix = format!("write 1 to {MAX_UPSTREAMS} names, or remove the annotation");
         return Err(Mistake::new(format!("it names {} CronJobs", names.len()), fix));
     }
     Ok(names.into())
 }
 
-/// The APIs in which the name of an upstream is sought, in order. `own` is that of the dependent.
+/// The APIs in which to look up the name of an upstream, in order. `own` is the API of the dependent.
 pub(crate) fn upstream_apis(own: Flavor) -> [Flavor; 2] {
     [own, if own == Flavor::Kubernetes { Flavor::Volcano } else { Flavor::Kubernetes }]
 }
 
-/// What one upstream means for a run of its dependent. The worst of several decides.
+/// The state of the run that a dependent needs from one upstream. With several upstreams, the smallest value decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Supply {
-    /// Its policy or a clock change skipped the needed run.
+pub(crate) enum UpstreamState {
+    /// A policy of the upstream or a clock change skipped the needed run.
     Skipped,
-    /// The needed run has not succeeded, but it or a repair still can.
+    /// The needed run has not succeeded, but it still can, or a later or manual run can succeed in its stead.
     Awaited,
     Succeeded,
 }
 
-impl Supply {
-    /// What keeps a run with these upstreams from starting. It names the first of the worst.
-    pub(crate) fn obstacle(upstreams: &[Arc<str>], supply: impl Fn(&Arc<str>) -> Self) -> Option<Cause> {
-        let (worst, name) = upstreams.iter().map(|name| (supply(name), name)).min_by_key(|(supply, _)| *supply)?;
+impl UpstreamState {
+    /// Why a run with these `upstreams` cannot start, or `None` if all have succeeded. `state_of` gives the state of
+    /// one upstream. The cause names the first upstream with the worst state.
+    pub(crate) fn blocking_cause(upstreams: &[Arc<str>], state_of: impl Fn(&Arc<str>) -> Self) -> Option<SkipCause> {
+        let (worst, name) = upstreams.iter().map(|name| (state_of(name), name)).min_by_key(|(state, _)| *state)?;
         let reason = match worst {
             Self::Skipped => Reason::UpstreamSkipped,
             Self::Awaited => Reason::Dependency,
             Self::Succeeded => return None,
         };
-        Some(Cause::with_job(reason, Some(name.clone())))
+        Some(SkipCause::with_job(reason, Some(name.clone())))
     }
 }
 
 impl Plan {
-    /// The scheduled time of this upstream that a dependent's run at `at` needs: the newest up to `at`.
+    /// The scheduled time of this upstream that a dependent's run at `at` needs, which is the newest one up to `at`.
     pub(crate) fn needed_for(&self, at: WallTime) -> Option<WallTime> {
-        let newest = newest_up_to(self.timetable().ok()?, at)?;
-        // The times of an edited schedule that precede the edit never run, so the last run stands in for them.
+        let newest = newest_up_to(self.pending_runs().ok()?, at)?;
+        // After an edit of the schedule, its times before the edit never run, so the last run is needed instead.
         let cutoff = self.cronjob.history.get().cutoff;
         let is_cut_off = cutoff.is_some_and(|(cutoff, _)| newest <= cutoff.at && cutoff.pending != Some(newest));
         Some(self.cronjob.status.last_schedule_time.filter(|_| is_cut_off).map_or(newest, |last| last.min(newest)))
     }
 
-    /// The newest time of day up to `at` that this upstream has no run for, because the clocks went forward past it.
+    /// If the clocks went forward past a time of this upstream's schedule, after its newest run up to `at`, returns the
+    /// time at which `dst: auto` would have started the skipped run.
     pub(crate) fn lost_to_clock_change(&self, at: WallTime) -> Option<WallTime> {
-        let agenda = self.timetable().ok()?;
-        let (zone, newest) = (agenda.zone(), newest_up_to(agenda, at)?);
+        let pending_runs = self.pending_runs().ok()?;
+        let (zone, newest) = (pending_runs.zone(), newest_up_to(pending_runs, at)?);
         zone.next_change(newest).filter(|change| *change <= at)?;
-        let next = agenda.times().with_skipped_times(zone)?.next(newest, zone)?;
+        let next = pending_runs.times().with_skipped_times(zone)?.next(newest, zone)?;
         (next <= at && Some(next) > self.cronjob.creation_time).then_some(next)
     }
 
-    /// Whether this upstream, which has `jobs`, lets a dependent's run at `at` start.
+    /// The state of the run that a dependent's run at `at` needs from this upstream, whose Jobs are `jobs`.
     ///
-    /// `status.lastSuccessfulTime` is of no use here: an older run can finish after the needed one was due.
-    pub(crate) fn supply<'a>(&self, at: WallTime, jobs: impl IntoIterator<Item = &'a JobObject>) -> Supply {
-        let Ok(agenda) = self.timetable() else { return Supply::Awaited };
+    /// `status.lastSuccessfulTime` cannot decide this, because an older run can finish after the needed one was due.
+    pub(crate) fn upstream_state<'a>(
+        &self,
+        at: WallTime,
+        jobs: impl IntoIterator<Item = &'a JobObject>,
+    ) -> UpstreamState {
+        let Ok(pending_runs) = self.pending_runs() else { return UpstreamState::Awaited };
         let (needed, history) = (self.needed_for(at), self.cronjob.history.get());
         let succeeded = history.succeeded_with(jobs);
         if self.lost_to_clock_change(at).is_some_and(|lost| Some(lost) > needed.max(succeeded)) {
-            return Supply::Skipped;
+            return UpstreamState::Skipped;
         }
         if succeeded.is_some() && succeeded >= needed {
-            return Supply::Succeeded;
+            return UpstreamState::Succeeded;
         }
-        let Some(needed) = needed else { return Supply::Awaited };
+        let Some(needed) = needed else { return UpstreamState::Awaited };
         let has_started = self.cronjob.status.last_schedule_time >= Some(needed);
         let recorded = history.skipped_at(needed).map(|runs| runs.cause.reason);
-        match recorded.or_else(|| agenda.exclusion(needed).filter(|_| !has_started)) {
-            // A pause after failures is a failure to repair.
-            Some(reason) if reason.is_deliberate() && reason != Reason::Failures => Supply::Skipped,
-            _ => Supply::Awaited,
+        match recorded.or_else(|| pending_runs.exclusion(needed).filter(|_| !has_started)) {
+            // A pause after failures is not passed on as a skip: the dependent waits until the failure is repaired.
+            Some(reason) if reason.by_policy() && reason != Reason::Failures => UpstreamState::Skipped,
+            _ => UpstreamState::Awaited,
         }
     }
 }
 
-/// The newest scheduled time up to `at`, excluded or not.
-fn newest_up_to(agenda: &Agenda, at: WallTime) -> Option<WallTime> {
-    if agenda.times().interval_s().is_some() {
-        return Some(agenda.align(at));
+/// The newest scheduled time up to `at`, even if it is excluded.
+fn newest_up_to(pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
+    if pending_runs.times().interval_s().is_some() {
+        return Some(pending_runs.align(at));
     }
-    let next = |after: WallTime| agenda.times_after(after).next().filter(|next| *next <= at);
+    let next = |after: WallTime| pending_runs.times_after(after).next().filter(|next| *next <= at);
     let mut starts = (0..=LOOK_BACK_DOUBLINGS).filter_map(|step| at.checked_sub_signed(TimeDelta::minutes(1 << step)));
     let (mut newest, mut end) = (starts.find_map(next)?, at);
-    // Bisection: nothing is scheduled after `end`.
+    // Binary search. Nothing is scheduled after `end` and up to `at`.
     while end - newest >= SECOND && next(newest).is_some() {
         let middle = newest + (end - newest) / 2;
         match next(middle) {
@@ -125,15 +136,16 @@ fn newest_up_to(agenda: &Agenda, at: WallTime) -> Option<WallTime> {
     Some(newest)
 }
 
-/// The shortest cycle through `start`, beginning with it.
+/// The shortest cycle of dependencies through `start`, beginning with `start`. `upstreams` lists the upstreams of a
+/// CronJob.
 pub(crate) fn cycle_through<K: Clone + Ord>(start: &K, upstreams: impl Fn(&K) -> Vec<K>) -> Option<Vec<K>> {
     let (mut dependents, mut queue) = (BTreeMap::<K, K>::new(), VecDeque::from([start.clone()]));
-    for _ in 0..MOST_VISITED {
+    for _ in 0..MAX_VISITED {
         let current = queue.pop_front()?;
         for upstream in upstreams(&current) {
             if upstream == *start {
                 let mut cycle: Vec<K> =
-                    std::iter::successors(Some(current), |it| dependents.get(it).cloned()).collect();
+                    std::iter::successors(Some(current), |node| dependents.get(node).cloned()).collect();
                 cycle.reverse();
                 return Some(cycle);
             }
@@ -149,10 +161,11 @@ pub(crate) fn cycle_through<K: Clone + Ord>(start: &K, upstreams: impl Fn(&K) ->
 /// Why the upstreams of a CronJob can never let it run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BrokenChain {
+    /// No CronJob has this name.
     Missing(Arc<str>),
-    /// The controller records nothing about this upstream.
+    /// This upstream is neither adopted nor observed, so the controller does not record its runs.
     Unobserved(Arc<str>),
-    /// Each runs after the next, and the last after the first.
+    /// Each of these CronJobs runs after the next, and the last one after the first.
     Cycle(Vec<Arc<str>>),
 }
 
@@ -175,7 +188,7 @@ impl BrokenChain {
         }
     }
 
-    pub(crate) fn problem(&self) -> Problem {
+    pub(crate) fn problem(&self) -> PolicyProblem {
         self.mistake().of(&format!("{PREFIX}after"), ProblemKind::Invalid)
     }
 }

@@ -1,4 +1,6 @@
 //! Compiles the schedule of a CronJob in its time zone.
+//!
+//! Throughout, `local` is the default time zone. It applies if the CronJob names no zone, or names the zone `Local`.
 
 use std::borrow::Cow;
 
@@ -6,7 +8,7 @@ use super::{CronJobObject, PREFIX, Times, stable_hash};
 use crate::model::{CronJobSpec, WallTime};
 use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError, next_start};
 
-/// Why a CronJob has no scheduled times. The sources have the texts of the upstream controllers.
+/// Why a CronJob has no scheduled times. Each `source` displays the same message as the upstream controllers.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum InvalidSchedule {
     #[error("schedule {text:?} is not valid")]
@@ -16,7 +18,7 @@ pub(crate) enum InvalidSchedule {
 }
 
 impl InvalidSchedule {
-    /// The field and what is wrong with it.
+    /// A message that names the field of the spec and says what is wrong with it.
     pub(crate) fn in_field(&self) -> String {
         match self {
             Self::Schedule { source, .. } => format!("spec.schedule: {source}"),
@@ -34,14 +36,14 @@ pub(crate) fn schedule_fix(error: &ParseError) -> Option<String> {
     })
 }
 
-/// The zone called `name`, if there is a name. `local` is the zone called `Local`.
+/// Loads the zone that `spec.timeZone` names, if that field is set.
 pub(crate) fn load_zone(name: Option<&str>, local: Zone) -> Result<Option<Zone>, InvalidSchedule> {
     let load = |name| Zone::load(name, local).map_err(|source| InvalidSchedule::Zone { name: name.into(), source });
     name.map(load).transpose()
 }
 
-/// The schedule text as it is parsed: with the zone of `spec.timeZone` in front, unless the text brings its own (then
-/// `spec.timeZone` is ignored) or the zone does not exist.
+/// The schedule text as it is parsed: `spec.schedule` with a `TZ=` prefix for `spec.timeZone`. There is no added prefix
+/// if the schedule has its own zone, which takes precedence, or if `spec.timeZone` names an unknown zone.
 pub fn effective_schedule(spec: &CronJobSpec, local: Zone) -> Cow<'_, str> {
     match &spec.time_zone {
         Some(zone) if !spec.schedule.contains("TZ") && Zone::load(zone, local).is_ok() => {
@@ -51,24 +53,25 @@ pub fn effective_schedule(spec: &CronJobSpec, local: Zone) -> Cow<'_, str> {
     }
 }
 
-/// Whether both are due at the same instants, however that is written. What cannot run is due like nothing else.
+/// Whether both specs have the same scheduled times, however they are written. It is false if either is invalid.
 pub(crate) fn are_due_alike(one: &CronJobSpec, other: &CronJobSpec, local: Zone) -> bool {
     let (one, other) = (schedule_of(one, local), schedule_of(other, local));
     one.zip(other).is_some_and(|(one, other)| one.is_due_like(&other, local))
 }
 
-/// The compiled schedule; `None`: it cannot run.
+/// The compiled schedule, or `None` if the schedule or the time zone is invalid.
 fn schedule_of(spec: &CronJobSpec, local: Zone) -> Option<Schedule> {
     load_zone(spec.time_zone.as_deref(), local).ok()?;
     Schedule::parse(&effective_schedule(spec, local)).ok()
 }
 
-/// Whether anything is due by this spec after `now`.
+/// Whether the schedule and the time zone of `spec` are valid and have a scheduled time after `now`. `local` is the
+/// default time zone.
 pub fn can_run(spec: &CronJobSpec, local: Zone, now: WallTime) -> bool {
     schedule_of(spec, local).is_some_and(|schedule| next_start(&schedule, local, now).is_some())
 }
 
-/// The scheduled times, with the annotations `schedules` and `dst`.
+/// The scheduled times of `cronjob`, with the annotations `schedules` and `dst` applied.
 pub(crate) fn times_of(cronjob: &CronJobObject, local: Zone) -> Result<Times, InvalidSchedule> {
     let spec = &cronjob.spec;
     let (zone, schedule) =
@@ -77,12 +80,13 @@ pub(crate) fn times_of(cronjob: &CronJobObject, local: Zone) -> Result<Times, In
         .map_err(|source| InvalidSchedule::Schedule { text: spec.schedule.clone(), source })
 }
 
-/// The texts that the scheduled times follow from.
+/// The texts that determine the scheduled times: the schedule, the time zone and the annotation `dst`.
 pub(crate) fn source(cronjob: &CronJobObject) -> [&str; 3] {
     [cronjob.schedule_text(), cronjob.spec.time_zone.as_deref().unwrap_or("\n"), cronjob.policy().dst.as_str()]
 }
 
-/// Identifies the schedule in the stored cutoff, so it must not change between releases.
+/// A hash that identifies the schedule. The run history stores it to detect edits, so it must not change between
+/// releases.
 pub(crate) fn fingerprint(cronjob: &CronJobObject) -> u32 {
     stable_hash(source(cronjob))
 }

@@ -1,11 +1,12 @@
-//! What to do about a run.
+//! The advice that `kubectl cron explain` and the dashboard give about a run: sentences, each with an optional command
+//! to paste. Begin with [`Analysis::advice`].
 
 use std::collections::BTreeSet;
 
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::{Advice, Controller, Explanation, Health, Outcome, Run, text};
+use super::{Advice, Controller, Explanation, Health, Run, RunOutcome, text};
 use crate::api::{has_output_policy, names_value, wire};
 use crate::client::Invocation;
 use crate::model::{Adoption, FailureKind, Flavor, JobState, KeepOutput, POOL_LABEL, Reason, job_name};
@@ -14,20 +15,23 @@ use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 const SLOW_REQUESTS: &str =
     "Check the admission webhooks of this namespace, --kube-api-qps and the load of the API server.";
 
-pub(super) fn say(text: impl Into<String>) -> Advice {
+/// Advice without a command.
+pub(super) fn advise(text: impl Into<String>) -> Advice {
     Advice { text: text.into(), command: None, is_own: false }
 }
 
+/// Advice with a `kubectl cron` command.
 pub(super) fn suggest(text: impl Into<String>, arguments: String) -> Advice {
-    Advice { command: Some(arguments), is_own: true, ..say(text) }
+    Advice { command: Some(arguments), is_own: true, ..advise(text) }
 }
 
+/// Advice with a plain `kubectl` command.
 pub(super) fn suggest_kubectl(text: impl Into<String>, arguments: String) -> Advice {
-    Advice { command: Some(arguments), ..say(text) }
+    Advice { command: Some(arguments), ..advise(text) }
 }
 
 fn has_no_logs(run: &Run) -> bool {
-    run.cause.as_ref().is_some_and(|it| it.kind.prevents_start() || it.kind == FailureKind::StartError)
+    run.cause.as_ref().is_some_and(|cause| cause.kind.prevents_start() || cause.kind == FailureKind::StartError)
 }
 
 impl Explanation {
@@ -42,45 +46,57 @@ impl Explanation {
 }
 
 impl Analysis<'_> {
+    /// All advice for a CronJob with this `health`, of which `run` is being explained.
     pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<Advice> {
-        if self.subject.no_leader_since().is_some() {
-            // Other advice would rest on a stale status, or need the controller.
-            let release = self.command("release") + " --hand-back-jobs";
-            let pods = "get pods -A -l app.kubernetes.io/name=cronjob-controller".to_owned();
-            let mut advice = vec![suggest_kubectl("Find out why the controller is down", pods)];
-            if self.cronjob.adoption == Adoption::Marked {
-                advice.push(suggest("To let the built-in controllers take over", release));
-            }
-            return advice;
+        if self.snapshot.no_leader_since().is_some() {
+            // Any other advice would be based on a stale status, or would need the controller.
+            return self.for_outage();
         }
         let mut advice = Vec::from_iter(self.for_state(health, run));
-        if let Some(run) = run.filter(|_| health != Health::Invalid) {
+        if let Some(run) = run
+            && health != Health::Invalid
+        {
             advice.extend(self.for_cause(run, health));
             advice.extend(self.remedy(run));
-            advice.extend(self.for_job(run).filter(|_| self.way_out(run).is_none()));
+            if self.manual_fix(run).is_none() {
+                advice.extend(self.for_job(run));
+            }
             advice.extend(self.for_lost_output(run));
             advice.extend(self.for_aborted_job(run));
-            advice.extend(run.is_problem().then(|| self.repeat(run)));
+            if run.is_problem() {
+                advice.push(self.repeat(run));
+            }
         }
         advice.extend(self.for_pile());
-        advice.extend(self.for_stuck_job(run).into_iter().flatten());
-        // Several Jobs can be stuck for one reason.
+        advice.extend(self.for_stuck_job(run).unwrap_or_default());
+        // Several Jobs can be stuck for the same reason.
         let mut seen = BTreeSet::new();
         advice.retain(|advice| seen.insert((advice.text.clone(), advice.command.clone())));
         advice
     }
 
+    fn for_outage(&self) -> Vec<Advice> {
+        let pods = "get pods -A -l app.kubernetes.io/name=cronjob-controller".to_owned();
+        let mut advice = vec![suggest_kubectl("Find out why the controller is down", pods)];
+        if self.cronjob.adoption == Adoption::Marked {
+            let release = self.command("release") + " --hand-back-jobs";
+            advice.push(suggest("To let the built-in controllers take over", release));
+        }
+        advice
+    }
+
+    /// For runs that pile up: three or more are active, and the oldest takes far too long.
     fn for_pile(&self) -> Vec<Advice> {
         let facts = self.facts(None);
-        let Some((oldest, _, limit)) = facts.pile() else { return Vec::new() };
-        let Some(job) = oldest.job.as_deref().and_then(|name| self.subject.job(name)) else { return Vec::new() };
-        if self.now < limit || self.way_out(oldest).is_some() {
+        let Some(pile) = facts.pile() else { return Vec::new() };
+        let Some(job) = self.snapshot.job_of(pile.oldest) else { return Vec::new() };
+        if self.now < pile.limit || self.manual_fix(pile.oldest).is_some() {
             return Vec::new();
         }
         let logs = format!("{} --job {}", self.command("logs"), job.key.name);
         let mut advice = vec![suggest("Find out why the oldest Job does not end", logs)];
         if !self.has_time_limit() {
-            advice.push(say("Limit the runs with concurrencyPolicy Forbid or with activeDeadlineSeconds."));
+            advice.push(advise("Limit the runs with concurrencyPolicy Forbid or with activeDeadlineSeconds."));
         }
         advice
     }
@@ -88,23 +104,27 @@ impl Analysis<'_> {
     fn has_time_limit(&self) -> bool {
         let template = self.cronjob.spec.template.spec_json.as_deref().unwrap_or_default();
         let has_max_duration =
-            self.cronjob.policy().max_duration.is_some() && self.subject.cronjob.controller == Controller::Ours;
+            self.cronjob.policy().max_duration.is_some() && self.snapshot.cronjob.controller == Controller::Ours;
         has_max_duration || names_value(template, "activeDeadlineSeconds")
     }
 
-    /// A stuck Job keeps the CronJob unhealthy, whatever became of the `explained` run.
+    /// For a stuck Job that the advice on the `explained` run does not cover. It keeps the CronJob unhealthy, whatever
+    /// the outcome of that run.
     fn for_stuck_job(&self, explained: Option<&Run>) -> Option<Vec<Advice>> {
-        let is_covered = |it: &Run| explained.is_some_and(|run| it.job == run.job || it.job == run.blocked_by);
-        let stuck = self.assess().stuck?.job.filter(|it| it.outcome == Outcome::Running && !is_covered(it))?;
-        let name = &self.subject.job(stuck.job.as_deref()?)?.key.name;
-        if self.facts(None).only_overruns(name) {
+        let stuck = self.assess().stuck?.job?;
+        let is_covered = explained.is_some_and(|run| stuck.job == run.job || stuck.job == run.blocked_by);
+        if stuck.outcome != RunOutcome::Running || is_covered {
+            return None;
+        }
+        let job = self.snapshot.job_of(&stuck)?;
+        if self.facts(None).only_overruns(&job.key.name) {
             return None;
         }
         Some(self.for_hung_job(&stuck))
     }
 
     pub(super) fn for_aborted_job(&self, run: &Run) -> Option<Advice> {
-        let job = self.subject.job(run.job.as_deref()?).filter(|job| job.state() == Some(JobState::Aborted))?;
+        let job = self.snapshot.job_of(run).filter(|job| job.state() == Some(JobState::Aborted))?;
         let (name, namespace) = (&job.key.name, &job.key.namespace);
         let text = format!(
             "Delete its failed Pods and continue it with `vcctl job resume -N {name} -n {namespace}`, or delete it"
@@ -112,31 +132,22 @@ impl Analysis<'_> {
         Some(suggest_kubectl(text, self.kubectl("delete job", name)))
     }
 
+    /// For a CronJob that is invalid, paused or suspended, or that has missed a run for no known reason.
     fn for_state(&self, health: Health, run: Option<&Run>) -> Option<Advice> {
-        let policy = self.cronjob.policy();
-        let has_cause = run.is_some_and(|run| run.blocked_by.is_some());
-        let is_guess = self.subject.cronjob.controller != Controller::Ours && !has_cause;
+        if self.cronjob.deleting {
+            return None;
+        }
+        let has_pause_until =
+            || self.cronjob.policy().pause_until.is_some_and(|until| until.resolve(self.zone) > self.now);
+        let has_blocker = run.is_some_and(|run| run.blocked_by.is_some());
+        let is_guess = self.snapshot.cronjob.controller != Controller::Ours && !has_blocker;
         Some(match health {
-            _ if self.cronjob.deleting => return None,
-            Health::Invalid => match self.plan.errors().next().map(|error| &error.kind).filter(|_| self.agenda.is_ok())
-            {
-                Some(ProblemKind::InvalidCalendar(field)) => {
-                    let config_map = format!("configmap {} -n {}", field.config_map.name, field.config_map.namespace);
-                    match field.path {
-                        Some(_) => suggest_kubectl("Correct the calendar", format!("edit {config_map}")),
-                        None => suggest_kubectl(
-                            "Create the calendar if it is missing, then",
-                            format!("label {config_map} {CALENDAR_LABEL}=true"),
-                        ),
-                    }
-                }
-                _ => suggest_kubectl("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name)),
-            },
-            Health::Paused if policy.pause_until.is_none_or(|until| until.resolve(self.zone) <= self.now) => {
-                say(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
+            Health::Invalid => self.for_invalid(),
+            Health::Paused if !has_pause_until() => {
+                advise(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }
             Health::Overdue | Health::Missed if is_guess => {
-                say("If the schedule was edited after that time, the run was never due.")
+                advise("If the schedule was edited after that time, the run was never due.")
             }
             Health::Suspended | Health::Paused => suggest("To let runs start again", self.command("resume")),
             _ if self.cronjob.is_paused_after_failures() => suggest("Fix the failure, then", self.command("resume")),
@@ -144,6 +155,23 @@ impl Analysis<'_> {
         })
     }
 
+    /// Points to the calendar's ConfigMap if the first error is there, and otherwise to the CronJob.
+    fn for_invalid(&self) -> Advice {
+        if self.pending_runs.is_ok()
+            && let Some(error) = self.plan.errors().next()
+            && let ProblemKind::InvalidCalendar(field) = &error.kind
+        {
+            let config_map = format!("configmap {} -n {}", field.config_map.name, field.config_map.namespace);
+            if field.path.is_some() {
+                return suggest_kubectl("Correct the calendar", format!("edit {config_map}"));
+            }
+            let label = format!("label {config_map} {CALENDAR_LABEL}=true");
+            return suggest_kubectl("Create the calendar if it is missing, then", label);
+        }
+        suggest_kubectl("Correct the field", self.kubectl("edit cronjob", &self.cronjob.key.name))
+    }
+
+    /// For a run that has no Job, or whose result is unknown.
     fn for_cause(&self, run: &Run, health: Health) -> Vec<Advice> {
         let key = &self.cronjob.key;
         let job = job_name(&key.name, run.scheduled_time);
@@ -151,56 +179,46 @@ impl Analysis<'_> {
             "Check whether the Job is admitted now",
             self.command("trigger") + " --direct --force --dry-run=server",
         );
-        let controller = match self.subject.cronjob.controller {
+        let controller = match self.snapshot.cronjob.controller {
             Controller::Ours => suggest("Check the controller", format!("doctor -n {}", key.namespace)),
-            _ => say("Check that the cluster's CronJob controller is running, and read its log for that time."),
+            _ => advise("Check that the cluster's CronJob controller is running, and read its log for that time."),
         };
         match run.skip_reason() {
             Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run),
             Some(Reason::Dependency) => self.for_upstream(run),
-            Some(Reason::Pool) => Vec::from_iter(self.cronjob.pool().map(|pool| {
-                // kubectl rejects a kind that the cluster does not serve.
-                let is_used = |flavor: &Flavor| {
-                    *flavor == self.subject.cronjob.flavor
-                        || self.pool().is_some_and(|pool| {
-                            pool.members.contains(flavor) || pool.holders.iter().any(|it| it.flavor == *flavor)
-                        })
-                };
-                let kinds = Flavor::ALL.into_iter().filter(is_used).map(|it| format!("jobs.{}", wire(it).group));
-                let kinds = Vec::from_iter(kinds).join(",");
-                let jobs = format!("get {kinds} -n {} -l {POOL_LABEL}={}", key.namespace, pool.name);
-                suggest_kubectl("List the Jobs of the pool", jobs)
-            })),
+            Some(Reason::Pool) => Vec::from_iter(self.for_pool()),
             Some(Reason::CreateFailed) => {
-                vec![say("Fix the quota, admission policy or field that rejected the Job."), admission]
+                vec![advise("Fix the quota, admission policy or field that rejected the Job."), admission]
             }
-            Some(Reason::NameTaken) if run.outcome == Outcome::Waiting => {
+            Some(Reason::NameTaken) if run.outcome == RunOutcome::Waiting => {
                 vec![suggest_kubectl("If that Job is not needed", self.kubectl("delete job", &job))]
             }
             Some(Reason::Backlog) => {
-                vec![say(format!("The controller's requests are slow or queued. {SLOW_REQUESTS}"))]
+                vec![advise(format!("The controller's requests are slow or queued. {SLOW_REQUESTS}"))]
             }
             Some(Reason::Deadline) => {
-                vec![controller, say("Raise the starting deadline if a late run is better than none.")]
+                vec![controller, advise("Raise the starting deadline if a late run is better than none.")]
             }
             Some(Reason::Superseded) => vec![
                 controller,
-                say(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
+                advise(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
             ],
             None if run.cause.is_some() => Vec::new(),
-            None if run.outcome == Outcome::Unknown && Some(run.scheduled_time) <= self.history().trimmed_through => {
-                vec![say(format!(
+            None if run.outcome == RunOutcome::Unknown
+                && Some(run.scheduled_time) <= self.history().trimmed_through =>
+            {
+                vec![advise(format!(
                     "Search the controller's log for {job}. A cloudevents receiver can keep every outcome."
                 ))]
             }
-            None if run.outcome == Outcome::Unknown => vec![say(format!(
+            None if run.outcome == RunOutcome::Unknown => vec![advise(format!(
                 "Search your logs for {}. Higher Job history limits and a longer TTL keep more runs visible.",
                 run.job.as_deref().unwrap_or(&job)
             ))],
-            None if run.job.is_none() && (health == Health::Overdue || run.outcome == Outcome::Skipped) => {
+            None if run.job.is_none() && (health == Health::Overdue || run.outcome == RunOutcome::Skipped) => {
                 let mut advice = vec![controller, admission];
-                if run.outcome == Outcome::Waiting && self.subject.cronjob.controller == Controller::Ours {
-                    advice.push(say(SLOW_REQUESTS));
+                if run.outcome == RunOutcome::Waiting && self.snapshot.cronjob.controller == Controller::Ours {
+                    advice.push(advise(SLOW_REQUESTS));
                 }
                 advice
             }
@@ -208,33 +226,59 @@ impl Analysis<'_> {
         }
     }
 
-    fn for_upstream(&self, run: &Run) -> Vec<Advice> {
-        let root = self.subject.neighbours.as_deref().zip(run.waits_for.last()).filter(|_| run.root_cause.is_some());
-        let Some(root) = root.and_then(|(neighbours, name)| self.subject.upstream(neighbours, name)) else {
-            return Vec::new();
-        };
-        let arguments = root.cronjob.arguments();
-        let repair = suggest("Once that is fixed, a successful run releases this one", format!("trigger {arguments}"));
-        let repair = (run.outcome == Outcome::Waiting).then_some(repair);
-        [suggest("Look into the root cause", format!("explain {arguments}"))].into_iter().chain(repair).collect()
+    /// For a run that waits for a slot in its pool (annotation `pool`).
+    fn for_pool(&self) -> Option<Advice> {
+        let pool = self.cronjob.pool()?;
+        let mut kinds = Vec::new();
+        for flavor in Flavor::ALL {
+            // kubectl rejects a kind that the cluster does not serve, so name only those in use.
+            if flavor == self.snapshot.cronjob.flavor || self.pool().is_some_and(|state| state.uses(flavor)) {
+                kinds.push(format!("jobs.{}", wire(flavor).group));
+            }
+        }
+        let kinds = kinds.join(",");
+        let jobs = format!("get {kinds} -n {} -l {POOL_LABEL}={}", self.cronjob.key.namespace, pool.name);
+        Some(suggest_kubectl("List the Jobs of the pool", jobs))
     }
 
+    /// For a run that waits for another CronJob (annotation `after`) that has a problem.
+    fn for_upstream(&self, run: &Run) -> Vec<Advice> {
+        let mut advice = Vec::new();
+        if run.root_cause.is_some()
+            && let Some(neighbours) = self.snapshot.neighbours.as_deref()
+            && let Some(name) = run.waits_for.last()
+            && let Some(root) = self.snapshot.upstream(neighbours, name)
+        {
+            let arguments = root.cronjob.arguments();
+            advice.push(suggest("Look into the root cause", format!("explain {arguments}")));
+            if run.outcome == RunOutcome::Waiting {
+                advice.push(suggest(
+                    "Once that is fixed, a successful run releases this one",
+                    format!("trigger {arguments}"),
+                ));
+            }
+        }
+        advice
+    }
+
+    /// For a run that an active Job keeps or kept from starting.
     fn for_blocker(&self, run: &Run) -> Vec<Advice> {
         let mut advice = Vec::new();
-        if let Some(job) =
-            run.blocked_by.as_deref().and_then(|name| self.subject.job(name)).filter(|job| job.finish.is_none())
+        if let Some(name) = &run.blocked_by
+            && let Some(job) = self.snapshot.job(name)
+            && job.finish.is_none()
         {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
             if self.facts(None).only_overruns(&job.key.name) {
-                let name = &job.key.name;
-                return vec![say(format!(
-                    "Job {name} has been running for {age}. If runs need that long, lengthen the interval or let them overlap."
+                return vec![advise(format!(
+                    "Job {name} has been running for {age}. If runs need that long, lengthen the interval or let them \
+                     overlap."
                 ))];
             }
             if let Some(blocker) = self.blocker_of(run) {
-                advice.extend(blocker.message.as_ref().map(|message| say(format!("The active Job: {message}"))));
+                advice.extend(blocker.message.as_ref().map(|message| advise(format!("The active Job: {message}"))));
                 advice.extend(self.for_hung_job(blocker));
-                if self.way_out(blocker).is_some() {
+                if self.manual_fix(blocker).is_some() {
                     return advice;
                 }
             }
@@ -242,112 +286,120 @@ impl Analysis<'_> {
         if self.has_time_limit() {
             return advice;
         }
-        advice.push(match self.subject.cronjob.flavor {
+        advice.push(match self.snapshot.cronjob.flavor {
             Flavor::Kubernetes => {
-                say("Limit how long a Job can block with spec.jobTemplate.spec.activeDeadlineSeconds.")
+                advise("Limit how long a Job can block with spec.jobTemplate.spec.activeDeadlineSeconds.")
             }
-            Flavor::Volcano => say(format!("Limit how long a Job can block with the annotation {PREFIX}max-duration.")),
+            Flavor::Volcano => {
+                advise(format!("Limit how long a Job can block with the annotation {PREFIX}max-duration."))
+            }
         });
         advice
     }
 
+    /// Where to look for details about the Job of `run`, or how to give it more time.
     fn for_job(&self, run: &Run) -> Option<Advice> {
-        let job = run.job.as_deref().and_then(|name| self.subject.job(name));
-        Some(match (run.outcome, job) {
+        Some(match (run.outcome, self.snapshot.job_of(run)) {
             // More time does not help a Job that fails or cannot start.
-            (Outcome::TimedOut | Outcome::Replaced, _) if run.cause.is_some() => return None,
-            (Outcome::TimedOut, _) => say(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
-            (Outcome::Replaced, _) => say("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval."),
-            (Outcome::Failed | Outcome::Running, Some(job))
-                if self.evidence.attempts(job).iter().any(|pod| pod.started.is_some()) =>
-            {
+            (RunOutcome::TimedOut | RunOutcome::Replaced, _) if run.cause.is_some() => return None,
+            (RunOutcome::TimedOut, _) => advise(format!("If the Job needs more time, raise {PREFIX}max-duration.")),
+            (RunOutcome::Replaced, _) => {
+                advise("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval.")
+            }
+            (RunOutcome::Failed | RunOutcome::Running, Some(job)) if self.evidence.has_started_pod(job) => {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
-            (Outcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,
-            (Outcome::Failed, Some(job))
-                if self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty() =>
-            {
-                run.output().is_none().then(|| say("Its Pods are deleted, and their logs with them."))?
+            (RunOutcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,
+            (RunOutcome::Failed, Some(job)) if self.evidence.has_no_pods(job) => {
+                run.output().is_none().then(|| advise("Its Pods are deleted, and their logs with them."))?
             }
-            (Outcome::Failed | Outcome::Running, Some(job)) => {
+            (RunOutcome::Failed | RunOutcome::Running, Some(job)) => {
                 suggest_kubectl("Inspect the Job", self.kubectl("describe job", &job.key.name))
             }
-            (Outcome::Failed, None) if self.subject.jobs.is_some() && run.output().is_none() => {
-                say("The Job is deleted. A higher failedJobsHistoryLimit and a longer TTL keep failed Jobs.")
+            (RunOutcome::Failed, None) if self.snapshot.jobs.is_some() && run.output().is_none() => {
+                advise("The Job is deleted. A higher failedJobsHistoryLimit and a longer TTL keep failed Jobs.")
             }
             _ => return None,
         })
     }
 
-    /// What is missing for the next failure to keep the end of its log.
-    fn for_lost_output(&self, run: &Run) -> Vec<Advice> {
-        let (subject, cronjob) = (self.subject, &self.subject.cronjob);
-        let is_gone = match run.job.as_deref().and_then(|name| subject.job(name)) {
-            Some(job) => self.evidence.knows_pods_of(job) && self.evidence.attempts(job).is_empty(),
-            None => subject.jobs.is_some(),
+    /// Whether `run` has failed in a container whose output cannot be read any more.
+    fn has_lost_output(&self, run: &Run) -> bool {
+        let are_pods_gone = match self.snapshot.job_of(run) {
+            Some(job) => self.evidence.has_no_pods(job),
+            None => self.snapshot.jobs.is_some(),
         };
-        let has_failed = run.outcome == Outcome::Failed || run.cause.as_ref().is_some_and(|it| it.exit_code.is_some());
-        if !is_gone || !has_failed || has_no_logs(run) || run.was_deleted_stuck() || run.output().is_some() {
+        let has_exit_code = run.cause.as_ref().is_some_and(|cause| cause.exit_code.is_some());
+        let has_failed = run.outcome == RunOutcome::Failed || has_exit_code;
+        let had_output = !has_no_logs(run) && !run.was_deleted_stuck();
+        are_pods_gone && has_failed && had_output && run.output().is_none()
+    }
+
+    /// What to configure so that the end of the log is kept for the next failure.
+    fn for_lost_output(&self, run: &Run) -> Vec<Advice> {
+        if !self.has_lost_output(run) {
             return Vec::new();
         }
-        if let Some(why) = run.cause.as_ref().and_then(|cause| cause.unread_log) {
-            return vec![say(format!("The controller got no output from the log, because {}.", why.why()))];
+        if let Some(unread) = run.cause.as_ref().and_then(|cause| cause.unread_log) {
+            return vec![advise(format!("The controller got no output from the log, because {}.", unread.why()))];
         }
+        let cronjob = &self.snapshot.cronjob;
         let is_ours = cronjob.controller == Controller::Ours;
         let mut advice = Vec::new();
-        if cronjob.policy().keep_output == KeepOutput::Unset {
-            let text = match is_ours || subject.is_observed() {
-                true => "To keep the end of the log next time, for all who may read the CronJob",
-                false => "To keep the end of the log next time, let cronjob-controller observe it, and",
-            };
-            let annotate = self.kubectl("annotate cronjob", &cronjob.key.name);
-            advice.push(suggest_kubectl(text, format!("{annotate} {PREFIX}keep-output=true --overwrite")));
-        } else if cronjob.policy().keep_output == KeepOutput::No {
-            return advice;
+        match cronjob.policy().keep_output {
+            KeepOutput::No => return advice,
+            KeepOutput::Yes => {}
+            KeepOutput::Unset => {
+                let text = if is_ours || self.snapshot.is_observed() {
+                    "To keep the end of the log next time, for all who may read the CronJob"
+                } else {
+                    "To keep the end of the log next time, let cronjob-controller observe it, and"
+                };
+                let annotate = self.kubectl("annotate cronjob", &cronjob.key.name);
+                advice.push(suggest_kubectl(text, format!("{annotate} {PREFIX}keep-output=true --overwrite")));
+            }
         }
         if !is_ours && !has_output_policy(&cronjob.spec.template) {
-            advice.push(say("To keep the end of the log, the controller needs the chart value readLogs=true."));
+            advice.push(advise("To keep the end of the log, the controller needs the chart value readLogs=true."));
         }
         if advice.is_empty() {
-            advice.push(say(
+            advice.push(advise(
                 "No output is kept. Only the last failure has any, and only if its container wrote some and failed.",
             ));
         }
         advice
     }
 
+    /// How to run a failed or missed `run` again.
     fn repeat(&self, run: &Run) -> Advice {
-        // The advice must not lead to a second manual run by someone else.
+        // If a user has already run it by hand, the advice must not lead another user to do so again.
         let makes_up = |other: &&Run| {
             other.request.is_some()
                 && other.scheduled_time >= run.last_time()
-                && matches!(other.outcome, Outcome::Running | Outcome::Succeeded)
+                && matches!(other.outcome, RunOutcome::Running | RunOutcome::Succeeded)
         };
         if let Some(Run { job: Some(job), outcome, .. }) = self.recorded.iter().find(makes_up) {
-            return say(format!("It has been run on request since: Job {job} ({outcome})."));
+            return advise(format!("It has been run on request since: Job {job} ({outcome})."));
         }
-        let active = self
-            .recorded
-            .iter()
-            .rev()
-            .filter(|run| run.outcome == Outcome::Running)
-            .filter_map(|run| run.job.as_deref());
+        let active = self.running().filter_map(|run| run.job.as_deref());
         if let Some(job) = self.plan.blocker(active).and_then(|cause| cause.job) {
-            return say(format!("It can be run again once Job {job} has ended."));
+            return advise(format!("It can be run again once Job {job} has ended."));
         }
-        if self.subject.cronjob.controller != Controller::Ours || run.through.is_none() {
+        if self.snapshot.cronjob.controller != Controller::Ours || run.through.is_none() {
             return suggest("To run it now", self.command("trigger"));
         }
         let [from, to] = [run.scheduled_time, run.last_time()].map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
         suggest("To make up for these runs", format!("{} --from {from} --to {to}", self.command("backfill")))
     }
 
+    /// The arguments of the `kubectl cron` command `verb` for this CronJob.
     pub(super) fn command(&self, verb: &str) -> String {
-        format!("{verb} {}", self.subject.cronjob.arguments())
+        format!("{verb} {}", self.snapshot.cronjob.arguments())
     }
 
+    /// The arguments of a `kubectl` command for an object in this CronJob's API group and namespace.
     pub(super) fn kubectl(&self, verb_and_kind: &str, name: &str) -> String {
-        let group = wire(self.subject.cronjob.flavor).group;
+        let group = wire(self.snapshot.cronjob.flavor).group;
         format!("{verb_and_kind}.{group} {name} -n {}", self.cronjob.key.namespace)
     }
 }

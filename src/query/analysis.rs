@@ -1,14 +1,17 @@
-//! A CronJob with its related objects, and its schedule as the controller in charge applies it.
+//! The input of every query. A [`CronJobSnapshot`] is a CronJob with its related objects. An [`Analysis`] adds what all
+//! queries derive from that: the schedule as the controller in charge applies it, and the runs of which there is a
+//! record.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::{Controller, CronJobRecord, Evidence, Neighbours, Outcome, Run, recorded};
+use super::{Controller, CronJobRecord, Evidence, Neighbours, Run, RunOutcome, recorded};
 use crate::client::Leader;
 use crate::model::{Adoption, History, JobObject, StoredHistory, WallTime};
-use crate::plan::{Agenda, Budget, Calendar, CronJobObject, InvalidSchedule, Plan, fingerprint};
+use crate::plan::{Budget, Calendar, CronJobObject, InvalidSchedule, PendingRuns, Plan, fingerprint};
 use crate::schedule::Zone;
 
+/// The time at which a query is evaluated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AsOf {
     pub(crate) now: WallTime,
@@ -16,21 +19,22 @@ pub(crate) struct AsOf {
     pub(crate) local: Zone,
 }
 
+/// A CronJob and its related objects, as they were read at one time.
 #[derive(Clone, Debug)]
-pub(crate) struct Subject {
+pub(crate) struct CronJobSnapshot {
     pub(crate) cronjob: Arc<CronJobRecord>,
-    /// `None` if they could not be read.
+    /// Its Jobs, or `None` if they could not be read.
     pub(crate) jobs: Option<Vec<Arc<JobObject>>>,
-    /// `None` if it names none, or if it could not be read.
+    /// The calendar that it names, if that could be read.
     pub(crate) calendar: Option<Arc<Calendar>>,
-    /// `None` if no Lease could be read, or none was asked for.
+    /// What the controller's Lease shows, or `None` if it was not read.
     pub(crate) leader: Option<Leader>,
-    /// `None` unless it is [coordinated](Self::is_coordinated) and they could be read.
+    /// The other CronJobs of its namespace, if it [needs them](Self::is_coordinated) and they could be read.
     pub(crate) neighbours: Option<Arc<dyn Neighbours>>,
 }
 
-impl Subject {
-    /// Since when our controller has had no leader, if it is in charge of this CronJob.
+impl CronJobSnapshot {
+    /// When this controller lost its leader, if it has none now and is in charge of this CronJob.
     pub(crate) fn no_leader_since(&self) -> Option<WallTime> {
         self.leader.as_ref()?.absent_since().filter(|since| self.cronjob.is_unattended_since(*since))
     }
@@ -45,16 +49,19 @@ impl Subject {
         self.leader == Some(Leader::NoLease) && self.cronjob.adoption == Adoption::Marked
     }
 
-    /// The plan without the policies that the controller in charge ignores.
+    /// The CronJob's plan. If another controller runs it, that ignores our policy annotations, and so does the plan.
     pub(crate) fn plan(&self, as_of: AsOf) -> Plan {
-        let policy = self.cronjob.policy.clone().filter(|_| self.cronjob.controller != Controller::Other);
+        let policy = if self.cronjob.controller == Controller::Other { None } else { self.cronjob.policy.clone() };
         let cronjob = Arc::new(CronJobObject { policy, ..self.with_assumed_cutoff(as_of.now).into_owned() });
         let mut plan = Plan::of(cronjob, self.calendar.clone(), as_of.local, as_of.now);
-        self.broken_chain().inspect(|broken| plan.set_broken(broken));
+        if let Some(broken) = self.broken_chain() {
+            plan.set_broken_chain(&broken);
+        }
         plan
     }
 
-    /// The CronJob, with a cutoff in its history if it has an [edit](CronJobObject::unstored_edit) that is not stored.
+    /// The CronJob. If it is observed and its schedule has an [edit](CronJobObject::unstored_edit) that the history
+    /// lacks, the result is a copy whose history has it.
     fn with_assumed_cutoff(&self, now: WallTime) -> Cow<'_, CronJobObject> {
         let cronjob: &CronJobObject = &self.cronjob;
         let Some(cutoff) = cronjob.unstored_edit(now).filter(|_| self.is_observed()) else {
@@ -65,10 +72,10 @@ impl Subject {
     }
 
     pub(crate) fn zone(&self, as_of: AsOf) -> Zone {
-        self.plan(as_of).timetable().map_or(as_of.local, Agenda::zone)
+        self.plan(as_of).pending_runs().map_or(as_of.local, PendingRuns::zone)
     }
 
-    /// The built-in controller finds no run within a deadline of 0.
+    /// Whether `spec.startingDeadlineSeconds: 0` keeps the built-in controller from starting any run.
     pub(super) fn has_zero_deadline(&self) -> bool {
         self.cronjob.adoption == Adoption::DeadlineOnly && self.cronjob.controller != Controller::Ours
     }
@@ -76,52 +83,61 @@ impl Subject {
     pub(crate) fn job(&self, name: &str) -> Option<&Arc<JobObject>> {
         self.jobs.iter().flatten().find(|job| *job.key.name == *name)
     }
+
+    /// The Job of `run`, if it still exists.
+    pub(super) fn job_of(&self, run: &Run) -> Option<&Arc<JobObject>> {
+        self.job(run.job.as_deref()?)
+    }
 }
 
-/// What the queries about one CronJob have in common.
+/// The values that all queries about one CronJob need. The other files of this module add their methods to it.
 pub(super) struct Analysis<'a> {
-    pub(super) subject: &'a Subject,
+    pub(super) snapshot: &'a CronJobSnapshot,
     pub(super) evidence: &'a Evidence,
     pub(super) plan: Plan,
-    /// That of the plan.
+    /// The CronJob as `plan` has it, which may be without its policy annotations.
     pub(super) cronjob: CronJobObject,
-    /// The same with all its annotations.
+    /// The same CronJob with all its annotations.
     pub(super) annotated: Cow<'a, CronJobObject>,
+    /// The time zone for CronJobs that name none.
     pub(super) local: Zone,
     pub(super) now: WallTime,
+    /// The time zone of this CronJob.
     pub(super) zone: Zone,
-    /// Only the times after the `recorded` ones are pending in it.
-    pub(super) agenda: Result<Agenda, InvalidSchedule>,
-    /// The run that would start now.
+    /// The scheduled times. Only those after the newest of the `recorded` runs count as pending.
+    pub(super) pending_runs: Result<PendingRuns, InvalidSchedule>,
+    /// The scheduled time of the run that would start now.
     pub(super) candidate: Option<WallTime>,
-    /// Newest first.
+    /// The runs that the history, a Job, an event or the status shows, newest first.
     pub(super) recorded: Vec<Run>,
 }
 
 impl<'a> Analysis<'a> {
-    pub(super) fn new(subject: &'a Subject, as_of: AsOf, evidence: &'a Evidence) -> Self {
-        let recorded = recorded::runs(subject, as_of.now, evidence);
+    pub(super) fn new(snapshot: &'a CronJobSnapshot, as_of: AsOf, evidence: &'a Evidence) -> Self {
+        let recorded = recorded::runs(snapshot, as_of.now, evidence);
         let newest = recorded.iter().filter(|run| run.request.is_none()).map(Run::last_time).max();
-        let (plan, trimmed) = (subject.plan(as_of), subject.cronjob.history.get().trimmed_through);
-        let agenda = plan.agenda().map(|it| it.after_run(newest).closed(trimmed)).map_err(Clone::clone);
-        let candidate = agenda.as_ref().ok().and_then(|agenda| agenda.candidate(&mut Budget::full()));
-        let zone = agenda.as_ref().map_or(as_of.local, Agenda::zone);
+        let plan = snapshot.plan(as_of);
+        let trimmed = snapshot.cronjob.history.get().trimmed_through;
+        let pending_runs =
+            plan.stored_pending_runs().map(|runs| runs.after_run(newest).closed(trimmed)).map_err(Clone::clone);
+        let candidate = pending_runs.as_ref().ok().and_then(|pending_runs| pending_runs.candidate(&mut Budget::full()));
+        let zone = pending_runs.as_ref().map_or(as_of.local, PendingRuns::zone);
         let mut analysis = Self {
             local: as_of.local,
-            subject,
+            snapshot,
             evidence,
             cronjob: plan.cronjob().clone(),
-            annotated: subject.with_assumed_cutoff(as_of.now),
+            annotated: snapshot.with_assumed_cutoff(as_of.now),
             plan,
             now: as_of.now,
             zone,
-            agenda,
+            pending_runs,
             candidate,
             recorded,
         };
-        // A summary shows only the newest skip.
-        if let Some(index) = analysis.recorded.iter().position(|run| run.outcome == Outcome::Skipped)
-            && subject.neighbours.is_some()
+        // A summary shows only the newest skip, so only that one gets its root cause here.
+        if let Some(index) = analysis.recorded.iter().position(|run| run.outcome == RunOutcome::Skipped)
+            && snapshot.neighbours.is_some()
         {
             analysis.recorded[index] = analysis.with_root_cause(analysis.recorded[index].clone());
         }
@@ -136,8 +152,13 @@ impl<'a> Analysis<'a> {
         self.cronjob.history.get()
     }
 
-    /// The recorded runs without the requested ones.
+    /// The recorded runs without manual runs and backfills, newest first.
     pub(super) fn scheduled(&self) -> impl DoubleEndedIterator<Item = &Run> {
         self.recorded.iter().filter(|run| run.request.is_none())
+    }
+
+    /// The runs whose Jobs have not ended, oldest first.
+    pub(super) fn running(&self) -> impl Iterator<Item = &Run> {
+        self.recorded.iter().rev().filter(|run| run.outcome == RunOutcome::Running)
     }
 }

@@ -1,11 +1,12 @@
-//! The reads that only the explanation of one CronJob needs.
+//! Further reads that add to the [`Evidence`] when a single CronJob is explained: the logs of failed containers, and
+//! which Jobs still have an outdated template.
 
 use std::sync::Arc;
 
 use kube::api::ListParams;
 use serde_json::Value;
 
-use super::{Evidence, Outcome, Run, Subject, read_log_end, recorded};
+use super::{CronJobSnapshot, Evidence, Run, RunOutcome, read_log_end, recorded};
 use crate::api::{names_value, wire};
 use crate::client::Client;
 use crate::diagnosis::LogEnd;
@@ -20,9 +21,15 @@ pub(super) struct OutdatedJobs {
 
 impl Evidence {
     /// Adds the logs of the failed containers of `runs`, as far as their Pods exist.
-    pub(crate) async fn read_logs(&mut self, client: &Client, subject: &Subject, runs: &[&Run], now: WallTime) {
+    pub(crate) async fn read_logs(
+        &mut self,
+        client: &Client,
+        snapshot: &CronJobSnapshot,
+        runs: &[&Run],
+        now: WallTime,
+    ) {
         for run in runs {
-            let Some(job) = run.job.as_deref().and_then(|name| subject.job(name)) else { continue };
+            let Some(job) = snapshot.job_of(run) else { continue };
             let Some(container) = self.findings(job, now).failed_container(job) else { continue };
             if self.logs.iter().any(|log| log.container.is_same(&container)) {
                 continue;
@@ -38,29 +45,30 @@ impl Evidence {
         self.failures.dedup();
     }
 
-    /// Only the Jobs show whether the name came from the template. A webhook may have added it to the Pods.
-    pub(crate) async fn find_outdated_jobs(&mut self, client: &Client, subject: &Subject, now: WallTime) {
-        let Some(object) = self.dropped_object(subject, now) else { return };
+    /// Finds the [`OutdatedJobs`]. That needs the Jobs' full specs, because a webhook may have added the missing name
+    /// to the Pods, in which case it never came from the template.
+    pub(crate) async fn find_outdated_jobs(&mut self, client: &Client, snapshot: &CronJobSnapshot, now: WallTime) {
+        let Some(object) = self.dropped_object(snapshot, now) else { return };
         let mut jobs = Vec::new();
         let visit = |text: &str| {
             let listed: Value = serde_json::from_str(text).unwrap_or_default();
-            let Some(job) = listed["metadata"]["name"].as_str().and_then(|name| subject.job(name)) else { return };
+            let Some(job) = listed["metadata"]["name"].as_str().and_then(|name| snapshot.job(name)) else { return };
             let is_waiting = job.finish.is_none() && job.state() != Some(JobState::Running);
             if is_waiting && names_value(&listed["spec"].to_string(), &object) {
                 jobs.push(job.key.name.clone());
             }
         };
-        let path = wire(subject.cronjob.flavor).jobs_path(Some(&subject.cronjob.key.namespace));
+        let path = wire(snapshot.cronjob.flavor).jobs_path(Some(&snapshot.cronjob.key.namespace));
         if client.list_text(&path, &ListParams::default(), visit).await.is_ok() {
             self.outdated_jobs = Some(OutdatedJobs { object, jobs });
         }
     }
 
-    /// What keeps an active Job from starting, if the CronJob's template does not name it.
-    fn dropped_object(&self, subject: &Subject, now: WallTime) -> Option<Box<str>> {
-        let template = subject.cronjob.spec.template.spec_json.as_deref()?;
-        for run in recorded::runs(subject, now, self) {
-            if run.outcome == Outcome::Running
+    /// The image or missing object that keeps an active Job from starting, if the CronJob's template does not name it.
+    fn dropped_object(&self, snapshot: &CronJobSnapshot, now: WallTime) -> Option<Box<str>> {
+        let template = snapshot.cronjob.spec.template.spec_json.as_deref()?;
+        for run in recorded::runs(snapshot, now, self) {
+            if run.outcome == RunOutcome::Running
                 && let Some(cause) = run.cause.filter(|cause| cause.kind.prevents_start())
                 && let Some(object) = cause.object
                 && !names_value(template, &object)

@@ -1,4 +1,5 @@
-//! Events and Pods. They add detail, and no answer depends on their being there.
+//! [`Evidence`]: the Pods, events and logs that explain a CronJob's runs, and the requests that read them. They only
+//! add detail, so every query also works if they cannot be read.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,41 +12,43 @@ use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
 use super::details::OutdatedJobs;
-use super::{AsOf, Controller, CronJobRecord, Subject, pods};
+use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, pods};
 use crate::client::{Client, collection};
-use crate::diagnosis::{Attempt, Event, Findings, LogEnd, diagnose};
+use crate::diagnosis::{JobFindings, LogEnd, PodAttempt, StoredEvent, diagnose};
 use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid, WallTime};
 
-/// The newest Jobs of one CronJob whose Pods are read.
+/// For one CronJob, the Pods of this many Jobs are read.
 const MOST_JOBS: usize = 20;
-/// The Jobs in one label selector.
+/// How many Jobs one label selector names.
 const JOBS_PER_LIST: usize = 100;
-/// For many CronJobs: how many selectors are listed, and how many at a time.
+/// For many CronJobs: how many lists of Pods are requested in total, and how many at a time.
 const MOST_LISTS: usize = 200;
 const CONCURRENT_LISTS: usize = 8;
-/// Most Pods are ready by then, so a list during a burst reads few.
+/// Most Pods are ready within this time. Younger Jobs are not examined, so that few Pods are read during a burst.
 const READY_WITHIN: TimeDelta = TimeDelta::seconds(10);
 const WARNINGS: &str = "type=Warning";
+/// Selects the events that say why a Volcano queue does not admit a Job.
 const ADMISSIONS: &str = "involvedObject.kind=PodGroup,type=Normal";
 
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
-    /// By the object that they are about, newest first.
-    events: FxHashMap<Uid, Vec<Arc<Event>>>,
-    /// By Job, oldest first. A Job has an entry if its Pods could be read.
-    pods: FxHashMap<Uid, Vec<Arc<Attempt>>>,
+    /// The events by the uid of their involved object, newest first.
+    events: FxHashMap<Uid, Vec<Arc<StoredEvent>>>,
+    /// The Pods by the uid of their Job, oldest first. A Job has an entry if its Pods could be read.
+    pods: FxHashMap<Uid, Vec<Arc<PodAttempt>>>,
     /// At most one for each Job.
     pub(crate) logs: Vec<LogEnd>,
     pub(super) outdated_jobs: Option<OutdatedJobs>,
-    /// What could not be read.
+    /// Messages about what could not be read.
     pub(crate) failures: Vec<String>,
 }
 
 impl Evidence {
-    /// The events of `subject`, the Pods of its Jobs, and the events that may explain those that have not succeeded.
-    pub(crate) async fn read(client: &Client, subject: &Subject) -> Self {
-        let cronjob = &subject.cronjob;
-        let mut jobs: Vec<_> = subject.jobs.iter().flatten().map(|job| &**job).collect();
+    /// Reads the events of one CronJob, the Pods of its Jobs, and the events that may explain the Jobs that have not
+    /// succeeded.
+    pub(crate) async fn read(client: &Client, snapshot: &CronJobSnapshot) -> Self {
+        let cronjob = &snapshot.cronjob;
+        let mut jobs: Vec<_> = snapshot.jobs.iter().flatten().map(|job| &**job).collect();
         jobs.sort_by_key(|job| (job.succeeded, Reverse(job.creation_time)));
         // The oldest unfinished Job is the one that blocks others.
         let oldest = jobs.iter().skip(MOST_JOBS).rfind(|job| job.finish.is_none()).copied();
@@ -58,12 +61,13 @@ impl Evidence {
         Self::list(client, cronjob.flavor, &cronjob.key.namespace, &jobs, &selectors).await
     }
 
-    /// The Pods of one Job, and all events about it, the Pod that failed and its newest Pods.
+    /// Reads the Pods of one Job, and all events about the Job, about the Pod that failed and about its newest Pods.
     pub(crate) async fn read_job(client: &Client, cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> Self {
         const MOST_PODS: usize = 6;
-        let (flavor, namespace, about) =
-            (cronjob.flavor, &job.key.namespace, |uid: &Uid| format!("involvedObject.uid={uid}"));
-        let own = [about(&job.uid)].into_iter().chain(job.is_queued().then(|| Event::about_pod_group_of(job)));
+        let flavor = cronjob.flavor;
+        let namespace = &job.key.namespace;
+        let about = |uid: &Uid| format!("involvedObject.uid={uid}");
+        let own = [about(&job.uid)].into_iter().chain(job.is_queued().then(|| StoredEvent::about_pod_group_of(job)));
         let mut evidence = Self::list(client, flavor, namespace, &[job], &Vec::from_iter(own)).await;
         let culprit = evidence.findings(job, now).pod;
         let others = evidence.attempts(job).iter().rev().filter(|pod| Some(*pod) != culprit.as_ref());
@@ -72,12 +76,12 @@ impl Evidence {
         evidence
     }
 
-    /// What the summaries of `subjects` lack.
-    pub(crate) async fn read_many(client: &Client, subjects: &[Subject], as_of: AsOf) -> Self {
+    /// Reads only the Pods and events that could change the summaries of `snapshots`.
+    pub(crate) async fn read_many(client: &Client, snapshots: &[CronJobSnapshot], as_of: AsOf) -> Self {
         let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
-        for subject in subjects.iter().filter(|subject| subject.needs_evidence(as_of)) {
-            let jobs = by_namespace.entry((subject.cronjob.flavor, &*subject.cronjob.key.namespace)).or_default();
-            jobs.extend(subject.unexplained_jobs(as_of.now));
+        for snapshot in snapshots.iter().filter(|snapshot| snapshot.needs_evidence(as_of)) {
+            let jobs = by_namespace.entry((snapshot.cronjob.flavor, &*snapshot.cronjob.key.namespace)).or_default();
+            jobs.extend(snapshot.unexplained_jobs(as_of.now));
         }
         let mut lists = Vec::new();
         for ((flavor, namespace), jobs) in &by_namespace {
@@ -103,9 +107,10 @@ impl Evidence {
         evidence
     }
 
+    /// Lists the Pods of `jobs`, and the events that match each field selector in `events`.
     async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobObject], events: &[String]) -> Self {
         let mut pods = Vec::new();
-        let visit = |text: &str| pods.extend(Attempt::decode(text).map(Arc::new));
+        let visit = |text: &str| pods.extend(PodAttempt::decode(text).map(Arc::new));
         let (events, listed) =
             futures::join!(read_events(client, namespace, events), pods::list(client, flavor, jobs, visit));
         let failures = [("Events", events.as_ref().err()), ("Pods", listed.as_ref().err())].into_iter();
@@ -125,22 +130,24 @@ impl Evidence {
         self.failures.dedup();
     }
 
-    pub(crate) fn add_pods(&mut self, job: &Uid, mut pods: Vec<Arc<Attempt>>) {
+    pub(crate) fn add_pods(&mut self, job: &Uid, mut pods: Vec<Arc<PodAttempt>>) {
         pods.sort_by_key(|pod| pod.created);
         self.pods.insert(job.clone(), pods);
     }
 
-    pub(crate) fn add_events(&mut self, mut events: Vec<Arc<Event>>) {
+    pub(crate) fn add_events(&mut self, mut events: Vec<Arc<StoredEvent>>) {
         events.sort_by_key(|event| Reverse(event.last));
-        events.into_iter().for_each(|event| self.events.entry(event.object.clone()).or_default().push(event));
+        for event in events {
+            self.events.entry(event.object.clone()).or_default().push(event);
+        }
     }
 
-    pub(crate) fn events<'a>(&'a self, object: &'a Uid, reason: &'a str) -> impl Iterator<Item = &'a Event> {
+    pub(crate) fn events<'a>(&'a self, object: &'a Uid, reason: &'a str) -> impl Iterator<Item = &'a StoredEvent> {
         self.events.get(object).into_iter().flatten().map(|event| &**event).filter(move |event| event.reason == reason)
     }
 
     /// The events of `job` and of its Pods, newest first.
-    pub(crate) fn events_of(&self, job: &JobObject) -> Vec<Arc<Event>> {
+    pub(crate) fn events_of(&self, job: &JobObject) -> Vec<Arc<StoredEvent>> {
         let objects = self.attempts(job).iter().map(|pod| &pod.uid).chain([&job.uid]);
         let mut events: Vec<_> = objects.filter_map(|uid| self.events.get(uid)).flatten().cloned().collect();
         events.sort_by_key(|event| Reverse(event.last));
@@ -148,33 +155,48 @@ impl Evidence {
     }
 
     /// The Pods of `job`, oldest first.
-    pub(crate) fn attempts(&self, job: &JobObject) -> &[Arc<Attempt>] {
+    pub(crate) fn attempts(&self, job: &JobObject) -> &[Arc<PodAttempt>] {
         self.pods.get(&job.uid).map_or(&[], Vec::as_slice)
     }
 
+    /// Whether the Pods of `job` have been read.
     pub(super) fn knows_pods_of(&self, job: &JobObject) -> bool {
         self.pods.contains_key(&job.uid)
     }
 
-    pub(crate) fn findings(&self, job: &JobObject, now: WallTime) -> Findings {
+    /// Whether `job` is known to have no Pods.
+    pub(super) fn has_no_pods(&self, job: &JobObject) -> bool {
+        self.knows_pods_of(job) && self.attempts(job).is_empty()
+    }
+
+    pub(super) fn has_started_pod(&self, job: &JobObject) -> bool {
+        self.attempts(job).iter().any(|pod| pod.started.is_some())
+    }
+
+    pub(crate) fn findings(&self, job: &JobObject, now: WallTime) -> JobFindings {
         diagnose(job, self.attempts(job), &self.events_of(job), now)
     }
 
-    /// An event that says why the unfinished `job` stays, although nothing is wrong with its Pods.
-    pub(super) fn note_on<'a>(&'a self, job: &'a JobObject) -> Option<&'a Event> {
-        let queued = self.events(&job.uid, "PodGroupPending").filter(|_| self.attempts(job).is_empty());
-        self.events(&job.uid, "FailedRemoveFinalizer").chain(queued).next().filter(|_| job.finish.is_none())
+    /// An event that says why `job` does not finish although nothing is wrong with its Pods.
+    pub(super) fn note_on<'a>(&'a self, job: &'a JobObject) -> Option<&'a StoredEvent> {
+        if job.finish.is_some() {
+            return None;
+        }
+        if let Some(event) = self.events(&job.uid, "FailedRemoveFinalizer").next() {
+            return Some(event);
+        }
+        if self.attempts(job).is_empty() { self.events(&job.uid, "PodGroupPending").next() } else { None }
     }
 }
 
-impl Subject {
+impl CronJobSnapshot {
     /// Whether Pods or events could change its summary.
     pub(crate) fn needs_evidence(&self, as_of: AsOf) -> bool {
         self.unexplained_jobs(as_of.now).next().is_some() || self.may_be_rejected(as_of)
     }
 
-    /// Whether another controller has not started a due run of this CronJob. We write no history in that state, so
-    /// only an event can say that the Job was rejected.
+    /// Whether another controller has not started a due run of this CronJob. This controller writes no history in that
+    /// state, so only an event can show that the API server rejected the Job.
     fn may_be_rejected(&self, as_of: AsOf) -> bool {
         let cronjob = &self.cronjob;
         let is_forbidden = cronjob.spec.policy == Policy::Forbid && !cronjob.status.active.is_empty();
@@ -182,34 +204,52 @@ impl Subject {
             return false;
         }
         let plan = self.plan(as_of);
-        let Ok(agenda) = plan.agenda() else { return false };
-        let oldest_due = agenda.pending_times(None).next();
+        let Ok(pending_runs) = plan.stored_pending_runs() else { return false };
+        let oldest_due = pending_runs.pending_times(None).next();
         oldest_due.is_some_and(|due| due + READY_WITHIN <= as_of.now)
     }
 
-    /// The oldest Job that may be stuck and the last one that finished, if the history does not say what is wrong.
+    /// The Jobs whose Pods may show a cause that the run history lacks.
     fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobObject> {
-        let (history, jobs) = (self.cronjob.history.get(), || self.jobs.iter().flatten().map(|job| &**job));
-        let is_slow = |job: &&JobObject| {
-            (job.is_queued() || matches!(job.state(), Some(JobState::NoPod | JobState::NotReady | JobState::Aborted)))
-                && job.creation_time.is_some_and(|created| created + READY_WITHIN <= now)
-        };
-        let is_stored = |job: &&JobObject| history.stuck(&job.key.name).is_some_and(|it| it.cause.is_some());
-        let slow = jobs().filter(is_slow).min_by_key(|job| job.creation_time).filter(|job| !is_stored(job));
-        let last = jobs().filter(|job| job.finish.is_some()).max_by_key(|job| job.creation_time);
-        let failed = last.filter(|job| {
-            let stored = history.scheduled().find(|run| Some(run.at) == job.scheduled_time);
-            job.finish != Some(Finish::Complete)
-                && !stored.and_then(|run| run.cause.as_ref()).is_some_and(|it| it.is_specific())
-        });
-        slow.into_iter().chain(failed)
+        self.unexplained_slow_job(now).into_iter().chain(self.unexplained_failed_job())
+    }
+
+    /// The oldest Job that may be stuck, unless the history has its cause.
+    fn unexplained_slow_job(&self, now: WallTime) -> Option<&JobObject> {
+        let slow = self.jobs.iter().flatten().filter(|job| is_slow_to_start(job, now));
+        let oldest: &JobObject = slow.min_by_key(|job| job.creation_time)?;
+        let stored = self.cronjob.history.get().stuck(&oldest.key.name);
+        if stored.is_some_and(|stuck| stuck.cause.is_some()) { None } else { Some(oldest) }
+    }
+
+    /// The newest finished Job if it has failed, unless the history has a specific cause for it.
+    fn unexplained_failed_job(&self) -> Option<&JobObject> {
+        let finished = self.jobs.iter().flatten().filter(|job| job.finish.is_some());
+        let newest: &JobObject = finished.max_by_key(|job| job.creation_time)?;
+        if newest.finish == Some(Finish::Complete) {
+            return None;
+        }
+        let stored = self.cronjob.history.get().scheduled().find(|run| Some(run.at) == newest.scheduled_time);
+        let stored_cause = stored.and_then(|run| run.cause.as_ref());
+        if stored_cause.is_some_and(|cause| cause.is_specific()) { None } else { Some(newest) }
     }
 }
 
-async fn read_events(client: &Client, namespace: &str, selectors: &[String]) -> Result<Vec<Arc<Event>>, ApiFailure> {
+/// Whether `job` has no ready Pod although it is older than [`READY_WITHIN`].
+fn is_slow_to_start(job: &JobObject, now: WallTime) -> bool {
+    let has_no_ready_pod =
+        job.is_queued() || matches!(job.state(), Some(JobState::NoPod | JobState::NotReady | JobState::Aborted));
+    has_no_ready_pod && job.creation_time.is_some_and(|created| created + READY_WITHIN <= now)
+}
+
+async fn read_events(
+    client: &Client,
+    namespace: &str,
+    selectors: &[String],
+) -> Result<Vec<Arc<StoredEvent>>, ApiFailure> {
     let (path, mut events) = (collection::<core::Event>(Some(namespace)), Vec::new());
     for selector in selectors {
-        let visit = |text: &str| events.extend(Event::decode(text).map(Arc::new));
+        let visit = |text: &str| events.extend(StoredEvent::decode(text).map(Arc::new));
         client.list_text(&path, &ListParams::default().fields(selector), visit).await?;
     }
     Ok(events)

@@ -1,4 +1,5 @@
-//! Follows the logs of a Job through its init containers, restarts and further Pods.
+//! Prints the logs of a Job for `kubectl cron logs`. With `--follow`, it polls the Job's Pods, and so continues through
+//! init containers, restarts and replacement Pods.
 
 use std::cell::Cell;
 use std::collections::HashSet;
@@ -10,20 +11,20 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::core::subresource::LogParams;
 
 use super::CronJobRecord;
-use super::logs::{self, Containers, Log, Pods, ReadError};
+use super::logs::{self, ContainerLog, Containers, Pods, ReadError};
 use crate::api::wire;
 use crate::client::Client;
 use crate::model::{ApiFailure, JobObject, JobState, Member};
 
 const POLL: Duration = Duration::from_secs(1);
 
-/// Whether polling should go on after `error`. A long run outlasts a restart of the API server.
+/// Whether polling should continue after `error`, so that following a long run survives a restart of the API server.
 pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
-    error.downcast_ref().is_some_and(|it: &ApiFailure| matches!(it.code, 0 | 429 | 500..))
+    error.downcast_ref().is_some_and(|failure: &ApiFailure| matches!(failure.code, 0 | 429 | 500..))
 }
 
 impl JobObject {
-    /// `None` if it does not exist.
+    /// Gets a Job of `cronjob` by its name. Returns `None` if it does not exist.
     pub(crate) async fn read(client: &Client, cronjob: &CronJobRecord, name: &str) -> anyhow::Result<Option<Self>> {
         let object = client.find(&wire(cronjob.flavor).job_path(&cronjob.key.namespace, name)).await?;
         Ok(object.map(|object| Self::decode(cronjob.flavor, &object.to_string())).transpose()?)
@@ -35,14 +36,14 @@ impl JobObject {
     }
 }
 
-/// Receives logs. `is_one_of_many`: other Pods or containers are printed too.
-pub(crate) trait Sink {
-    /// Only the Pods of `member` follow.
+/// Receives the logs that a [`Reader`] reads.
+pub(crate) trait LogSink {
+    /// Called if only the Pods of one index or task, `member`, will be read.
     fn on_narrowed(&self, member: &Member);
-    fn on_start(&self, log: &Log);
-    /// Returns false to stop.
-    fn on_line(&self, log: &Log, is_one_of_many: bool, line: &[u8]) -> bool;
-    fn on_error(&self, log: &Log, error: ReadError);
+    fn on_start(&self, log: &ContainerLog);
+    /// Returns false to stop reading. `is_one_of_many` says that other Pods or containers are printed too.
+    fn on_line(&self, log: &ContainerLog, is_one_of_many: bool, line: &[u8]) -> bool;
+    fn on_error(&self, log: &ContainerLog, error: ReadError);
 }
 
 pub(crate) struct Reader<'a> {
@@ -50,15 +51,18 @@ pub(crate) struct Reader<'a> {
     pub(crate) cronjob: &'a CronJobRecord,
     pub(crate) containers: Containers,
     pub(crate) options: LogParams,
-    pub(crate) sink: &'a dyn Sink,
+    pub(crate) sink: &'a dyn LogSink,
 }
 
 impl Reader<'_> {
-    /// Reads the latest log of each chosen container. By default, a failed Job has only those of the failure.
+    /// Reads the latest log of each chosen container. For a failed Job, the default is only the index or task that
+    /// failed.
     pub(crate) async fn read(&self, job: &JobObject) -> anyhow::Result<()> {
         let mut pods = Pods::read(self.client, self.cronjob, job).await?;
         pods.check(&self.containers)?;
-        if let Some(member) = matches!(self.containers, Containers::Default).then(|| pods.narrow(job)).flatten() {
+        if matches!(self.containers, Containers::Default)
+            && let Some(member) = pods.narrow(job)
+        {
             self.sink.on_narrowed(&member);
         }
         let logs: Vec<_> = pods.logs(&self.containers).into_iter().filter(|log| log.is_latest).collect();
@@ -69,10 +73,13 @@ impl Reader<'_> {
         if logs.is_empty() { Err(pods.no_logs(self.cronjob, job, &self.containers)) } else { Ok(()) }
     }
 
-    /// Reads each log once, until no retry can follow. Waits up to `patience` for the first one.
+    /// Streams each log once, until the Job can start no further container. Waits up to `patience` for the first log.
     pub(crate) async fn follow(&self, job: &JobObject, patience: Duration) -> anyhow::Result<()> {
-        let (state, mut seen, mut sources) = (State::default(), HashSet::new(), HashSet::new());
-        let (mut streams, mut waited) = (FuturesUnordered::new(), Duration::ZERO);
+        let state = State::default();
+        let mut seen = HashSet::new();
+        let mut sources = HashSet::new();
+        let mut streams = FuturesUnordered::new();
+        let mut waited = Duration::ZERO;
         while !state.is_closed.get() {
             let (pods, is_last) = match alongside(&mut streams, self.poll(job)).await {
                 Err(error) if is_transient(&error) && !seen.is_empty() => (Pods::default(), false),
@@ -81,15 +88,16 @@ impl Reader<'_> {
             pods.check(&self.containers)?;
             let mut logs = pods.logs(&self.containers);
             logs.retain(|log| seen.insert(log.id()));
-            sources.extend(logs.iter().map(Log::source));
+            sources.extend(logs.iter().map(ContainerLog::source));
             let expects_more =
                 matches!(self.containers, Containers::All) && pods.0.iter().flat_map(logs::names).nth(1).is_some();
             state.is_many.set(state.is_many.get() || expects_more || sources.len() > 1);
             for log in logs {
-                match log.is_running {
-                    true => streams.push(self.copy(log, &state)),
-                    // One at a time, so that attempts stay in order.
-                    false => alongside(&mut streams, self.copy(log, &state)).await,
+                if log.is_running {
+                    streams.push(self.copy(log, &state));
+                } else {
+                    // Finished logs are read one at a time, so that the attempts stay in order.
+                    alongside(&mut streams, self.copy(log, &state)).await;
                 }
             }
             if seen.is_empty() && (is_last || waited >= patience) {
@@ -105,13 +113,14 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The Pods, and whether they have the last logs. The Job is read first, so that no Pod falls in between.
+    /// Returns the Pods, and whether no further log will appear. The Job is read first, so that no Pod is missed
+    /// between the two reads.
     async fn poll(&self, job: &JobObject) -> anyhow::Result<(Pods, bool)> {
         let is_over = job.is_over()
             || match JobObject::read(self.client, self.cronjob, &job.key.name).await {
                 Ok(live) => live.is_none_or(|live| live.uid != job.uid || live.is_over()),
                 Err(error) if is_transient(&error) => false,
-                // Without the permission to get the Job, only its present Pods are followed.
+                // If the Job cannot be read, as without the permission, only its present Pods are followed.
                 Err(_) => return self.poll_pods(job).await,
             };
         let pods = Pods::read(self.client, self.cronjob, job).await?;
@@ -126,7 +135,8 @@ impl Reader<'_> {
         Ok((pods, has_logs))
     }
 
-    async fn copy(&self, log: Log, state: &State) {
+    /// Passes one log to the sink.
+    async fn copy(&self, log: ContainerLog, state: &State) {
         if state.is_closed.get() {
             return;
         }
@@ -144,15 +154,17 @@ impl Reader<'_> {
 
 #[derive(Default)]
 struct State {
+    /// Whether more than one Pod or container is being printed.
     is_many: Cell<bool>,
+    /// Whether the sink has asked to stop.
     is_closed: Cell<bool>,
 }
 
 fn is_active(pod: &Pod) -> bool {
-    !matches!(pod.status.as_ref().and_then(|it| it.phase.as_deref()), Some("Succeeded" | "Failed"))
+    !matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed"))
 }
 
-/// Keeps `streams` flowing until `work` is done.
+/// Awaits `work` while it keeps polling `streams`.
 async fn alongside<T>(streams: &mut FuturesUnordered<impl Future>, work: impl Future<Output = T>) -> T {
     let drain = async {
         while streams.next().await.is_some() {}

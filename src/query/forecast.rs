@@ -1,23 +1,26 @@
-//! Future start times. Whether an active Job will block a run cannot be known and is not considered.
+//! The future start times of CronJobs. Whether an active Job will block a run cannot be known, and is not considered.
 
-use super::{AsOf, Subject};
+use super::{AsOf, CronJobSnapshot};
 use crate::model::WallTime;
-use crate::plan::{self, Agenda};
+use crate::plan::{self, PendingRuns};
 
-impl Subject {
+impl CronJobSnapshot {
     /// The start times after now, with jitter.
     pub(crate) fn starts(&self, as_of: AsOf) -> impl Iterator<Item = WallTime> + use<> {
-        let starts = |agenda: Agenda| agenda.runs_after(agenda.passed()).map(move |at| agenda.start_time(at));
-        self.running_agenda(as_of).into_iter().flat_map(starts)
+        let starts = |pending_runs: PendingRuns| {
+            pending_runs.runs_after(pending_runs.passed()).map(move |at| pending_runs.start_time(at))
+        };
+        self.runs_unless_held(as_of).into_iter().flat_map(starts)
     }
 
-    fn running_agenda(&self, as_of: AsOf) -> Option<Agenda> {
-        self.plan(as_of).running().filter(|_| !self.has_zero_deadline())
+    /// Returns `None` if the CronJob starts no runs, for example because it is suspended or invalid.
+    fn runs_unless_held(&self, as_of: AsOf) -> Option<PendingRuns> {
+        self.plan(as_of).pending_runs_unless_held().filter(|_| !self.has_zero_deadline())
     }
 }
 
 /// The number of starts in each minute. Index 0 is the rest of the current minute.
-pub(crate) fn starts_per_minute(subjects: &[Subject], as_of: AsOf, minutes: usize) -> Vec<u32> {
-    let agendas: Vec<_> = subjects.iter().filter_map(|subject| subject.running_agenda(as_of)).collect();
-    plan::starts_per_minute(agendas.iter().map(|it| (it, it.passed())), as_of.now, minutes)
+pub(crate) fn starts_per_minute(snapshots: &[CronJobSnapshot], as_of: AsOf, minutes: usize) -> Vec<u32> {
+    let schedules: Vec<_> = snapshots.iter().filter_map(|snapshot| snapshot.runs_unless_held(as_of)).collect();
+    plan::starts_per_minute(schedules.iter().map(|runs| (runs, runs.passed())), as_of.now, minutes)
 }

@@ -1,14 +1,16 @@
-//! The links of a run, and the ConfigMap from which the commands get their templates.
+//! The links from a run to log stores and runbooks. The commands read the URL templates from the controller's
+//! ConfigMap.
 
 use anyhow::{Context, bail};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde::Deserialize;
 
-use super::{Link, Links, Run, Subject};
+use super::{CronJobSnapshot, Link, Links, Run};
 use crate::api::pod_prefix;
-use crate::client::{Client, DEFAULT_LEASE, collection, encoded};
+use crate::client::{Client, DEFAULT_LEASE, collection};
 use crate::links::LinkConfig;
 use crate::model::{JobSpan, ObjectKey, WallTime};
+use crate::util::percent;
 
 const KEY: &str = "config.yaml";
 
@@ -25,7 +27,7 @@ struct Section {
     links: Option<Vec<LinkConfig>>,
 }
 
-impl Subject {
+impl CronJobSnapshot {
     pub(crate) fn links(&self, links: &Links, run: Option<&Run>, now: WallTime) -> Vec<Link> {
         links.of(&self.cronjob.key, run.and_then(|run| self.job_span(run)).as_ref(), now)
     }
@@ -37,13 +39,15 @@ impl Subject {
     }
 }
 
-/// Reads the ConfigMap that is named like the Lease. Other Leases are not searched, because a tenant could supply one.
-/// There are no links if it is absent or forbidden.
+/// Reads the link templates from the ConfigMap that has the same name as the controller's Lease. No other Lease is
+/// searched for, because a tenant could create one. If the ConfigMap is absent or forbidden, there are no links.
 pub(crate) async fn read_links(client: &Client, lease: Option<&ObjectKey>) -> anyhow::Result<Links> {
     let (namespace, name) =
-        lease.map(|it| (&*it.namespace, &*it.name)).or(DEFAULT_LEASE.split_once('/')).unwrap_or_default();
+        lease.map(|key| (&*key.namespace, &*key.name)).or(DEFAULT_LEASE.split_once('/')).unwrap_or_default();
     let read = async {
-        let object = match client.get(&format!("{}/{}", collection::<ConfigMap>(Some(namespace)), encoded(name))).await
+        let object = match client
+            .get(&format!("{}/{}", collection::<ConfigMap>(Some(namespace)), percent::encode(name)))
+            .await
         {
             Err(failure) if matches!(failure.code, 403 | 404) => return Ok(Links::default()),
             response => response?,

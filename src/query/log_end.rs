@@ -10,13 +10,13 @@ use crate::api::pods_path;
 use crate::diagnosis::{FailedContainer, Instance, LogEnd};
 use crate::model::UnreadLog;
 
-/// Java prints up to 1,024 frames after an exception.
+/// The `tailLines` of the first request. Java prints up to 1,024 stack frames after an exception.
 const MOST_LINES: i64 = 1100;
-/// For a log with long lines.
+/// The `tailLines` of a second request, if the first one reaches [`MOST_BYTES`].
 const FEWER_LINES: i64 = 30;
 const MOST_BYTES: u32 = 512 << 10;
 
-/// An excerpt of the log. It takes at most `limit`.
+/// Returns an excerpt of the container's log. Gives up after the time `limit`.
 pub(crate) async fn read_log_end(
     client: &kube::Client,
     container: &FailedContainer,
@@ -42,7 +42,7 @@ async fn read_instance(
 ) -> Result<Box<str>, UnreadLog> {
     for lines in [MOST_LINES, FEWER_LINES] {
         let body = request(client, container, previous, lines).await?;
-        // `limitBytes` cuts off the end.
+        // `limitBytes` cuts off the end of the log, which is the part that matters.
         if body.len() < MOST_BYTES as usize {
             return LogEnd::output_of(&String::from_utf8_lossy(&body));
         }
@@ -67,7 +67,7 @@ async fn request(
     let response = match client.request_stream(request.map_err(|_| UnreadLog::Failed)?).await {
         Ok(response) => response,
         Err(kube::Error::Api(status)) if status.code == 403 => return Err(UnreadLog::Forbidden),
-        // The kubelet responds with 400 if it does not have that start of the container.
+        // The kubelet responds with 400 if it does not have that instance of the container.
         Err(kube::Error::Api(status)) if matches!(status.code, 400 | 404) => return Err(UnreadLog::Gone),
         Err(_) => return Err(UnreadLog::Failed),
     };

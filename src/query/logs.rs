@@ -1,4 +1,5 @@
-//! Which logs the Pods of a run have, and reading one.
+//! Lists the container logs that the Pods of a run have, chooses among them, and streams one. `kubectl cron logs` and
+//! the dashboard use it.
 
 use std::sync::Arc;
 
@@ -11,22 +12,23 @@ use kube::core::subresource::LogParams;
 use super::{CronJobRecord, pods};
 use crate::api::{pods_path, wire};
 use crate::client::Client;
-use crate::diagnosis::{Attempt, DEFAULT_CONTAINER, Findings, diagnose, is_known_sidecar};
+use crate::diagnosis::{DEFAULT_CONTAINER, JobFindings, PodAttempt, diagnose, is_known_sidecar};
 use crate::model::{JobObject, JobState, Member, WallTime};
 
 /// Longer lines are split.
 const LONGEST_LINE_BYTES: u64 = 1 << 20;
 
+/// Which containers of a Pod to read.
 pub(crate) enum Containers {
-    /// The one that has failed, or else the main one, or else the init container that it waits for.
+    /// The container that has failed, or else the main one, or else the init container that it waits for.
     Default,
     Named(String),
     All,
 }
 
-/// The output of one start of a container.
+/// The log of one instance of a container. Each restart begins a new instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Log {
+pub(crate) struct ContainerLog {
     namespace: String,
     pub(crate) pod: String,
     pub(crate) container: String,
@@ -67,44 +69,57 @@ impl Pods {
         pods::read(client, cronjob, &[job]).await.map(Self).context("cannot list Pods")
     }
 
-    /// Oldest first. The kubelet serves the last two starts of each container.
-    pub(crate) fn logs(&self, containers: &Containers) -> Vec<Log> {
-        let of_pod = |pod| {
+    /// The logs of `containers`, oldest first. The kubelet serves the last two instances of each container.
+    pub(crate) fn logs(&self, containers: &Containers) -> Vec<ContainerLog> {
+        let mut logs = Vec::new();
+        for pod in &self.0 {
             let chosen = containers.choose(pod);
-            pods::containers(pod).filter(move |it| chosen.contains(&&*it.name)).flat_map(move |it| Log::all(pod, it))
-        };
-        self.0.iter().flat_map(of_pod).collect()
+            for status in pods::containers(pod) {
+                if chosen.contains(&status.name.as_str()) {
+                    logs.extend(ContainerLog::all(pod, status));
+                }
+            }
+        }
+        logs
     }
 
-    /// Without events, so the time does not matter.
-    fn findings(&self, job: &JobObject) -> Findings {
+    /// Diagnoses `job` from these Pods alone. Without events, the current time does not matter.
+    fn findings(&self, job: &JobObject) -> JobFindings {
         diagnose(job, &Vec::from_iter(self.0.iter().filter_map(pods::attempt)), &[], WallTime::UNIX_EPOCH)
     }
 
     /// The Pod that made `job` fail, if it has a log.
-    fn culprit(&self, job: &JobObject) -> Option<Arc<Attempt>> {
-        let has_failed = matches!(job.state(), Some(JobState::Failed | JobState::Aborted));
-        has_failed.then(|| self.findings(job).pod).flatten().filter(|pod| pod.started.is_some())
+    fn culprit(&self, job: &JobObject) -> Option<Arc<PodAttempt>> {
+        if !matches!(job.state(), Some(JobState::Failed | JobState::Aborted)) {
+            return None;
+        }
+        self.findings(job).pod.filter(|pod| pod.started.is_some())
     }
 
     /// The log to open first: that of the failure, or else the newest.
-    pub(crate) fn default_log(&self, job: &JobObject) -> Option<Log> {
-        let (mut logs, culprit) = (self.logs(&Containers::Default), self.culprit(job));
-        let own = logs.iter().rfind(|log| culprit.as_ref().is_some_and(|it| *it.pod.name == log.pod));
-        own.cloned().or_else(|| logs.pop())
+    pub(crate) fn default_log(&self, job: &JobObject) -> Option<ContainerLog> {
+        let mut logs = self.logs(&Containers::Default);
+        if let Some(culprit) = self.culprit(job)
+            && let Some(log) = logs.iter().rfind(|log| *culprit.pod.name == log.pod)
+        {
+            return Some(log.clone());
+        }
+        logs.pop()
     }
 
-    /// Keeps only the attempts of the index or task that made `job` fail. Returns it, if there were others.
+    /// Keeps only the Pods of the index or task that made `job` fail. Returns that index or task if any Pod was
+    /// removed.
     pub(super) fn narrow(&mut self, job: &JobObject) -> Option<Member> {
-        let (member, count) = (self.culprit(job)?.member.clone(), self.0.len());
-        self.0.retain(|pod| pods::attempt(pod).is_some_and(|it| it.member == member));
+        let member = self.culprit(job)?.member.clone();
+        let count = self.0.len();
+        self.0.retain(|pod| pods::attempt(pod).is_some_and(|attempt| attempt.member == member));
         (self.0.len() < count).then_some(member)
     }
 
     /// Fails if the Pods have no container of the given name.
     pub(crate) fn check(&self, containers: &Containers) -> anyhow::Result<()> {
         let (Containers::Named(name), Some(pod)) = (containers, self.0.last()) else { return Ok(()) };
-        if !self.0.iter().flat_map(names).any(|it| it == name) {
+        if !self.0.iter().flat_map(names).any(|existing| existing == name) {
             bail!("the Pod has no container {name}; it has {}", names(pod).collect::<Vec<_>>().join(", "));
         }
         Ok(())
@@ -113,10 +128,14 @@ impl Pods {
     /// The error for a Job that has no log of `containers`.
     pub(crate) fn no_logs(&self, cronjob: &CronJobRecord, job: &JobObject, containers: &Containers) -> anyhow::Error {
         let name = format!("job.{} {}", wire(cronjob.flavor).group, job.key);
-        let why =
-            self.findings(job).cause.filter(|it| it.is_specific()).map(|it| format!(". {it}")).unwrap_or_default();
+        if self.0.is_empty() && job.is_over() {
+            return Gone::Pods(name).into();
+        }
+        let why = match self.findings(job).cause {
+            Some(cause) if cause.is_specific() => format!(". {cause}"),
+            _ => String::new(),
+        };
         anyhow::Error::msg(match containers {
-            _ if self.0.is_empty() && job.is_over() => return Gone::Pods(name).into(),
             Containers::Named(container) if !self.logs(&Containers::All).is_empty() => {
                 format!("container {container} of {name} has not started{why}")
             }
@@ -126,41 +145,60 @@ impl Pods {
 }
 
 impl Containers {
+    /// The names of the containers to read in `pod`.
     fn choose<'a>(&'a self, pod: &'a Pod) -> Vec<&'a str> {
         if !matches!(self, Self::Default) {
             return self.wanted(pod);
         }
-        let failed = pods::attempt(pod)
-            .and_then(|it| it.failure(&[]))
-            .filter(|it| it.exit_code.is_some())
-            .and_then(|it| it.container);
-        let failed = names(pod).find(|name| Some(*name) == failed.as_deref());
-        let init = init_containers(pod).iter().rev().filter(|it| it.restart_policy.is_none()).map(|it| &*it.name);
-        let has_log = |name: &&str| status(pod, name).is_some_and(|it| Log::all(pod, it).next().is_some());
-        Vec::from_iter(failed.into_iter().chain(self.wanted(pod)).chain(init).find(has_log))
+        let mut candidates: Vec<&str> = Vec::new();
+        candidates.extend(failed_container(pod));
+        candidates.extend(self.wanted(pod));
+        for init in init_containers(pod).iter().rev() {
+            let is_native_sidecar = init.restart_policy.is_some();
+            if !is_native_sidecar {
+                candidates.push(&init.name);
+            }
+        }
+        Vec::from_iter(candidates.into_iter().find(|name| has_log(pod, name)))
     }
 
-    /// The choice in a Pod that has started and not failed.
+    /// The names of the containers to read if `pod` has started and has not failed.
     fn wanted<'a>(&'a self, pod: &'a Pod) -> Vec<&'a str> {
         match self {
             Self::Named(name) => vec![name],
             Self::All => names(pod).collect(),
-            Self::Default => {
-                let annotations = pod.metadata.annotations.as_ref();
-                let annotated = annotations.and_then(|it| it.get(DEFAULT_CONTAINER));
-                let annotated = names(pod).find(|name| Some(*name) == annotated.map(String::as_str));
-                let main = main_containers(pod).iter().map(|it| &*it.name).min_by_key(|name| is_known_sidecar(name));
-                Vec::from_iter(annotated.or(main))
-            }
+            Self::Default => Vec::from_iter(default_container(pod)),
         }
     }
 
-    /// Whether they have succeeded, and only other containers keep `pod` running.
+    /// Whether these containers have succeeded, and only others keep `pod` running.
     pub(super) fn are_outlived_in(&self, pod: &Pod) -> bool {
         let exit_code = |name: &str| Some(status(pod, name)?.state.as_ref()?.terminated.as_ref()?.exit_code);
         self.wanted(pod).into_iter().all(|name| exit_code(name) == Some(0))
-            && main_containers(pod).iter().any(|it| exit_code(&it.name).is_none())
+            && main_containers(pod).iter().any(|container| exit_code(&container.name).is_none())
     }
+}
+
+/// The container that the annotation names, or else the first whose name does not suggest a sidecar, or else the first.
+fn default_container(pod: &Pod) -> Option<&str> {
+    if let Some(annotations) = &pod.metadata.annotations
+        && let Some(annotated) = annotations.get(DEFAULT_CONTAINER)
+        && names(pod).any(|name| name == annotated.as_str())
+    {
+        return Some(annotated.as_str());
+    }
+    main_containers(pod).iter().map(|container| container.name.as_str()).min_by_key(|name| is_known_sidecar(name))
+}
+
+/// The container whose exit made `pod` fail.
+fn failed_container(pod: &Pod) -> Option<&str> {
+    let exit = pods::attempt(pod)?.failure(&[]).filter(|failure| failure.exit_code.is_some())?;
+    let container = exit.container?;
+    names(pod).find(|name| **name == *container)
+}
+
+fn has_log(pod: &Pod, container: &str) -> bool {
+    status(pod, container).is_some_and(|status| ContainerLog::all(pod, status).next().is_some())
 }
 
 fn init_containers(pod: &Pod) -> &[Container] {
@@ -172,21 +210,22 @@ fn main_containers(pod: &Pod) -> &[Container] {
 }
 
 pub(super) fn names(pod: &Pod) -> impl Iterator<Item = &str> {
-    init_containers(pod).iter().chain(main_containers(pod)).map(|it| &*it.name)
+    init_containers(pod).iter().chain(main_containers(pod)).map(|container| &*container.name)
 }
 
 fn status<'a>(pod: &'a Pod, name: &str) -> Option<&'a ContainerStatus> {
-    pods::containers(pod).find(|it| it.name == name)
+    pods::containers(pod).find(|status| status.name == name)
 }
 
-impl Log {
+impl ContainerLog {
+    /// The logs that the kubelet has of one container: that of its previous instance, then that of its current one.
     fn all(pod: &Pod, status: &ContainerStatus) -> impl Iterator<Item = Self> + use<> {
         // A container that could not be started has no log.
         let has_ended = |state: &Option<ContainerState>| {
-            let end = state.as_ref().and_then(|it| it.terminated.as_ref());
+            let end = state.as_ref().and_then(|state| state.terminated.as_ref());
             end.is_some_and(|end| end.reason.as_deref() != Some("StartError"))
         };
-        let is_running = status.state.as_ref().is_some_and(|it| it.running.is_some());
+        let is_running = status.state.as_ref().is_some_and(|state| state.running.is_some());
         let has_current = is_running || has_ended(&status.state);
         let current = Self {
             namespace: pod.metadata.namespace.clone().unwrap_or_default(),
@@ -205,12 +244,12 @@ impl Log {
         previous.into_iter().chain(has_current.then_some(current))
     }
 
-    /// As in kubectl's prefix.
+    /// The Pod and the container, as in the output of `kubectl logs --prefix`.
     pub(crate) fn source(&self) -> String {
         format!("pod/{}/{}", self.pod, self.container)
     }
 
-    /// Stays the same while the container ends and restarts.
+    /// Identifies the instance. It stays the same when the container ends and restarts.
     pub(crate) fn id(&self) -> String {
         format!("{}/{}/{}", self.pod, self.container, self.restart)
     }
@@ -233,7 +272,8 @@ impl Log {
         let response = response.context("no response").map_err(failed)?;
         let mut body = std::pin::pin!(response.map_err(|error| match error {
             kube::Error::Api(status)
-                if status.reason == "NotFound" && status.details.as_ref().is_some_and(|it| !it.name.is_empty()) =>
+                if status.reason == "NotFound"
+                    && status.details.as_ref().is_some_and(|details| !details.name.is_empty()) =>
                 ReadError::Deleted,
             kube::Error::Api(status) => ReadError::Rejected(status.message),
             other => failed(other),

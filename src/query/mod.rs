@@ -1,8 +1,12 @@
-//! What happened to a CronJob's runs, why, and what comes next. The commands, the dashboard and the controller use it.
+//! Works out what happened to a CronJob's runs, why, and what comes next. The commands, the dashboard and the
+//! controller use it.
 //!
-//! Only `read`, `evidence`, `details`, `links`, `logs` and `log_end` send requests. The rest is a function of a [`Subject`]
-//! and a time, and uses the controller's own `Plan`. Every [`Run`] names its [`Source`], because most of this also works
-//! without a run history.
+//! Begin with [`CronJobSnapshot`] in `analysis`: a CronJob with its Jobs. Its methods, given a time and the optional
+//! [`Evidence`] of Pods and events, return a list of [`Run`]s, a [`CronJobSummary`], an [`Explanation`] or a
+//! [`Review`]. `recorded` finds the runs of which there is a record, and `inferred` fills the gaps between them with
+//! the controller's own `Plan`. Most of this works without a run history too, so every run names its [`RunSource`].
+//!
+//! Only `read`, `evidence`, `details`, `pods`, `links`, `logs`, `log_end` and `follow` send requests.
 
 mod advice;
 mod analysis;
@@ -30,20 +34,20 @@ mod view;
 mod waiting;
 mod zone;
 
-pub(crate) use analysis::{AsOf, Subject};
+pub(crate) use analysis::{AsOf, CronJobSnapshot};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
 pub(crate) use links::read_links;
 pub(crate) use log_end::read_log_end;
-pub(crate) use neighbours::{Holder, Neighbours, PoolState, Snapshot};
+pub(crate) use neighbours::{Holder, NamespaceSnapshot, Neighbours, PoolState};
 pub(crate) use past::{DayResults, PastDays, Results};
-pub(crate) use read::{add_leader, read_subjects};
+pub(crate) use read::{add_leader, read_snapshots};
 pub(crate) use review::{Observed, Review, Watch};
-pub(crate) use view::{Advice, Explanation, Summary};
+pub(crate) use view::{Advice, CronJobSummary, Explanation};
 
 pub(crate) use crate::client::{Controller, CronJobRecord};
-pub(crate) use crate::diagnosis::{Attempt, Event, PodStage};
-pub(crate) use crate::health::{Outcome, Run, Source, text};
+pub(crate) use crate::diagnosis::{PodAttempt, PodStage, StoredEvent};
+pub(crate) use crate::health::{Run, RunOutcome, RunSource, text};
 pub(crate) use crate::links::{Link, Links};
 pub(crate) use crate::model::Health;
 

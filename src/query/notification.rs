@@ -1,14 +1,16 @@
-//! The content of notifications, in the words of `explain`.
+//! Builds the full [`Notification`] from the short [`Announcement`] that the run history stores. The messages are the
+//! same as those of `kubectl cron explain`.
 
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::{AsOf, Evidence, Outcome, Run, Source, Subject};
-use crate::health::Assessment;
-use crate::model::{Announcement, Health, KeepOutput, Notification, NotificationKind, Reason};
+use super::{AsOf, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource};
+use crate::health::{Assessment, HealthReason};
+use crate::model::{Announcement, Health, KeepOutput, Notification, NotificationKind, Reason, RunKey, WallTime};
 
-impl Subject {
-    /// Returns a function that words an announcement. If its run has left the history, the notification has no cause.
+impl CronJobSnapshot {
+    /// Returns a function that builds the notification of an announcement. If the run has been dropped from the
+    /// history, the notification has no cause.
     pub(crate) fn notifications<'a>(
         &'a self,
         as_of: AsOf,
@@ -20,57 +22,54 @@ impl Subject {
     }
 }
 
+fn is_skip(kind: NotificationKind) -> bool {
+    matches!(kind, NotificationKind::Missed | NotificationKind::Skipped)
+}
+
+/// Whether `kind` reports a state that lasts, and not the result of a run.
+fn is_lasting(kind: NotificationKind) -> bool {
+    matches!(kind, NotificationKind::Stuck | NotificationKind::Behind)
+}
+
+/// The health reason that `announcement` reports, if it is still current. The result of a single run has none.
+fn reported_reason<'a>(announcement: &Announcement, assessment: &'a Assessment) -> Option<&'a HealthReason> {
+    let is_incident_change = announcement.to.is_some();
+    if !is_incident_change && announcement.kind != NotificationKind::Stuck {
+        return None;
+    }
+    assessment
+        .reasons()
+        .find(|reason| reason.health.kind() == announcement.kind && reason.notified_run().is_same(&announcement.run))
+}
+
 impl Analysis<'_> {
     fn notification(&self, announcement: &Announcement, assessment: &Assessment) -> Notification {
-        let cronjob = &self.subject.cronjob;
+        let cronjob = &self.snapshot.cronjob;
         let Announcement { kind, run: key, failures_in_a_row, time, to, settled } = announcement.clone();
-        let at = key.at;
-        let is_skip = matches!(kind, NotificationKind::Missed | NotificationKind::Skipped);
-        let outcome = match kind {
-            _ if is_skip => Outcome::Skipped,
-            NotificationKind::Failed => Outcome::Failed,
-            NotificationKind::Succeeded => Outcome::Succeeded,
-            _ if Some(at) <= self.history().succeeded_through() => Outcome::Succeeded,
-            _ => Outcome::Waiting,
-        };
-        let is_its_run = |run: &&Run| {
-            run.is(&key) && (kind == NotificationKind::Behind || (run.outcome == Outcome::Skipped) == is_skip)
-        };
-        let (pending, run) = (self.newest_unrecorded(), self.recorded.iter().find(is_its_run).cloned());
-        let run = run
-            .or(pending.clone().filter(|run| run.is(&key)))
-            .unwrap_or(Run { job: key.job.clone(), ..Run::new(at, outcome, Source::History) });
-        let is_state = to.is_some() || kind == NotificationKind::Stuck;
-        let concern =
-            assessment.concerns().find(|it| is_state && it.health.kind() == kind && it.subject().is_same(&key));
+        let unrecorded = self.newest_unrecorded();
+        let run = self.announced_run(kind, &key, unrecorded.as_ref());
         let blocker = self.blocker_of(&run);
+        let reason = reported_reason(announcement, assessment);
+
         let cause = match kind {
-            NotificationKind::Stuck | NotificationKind::Behind => concern
-                .and_then(|it| it.cause.as_deref())
+            NotificationKind::Stuck | NotificationKind::Behind => reason
+                .and_then(|reason| reason.cause.as_deref())
                 .or(run.cause_kind())
-                .or(pending.as_ref().and_then(Run::label)),
+                .or(unrecorded.as_ref().and_then(Run::label)),
             NotificationKind::Recovered => None,
             _ => blocker.and_then(Run::cause_kind).or(run.label()),
         };
-        let held_up = blocker.and_then(|run| run.cause.as_ref()).map(|cause| format!(". {cause}")).unwrap_or_default();
-        let was_blocked = self.history().incident().problem.as_ref().is_some_and(|it| it.health == Health::Blocked);
-        let own = match (kind, run.outcome) {
-            (NotificationKind::Recovered, Outcome::Running) if was_blocked => Some("The run is no longer stuck".into()),
-            _ => run.message.clone().filter(|_| kind.is_problem() || is_skip).map(|it| it + &held_up),
+        let message = match reason {
+            Some(reason) => Some(reason.message.clone()),
+            None => self.message_of_run(kind, &run, blocker),
         };
-        let is_result = !matches!(kind, NotificationKind::Stuck | NotificationKind::Behind);
-        // Suspended times are checked in when they are due, and recorded later.
-        let is_checked_in = to.is_none() && run.skip_reason() == Some(Reason::Suspended);
-        let may_check_in = kind != NotificationKind::Skipped || assessment.has_succeeded && !is_checked_in;
-        let command = match kind {
-            NotificationKind::Failed | NotificationKind::Missed => {
-                format!("explain {} --at {}", cronjob.arguments(), at.to_rfc3339_opts(SecondsFormat::Secs, true))
-            }
-            NotificationKind::Stuck | NotificationKind::Behind => format!("explain {}", cronjob.arguments()),
-            _ => format!("history {}", cronjob.arguments()),
-        };
-        let output = run.output().or(blocker.and_then(Run::output));
+        // A suspended run checks in when it is due. Its skip is recorded later, and must not check in again.
+        let has_checked_in = to.is_none() && run.skip_reason() == Some(Reason::Suspended);
+        let may_check_in = kind != NotificationKind::Skipped || (assessment.has_succeeded && !has_checked_in);
         let may_send_output = kind.is_problem() && cronjob.policy().keep_output != KeepOutput::No;
+        let output = if may_send_output { run.output().or(blocker.and_then(Run::output)) } else { None };
+        let ended = if is_lasting(kind) { None } else { run.ended() };
+        let command = self.next_command(kind, key.at);
         Notification {
             id: announcement.id(&cronjob.uid).into(),
             key: announcement.key(&cronjob.uid).into(),
@@ -83,21 +82,72 @@ impl Analysis<'_> {
             flavor: cronjob.flavor,
             cronjob: cronjob.key.clone(),
             uid: cronjob.uid.clone(),
-            scheduled_time: at,
-            time: run.ended().filter(|_| is_result).or(time).unwrap_or(self.now),
+            scheduled_time: key.at,
+            time: ended.or(time).unwrap_or(self.now),
             request: key.request,
-            job: self.subject.job_span(&run),
-            blocker: blocker.and_then(|blocker| self.subject.job_span(blocker)),
+            job: self.snapshot.job_span(&run),
+            blocker: blocker.and_then(|blocker| self.snapshot.job_span(blocker)),
             outcome: run.outcome.to_string(),
             is_pending: run.is_pending,
             cause: cause.map(str::to_owned),
-            message: concern.map(|it| it.message.clone()).or(own),
+            message,
             exit_code: run.cause.as_ref().and_then(|cause| cause.exit_code),
-            termination_message: output.filter(|_| may_send_output).map(str::to_owned),
+            termination_message: output.map(str::to_owned),
             shares_output: false,
-            duration_s: run.duration_seconds.filter(|_| run.outcome != Outcome::Running),
+            duration_s: if run.outcome == RunOutcome::Running { None } else { run.duration_seconds },
             failures_in_a_row,
             command: format!("kubectl cron {command}"),
+        }
+    }
+
+    /// The run with this `key`. If there is no record of it, its outcome is derived from `kind`.
+    fn announced_run(&self, kind: NotificationKind, key: &RunKey, unrecorded: Option<&Run>) -> Run {
+        let fits_kind =
+            |run: &Run| kind == NotificationKind::Behind || (run.outcome == RunOutcome::Skipped) == is_skip(kind);
+        if let Some(run) = self.recorded.iter().find(|run| run.is(key) && fits_kind(run)) {
+            return run.clone();
+        }
+        if let Some(run) = unrecorded
+            && run.is(key)
+        {
+            return run.clone();
+        }
+        let outcome = match kind {
+            NotificationKind::Missed | NotificationKind::Skipped => RunOutcome::Skipped,
+            NotificationKind::Failed => RunOutcome::Failed,
+            NotificationKind::Succeeded => RunOutcome::Succeeded,
+            _ if Some(key.at) <= self.history().succeeded_through() => RunOutcome::Succeeded,
+            _ => RunOutcome::Waiting,
+        };
+        Run { job: key.job.clone(), ..Run::new(key.at, outcome, RunSource::History) }
+    }
+
+    /// The message of a notification that reports no health reason.
+    fn message_of_run(&self, kind: NotificationKind, run: &Run, blocker: Option<&Run>) -> Option<String> {
+        let problem = self.history().incident().problem.as_ref();
+        let was_blocked = problem.is_some_and(|problem| problem.health == Health::Blocked);
+        if kind == NotificationKind::Recovered && run.outcome == RunOutcome::Running && was_blocked {
+            return Some("The run is no longer stuck".into());
+        }
+        if !kind.is_problem() && !is_skip(kind) {
+            return None;
+        }
+        let mut message = run.message.clone()?;
+        if let Some(cause) = blocker.and_then(|blocker| blocker.cause.as_ref()) {
+            message += &format!(". {cause}");
+        }
+        Some(message)
+    }
+
+    /// The arguments of the `kubectl cron` command that shows more about the run at `at`.
+    fn next_command(&self, kind: NotificationKind, at: WallTime) -> String {
+        let arguments = self.snapshot.cronjob.arguments();
+        match kind {
+            NotificationKind::Failed | NotificationKind::Missed => {
+                format!("explain {arguments} --at {}", at.to_rfc3339_opts(SecondsFormat::Secs, true))
+            }
+            NotificationKind::Stuck | NotificationKind::Behind => format!("explain {arguments}"),
+            _ => format!("history {arguments}"),
         }
     }
 }

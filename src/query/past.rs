@@ -1,12 +1,13 @@
-//! The results of the past 30 days.
+//! How many of a CronJob's runs succeeded, failed or were missed on each of the past 30 days, and its success rate.
 
 use chrono::NaiveDate;
 use serde::Serialize;
 
 use super::analysis::Analysis;
-use super::{Controller, Outcome, Run, Source, text};
-use crate::model::{Counts, Day, Days, StoredHistory, WallTime};
+use super::{Controller, RunOutcome, RunSource, text};
+use crate::model::{Day, DayCounts, Days, StoredHistory, WallTime};
 
+/// The outcomes of the runs in some period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Results {
@@ -24,7 +25,7 @@ pub(crate) struct DayResults {
     pub(crate) results: Results,
 }
 
-/// Only the total is serialized, because a list has thousands.
+/// The results of the past 30 days. Only the total is serialized, because a list may have thousands of CronJobs.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct PastDays {
     #[serde(flatten)]
@@ -35,10 +36,11 @@ pub(crate) struct PastDays {
 }
 
 impl Results {
-    fn of(Counts { succeeded, failed, missed, longest_s }: Counts) -> Self {
+    fn of(DayCounts { succeeded, failed, missed, longest_s }: DayCounts) -> Self {
         Self { succeeded: succeeded.into(), failed: failed.into(), missed: missed.into(), longest_seconds: longest_s }
     }
 
+    /// Merges two results, using the function `counts` for each pair of counts.
     fn combine(self, other: Self, counts: fn(u64, u64) -> u64) -> Self {
         Self {
             succeeded: counts(self.succeeded, other.succeeded),
@@ -52,12 +54,12 @@ impl Results {
         self.succeeded + self.failed + self.missed
     }
 
-    /// In millionths. A missed run counts against it.
+    /// The share of runs that succeeded, in millionths. Missed runs count as unsuccessful.
     pub(crate) fn success_rate(&self) -> Option<u64> {
         (1_000_000 * self.succeeded).checked_div(self.runs())
     }
 
-    /// Rounded down, so that `100%` means every run.
+    /// The success rate as text. It is rounded down, so that `100%` means every run.
     pub(crate) fn percent(&self) -> Option<String> {
         self.success_rate().map(|rate| match rate {
             990_000..1_000_000 => format!("99.{}%", rate / 1000 % 10),
@@ -88,43 +90,55 @@ impl PastDays {
         }
     }
 
-    /// Those of several CronJobs together.
+    /// The results of several CronJobs together.
     pub(crate) fn sum(parts: &[&Self], now: WallTime) -> Self {
         Self::new(now, |day| {
             let date = day.start().date_naive();
-            let own = parts
-                .iter()
-                .filter_map(|part| part.days.get(part.days.binary_search_by_key(&date, |it| it.date).ok()?));
-            own.fold(Results::default(), |sum, it| sum.combine(it.results, u64::saturating_add))
+            let mut sum = Results::default();
+            for part in parts {
+                if let Ok(index) = part.days.binary_search_by_key(&date, |day| day.date) {
+                    sum = sum.combine(part.days[index].results, u64::saturating_add);
+                }
+            }
+            sum
         })
     }
 }
 
 impl Analysis<'_> {
-    /// `None` without a run history that is being kept. The remaining Jobs would show only the history limits.
+    /// Returns `None` unless a run history is being kept. The remaining Jobs alone would reflect only the Job history
+    /// limits.
     pub(super) fn past_days(&self) -> Option<PastDays> {
         let StoredHistory::Valid(history) = &self.cronjob.history else { return None };
-        if self.subject.cronjob.controller == Controller::Other && !self.subject.is_observed() {
+        if self.snapshot.cronjob.controller == Controller::Other && !self.snapshot.is_observed() {
             return None;
         }
-        let (mut stored, mut listed) = (history.days.clone(), Days::NONE);
-        history.runs.iter().for_each(|record| stored.count(record));
-        let is_known = |run: &&Run| run.source != Source::Inferred && Day::of(run.last_time()) <= Day::of(self.now);
-        for run in self.recorded.iter().filter(is_known) {
-            match run.outcome {
-                Outcome::Skipped if run.is_problem() => {
-                    listed.count_misses(run.scheduled_time, run.last_time(), run.count)
-                }
-                outcome if outcome.is_failure() || outcome == Outcome::Succeeded => {
-                    listed.count_run(run.scheduled_time, !outcome.is_failure(), run.duration_seconds);
-                }
-                _ => {}
-            }
+        let mut stored = history.days.clone();
+        for record in &history.runs {
+            stored.count(record);
         }
-        // A listed run can be older than the counts, or not recorded yet. Neither source has a run twice.
+        let listed = self.count_recorded_runs();
+        // A Job can be older than the stored counts, or not be in the history yet. Neither source counts a run twice,
+        // so the larger count is the better one.
         Some(PastDays::new(self.now, |day| {
             Results::of(stored.get(day)).combine(Results::of(listed.get(day)), u64::max)
         }))
+    }
+
+    fn count_recorded_runs(&self) -> Days {
+        let mut days = Days::NONE;
+        for run in &self.recorded {
+            if run.source == RunSource::Inferred || Day::of(run.last_time()) > Day::of(self.now) {
+                continue;
+            }
+            let has_succeeded = run.outcome == RunOutcome::Succeeded;
+            if has_succeeded || run.outcome.is_failure() {
+                days.count_run(run.scheduled_time, has_succeeded, run.duration_seconds);
+            } else if run.is_problem() {
+                days.count_misses(run.scheduled_time, run.last_time(), run.count);
+            }
+        }
+        days
     }
 }
 
@@ -135,7 +149,7 @@ mod tests {
     #[test]
     fn one_bad_run_keeps_the_rate_below_100_percent() {
         let percent = |(succeeded, failed, missed)| Results { succeeded, failed, missed, longest_seconds: 0 }.percent();
-        let rates = [(5, 0, 0), (43_199, 1, 0), (2, 0, 1), (0, 1, 0)].map(|it| percent(it).unwrap());
+        let rates = [(5, 0, 0), (43_199, 1, 0), (2, 0, 1), (0, 1, 0)].map(|counts| percent(counts).unwrap());
         assert_eq!((rates.join(" "), percent((0, 0, 0))), ("100% 99.9% 66% 0%".to_owned(), None));
     }
 }

@@ -1,4 +1,4 @@
-//! The Pods of Jobs.
+//! Lists the Pods of Jobs from the API server, and converts them for a diagnosis.
 
 use std::sync::Arc;
 
@@ -8,10 +8,10 @@ use kube::api::ListParams;
 use super::CronJobRecord;
 use crate::api::{job_name_label, pods_path};
 use crate::client::Client;
-use crate::diagnosis::Attempt;
+use crate::diagnosis::PodAttempt;
 use crate::model::{ApiFailure, Flavor, JobObject};
 
-/// Visits the Pods that have the name of one of `jobs` in their label. The Jobs share a namespace.
+/// Calls `visit` with the JSON of each Pod whose job-name label names one of `jobs`. The Jobs must share a namespace.
 pub(super) async fn list(
     client: &Client,
     flavor: Flavor,
@@ -41,11 +41,14 @@ pub(super) fn belongs_to(pod: &Pod, job: &JobObject) -> bool {
     pod.metadata.owner_references.iter().flatten().any(|owner| owner.uid == job.uid.as_str())
 }
 
-/// Init containers come first.
+/// The container statuses of `pod`, those of the init containers first.
 pub(super) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    pod.status.iter().flat_map(|it| it.init_container_statuses.iter().chain(&it.container_statuses)).flatten()
+    pod.status
+        .iter()
+        .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses))
+        .flatten()
 }
 
-pub(super) fn attempt(pod: &Pod) -> Option<Arc<Attempt>> {
-    Attempt::decode(&serde_json::to_string(pod).ok()?).ok().map(Arc::new)
+pub(super) fn attempt(pod: &Pod) -> Option<Arc<PodAttempt>> {
+    PodAttempt::decode(&serde_json::to_string(pod).ok()?).ok().map(Arc::new)
 }

@@ -1,4 +1,5 @@
-//! Reads CronJobs with their Jobs and calendars, as far as the user's permissions allow.
+//! Reads [`CronJobSnapshot`]s from the API server: CronJobs with their Jobs and calendars, as far as the user's RBAC
+//! permissions allow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,22 +9,22 @@ use anyhow::{Context, bail};
 use kube::api::ListParams;
 use rustc_hash::FxHashMap;
 
-use super::{Controller, CronJobRecord, Snapshot, Subject};
+use super::{Controller, CronJobRecord, CronJobSnapshot, NamespaceSnapshot};
 use crate::api::wire;
-use crate::client::{Client, Purpose, Report, Scope, Selection, find_leader, read_calendars};
+use crate::client::{Client, CommandReporter, CommandScope, Purpose, Selection, find_leader, read_calendars};
 use crate::model::{ApiFailure, Flavor, JobObject, ObjectKey, Uid, WallTime};
 
-/// With more namespaces, one list of all Jobs is cheaper.
+/// With more namespaces than this, one cluster-wide list is cheaper than one list for each.
 const MOST_LISTS: usize = 8;
 
-/// An owner reference holds only within its namespace.
+/// Jobs by their namespace and their owner's uid. An owner reference is valid only within its namespace.
 type JobsByOwner = FxHashMap<(Arc<str>, Uid), Vec<Arc<JobObject>>>;
 
-/// Notes that something could not be read, without a message.
+/// A [`CommandReporter`] that prints nothing, and only remembers whether something could not be read.
 #[derive(Default)]
 struct Gaps(AtomicBool);
 
-impl Report for Gaps {
+impl CommandReporter for Gaps {
     fn info(&self, _: String) {}
 
     fn warning(&self, _: String) {
@@ -35,39 +36,42 @@ impl Report for Gaps {
     }
 }
 
-/// If one of them has `pool` or `after`, the other CronJobs of its namespace are read too.
-pub(crate) async fn read_subjects(
+/// Reads the selected CronJobs. If one of them has the annotation `pool` or `after`, the other CronJobs of its
+/// namespace are read too.
+pub(crate) async fn read_snapshots(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     selection: &Selection,
-    report: &dyn Report,
-) -> anyhow::Result<Vec<Subject>> {
-    let subjects = read_selected(client, scope, selection, report).await?;
-    let coordinated = subjects.iter().filter(|subject| subject.is_coordinated());
-    let namespaces: BTreeSet<_> = coordinated.map(|it| Some(it.cronjob.key.namespace.to_string())).collect();
+    report: &dyn CommandReporter,
+) -> anyhow::Result<Vec<CronJobSnapshot>> {
+    let snapshots = read_selected(client, scope, selection, report).await?;
+    let coordinated = snapshots.iter().filter(|snapshot| snapshot.is_coordinated());
+    let namespaces: BTreeSet<_> =
+        coordinated.map(|snapshot| Some(snapshot.cronjob.key.namespace.to_string())).collect();
     if namespaces.is_empty() {
-        return Ok(subjects);
+        return Ok(snapshots);
     }
     let namespaces = if namespaces.len() > MOST_LISTS { scope.namespaces.clone() } else { Vec::from_iter(namespaces) };
     let gaps = Gaps::default();
-    let Ok(all) = read_selected(client, &Scope { api: None, namespaces }, &Selection::All, &gaps).await else {
-        return Ok(subjects);
+    let Ok(all) = read_selected(client, &CommandScope { api: None, namespaces }, &Selection::All, &gaps).await else {
+        return Ok(snapshots);
     };
-    let snapshot = Snapshot::new(all, !gaps.0.into_inner());
-    Ok(subjects.into_iter().map(|subject| subject.among(&snapshot)).collect())
+    let neighbours = NamespaceSnapshot::new(all, !gaps.0.into_inner());
+    Ok(snapshots.into_iter().map(|snapshot| snapshot.among(&neighbours)).collect())
 }
 
 /// Jobs are read after the CronJobs, so that a Job in `status.active` is among them unless it was deleted.
 async fn read_selected(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     selection: &Selection,
-    report: &dyn Report,
-) -> anyhow::Result<Vec<Subject>> {
+    report: &dyn CommandReporter,
+) -> anyhow::Result<Vec<CronJobSnapshot>> {
     let cronjobs = scope.cronjobs(client, selection, Purpose::Query, report).await?;
     let namespaces: BTreeSet<_> = cronjobs.iter().map(|cronjob| &cronjob.key.namespace).collect();
     let is_cluster_wide = scope.namespaces.contains(&None) && namespaces.len() > MOST_LISTS;
-    let collection = |it: &CronJobRecord| (it.flavor, (!is_cluster_wide).then(|| it.key.namespace.clone()));
+    let collection =
+        |cronjob: &CronJobRecord| (cronjob.flavor, (!is_cluster_wide).then(|| cronjob.key.namespace.clone()));
     let mut jobs = BTreeMap::new();
     for key in cronjobs.iter().map(collection).collect::<BTreeSet<_>>() {
         match read_jobs(client, key.0, key.1.as_deref(), |text| report.warning(text)).await {
@@ -77,7 +81,7 @@ async fn read_selected(
         }
     }
     let calendars = read_calendars(client, &cronjobs, report).await;
-    let subject = |cronjob: CronJobRecord| Subject {
+    let snapshot = |cronjob: CronJobRecord| CronJobSnapshot {
         jobs: jobs
             .get_mut(&collection(&cronjob))
             .map(|by_owner| by_owner.remove(&(cronjob.key.namespace.clone(), cronjob.uid.clone())).unwrap_or_default()),
@@ -86,28 +90,28 @@ async fn read_selected(
         leader: None,
         neighbours: None,
     };
-    Ok(cronjobs.into_iter().map(subject).collect())
+    Ok(cronjobs.into_iter().map(snapshot).collect())
 }
 
-/// Sets [`Subject::leader`], if our controller runs any of `subjects`.
+/// Sets [`CronJobSnapshot::leader`], if our controller runs any of `snapshots`.
 pub(crate) async fn add_leader(
     client: &Client,
-    scope: &Scope,
+    scope: &CommandScope,
     lease: Option<&ObjectKey>,
     now: WallTime,
-    subjects: &mut [Subject],
+    snapshots: &mut [CronJobSnapshot],
 ) -> anyhow::Result<()> {
-    if subjects.iter().any(|subject| subject.cronjob.controller == Controller::Ours) {
+    if snapshots.iter().any(|snapshot| snapshot.cronjob.controller == Controller::Ours) {
         let leader = find_leader(client, scope, lease, now).await;
         if let (Some(_), Err(failure)) = (lease, &leader) {
             bail!("--lease: {failure}");
         }
-        subjects.iter_mut().for_each(|subject| subject.leader = leader.clone().ok());
+        snapshots.iter_mut().for_each(|snapshot| snapshot.leader = leader.clone().ok());
     }
     Ok(())
 }
 
-impl Subject {
+impl CronJobSnapshot {
     pub(crate) async fn reread_jobs(&mut self, client: &Client) -> Result<(), ApiFailure> {
         let (cronjob, mut jobs) = (&self.cronjob, Vec::new());
         let is_own = |job: &JobObject| job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid);

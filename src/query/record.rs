@@ -1,4 +1,4 @@
-//! A Job as the commands read it.
+//! Decodes a Job that a command has read from the API server.
 
 use crate::api::{DecodeError, decode_job_object};
 use crate::model::{Flavor, JobObject};

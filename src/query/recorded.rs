@@ -1,11 +1,12 @@
-//! The runs that have left a trace: in the run history, as a Job, in an event or in the status.
+//! Lists the runs of a CronJob of which there is a record: an entry in the run history, a Job, a `SawCompletedJob`
+//! event or the CronJob's status. If several describe the same run, the most reliable one is used. Begin with [`runs`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{CronJobRecord, Evidence, Outcome, Run, Source, Subject, text};
-use crate::diagnosis::PodStage;
+use super::{CronJobRecord, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, text};
+use crate::diagnosis::{JobFindings, PodStage};
 use crate::model::{
     Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, RunKey, SkippedRuns, WallTime, job_name,
     seconds_between, unix_minutes,
@@ -18,34 +19,35 @@ const MANUAL: &str = "manual";
 /// The reason of an unfinished Job that has made no progress and has no ready Pod.
 const NOT_READY: &str = "NoReadyPod";
 
-/// A minute of 2017. A smaller suffix, such as the date 20261224, was chosen by a user.
+/// A Unix minute in 2017. A Job name with a smaller suffix, such as the date 20261224, was chosen by a user.
 const FIRST_MINUTE: i64 = 25_000_000;
 
-/// Newest first.
-pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec<Run> {
-    let (cronjob, history) = (&*subject.cronjob, subject.cronjob.history.get());
-    let (finished, unfinished): (Vec<_>, Vec<_>) = subject.jobs.iter().flatten().partition(|job| job.finish.is_some());
+/// The recorded runs, newest first.
+pub(super) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence: &Evidence) -> Vec<Run> {
+    let cronjob = &*snapshot.cronjob;
+    let history = cronjob.history.get();
+    let (finished, unfinished): (Vec<_>, Vec<_>) = snapshot.jobs.iter().flatten().partition(|job| job.finish.is_some());
     let of_job = |job: &Arc<JobObject>| of_job(cronjob, job, now, evidence);
-    // From the most reliable trace to the least. A Job that is being deleted looks unfinished or failed, and the history
-    // knows why.
+    // The sources go from the most reliable to the least. Runs that the controller stopped come first, because a Job
+    // that is being deleted looks unfinished or failed, and only the history knows why.
     let stopped = history.finished().filter(|run| matches!(run.result, JobResult::TimedOut | JobResult::Replaced));
-    let traces = (stopped.map(|run| of_entry(subject, run)))
+    let candidates = (stopped.map(|run| of_entry(snapshot, run)))
         .chain(finished.into_iter().map(of_job))
-        .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(subject, run)))
+        .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(snapshot, run)))
         .chain(unfinished.into_iter().map(of_job))
         .chain(of_events(cronjob, evidence))
-        .chain(of_status(subject));
+        .chain(of_status(snapshot));
     let mut by_job = BTreeMap::new();
-    for run in traces {
-        // Users give a new Job the name of one that they have deleted.
+    for run in candidates {
+        // Users reuse the names of Jobs that they have deleted, so a Job created by hand is identified by its time too.
         let created = (run.request.as_deref() == Some(MANUAL)).then_some(run.scheduled_time);
         by_job.entry((run.job.clone(), created)).or_insert(run);
     }
-    // A dropped entry is not corrected if its run starts after all.
+    // `last_miss` has left the history's entries, so it is not corrected if its run starts after all.
     let has_started =
         |runs: &SkippedRuns| by_job.contains_key(&(Some(job_name(&cronjob.key.name, runs.last).into()), None));
     let skips = history.skipped().chain(history.last_miss.as_deref().filter(|runs| !has_started(runs)));
-    let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|it| of_skips(history, it))).collect();
+    let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|runs| of_skips(history, runs))).collect();
     runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
     for log in &evidence.logs {
         if let Some(run) = runs.iter_mut().find(|run| run.job.as_ref() == Some(&log.container.job))
@@ -57,103 +59,137 @@ pub(super) fn runs(subject: &Subject, now: WallTime, evidence: &Evidence) -> Vec
     runs
 }
 
-/// The scheduled time in the name of a Job.
+/// The scheduled time in the name of a Job, if it is plausible.
 fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
     RunId::minute_in(cronjob, job)
         .filter(|at| unix_minutes(*at) >= FIRST_MINUTE && Some(*at) <= cronjob.status.last_schedule_time)
 }
 
-/// `None` unless `job` is that of a scheduled run.
+/// The scheduled time of `job`, or `None` if it does not belong to a scheduled run.
 pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option<WallTime> {
     job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))
 }
 
-/// The id of the request, unless `job` is that of a scheduled run, and the time of its run.
+/// The request id of the run of `job`, which a scheduled run does not have, and the time of that run.
 pub(super) fn identity(cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> (Option<Arc<str>>, WallTime) {
-    match (job.request.as_deref(), scheduled_time(cronjob, job)) {
-        (_, Some(at)) => (None, at),
-        (Some((id, at)), None) => {
-            // The time of a manual run is the creation of its Job, unless an earlier release has stored the annotated one.
-            let is_manual = RunId::Manual(id.clone()).names(cronjob).iter().any(|name| **name == *job.key.name);
-            let is_stored =
-                cronjob.history.get().finished().any(|run| run.at == *at && run.request.as_ref() == Some(id));
-            (Some(id.clone()), job.creation_time.filter(|_| is_manual && !is_stored).unwrap_or(*at))
-        }
-        (None, None) => (Some(MANUAL.into()), job.creation_time.unwrap_or(now)),
+    if let Some(at) = scheduled_time(cronjob, job) {
+        return (None, at);
     }
+    let Some((id, annotated)) = job.request.as_deref() else {
+        return (Some(MANUAL.into()), job.creation_time.unwrap_or(now));
+    };
+    // The time of a manual run is the creation of its Job, unless an earlier release has stored the annotated one.
+    let is_manual = RunId::Manual(id.clone()).names(cronjob).iter().any(|name| **name == *job.key.name);
+    let is_stored =
+        cronjob.history.get().finished().any(|run| run.at == *annotated && run.request.as_ref() == Some(id));
+    let at = if is_manual && !is_stored { job.creation_time.unwrap_or(*annotated) } else { *annotated };
+    (Some(id.clone()), at)
 }
 
+/// The run of an existing Job, completed by its entry in the history and by its Pods and events.
 fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Evidence) -> Run {
     let (request, at) = identity(cronjob, job, now);
     let (outcome, times) = match FinishedRun::of(at, job) {
         Some(run) => (outcome(run.result), run),
-        None => (Outcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
+        None => (RunOutcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
     };
-    let (history, findings) = (cronjob.history.get(), evidence.findings(job, now));
+    let history = cronjob.history.get();
     let key = RunKey { at, request: request.clone(), job: request.as_ref().map(|_| job.key.name.clone()) };
     let entry = history.finished().chain(&history.last_failure).find(|run| run.key().is_same(&key));
-    let stored = entry.and_then(|run| run.cause.as_deref());
-    let setback = stored.or(findings.setback.as_ref()).filter(|_| outcome == Outcome::Succeeded).map(despite);
-    let cause = match job.finish {
-        Some(_) if outcome == Outcome::Succeeded => None,
-        Some(_) => best_cause(stored, findings.cause),
-        // Volcano deletes the Pods of an aborted Job.
-        None if job.state() == Some(JobState::Aborted) => {
-            best_cause(stuck_cause(history, &job.key.name).filter(Diagnosis::is_aborted).as_ref(), findings.cause)
-        }
-        None if evidence.knows_pods_of(job) => findings.cause,
-        None => stuck_cause(history, &job.key.name).or(findings.cause),
+    let stored_cause = entry.and_then(|run| run.cause.as_deref());
+    let JobFindings { cause: live_cause, survived_failure, warning, started, .. } = evidence.findings(job, now);
+
+    let (cause, survived_failure) = match outcome {
+        RunOutcome::Succeeded => (None, stored_cause.or(survived_failure.as_ref())),
+        RunOutcome::Running => (cause_of_unfinished(history, job, live_cause, evidence), None),
+        _ => (best_cause(stored_cause, live_cause), None),
     };
-    let note = evidence.note_on(job).filter(|it| cause.is_none() || it.reason != "PodGroupPending");
-    let note = note.map(|event| (event.reason.clone(), event.message.clone()));
-    let (reason, state) = state_of(job, evidence).unzip();
-    let (noted_reason, note) = note.unzip();
-    let note = note.or(findings.warning.filter(|_| cause.is_none()).map(String::from));
-    let message = cause.as_ref().map(ToString::to_string).or(state).or(setback).into_iter().chain(note);
-    let (reason, message) = (reason.or(noted_reason), message.reduce(|first, second| format!("{first}. {second}")));
-    let has_no_container = match &cause {
-        Some(cause) => cause.kind.prevents_start(),
-        None => evidence.knows_pods_of(job) || job.state() == Some(JobState::NoPod) || job.is_queued(),
+    let (mut reason, state) = state_of(job, evidence).unzip();
+    let description = match &cause {
+        Some(cause) => Some(cause.to_string()),
+        None => state.or(survived_failure.map(despite)),
     };
-    let has_had_pods = job.progress.as_ref().is_some_and(|it| it.state == JobState::Running || it.failed_pods > 0);
+    // `PodGroupPending` and the last Warning add nothing to a known cause.
+    let mut note = if cause.is_none() { warning.map(String::from) } else { None };
+    if let Some(event) = evidence.note_on(job)
+        && (cause.is_none() || event.reason != "PodGroupPending")
+    {
+        reason = reason.or_else(|| Some(event.reason.clone()));
+        note = Some(event.message.clone());
+    }
     Run {
-        is_pending: outcome == Outcome::Running && has_no_container && !has_had_pods && findings.started.is_none(),
-        start_seconds: entry.and_then(|run| run.start_s).or(seconds_between(job.creation_time, findings.started)),
+        is_pending: outcome == RunOutcome::Running
+            && started.is_none()
+            && is_before_start(job, cause.as_ref(), evidence),
+        start_seconds: entry.and_then(|run| run.start_s).or(seconds_between(job.creation_time, started)),
         cause,
         job: Some(job.key.name.clone()),
         request,
         reason,
-        message,
+        message: text::sentences([description, note]),
         delay_seconds: times.delay_s,
         duration_seconds: times.duration_s,
-        ..Run::new(at, outcome, Source::Job)
+        ..Run::new(at, outcome, RunSource::Job)
     }
 }
 
-fn despite(setback: &Diagnosis) -> String {
-    format!("It succeeded, but may have left work undone. {setback}")
+/// Chooses between the `live` cause, which the Pods and events show, and the one that the incident stores.
+fn cause_of_unfinished(
+    history: &History,
+    job: &JobObject,
+    live: Option<Diagnosis>,
+    evidence: &Evidence,
+) -> Option<Diagnosis> {
+    let stored = stuck_cause(history, &job.key.name);
+    if job.state() == Some(JobState::Aborted) {
+        // Volcano deletes the Pods of an aborted Job.
+        return best_cause(stored.filter(Diagnosis::is_aborted).as_ref(), live);
+    }
+    if evidence.knows_pods_of(job) { live } else { stored.or(live) }
 }
 
-/// The controller saw Pods that may be gone by now. Only a Pod has the termination message, unless that is stored.
+/// Whether it is certain that `job` has started no container, given that none of its known Pods has.
+fn is_before_start(job: &JobObject, cause: Option<&Diagnosis>, evidence: &Evidence) -> bool {
+    if let Some(progress) = &job.progress
+        && (progress.state == JobState::Running || progress.failed_pods > 0)
+    {
+        return false;
+    }
+    match cause {
+        Some(cause) => cause.kind.prevents_start(),
+        None => evidence.knows_pods_of(job) || job.state() == Some(JobState::NoPod) || job.is_queued(),
+    }
+}
+
+/// The message of a run that succeeded after a failure such as an OOM kill.
+fn despite(survived_failure: &Diagnosis) -> String {
+    format!("It succeeded, but may have left work undone. {survived_failure}")
+}
+
+/// Combines the `stored` cause with the `live` one. The stored one is preferred, because the controller saw Pods that
+/// may be gone by now. But often only a Pod has the termination message.
 fn best_cause(stored: Option<&Diagnosis>, live: Option<Diagnosis>) -> Option<Diagnosis> {
-    let Some(stored) = stored.filter(|it| it.is_specific()) else { return live };
-    Some(match live.filter(|live| live.is_specific() && live.kind == stored.kind) {
-        // A full history keeps only the kind.
-        Some(live) if *stored == stored.kind.into() => live,
-        Some(live) if (&live.member, live.exit_code) == (&stored.member, stored.exit_code) => Diagnosis {
-            message: stored.message.clone().or(live.message),
-            termination_message: stored.termination_message.clone().or(live.termination_message),
-            ..stored.clone()
-        },
-        _ => stored.clone(),
-    })
+    let Some(stored) = stored.filter(|stored| stored.is_specific()) else { return live };
+    let Some(live) = live.filter(|live| live.is_specific() && live.kind == stored.kind) else {
+        return Some(stored.clone());
+    };
+    // A history that has reached its size limit keeps only the kind.
+    if *stored == Diagnosis::from(stored.kind) {
+        return Some(live);
+    }
+    let mut cause = stored.clone();
+    if live.member == stored.member && live.exit_code == stored.exit_code {
+        cause.message = cause.message.or(live.message);
+        cause.termination_message = cause.termination_message.or(live.termination_message);
+    }
+    Some(cause)
 }
 
 fn stuck_cause(history: &History, job: &str) -> Option<Diagnosis> {
     history.stuck(job)?.cause.as_deref().cloned()
 }
 
-/// A reason and a message, if `job` has failed, is held or has no ready Pod.
+/// A reason and a message, if `job` has failed, is suspended or queued, or has no ready Pod.
 fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
     let progress = job.progress.as_ref()?;
     if let Some((reason, message)) = &progress.condition {
@@ -179,25 +215,29 @@ fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
     Some((reason.to_owned(), message))
 }
 
-fn outcome(result: JobResult) -> Outcome {
+fn outcome(result: JobResult) -> RunOutcome {
     match result {
-        JobResult::Succeeded => Outcome::Succeeded,
-        JobResult::Failed => Outcome::Failed,
-        JobResult::Replaced => Outcome::Replaced,
-        JobResult::TimedOut => Outcome::TimedOut,
-        JobResult::Unknown => Outcome::Unknown,
+        JobResult::Succeeded => RunOutcome::Succeeded,
+        JobResult::Failed => RunOutcome::Failed,
+        JobResult::Replaced => RunOutcome::Replaced,
+        JobResult::TimedOut => RunOutcome::TimedOut,
+        JobResult::Unknown => RunOutcome::Unknown,
     }
 }
 
-/// The name that its Job has, or else the one that it would get.
-fn name_of(subject: &Subject, run: &RunId) -> String {
-    let existing = run.names(&subject.cronjob).into_iter().find(|name| subject.job(name).is_some());
-    existing.unwrap_or_else(|| run.job_name(&subject.cronjob))
+/// The name that the Job of `run` has, or else the one that it would get.
+fn name_of(snapshot: &CronJobSnapshot, run: &RunId) -> String {
+    let existing = run.names(&snapshot.cronjob).into_iter().find(|name| snapshot.job(name).is_some());
+    existing.unwrap_or_else(|| run.job_name(&snapshot.cronjob))
 }
 
-fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
-    let derived = || name_of(subject, &RunId::of_finished(run, subject.cronjob.history.get())).into();
-    let message = match run.result {
+/// The run of an entry in the run history.
+fn of_entry(snapshot: &CronJobSnapshot, run: &FinishedRun) -> Run {
+    let job: Arc<str> = match &run.job {
+        Some(name) => name.clone(),
+        None => name_of(snapshot, &RunId::of_finished(run, snapshot.cronjob.history.get())).into(),
+    };
+    let result = match run.result {
         JobResult::Succeeded => None,
         JobResult::Failed if run.cause.is_some() => None,
         JobResult::Failed => Some("The Job failed; the run history does not store why"),
@@ -206,38 +246,41 @@ fn of_entry(subject: &Subject, run: &FinishedRun) -> Run {
         JobResult::Unknown if run.was_stuck => Some("The Job was stuck, and was deleted"),
         JobResult::Unknown => Some("The Job was deleted before its result was recorded"),
     };
-    let (cause, setback) = match run.result {
+    // What a successful run stores as its cause is a failure that it survived.
+    let (cause, survived_failure) = match run.result {
         JobResult::Succeeded => (None, run.cause.as_deref()),
         _ => (run.cause.as_deref(), None),
     };
-    let sentences =
-        message.map(str::to_owned).into_iter().chain(cause.map(ToString::to_string)).chain(setback.map(despite));
+    let message =
+        text::sentences([result.map(str::to_owned), cause.map(ToString::to_string), survived_failure.map(despite)]);
     let reason =
         if run.was_stuck { Some(Run::DELETED_STUCK) } else { cause.and_then(|cause| cause.job_reason.as_deref()) };
     Run {
-        job: Some(run.job.clone().unwrap_or_else(derived)),
+        job: Some(job),
         request: run.request.clone(),
         reason: reason.map(str::to_owned),
-        message: sentences.reduce(|first, second| format!("{first}. {second}")),
+        message,
         cause: cause.cloned(),
         start_seconds: run.start_s,
         delay_seconds: run.delay_s,
         duration_seconds: run.duration_s,
-        ..Run::new(run.at, outcome(run.reported_result()), Source::History)
+        ..Run::new(run.at, outcome(run.reported_result()), RunSource::History)
     }
 }
 
+/// The run, or range of runs, of an entry for skips in the run history.
 fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
     let mut message =
         if runs.api_server_down { text::API_SERVER_DOWN.to_owned() } else { text::cause(&runs.cause, false) };
-    match history
-        .create_error
-        .as_ref()
-        .filter(|error| runs.cause.reason == Reason::CreateFailed && error.at >= runs.first)
+    if runs.cause.reason == Reason::CreateFailed
+        && let Some(error) = &history.create_error
+        && error.at >= runs.first
     {
-        Some(error) if error.at == runs.first => message = format!("{message}: {}", error.message),
-        Some(error) => message = format!("{message}. The CronJob's latest rejection: {}", error.message),
-        None => {}
+        message = if error.at == runs.first {
+            format!("{message}: {}", error.message)
+        } else {
+            format!("{message}. The CronJob's latest rejection: {}", error.message)
+        };
     }
     Run {
         through: (runs.last != runs.first).then_some(runs.last),
@@ -248,52 +291,72 @@ fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
         blocked_by: runs.cause.blocking_job().cloned(),
         waits_for: runs.cause.upstream().cloned().into_iter().collect(),
         no_leader_since: runs.cause.no_leader_since.filter(|_| !runs.api_server_down),
-        ..Run::new(runs.first, Outcome::Skipped, Source::History)
+        ..Run::new(runs.first, RunOutcome::Skipped, RunSource::History)
     }
 }
 
+/// The runs that the CronJob controller's `SawCompletedJob` events report.
 fn of_events<'a>(cronjob: &'a CronJobRecord, evidence: &'a Evidence) -> impl Iterator<Item = Run> {
     evidence.events(&cronjob.uid, "SawCompletedJob").filter_map(|event| {
         let (name, result) = event.message.strip_prefix("Saw completed job: ")?.split_once(", ")?;
         let outcome = match result.rsplit(' ').next()? {
-            "Complete" => Outcome::Succeeded,
-            "Failed" => Outcome::Failed,
+            "Complete" => RunOutcome::Succeeded,
+            "Failed" => RunOutcome::Failed,
             _ => return None,
         };
-        Some(Run { job: Some(name.into()), ..Run::new(time_in_name(cronjob, name)?, outcome, Source::Event) })
+        Some(Run { job: Some(name.into()), ..Run::new(time_in_name(cronjob, name)?, outcome, RunSource::Event) })
     })
 }
 
-fn of_status(subject: &Subject) -> impl Iterator<Item = Run> {
-    let (cronjob, status) = (&*subject.cronjob, &subject.cronjob.status);
-    let run = |at, name: &str, outcome, message: &str| {
-        let cause = stuck_cause(cronjob.history.get(), name).filter(|_| outcome == Outcome::Running);
-        let message = Some(cause.as_ref().map_or_else(|| message.to_owned(), ToString::to_string));
-        Run { job: Some(name.into()), message, cause, ..Run::new(at, outcome, Source::Inferred) }
+/// The runs that only the CronJob's status, or the progress of a manual run or backfill, may show.
+fn of_status(snapshot: &CronJobSnapshot) -> Vec<Run> {
+    let cronjob = &*snapshot.cronjob;
+    let history = cronjob.history.get();
+    let mut runs = Vec::new();
+    for (id, at) in RunId::open_in(history) {
+        let run = assumed_running(history, at, &name_of(snapshot, &id), "Its end is not recorded");
+        runs.push(Run { request: id.request().cloned(), ..run });
+    }
+    for job in &cronjob.status.active {
+        if let Some(at) = time_in_name(cronjob, &job.name) {
+            runs.push(assumed_running(history, at, &job.name, "status.active lists the Job"));
+        }
+    }
+    runs.extend(last_scheduled(snapshot));
+    runs
+}
+
+/// An active run whose Job was not read. If the history has it as stuck, that cause replaces `message`.
+fn assumed_running(history: &History, at: WallTime, job: &str, message: &str) -> Run {
+    let cause = stuck_cause(history, job);
+    let message = match &cause {
+        Some(cause) => cause.to_string(),
+        None => message.to_owned(),
     };
-    let requested = RunId::open_in(cronjob.history.get()).map(move |(id, at)| Run {
-        request: id.request().cloned(),
-        ..run(at, &name_of(subject, &id), Outcome::Running, "Its end is not recorded")
-    });
-    let active = status.active.iter().filter_map(move |job| {
-        Some(run(time_in_name(cronjob, &job.name)?, &job.name, Outcome::Running, "status.active lists the Job"))
-    });
-    let last = status.last_schedule_time.map(|at| {
-        let is_of_another_job = subject
-            .jobs
-            .iter()
-            .flatten()
-            .any(|job| job.succeeded && job.completion_time == status.last_successful_time);
-        let (outcome, message) = match status.last_successful_time >= Some(at) && !is_of_another_job {
-            true => (
-                Outcome::Succeeded,
-                "The status shows a success after this time, though a manual run could be its source",
-            ),
-            false => (Outcome::Unknown, "It started, but the status shows no success for it; it may have failed"),
-        };
-        run(at, &job_name(&cronjob.key.name, at), outcome, message)
-    });
-    requested.chain(active).chain(last)
+    Run {
+        job: Some(job.into()),
+        message: Some(message),
+        cause,
+        ..Run::new(at, RunOutcome::Running, RunSource::Inferred)
+    }
+}
+
+/// The run of `status.lastScheduleTime`, with the result that `status.lastSuccessfulTime` suggests.
+fn last_scheduled(snapshot: &CronJobSnapshot) -> Option<Run> {
+    let status = &snapshot.cronjob.status;
+    let at = status.last_schedule_time?;
+    let mut jobs = snapshot.jobs.iter().flatten();
+    let is_success_of_other_job = jobs.any(|job| job.succeeded && job.completion_time == status.last_successful_time);
+    let (outcome, message) = if status.last_successful_time >= Some(at) && !is_success_of_other_job {
+        (RunOutcome::Succeeded, "The status shows a success after this time, though a manual run could be its source")
+    } else {
+        (RunOutcome::Unknown, "It started, but the status shows no success for it; it may have failed")
+    };
+    Some(Run {
+        job: Some(job_name(&snapshot.cronjob.key.name, at).into()),
+        message: Some(message.to_owned()),
+        ..Run::new(at, outcome, RunSource::Inferred)
+    })
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
-//! What to change in a CronJob or the cluster, for each cause.
+//! The standard advice for each diagnosed cause: what to change in the CronJob or in the cluster.
 
-use crate::model::{Circumstance, Diagnosis, FailureKind, Flavor};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, Flavor};
 
 pub(super) fn of(cause: &Diagnosis, flavor: Flavor) -> Option<String> {
-    use Circumstance::{Disruption, Gang, NotAdmitted, PodMemoryLimit, PostStartHook, StorageLimit, UnboundClaim};
+    use CauseDetail::{Disruption, Gang, NotAdmitted, PodMemoryLimit, PostStartHook, StorageLimit, UnboundClaim};
     use FailureKind::*;
     let for_api = |kubernetes, volcano| if flavor == Flavor::Volcano { volcano } else { kubernetes };
     let object = cause.object.as_deref();
-    let text = match (cause.kind, cause.circumstance) {
+    let text = match (cause.kind, cause.detail) {
         (OomKilled, Some(PodMemoryLimit)) => "Raise the Pod's memory limit, or make its containers use less.",
         (OomKilled, _) => "Raise the container's memory limit, or make it use less.",
         (StartError, Some(PostStartHook)) => "Correct or remove the container's postStart hook.",

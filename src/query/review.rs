@@ -1,4 +1,6 @@
-//! What the controller asks: the health of a CronJob, and the outcomes of the runs that it has not started itself.
+//! The query that the controller's monitor runs on a CronJob. A [`Review`] has the CronJob's health, and the outcomes
+//! that its run history still lacks because this controller did not start those runs: Jobs that a user created by hand,
+//! and all runs of an *observed* CronJob, which another controller runs.
 
 use std::sync::Arc;
 
@@ -6,166 +8,267 @@ use chrono::TimeDelta;
 
 use super::analysis::Analysis;
 use super::inferred::LONGEST_GAP;
-use super::{AsOf, Controller, Evidence, Outcome, Source, Subject, recorded};
+use super::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, recorded};
 use crate::health::{Assessment, Facts, GRACE, assess};
 use crate::model::{
-    Blocked, Cause, CreateError, FinishedRun, Job, JobObject, JobResult, Policy, Reason, SkippedRuns, WallTime,
-    unix_minutes,
+    Blocked, CreateError, FinishedRun, Job, JobObject, JobResult, Policy, Reason, SkipCause, SkippedRuns, WallTime,
+    earlier_of, unix_minutes,
 };
-use crate::plan::Agenda;
+use crate::plan::PendingRuns;
 
-/// How long the other controller and our caches get before a run counts as skipped.
+/// How long to wait for the other controller, and for our caches, before a run counts as skipped.
 const SETTLED_AFTER: TimeDelta = TimeDelta::seconds(10);
 
-/// What only a controller that keeps watching knows.
+/// What the controller knows from its continuous watch of Jobs, and a one-time read would not show.
 pub(crate) struct Watch {
-    /// No Job has come or gone unseen since then.
+    /// The watch has seen every Job that was created or deleted since this time.
     pub(crate) since: WallTime,
-    /// Recently deleted Jobs that had not finished, and when they went. Finished ones are in the [`Subject`].
+    /// The recently deleted Jobs that had not finished, each with the time of its deletion. Deleted Jobs that had
+    /// finished are in the [`CronJobSnapshot`].
     pub(crate) unfinished: Vec<(Arc<JobObject>, WallTime)>,
     /// See [`Facts::outage_end`].
     pub(crate) outage_end: Option<WallTime>,
 }
 
-/// An outcome of a run that a user or another controller was in charge of.
+/// The outcome of a run that a user or another controller was in charge of.
 #[derive(Clone, Debug)]
 pub(crate) enum Observed {
     Finished(FinishedRun, Arc<Job>),
-    /// With the scheduled time before them.
+    /// Skipped runs, and the scheduled time just before them.
     Skipped(SkippedRuns, Option<WallTime>),
 }
 
+/// The health of a CronJob, and what to add to its run history.
 #[derive(Clone, Debug)]
 pub(crate) struct Review {
-    /// It does not reflect the skips among `outcomes`, nor the runs whose Jobs were deleted unfinished.
+    /// This does not reflect the skips among `outcomes`, nor the runs whose Jobs were deleted unfinished.
     pub(crate) assessment: Assessment,
-    /// What the history lacks.
+    /// The outcomes that the history lacks.
     pub(crate) outcomes: Vec<Observed>,
-    /// Only of an observed CronJob, like `create_error` and `wrong_zone`.
+    /// Why the due run of an observed CronJob does not start.
     pub(crate) blocked: Option<Blocked>,
+    /// Why the API server rejects the Job of an observed CronJob.
     pub(crate) create_error: Option<CreateError>,
-    /// A new value of [`History::wrong_zone`](crate::model::History::wrong_zone), and the Warning about it.
+    /// For an observed CronJob, a new value of [`History::wrong_zone`](crate::model::History::wrong_zone) and the
+    /// message of the Warning to emit.
     pub(crate) wrong_zone: Option<(u32, String)>,
-    /// The assessment reflects an outcome that is about to be recorded. The incident waits for its event.
+    /// Whether the assessment reflects a miss that is not recorded yet. The incident is updated only once it is.
     pub(crate) is_ahead: bool,
-    /// When there may be more outcomes without a watch event.
+    /// When there may be further outcomes even without a watch event.
     pub(crate) revisit_at: Option<WallTime>,
 }
 
 impl Review {
     fn of(assessment: Assessment) -> Self {
-        let (outcomes, blocked, create_error, wrong_zone, is_ahead, revisit_at) = Default::default();
-        Self { assessment, outcomes, blocked, create_error, wrong_zone, is_ahead, revisit_at }
+        Self {
+            assessment,
+            outcomes: Vec::new(),
+            blocked: None,
+            create_error: None,
+            wrong_zone: None,
+            is_ahead: false,
+            revisit_at: None,
+        }
     }
 
     fn revisit(&mut self, at: WallTime) {
-        self.revisit_at = self.revisit_at.into_iter().chain([at]).min();
+        self.revisit_at = Some(earlier_of(at, self.revisit_at));
+    }
+
+    /// Adds a skipped run. If the last outcome is a range with the same cause that ends at the `previous` scheduled
+    /// time, that range is extended.
+    fn add_skip(&mut self, skipped: SkippedRuns, previous: Option<WallTime>) {
+        if let Some(Observed::Skipped(runs, _)) = self.outcomes.last_mut()
+            && Some(runs.last) == previous
+            && runs.cause == skipped.cause
+        {
+            runs.extend(&skipped);
+            return;
+        }
+        self.outcomes.push(Observed::Skipped(skipped, previous));
     }
 }
 
-impl Subject {
+impl CronJobSnapshot {
     pub(crate) fn review(&self, as_of: AsOf, evidence: &Evidence, watch: &Watch) -> Review {
         let analysis = Analysis::new(self, as_of, evidence);
-        let pending = analysis.newest_unrecorded();
-        let facts = Facts { outage_end: watch.outage_end, ..analysis.facts(pending.as_ref()) };
+        let unrecorded = analysis.newest_unrecorded();
+        let facts = Facts { outage_end: watch.outage_end, ..analysis.facts(unrecorded.as_ref()) };
         let mut review = Review::of(assess(&facts));
         analysis.review_jobs(watch, &mut review);
         if self.cronjob.controller == Controller::Other {
-            let is_seen = analysis.unexpected_run().is_some_and(|run| run.scheduled_time >= watch.since);
-            let mark = is_seen.then(|| analysis.zone_mark()).filter(|it| Some(*it) != analysis.history().wrong_zone);
-            review.wrong_zone = mark.map(|mark| (mark, analysis.zone_warning()));
-            let agenda = analysis.agenda.as_ref().ok().filter(|_| !analysis.has_other_times());
-            agenda.inspect(|agenda| analysis.review_skips(agenda, watch, &mut review));
+            review.wrong_zone = analysis.new_wrong_zone(watch);
+            if let Ok(pending_runs) = &analysis.pending_runs
+                && !analysis.has_other_times()
+            {
+                analysis.review_skips(pending_runs, watch, &mut review);
+            }
         }
         review
     }
 }
 
 impl Analysis<'_> {
+    /// See [`Review::wrong_zone`]. Only a run that was scheduled since the watch began counts.
+    fn new_wrong_zone(&self, watch: &Watch) -> Option<(u32, String)> {
+        if self.unexpected_run()?.scheduled_time < watch.since {
+            return None;
+        }
+        let hash = self.zone_hash();
+        if self.history().wrong_zone == Some(hash) {
+            return None;
+        }
+        Some((hash, self.zone_warning()))
+    }
+
+    /// Adds the outcomes of the finished and the deleted Jobs that this controller did not start, in the order in which
+    /// they ended.
     fn review_jobs(&self, watch: &Watch, review: &mut Review) {
-        let (cronjob, history) = (&self.subject.cronjob, self.history());
-        // The reconcile itself records the runs that our controller starts.
-        let is_foreign = |job: &JobObject| {
-            let is_known = |id: &str| history.progress(id).is_some() || cronjob.open_requests().any(|it| *it.id == *id);
-            cronjob.controller == Controller::Other
-                || job.scheduled_time.is_none()
-                    && recorded::scheduled_time(cronjob, job).is_none()
-                    && !job.request.as_deref().is_some_and(|(id, _)| is_known(id) || job.is_ours)
-        };
-        let finished = self.subject.jobs.iter().flatten().filter_map(|job| {
-            let (request, at) = recorded::identity(cronjob, job, self.now);
-            let name = request.as_ref().map(|_| job.key.name.clone());
-            Some((job, FinishedRun { request, job: name, ..FinishedRun::of(at, job)? }))
-        });
-        let deleted = watch.unfinished.iter().filter(|(job, _)| is_foreign(job)).map(|(job, gone)| {
-            let (request, at) = recorded::identity(cronjob, job, self.now);
-            let next = self.agenda.as_ref().ok().and_then(|agenda| agenda.times_after(at).next());
-            let is_replaced = request.is_none()
-                && cronjob.spec.policy == Policy::Replace
-                && next.is_some_and(|next| next <= *gone + SETTLED_AFTER);
-            let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
-            let name = request.as_ref().map(|_| job.key.name.clone());
-            let ended = (is_replaced || request.is_some()).then_some(*gone);
-            (job, FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) })
-        });
-        let mut runs: Vec<_> = finished.chain(deleted).collect();
-        runs.retain(|(_, run)| history.lacks(run) && history.was_never_trimmed(run) || history.lacks_cause(run));
+        let mut runs: Vec<(&Arc<JobObject>, FinishedRun)> = Vec::new();
+        for job in self.snapshot.jobs.iter().flatten() {
+            if self.is_foreign(job)
+                && let Some(run) = self.outcome_of_finished(job)
+            {
+                runs.push((job, run));
+            }
+        }
+        for (job, deleted_at) in &watch.unfinished {
+            if self.is_foreign(job) {
+                runs.push((job, self.outcome_of_deleted(job, *deleted_at)));
+            }
+        }
+        runs.retain(|(_, run)| self.adds_to_history(run));
         runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
-        for (job, run) in runs.into_iter().filter(|(job, _)| is_foreign(job)) {
+        for (job, run) in runs {
             review.outcomes.push(Observed::Finished(run, job.job.clone()));
         }
     }
 
-    fn review_skips(&self, agenda: &Agenda, watch: &Watch, review: &mut Review) {
-        let (cronjob, history) = (&self.subject.cronjob, self.history());
-        let known = history.skipped_through(self.now).max(history.cutoff.map(|(cutoff, _)| cutoff.at));
-        let Some(start) = known.max(history.observed).max(self.cronjob.creation_time) else { return };
-        let mut previous = known;
-        for at in agenda.times_after(agenda.align(start)).take(LONGEST_GAP) {
-            let before = previous.replace(at);
-            let mut deleted = watch.unfinished.iter().filter_map(|(job, _)| recorded::scheduled_time(cronjob, job));
-            if self.scheduled().any(|run| run.covers(at)) || deleted.any(|it| unix_minutes(it) == unix_minutes(at)) {
+    /// Whether a user or another controller created `job`. The reconcile itself records the runs that this controller
+    /// starts.
+    fn is_foreign(&self, job: &JobObject) -> bool {
+        let cronjob = &self.snapshot.cronjob;
+        if cronjob.controller == Controller::Other {
+            return true;
+        }
+        if job.scheduled_time.is_some() || recorded::scheduled_time(cronjob, job).is_some() {
+            return false;
+        }
+        let Some((id, _)) = job.request.as_deref() else { return true };
+        let id: &str = id;
+        let is_known_request =
+            self.history().progress(id).is_some() || cronjob.open_requests().any(|request| *request.id == *id);
+        !is_known_request && !job.is_ours
+    }
+
+    fn adds_to_history(&self, run: &FinishedRun) -> bool {
+        let history = self.history();
+        let is_new = history.lacks(run) && history.was_never_trimmed(run);
+        is_new || history.lacks_cause(run)
+    }
+
+    /// Returns `None` if `job` has not finished.
+    fn outcome_of_finished(&self, job: &JobObject) -> Option<FinishedRun> {
+        let (request, at) = recorded::identity(&self.snapshot.cronjob, job, self.now);
+        let name = request.as_ref().map(|_| job.key.name.clone());
+        Some(FinishedRun { request, job: name, ..FinishedRun::of(at, job)? })
+    }
+
+    /// The outcome of a Job that was deleted before it finished.
+    fn outcome_of_deleted(&self, job: &JobObject, deleted_at: WallTime) -> FinishedRun {
+        let (request, at) = recorded::identity(&self.snapshot.cronjob, job, self.now);
+        let is_replaced = request.is_none() && self.was_replaced(at, deleted_at);
+        let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
+        let name = request.as_ref().map(|_| job.key.name.clone());
+        let ended = (is_replaced || request.is_some()).then_some(deleted_at);
+        FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) }
+    }
+
+    /// Whether `concurrencyPolicy: Replace` explains the deletion of the run scheduled `at`, because the next was due.
+    fn was_replaced(&self, at: WallTime, deleted_at: WallTime) -> bool {
+        if self.snapshot.cronjob.spec.policy != Policy::Replace {
+            return false;
+        }
+        let Ok(pending_runs) = &self.pending_runs else { return false };
+        let next = pending_runs.times_after(at).next();
+        next.is_some_and(|next| next <= deleted_at + SETTLED_AFTER)
+    }
+
+    /// Adds the scheduled times that the other controller has skipped. It goes through them in order, and stops at the
+    /// first whose outcome is not final yet.
+    fn review_skips(&self, pending_runs: &PendingRuns, watch: &Watch, review: &mut Review) {
+        let history = self.history();
+        let known_through = history.skipped_through(self.now).max(history.edited_at());
+        let Some(start) = known_through.max(history.observed).max(self.cronjob.creation_time) else { return };
+        let mut last_seen = known_through;
+        for at in pending_runs.times_after(pending_runs.align(start)).take(LONGEST_GAP) {
+            let previous = last_seen.replace(at);
+            if self.is_recorded(at) || self.had_deleted_job(at, watch) {
                 continue;
             }
             if at > self.now {
-                return review.revisit(at + SETTLED_AFTER);
-            }
-            let run = self.infer(agenda, at);
-            let settled = self.closes_at(agenda, at).map(|end| end + SETTLED_AFTER);
-            if run.skip_reason() == Some(Reason::CreateFailed)
-                && let Some(event) = self.evidence.events(&cronjob.uid, "FailedCreate").next()
-            {
-                let newest = agenda.newest().unwrap_or(at);
-                review.create_error = Some(CreateError { at: newest, message: event.message.clone() });
-            }
-            if settled.is_none_or(|settled| settled > self.now) {
-                review.is_ahead |= run.is_problem();
-                let reason = run.skip_reason().filter(|reason| !reason.is_wanted());
-                let since =
-                    |reason| history.blocked.as_ref().filter(|it| it.cause.reason == reason).map_or(at, |it| it.since);
-                review.blocked =
-                    reason.map(|it| Blocked { since: since(it), cause: Cause::with_job(it, run.blocked_by) });
-                return settled.into_iter().for_each(|settled| review.revisit(settled));
-            }
-            // Its Job may have come and gone while nothing was watching.
-            if run.outcome != Outcome::Skipped && (run.outcome != Outcome::Unknown || at < watch.since) {
-                continue;
-            }
-            // Only the Job of a later run shows that the watch of Jobs has got past this time.
-            let is_passed = || self.scheduled().any(|run| run.scheduled_time > at && run.source != Source::Inferred);
-            if run.outcome == Outcome::Unknown && !is_passed() {
+                review.revisit(at + SETTLED_AFTER);
                 return;
             }
-            let is_expired = agenda.deadline_of(at) == self.closes_at(agenda, at);
-            let reason = run.skip_reason().unwrap_or(if is_expired { Reason::Deadline } else { Reason::Superseded });
-            let skipped = SkippedRuns::one(at, Cause::with_job(reason, run.blocked_by));
-            match review.outcomes.last_mut() {
-                Some(Observed::Skipped(runs, _)) if Some(runs.last) == before && runs.cause == skipped.cause => {
-                    runs.extend(&skipped)
-                }
-                _ => review.outcomes.push(Observed::Skipped(skipped, before)),
+            let run = self.infer(pending_runs, at);
+            if run.skip_reason() == Some(Reason::CreateFailed)
+                && let Some(event) = self.evidence.events(&self.snapshot.cronjob.uid, "FailedCreate").next()
+            {
+                let newest = pending_runs.newest().unwrap_or(at);
+                review.create_error = Some(CreateError { at: newest, message: event.message.clone() });
             }
+
+            let closes_at = self.closes_at(pending_runs, at);
+            let final_at = closes_at.map(|end| end + SETTLED_AFTER);
+            if final_at.is_none_or(|final_at| final_at > self.now) {
+                review.is_ahead |= run.is_problem();
+                review.blocked = self.blocked_state(&run, at);
+                if let Some(final_at) = final_at {
+                    review.revisit(final_at);
+                }
+                return;
+            }
+
+            match run.outcome {
+                // Its Job may have been created and deleted before the watch began.
+                RunOutcome::Unknown if at < watch.since => continue,
+                // Only the Job of a later run proves that the watch of Jobs has got past this time.
+                RunOutcome::Unknown if !self.has_later_record(at) => return,
+                RunOutcome::Unknown | RunOutcome::Skipped => {}
+                _ => continue,
+            }
+            let has_missed_deadline = pending_runs.deadline_of(at) == closes_at;
+            let default_reason = if has_missed_deadline { Reason::Deadline } else { Reason::Superseded };
+            let reason = run.skip_reason().unwrap_or(default_reason);
+            review.add_skip(SkippedRuns::one(at, SkipCause::with_job(reason, run.blocked_by)), previous);
         }
         review.revisit(self.now + GRACE);
+    }
+
+    /// Whether the scheduled time `at` had a Job that was deleted before it finished.
+    fn had_deleted_job(&self, at: WallTime, watch: &Watch) -> bool {
+        watch.unfinished.iter().any(|(job, _)| {
+            let scheduled = recorded::scheduled_time(&self.snapshot.cronjob, job);
+            scheduled.map(unix_minutes) == Some(unix_minutes(at))
+        })
+    }
+
+    /// Whether the history, a Job or an event shows a scheduled run after `at`.
+    fn has_later_record(&self, at: WallTime) -> bool {
+        self.scheduled().any(|run| run.scheduled_time > at && run.source != RunSource::Inferred)
+    }
+
+    /// What to store about why `run`, which is scheduled `at`, has not started. Nothing is stored if a user asked for
+    /// that.
+    fn blocked_state(&self, run: &Run, at: WallTime) -> Option<Blocked> {
+        let reason = run.skip_reason()?;
+        if reason.by_user() {
+            return None;
+        }
+        let since = match &self.history().blocked {
+            Some(stored) if stored.cause.reason == reason => stored.since,
+            _ => at,
+        };
+        Some(Blocked { since, cause: SkipCause::with_job(reason, run.blocked_by.clone()) })
     }
 }

@@ -1,34 +1,36 @@
-//! What to do about the cause of a run. The state of its Job can make the usual remedy useless.
+//! Advice for a run with a diagnosed cause or a stuck Job. The standard advice in `remedy` is to change the CronJob,
+//! which does not help in two cases: a Pod on a lost node, and a Job that still has an outdated template.
 
-use super::advice::{say, suggest, suggest_kubectl};
+use super::advice::{advise, suggest, suggest_kubectl};
 use super::analysis::Analysis;
-use super::{Advice, Attempt, Outcome, Run, remedy, text};
+use super::{Advice, PodAttempt, Run, RunOutcome, remedy, text};
 use crate::api::names_value;
 use crate::model::{Diagnosis, JobObject};
 
 impl Analysis<'_> {
-    /// What to change because of the cause of `run`.
+    /// What to do about the cause of `run`.
     pub(super) fn remedy(&self, run: &Run) -> Option<Advice> {
-        if let Some(advice) = self.way_out(run) {
+        if let Some(advice) = self.manual_fix(run) {
             return Some(advice);
         }
         let cause = run.cause.as_ref()?;
         if self.is_retried_already(cause) {
             return None;
         }
-        remedy::of(cause, self.subject.cronjob.flavor).map(say)
+        remedy::of(cause, self.snapshot.cronjob.flavor).map(advise)
     }
 
-    /// The one step that ends the wait of `run`, if no change of the CronJob can.
-    pub(super) fn way_out(&self, run: &Run) -> Option<Advice> {
-        let job = self.subject.job(run.job.as_deref()?).filter(|job| job.finish.is_none())?;
+    /// The command that unblocks `run`, if no change of the CronJob can.
+    pub(super) fn manual_fix(&self, run: &Run) -> Option<Advice> {
+        let job = self.snapshot.job_of(run).filter(|job| job.finish.is_none())?;
         self.for_lost_pod(job).or_else(|| self.for_old_template(job))
     }
 
-    /// Only the kubelet confirms that a deleted Pod has stopped.
+    /// For Pods that are still terminating after their grace period. Only the kubelet confirms that a deleted Pod has
+    /// stopped, so this points to their node.
     fn for_lost_pod(&self, job: &JobObject) -> Option<Advice> {
-        let is_lost = |pod: &Attempt| pod.grace_end.is_some_and(|end| end < self.now);
-        let pods: Vec<&Attempt> =
+        let is_lost = |pod: &PodAttempt| pod.grace_end.is_some_and(|end| end < self.now);
+        let pods: Vec<&PodAttempt> =
             self.evidence.attempts(job).iter().map(|pod| &**pod).filter(|pod| is_lost(pod)).collect();
         let node = pods.first()?.node.as_deref()?;
         let names: Vec<&str> =
@@ -39,6 +41,7 @@ impl Analysis<'_> {
         ))
     }
 
+    /// For a Job that cannot start because of a mistake that has since been corrected in the CronJob.
     fn for_old_template(&self, job: &JobObject) -> Option<Advice> {
         let outdated = self.evidence.outdated_jobs.as_ref().filter(|outdated| outdated.jobs.contains(&job.key.name))?;
         Some(suggest_kubectl(
@@ -47,7 +50,8 @@ impl Analysis<'_> {
         ))
     }
 
-    /// Whether the Job template has the policy that the remedy for a disruption asks for.
+    /// Whether `cause` is a disruption, and the Job template already has the retry policy that the standard advice asks
+    /// for.
     fn is_retried_already(&self, cause: &Diagnosis) -> bool {
         let template = self.cronjob.spec.template.spec_json.as_deref().unwrap_or_default();
         cause.is_disruption() && (names_value(template, "DisruptionTarget") || names_value(template, "PodEvicted"))
@@ -55,13 +59,13 @@ impl Analysis<'_> {
 
     /// For an active Job that blocks other runs or does not end.
     pub(super) fn for_hung_job(&self, run: &Run) -> Vec<Advice> {
-        let Some(job) = run.job.as_deref().and_then(|name| self.subject.job(name)) else { return Vec::new() };
-        if let Some(advice) = self.way_out(run) {
+        let Some(job) = self.snapshot.job_of(run) else { return Vec::new() };
+        if let Some(advice) = self.manual_fix(run) {
             return vec![advice];
         }
         let mut advice = Vec::from_iter(self.remedy(run));
         let name = &job.key.name;
-        if run.outcome == Outcome::Running && self.evidence.attempts(job).iter().any(|pod| pod.started.is_some()) {
+        if run.outcome == RunOutcome::Running && self.evidence.has_started_pod(job) {
             advice.push(suggest(
                 format!("Read the logs of Job {name}"),
                 format!("{} --job {name}", self.command("logs")),

@@ -1,3 +1,6 @@
+//! Tests of the queries on CronJobs and Jobs that are written as JSON: their health, the inferred runs, explanations
+//! and advice. Times without a date are on 2026-03-02, in UTC.
+
 mod recordings;
 mod waiting;
 
@@ -8,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::client::FIELD_MANAGER;
-use crate::diagnosis::{Attempt, Event};
+use crate::diagnosis::{PodAttempt, StoredEvent};
 use crate::model::{Flavor, JobObject, WallTime, job_name, unix_minutes};
 use crate::schedule::Zone;
 
@@ -20,7 +23,7 @@ fn as_of(time: &str) -> AsOf {
     AsOf { now: at(time), local: Zone::UTC }
 }
 
-/// An hourly CronJob that last started at 08:00.
+/// An hourly CronJob that last started a run at 08:00, and its Jobs.
 #[derive(Clone)]
 struct Case {
     cronjob: Value,
@@ -28,10 +31,12 @@ struct Case {
 }
 
 impl Case {
+    /// The field `manager` of the status shows which controller runs the CronJob.
     fn run_by(manager: &str) -> Self {
         let managers = json!([{"manager": manager, "fieldsV1": {"f:status": {"f:lastScheduleTime": {}}}}]);
         let cronjob = json!({
-            "metadata": {"namespace": "n", "name": "c", "uid": "u", "creationTimestamp": at("00:30"), "managedFields": managers},
+            "metadata": {"namespace": "n", "name": "c", "uid": "u", "creationTimestamp": at("00:30"),
+                "managedFields": managers},
             "spec": {"schedule": "0 * * * *"},
             "status": {"lastScheduleTime": at("08:00")},
         });
@@ -60,7 +65,8 @@ impl Case {
         self.annotated("history", &json!({"v": 1, "uid": "u", "runs": runs}).to_string())
     }
 
-    /// `end` is the condition and its time.
+    /// Adds the Job of a scheduled time. `end` has its final condition and the time of that, unless it is still
+    /// running.
     fn job(mut self, time: &str, end: Option<(&str, &str)>) -> Self {
         let name = job_name("c", at(time));
         let status = end.map(|(kind, end)| {
@@ -75,10 +81,10 @@ impl Case {
         self
     }
 
-    fn subject(&self) -> Subject {
+    fn snapshot(&self) -> CronJobSnapshot {
         let job = |job: &Value| Arc::new(JobObject::decode(Flavor::Kubernetes, &job.to_string()).unwrap());
         let cronjob = Arc::new(CronJobRecord::decode(Flavor::Kubernetes, &self.cronjob.to_string()).unwrap());
-        Subject {
+        CronJobSnapshot {
             cronjob,
             jobs: Some(self.jobs.iter().map(job).collect()),
             calendar: None,
@@ -88,21 +94,23 @@ impl Case {
     }
 
     fn runs(&self, now: &str, evidence: &Evidence) -> Vec<String> {
-        self.subject().runs(as_of(now), evidence).iter().map(line).collect()
+        self.snapshot().runs(as_of(now), evidence).iter().map(line).collect()
     }
 
     fn explain(&self, now: &str, time: &str) -> Explanation {
-        self.subject().explain(as_of(now), Some(at(time)), &Evidence::default())
+        self.snapshot().explain(as_of(now), Some(at(time)), &Evidence::default())
     }
 }
 
+/// A run as its time, count, outcome, reason and source.
 fn line(run: &Run) -> String {
     let reason = run.reason.as_deref().unwrap_or("-");
     format!("{} x{} {} {reason} {}", run.scheduled_time.format("%R"), run.count, run.outcome, run.source)
 }
 
 fn skipped(first: &str, last: &str, reason: &str) -> Value {
-    json!({"at": at(first), "to": at(last), "count": (at(last) - at(first)).num_hours() + 1, "result": "skipped", "reason": reason})
+    json!({"at": at(first), "to": at(last), "count": (at(last) - at(first)).num_hours() + 1,
+        "result": "skipped", "reason": reason})
 }
 
 #[test]
@@ -151,7 +159,7 @@ fn health_follows_from_the_newest_runs_and_the_configuration() {
         (Case::ours().history(json!([skipped("09:00", "10:00", "Paused")])), "10:30", Health::Healthy),
     ];
     for (index, (case, now, health)) in cases.into_iter().enumerate() {
-        let summary = case.subject().summary(as_of(now), &Evidence::default());
+        let summary = case.snapshot().summary(as_of(now), &Evidence::default());
         assert_eq!(
             (summary.health, summary.message.is_none()),
             (health, health == Health::Healthy),
@@ -201,7 +209,7 @@ fn events_are_read_for_an_observed_run_that_could_have_started() {
         (Case::ours(), "09:01", false),
     ];
     for (index, (case, now, expected)) in cases.into_iter().enumerate() {
-        assert_eq!(case.subject().needs_evidence(as_of(now)), expected, "{index}");
+        assert_eq!(case.snapshot().needs_evidence(as_of(now)), expected, "{index}");
     }
 }
 
@@ -212,11 +220,11 @@ fn the_controller_that_wrote_last_is_in_charge_unless_the_cronjob_was_released()
         let managers = case.cronjob["metadata"]["managedFields"].as_array_mut().unwrap();
         managers[0]["time"] = json!(at("08:00"));
         managers.push(json!({"manager": FIELD_MANAGER, "time": at(ours), "fieldsV1": {}}));
-        assert_eq!(case.subject().cronjob.controller, expected);
+        assert_eq!(case.snapshot().cronjob.controller, expected);
     }
     let released = Case::ours().annotated("history", r#"{"v":1,"uid":"u","marked":true,"runs":[]}"#);
     assert_eq!(
-        released.annotated("pause-until", "2027-01-01").subject().starts(as_of("08:30")).next(),
+        released.annotated("pause-until", "2027-01-01").snapshot().starts(as_of("08:30")).next(),
         Some(at("09:00"))
     );
 }
@@ -230,11 +238,11 @@ fn the_success_of_a_manual_run_is_not_credited_to_a_deleted_job() {
 }
 
 #[test]
-fn events_speak_only_for_the_times_that_they_cover() {
+fn an_event_explains_only_the_scheduled_times_that_it_covers() {
     let event = |reason: &str, message: &str, time: &str| {
         let event =
             json!({"involvedObject": {"uid": "u"}, "reason": reason, "message": message, "firstTimestamp": at(time)});
-        Arc::new(Event::decode(&event.to_string()).unwrap())
+        Arc::new(StoredEvent::decode(&event.to_string()).unwrap())
     };
     let events = vec![
         event("FailedCreate", "exceeded quota", "10:00"),
@@ -273,15 +281,15 @@ fn a_time_selects_its_run_or_the_nearest_with_a_note() {
         let first_note = explanation.notes.first().map_or("none", String::as_str);
         assert!(first_note.starts_with(note), "{time}: {:?}", explanation.notes);
     }
-    let explain = |period| case.subject().explain_within(as_of("08:50"), period, &Evidence::default());
+    let explain = |period| case.snapshot().explain_within(as_of("08:50"), period, &Evidence::default());
     assert_eq!(explain(Some((at("00:00"), at("23:59")))).run.unwrap().scheduled_time, at("07:00"));
     assert_eq!(line(&explain(None).last_problem.unwrap()), "03:00 x5 Skipped Superseded history");
 }
 
 #[test]
 fn a_time_in_a_daylight_saving_gap_is_explained() {
-    let subject = Case::ours().spec("schedule", "30 2 * * *").spec("timeZone", "Europe/Berlin").subject();
-    let notes = subject.explain(as_of("09:00"), "2026-03-29T01:30:00Z".parse().ok(), &Evidence::default()).notes;
+    let snapshot = Case::ours().spec("schedule", "30 2 * * *").spec("timeZone", "Europe/Berlin").snapshot();
+    let notes = snapshot.explain(as_of("09:00"), "2026-03-29T01:30:00Z".parse().ok(), &Evidence::default()).notes;
     assert!(notes[0].contains("The clocks go forward to Sun 2026-03-29 03:00 +02:00"), "{notes:?}");
 }
 
@@ -292,7 +300,7 @@ fn pod_in(phase: &str, containers: &str, state: Value) -> Evidence {
         "status": {"phase": phase, containers: [{"name": "main", "state": state}]},
     });
     let mut evidence = Evidence::default();
-    evidence.add_pods(&"08:00".into(), vec![Attempt::decode(&pod.to_string()).unwrap().into()]);
+    evidence.add_pods(&"08:00".into(), vec![PodAttempt::decode(&pod.to_string()).unwrap().into()]);
     evidence
 }
 
@@ -306,11 +314,14 @@ fn a_pod_says_why_its_job_failed_and_logs_are_suggested_only_while_it_exists() {
     for (case, evidence, has_logs) in
         [(failed, pod_in("Failed", "containerStatuses", state), true), (stored, Evidence::default(), false)]
     {
-        let Explanation { run, advice, cron_job, .. } = case.subject().explain(as_of("08:30"), None, &evidence);
+        let Explanation { run, advice, cron_job, .. } = case.snapshot().explain(as_of("08:30"), None, &evidence);
         let run = run.unwrap();
         assert_eq!((run.message.as_deref(), run.start_seconds), (Some("Container main was OOM-killed"), Some(60)));
         assert_eq!((cron_job.health, cron_job.cause.as_deref()), (Health::Failing, Some("OOMKilled")));
-        assert_eq!(advice.iter().filter_map(|it| it.command.as_ref()).any(|it| it.starts_with("logs")), has_logs);
+        assert_eq!(
+            advice.iter().filter_map(|advice| advice.command.as_ref()).any(|command| command.starts_with("logs")),
+            has_logs
+        );
     }
 }
 
@@ -327,7 +338,7 @@ fn a_pod_that_cannot_start_is_blocked_within_a_minute_and_a_working_init_contain
         (waiting("ContainerCreating"), "08:06", (Health::Blocked, None)),
         (init, "08:50", (Health::Healthy, None)),
     ] {
-        let summary = case.subject().summary(as_of(now), &evidence);
+        let summary = case.snapshot().summary(as_of(now), &evidence);
         assert_eq!((summary.health, summary.cause.as_deref()), expected, "{summary:?}");
     }
 }
@@ -338,8 +349,8 @@ fn the_advice_names_an_older_job_that_is_stuck() {
     case.cronjob["status"]["lastScheduleTime"] = json!(at("09:00"));
     case.jobs[0]["status"] = json!({"active": 1, "ready": 0});
     let evidence = pod_in("Pending", "containerStatuses", json!({"waiting": {"reason": "ErrImagePull"}}));
-    let Explanation { run, advice, .. } = case.subject().explain(as_of("09:30"), None, &evidence);
-    assert_eq!(run.unwrap().outcome, Outcome::Succeeded);
+    let Explanation { run, advice, .. } = case.snapshot().explain(as_of("09:30"), None, &evidence);
+    assert_eq!(run.unwrap().outcome, RunOutcome::Succeeded);
     assert!(advice[0].text.contains("imagePullSecrets"));
     assert_eq!(advice[1].command, Some(format!("delete job.batch {} -n n", job_name("c", at("08:00")))));
 }
@@ -350,16 +361,16 @@ fn text_from_the_history_never_reaches_a_suggested_command() {
         let mut entry = skipped("09:00", "09:00", reason);
         entry["job"] = "x; reboot".into();
         let advice = Case::ours().history(json!([entry])).explain("09:30", "09:00").advice;
-        let advice: String = advice.into_iter().filter_map(|it| it.command).collect();
+        let advice: String = advice.into_iter().filter_map(|advice| advice.command).collect();
         assert!(advice.contains("trigger c -n n") && !advice.contains("reboot"), "{advice}");
     }
 }
 
 #[test]
 fn years_without_a_run_are_one_range() {
-    let subject = Case::ours().spec("schedule", "* * * * *").spec("suspend", true).subject();
+    let snapshot = Case::ours().spec("schedule", "* * * * *").spec("suspend", true).snapshot();
     let now = at("08:00") + TimeDelta::days(3650);
-    let runs = subject.runs(AsOf { now, local: Zone::UTC }, &Evidence::default());
+    let runs = snapshot.runs(AsOf { now, local: Zone::UTC }, &Evidence::default());
     assert_eq!(
         (runs.len(), runs[1].count_is_lower_bound, runs[1].through),
         (3, true, Some(now - TimeDelta::minutes(1)))
@@ -368,7 +379,7 @@ fn years_without_a_run_are_one_range() {
 
 #[test]
 fn starts_per_minute_equal_the_sum_of_each_cronjobs_starts() {
-    let mut subjects = Vec::new();
+    let mut snapshots = Vec::new();
     for schedule in ["* * * * *", "*/7 * * * *", "0 8,9 * * *", "@every 90s", "@every 20s"] {
         for (key, value) in
             [("jitter", "50m"), ("jitter", "30s"), ("exclude", "10:00..12:00"), ("dst", "once"), ("dst", "?")]
@@ -376,17 +387,17 @@ fn starts_per_minute_equal_the_sum_of_each_cronjobs_starts() {
             for name in ["a", "b", "c", "d"] {
                 let mut case = Case::ours().spec("schedule", schedule).annotated(key, value);
                 case.cronjob["metadata"]["name"] = name.into();
-                subjects.push(case.subject());
+                snapshots.push(case.snapshot());
             }
         }
     }
     let (as_of, mut expected) = (AsOf { now: at("09:10") + TimeDelta::seconds(15), local: Zone::UTC }, vec![0; 1440]);
-    for subject in &subjects {
-        let minutes = subject.starts(as_of).map(|at| (unix_minutes(at) - unix_minutes(as_of.now)) as usize);
+    for snapshot in &snapshots {
+        let minutes = snapshot.starts(as_of).map(|at| (unix_minutes(at) - unix_minutes(as_of.now)) as usize);
         minutes.take_while(|minute| *minute < 1440).for_each(|minute| expected[minute] += 1);
     }
     assert!(!expected.contains(&0));
-    assert_eq!(starts_per_minute(&subjects, as_of, 1440), expected);
+    assert_eq!(starts_per_minute(&snapshots, as_of, 1440), expected);
 }
 
 #[test]
@@ -402,8 +413,9 @@ fn an_overdue_run_of_ours_points_to_slow_requests() {
 fn deleting_a_job_is_advised_only_once_it_seems_to_hang() {
     let case = Case::built_in().spec("schedule", "*/10 * * * *").spec("concurrencyPolicy", "Forbid").job("08:00", None);
     for (now, seems_to_hang) in [("08:15", false), ("09:15", true)] {
-        let advice = case.subject().explain(as_of(now), None, &Evidence::default()).advice;
-        let deletes = advice.iter().any(|it| it.command.as_ref().is_some_and(|command| command.starts_with("delete")));
+        let advice = case.snapshot().explain(as_of(now), None, &Evidence::default()).advice;
+        let deletes =
+            advice.iter().any(|advice| advice.command.as_ref().is_some_and(|command| command.starts_with("delete")));
         assert_eq!(deletes, seems_to_hang, "{advice:?}");
     }
 }

@@ -1,4 +1,5 @@
-//! The results of queries. Their serialized form is the output of `-o json` and `-o yaml`.
+//! What the queries return to the commands and the dashboard. The serialized form of these types is the output of `-o
+//! json` and `-o yaml`.
 
 use std::sync::Arc;
 
@@ -9,16 +10,17 @@ use crate::client::Controller;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
 
+/// One CronJob with its health, as a row of a list shows it.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Summary {
+pub(crate) struct CronJobSummary {
     pub(crate) api_version: &'static str,
     pub(crate) namespace: Arc<str>,
     pub(crate) name: Arc<str>,
     pub(crate) schedule: String,
     pub(crate) time_zone: String,
     pub(crate) controller: Controller,
-    /// Another controller runs it, and ours has recorded its runs.
+    /// Whether another controller runs it, and this one has recorded its runs.
     pub(crate) observed: bool,
     #[serde(serialize_with = "serialize_health")]
     pub(crate) health: Health,
@@ -30,6 +32,7 @@ pub(crate) struct Summary {
     /// Set while our controller is in charge and its Lease shows no leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,
+    /// The number of runs whose Jobs have not ended.
     pub(crate) active: usize,
     /// The newest run that is due, active or over.
     pub(crate) last_run: Option<Run>,
@@ -42,16 +45,18 @@ pub(crate) struct Summary {
     pub(crate) last_30_days: Option<PastDays>,
 }
 
+/// The output of `kubectl cron explain`: one run, why it went as it did, and what to do.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Explanation {
-    pub(crate) cron_job: Summary,
+    pub(crate) cron_job: CronJobSummary,
     pub(crate) run: Option<Run>,
     /// The newest other run that failed or was missed, unless a time was asked for.
     pub(crate) last_problem: Option<Run>,
     /// What to do.
     pub(crate) advice: Vec<Advice>,
-    /// Whether the advice and the links belong to `last_problem`, because `run` has only just begun or was not wanted.
+    /// Whether the advice and the links belong to `last_problem`, because `run` is still running without a problem or
+    /// was skipped on purpose.
     #[serde(skip)]
     pub(crate) is_about_last_problem: bool,
     /// Another run, whose Job blocks `run` or is stuck. The links lead to it.
@@ -66,16 +71,17 @@ pub(crate) struct Explanation {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Advice {
     pub(crate) text: String,
-    /// It contains only names that the API server has validated, so it is safe to paste.
+    /// A command to run. It contains only names that the API server has validated, so it is safe to paste.
     pub(crate) command: Option<String>,
-    /// Whether `command` is one of this program, or else of kubectl. [`Explanation::with_invocation`] adds the program.
+    /// Whether `command` has arguments for this program, rather than for kubectl. [`Explanation::with_invocation`]
+    /// prepends the program.
     #[serde(skip)]
     pub(super) is_own: bool,
 }
 
 impl Explanation {
     /// The run that the advice is about.
-    pub(crate) fn subject(&self) -> Option<&Run> {
+    pub(crate) fn advised_run(&self) -> Option<&Run> {
         if self.is_about_last_problem { self.last_problem.as_ref() } else { self.run.as_ref() }
     }
 }

@@ -1,59 +1,79 @@
-//! Notices when another controller reads a schedule without `spec.timeZone` in another zone than we assume.
+//! Detects that another controller interprets a schedule without `spec.timeZone` in a different time zone than this
+//! program assumes. Its Jobs then appear at unexpected times, and the expected times must not be reported as missed.
 
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, Run, Subject};
+use super::{AsOf, Controller, CronJobSnapshot, Run};
 use crate::model::WallTime;
 use crate::plan::{source, stable_hash};
 
-/// No two zones differ by more.
+/// No two time zones differ by more than this.
 const LARGEST_DIFFERENCE: TimeDelta = TimeDelta::hours(26);
 
-impl Subject {
-    /// Whether its runs would be others in a zone that differs by whole hours.
+impl CronJobSnapshot {
+    /// Whether it has `spec.timeZone`, or `TZ` or `CRON_TZ` in its schedule.
+    pub(super) fn names_time_zone(&self) -> bool {
+        self.cronjob.spec.time_zone.is_some() || self.cronjob.spec.schedule.contains("TZ")
+    }
+
+    /// Whether it would run at other times in a time zone that differs by whole hours.
     pub(super) fn depends_on_zone(&self, as_of: AsOf) -> bool {
         let policy = self.cronjob.policy();
         let has_local_times = policy.calendar.is_some()
             || policy.exclude != Default::default()
             || [policy.pause_until, policy.not_before, policy.not_after].iter().any(Option::is_some);
-        has_local_times || self.plan(as_of).timetable().is_ok_and(|agenda| !agenda.times().repeats_hourly())
+        has_local_times
+            || self.plan(as_of).pending_runs().is_ok_and(|pending_runs| !pending_runs.times().repeats_hourly())
     }
 }
 
 impl Analysis<'_> {
     /// The value of [`History::wrong_zone`](crate::model::History::wrong_zone) for the current schedule and zone.
-    pub(super) fn zone_mark(&self) -> u32 {
+    pub(super) fn zone_hash(&self) -> u32 {
         stable_hash(source(&self.cronjob).into_iter().chain([self.zone.name()]))
     }
 
-    /// The newest scheduled run with a Job, if the schedule does not have its time. An edit that nothing has seen looks
-    /// the same.
+    /// The newest scheduled run with a Job, if the schedule does not include its time. An unnoticed edit of the
+    /// schedule has the same effect as a wrong zone.
     pub(super) fn unexpected_run(&self) -> Option<&Run> {
-        let (spec, is_other) = (&self.cronjob.spec, self.subject.cronjob.controller == Controller::Other);
-        let agenda = self.agenda.as_ref().ok().filter(|it| is_other && it.times().interval_s().is_none())?;
-        let edited = self.history().cutoff.map(|(cutoff, _)| cutoff.at);
-        let run = self.scheduled().find(|run| run.job.is_some()).filter(|run| Some(run.scheduled_time) > edited)?;
-        let expected = agenda.times_after(run.scheduled_time - TimeDelta::seconds(1)).next();
-        (spec.time_zone.is_none() && !spec.schedule.contains("TZ") && expected != Some(run.scheduled_time))
-            .then_some(run)
+        if self.snapshot.cronjob.controller != Controller::Other || self.snapshot.names_time_zone() {
+            return None;
+        }
+        let pending_runs = self.pending_runs.as_ref().ok()?;
+        // The times of an `@every` schedule do not depend on the zone.
+        if pending_runs.times().interval_s().is_some() {
+            return None;
+        }
+        let run = self.scheduled().find(|run| run.job.is_some())?;
+        if Some(run.scheduled_time) <= self.history().edited_at() {
+            return None;
+        }
+        let expected = pending_runs.times_after(run.scheduled_time - TimeDelta::seconds(1)).next();
+        (expected != Some(run.scheduled_time)).then_some(run)
     }
 
-    /// Whether a time without a Job may never have been due. That ends once a run is overdue in every zone.
+    /// Whether the controller in charge seems to use other scheduled times, so that a time without a Job may never have
+    /// been due. This ends once a run is overdue in every time zone.
     pub(super) fn has_other_times(&self) -> bool {
-        let is_marked = self.subject.is_observed() && self.history().wrong_zone == Some(self.zone_mark());
-        let overdue = |last: WallTime| {
-            let next = self.agenda.as_ref().ok()?.times_after(last + LARGEST_DIFFERENCE).next()?;
-            Some(next + LARGEST_DIFFERENCE)
-        };
-        (is_marked || self.unexpected_run().is_some())
-            && self.cronjob.status.last_schedule_time.and_then(overdue).is_none_or(|at| self.now < at)
+        let is_stored = self.snapshot.is_observed() && self.history().wrong_zone == Some(self.zone_hash());
+        if !is_stored && self.unexpected_run().is_none() {
+            return false;
+        }
+        self.overdue_in_every_zone().is_none_or(|overdue| self.now < overdue)
+    }
+
+    /// The time by which the run after `status.lastScheduleTime` is due, whatever the time zone.
+    fn overdue_in_every_zone(&self) -> Option<WallTime> {
+        let last = self.cronjob.status.last_schedule_time?;
+        let next = self.pending_runs.as_ref().ok()?.times_after(last + LARGEST_DIFFERENCE).next()?;
+        Some(next + LARGEST_DIFFERENCE)
     }
 
     pub(super) fn zone_warning(&self) -> String {
         format!(
-            "Its Jobs are not created at the times that the schedule has in {}, so missed runs are not reported. If the \
-             cluster's CronJob controller uses another time zone, pass that zone as --default-time-zone, or set \
+            "Its Jobs are not created at the times that the schedule has in {}, so missed runs are not reported. If \
+             the cluster's CronJob controller uses another time zone, pass that zone as --default-time-zone, or set \
              spec.timeZone",
             self.zone.name()
         )

@@ -1,20 +1,23 @@
-//! The public interface to one reconcile: the decisions that need none of our annotations.
+//! [`Step`], the public interface to one reconcile of a CronJob. It wraps the crate's `Reconcile` state machine and
+//! offers the decisions that need none of this project's annotations.
 
 use std::sync::Arc;
 
 use super::cache::JobCache;
 use super::call::{Answer, Next};
 use super::memory::Memory;
-use super::request::{Context, Request};
+use super::request::{Context, ReconcileRequest};
 use super::step::{Reconcile, Settings};
 use crate::model::{CronJob, EventContent, WallTime};
 use crate::plan::CronJobObject;
 
-/// A reconcile in progress. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance).
+/// One reconcile of one CronJob. Create it with [`begin`](Self::begin), then call [`advance`](Self::advance) until it
+/// returns [`Next::Done`].
 pub struct Step<'a>(Reconcile<'a>);
 
 impl<'a> Step<'a> {
-    /// Begins to reconcile `cronjob` as the watch shows it. Keep `memory` for the next reconcile of the same CronJob.
+    /// Begins to reconcile `cronjob`, the copy from the watch cache. Keep `memory` for the next reconcile of the same
+    /// CronJob.
     pub fn begin(
         settings: Settings,
         cronjob: Arc<CronJob>,
@@ -28,17 +31,17 @@ impl<'a> Step<'a> {
         Self(Reconcile::begin(settings, Context::default(), cronjob, cache, memory, now))
     }
 
-    /// The next request, or the outcome. `answer` is the response to the previous request, and `None` only the first
-    /// time. A response of the wrong type counts as a failed request.
+    /// Returns the next request, or the outcome. `answer` is the response to the previous request, and `None` only in
+    /// the first call. A response of the wrong type counts as a failed request.
     pub fn advance(&mut self, answer: Option<Answer>) -> Next {
-        match self.0.next_request(answer.map(Into::into)).and_then(Request::into_call) {
+        match self.0.next_request(answer.map(Into::into)).and_then(ReconcileRequest::into_call) {
             Some(call) => Next::Call(call),
             None => Next::Done(Box::new(self.0.finish().outcome)),
         }
     }
 
-    /// Passes in the current time, which limits how long history is cleaned (rule `history-in-portions`). Without it,
-    /// a reconcile deletes one batch.
+    /// Passes in the current time, which limits how long the reconcile goes on deleting Jobs beyond the history limits
+    /// (rule `history-in-portions`). If it is never called, a reconcile deletes at most one batch.
     pub fn tell_time(&mut self, time: WallTime) {
         self.0.set_time(time);
     }
@@ -48,7 +51,7 @@ impl<'a> Step<'a> {
         self.0.base()
     }
 
-    /// Whether Forbid made the run scheduled at `at` wait.
+    /// Whether `concurrencyPolicy: Forbid` made the run scheduled at `at` wait.
     pub fn was_held_back(&self, at: WallTime) -> bool {
         self.0.was_held_back(at)
     }
@@ -58,7 +61,7 @@ impl<'a> Step<'a> {
         self.0.take_events()
     }
 
-    /// The newest run that is known to have started.
+    /// The scheduled time of the newest run that is known to have started.
     pub fn started(&self) -> Option<WallTime> {
         self.0.started()
     }

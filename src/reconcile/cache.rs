@@ -1,28 +1,31 @@
-//! The Job cache, as a reconcile reads it.
+//! The trait through which the reconcile of a CronJob reads the watch cache of Jobs.
 
 use std::sync::Arc;
 
 use crate::model::{Job, ObjectKey, Uid, WallTime};
 
-/// The cache of Jobs, as a step reads it.
+/// Read access to the watch cache of Jobs.
 pub trait JobCache: Sync {
-    /// The Jobs whose controller reference carries this uid, in a settled order (events come out in it).
+    /// The Jobs whose controller owner reference has this uid. The order must be deterministic, because events are
+    /// emitted in it.
     fn children(&self, owner: &Uid) -> Vec<Arc<Job>>;
 
-    /// The Job of this name, whoever owns it.
+    /// The Job with this namespace and name, regardless of its owner.
     fn get(&self, key: &ObjectKey) -> Option<Arc<Job>>;
 
-    /// The newest resource version up to which the cache is complete; `None` when it cannot tell.
+    /// The `resourceVersion` up to which the cache has seen every change, or `None` if that is unknown.
     fn version(&self) -> Option<Box<str>> {
         None
     }
 
-    /// Whether the Job with this uid, which existed at `version`, is known to exist no more; `false` when it cannot tell.
+    /// Whether the Job with this uid, which existed at the resource version `version`, is known to have been deleted.
+    /// Returns `false` if the cache cannot decide that.
     fn knows_gone(&self, _key: &ObjectKey, _uid: &Uid, _version: &str) -> bool {
         false
     }
 
-    /// The newest run of this owner whose Job was seen to vanish before the status knew of it, as far as is known.
+    /// The scheduled time of the newest run of this CronJob whose Job the watch saw deleted before
+    /// `status.lastScheduleTime` covered it. Returns `None` if the cache knows of no such run.
     fn vanished(&self, _owner: &Uid) -> Option<WallTime> {
         None
     }

@@ -1,4 +1,5 @@
-//! What a step asks of the API server, what it is answered, and what it comes to in the end.
+//! The public inputs and outputs of one reconcile (a "step") of a CronJob: the API requests that it returns ([`Call`]),
+//! the responses that it takes ([`Answer`]) and its result ([`Outcome`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,120 +7,124 @@ use std::time::Duration;
 use crate::model::{ApiFailure, CronJob, CronJobStatus, EventContent, Job, ObjectKey, RunResult, Uid, WallTime};
 use crate::schedule::MissedCount;
 
-/// One request that a step wants sent now.
+/// An API request that the caller must send for the reconcile to continue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
-    /// GET the CronJob itself, not from a cache. Answered by [`Answer::CronJob`].
+    /// GET the CronJob from the API server, bypassing the cache. The response is an [`Answer::CronJob`].
     GetCronJob {
-        /// Which one.
+        /// The namespace and name of the CronJob.
         key: ObjectKey,
     },
-    /// GET a Job, not from a cache. Answered by [`Answer::Job`].
+    /// GET a Job from the API server, bypassing the cache. The response is an [`Answer::Job`].
     GetJob {
-        /// Which one.
+        /// The namespace and name of the Job.
         key: ObjectKey,
     },
-    /// POST the Job of a due instant. Answered by [`Answer::Job`] with what the server stored.
+    /// POST the Job for a scheduled time. The response is an [`Answer::Job`] with the created object.
     CreateJob {
-        /// The copy of the CronJob that is decided on; its template makes the body.
+        /// The CronJob that is being reconciled. The request body is built from its `spec.jobTemplate`.
         cronjob: Arc<CronJob>,
-        /// Name of the Job.
+        /// The name of the Job.
         name: Box<str>,
-        /// The due instant.
+        /// The scheduled time.
         at: WallTime,
-        /// Offset of `spec.timeZone` at that instant (UTC when unset), seconds east of Greenwich: how the annotation shows it.
+        /// The offset of `spec.timeZone` at the scheduled time, in seconds east of UTC, or 0 if the field is unset. The
+        /// Job's annotation shows the scheduled time with this offset.
         offset_s: i32,
     },
-    /// DELETE a Job, in the background, if it still is the one that is meant. Answered by [`Answer::Deleted`].
+    /// DELETE a Job with background propagation. The response is an [`Answer::Deleted`].
     DeleteJob {
-        /// Which one.
+        /// The namespace and name of the Job.
         key: ObjectKey,
-        /// Its uid: another Job under that name stays.
+        /// The uid precondition, so that another Job with the same name is not deleted.
         uid: Uid,
     },
-    /// PATCH the status of the CronJob. Answered by [`Answer::CronJob`] with what the server stored.
+    /// PATCH the status of the CronJob. The response is an [`Answer::CronJob`] with the updated object.
     PatchStatus {
-        /// The copy of the CronJob that was decided on: its resource version makes the write conditional, its status is what the
-        /// patch starts from.
+        /// The copy of the CronJob that was reconciled. The patch is computed against its status, and is conditional on
+        /// its `resourceVersion`.
         base: Arc<CronJob>,
         /// The status to write.
         status: CronJobStatus,
     },
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// To GetCronJob and PatchStatus.
+    /// The response to [`Call::GetCronJob`] or [`Call::PatchStatus`].
     CronJob(Result<Arc<CronJob>, ApiFailure>),
-    /// To GetJob and CreateJob.
+    /// The response to [`Call::GetJob`] or [`Call::CreateJob`].
     Job(Result<Arc<Job>, ApiFailure>),
-    /// To DeleteJob.
+    /// The response to [`Call::DeleteJob`].
     Deleted(Result<(), ApiFailure>),
 }
 
-/// What [`super::Step::advance`] says.
+/// What [`super::Step::advance`] returns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Next {
-    /// Send this and come back with the answer.
+    /// Send this request, then call `advance` again with the response.
     Call(Call),
-    /// The step is over.
+    /// The reconcile has finished.
     Done(Box<Outcome>),
 }
 
-/// What a step came to.
+/// The result of one reconcile.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// The delay after which the peers would look again: next due instant plus 100 ms, less now. `None` where they set no timer.
-    /// For comparison with their recorded decisions: who drives steps goes by `next_due`, whatever they would do.
+    /// The delay with which the upstream controller would requeue the CronJob: the time until the next scheduled time,
+    /// plus 100 ms. `None` where it would not requeue. This exists for comparison with upstream's recorded decisions; a
+    /// controller should use `next_due` instead.
     pub requeue: Option<Duration>,
-    /// The next due instant after what is pending now. A wake-up for it is armed whatever else the step returned (rule
-    /// `never-asleep`). `None`: being deleted, zone or schedule unusable, or it never fires again.
+    /// The next scheduled time after the runs that are pending now. The caller requeues the CronJob for it even if the
+    /// reconcile failed (rule `never-asleep`). `None` if the CronJob is being deleted, its time zone or schedule is
+    /// invalid, or the schedule never fires again.
     pub next_due: Option<WallTime>,
-    /// What went wrong, if the step failed.
+    /// The error, if the reconcile failed.
     pub error: Option<StepError>,
-    /// Something is to be tried again after a back-off that delays nothing else; the step did not fail by it. A history deletion that may
-    /// succeed later (rule `history-retried`), or a run whose name a Job holds that the cache does not show (rule `freed-name-wakes`).
+    /// An error that did not fail the reconcile, and that is retried with a separate backoff so that it delays nothing
+    /// else. Examples are a failed deletion of an old Job (rule `history-retried`), and a run whose Job name is taken
+    /// by a Job that is not in the cache (rule `freed-name-wakes`).
     pub left_over: Option<StepError>,
-    /// What is to be told to users, in order, unless it was [taken](super::Step::take_events) before.
+    /// The events to emit, in order, except those that were already [taken](super::Step::take_events).
     pub events: Vec<EventContent>,
-    /// Creation time on the server less due instant, for a Job created in this step, in seconds.
+    /// For a Job that this reconcile created, the seconds from its scheduled time to its `creationTimestamp`.
     pub skew_s: Option<i64>,
-    /// What became of runs, in order, for the counter of runs by result.
+    /// What happened to each run, in order, for the metric that counts runs by result.
     pub results: Vec<RunResult>,
-    /// Runs that this step found to be lost for good; counted once per due instant.
+    /// The number of runs that this reconcile found to be missed for good. Each scheduled time is counted once.
     pub missed: Option<MissedCount>,
 }
 
-/// Why a step failed.
+/// Why a reconcile failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct StepError {
-    /// The peers' text.
+    /// The error message, worded as in the upstream controller.
     pub text: Box<str>,
     /// When to try again.
     pub retry: Retry,
-    /// How long the server asked us to wait at least.
+    /// The minimum delay before the retry, such as the API server's `Retry-After`.
     pub retry_after: Option<Duration>,
 }
 
-/// When to try again after an error. The wake-up for the next due instant is armed in any case.
+/// When to retry after an error. The CronJob is requeued for its next scheduled time in any case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// After the key's back-off.
+    /// After the work queue's backoff for this key.
     Backoff,
-    /// After the key's back-off; the copy of the CronJob decided on was stale, and a newer one is on its way. Conflicts about other
-    /// objects (a quota that was being counted) say nothing of the kind.
+    /// After the work queue's backoff for this key. The cached CronJob was stale, and the watch will deliver a newer
+    /// version. A 409 about another object, such as a ResourceQuota, does not imply that and gives `Backoff`.
     Conflict,
-    /// Not before the next due instant: the namespace is terminating.
+    /// At the next scheduled time, because the namespace is terminating.
     NextDue,
-    /// Not before somebody edits the object: its zone or schedule is unusable.
+    /// When a user edits the CronJob, because its time zone or schedule is invalid.
     NextEdit,
 }
 
 impl StepError {
-    /// A failed call, tried again after a back-off.
+    /// The error for a failed request, which is retried with backoff.
     pub(super) fn of(failure: &ApiFailure) -> Self {
         Self { text: failure.message.clone(), retry: Retry::Backoff, retry_after: failure.retry_after }
     }

@@ -1,4 +1,5 @@
-//! Retries of work that must not delay runs: history deletions, and waiting for a taken name.
+//! The retry state for work of a CronJob that must not delay its runs, such as deleting Jobs beyond the history limits,
+//! or waiting for a Job name that another Job has taken.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,14 +10,15 @@ use super::call::StepError;
 use crate::model::{Job, WallTime};
 
 const FIRST_RETRY: Duration = Duration::from_millis(5);
-/// Up to 20 s.
+/// Caps the delay at about 20 s.
 const MOST_DOUBLINGS: u8 = 12;
 
+/// The retry state of one CronJob, kept between its reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct CleanupState {
     /// Failed deletions since the Jobs were last within the history limits.
     failed_deletions: u16,
-    /// Consecutive reconciles that left work over.
+    /// The number of consecutive reconciles that ended with `Outcome::left_over` set.
     retries: u8,
 }
 
@@ -25,7 +27,8 @@ impl CleanupState {
         self.failed_deletions = self.failed_deletions.wrapping_add(1);
     }
 
-    /// Rotates the Jobs to delete, so that those that always fail do not keep the others from being deleted.
+    /// Rotates `beyond`, the Jobs beyond the history limits, so that Jobs whose deletion always fails do not keep the
+    /// others from being deleted.
     pub(super) fn put_failed_last(&mut self, beyond: &mut [Arc<Job>]) {
         match beyond.len() {
             0 => self.failed_deletions = 0,
@@ -33,7 +36,8 @@ impl CleanupState {
         }
     }
 
-    /// When to retry. This backoff is separate from that of the key, which would also delay the retry of a creation.
+    /// Returns when to retry `left_over`, or resets the backoff if there is nothing to retry. This backoff is separate
+    /// from the work queue's, which would also delay the retry of a Job creation.
     pub(super) fn retry_at(&mut self, left_over: Option<&StepError>, now: WallTime) -> Option<WallTime> {
         let retries = std::mem::take(&mut self.retries);
         let requested = left_over?.retry_after.filter(|wait| !wait.is_zero());

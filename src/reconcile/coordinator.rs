@@ -1,14 +1,18 @@
-//! What a reconcile needs to know about other CronJobs: its upstreams and its pool.
+//! The trait through which a reconcile learns about other CronJobs.
+//!
+//! Two annotations make CronJobs depend on each other. With `after`, a run waits for the CronJobs that it names (its
+//! "upstreams"). With `pool`, several CronJobs share a limited number of slots for active Jobs. The controller keeps
+//! the state for both in one table that all actors share.
 
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use crate::model::{Cause, Job, ObjectKey, WallTime};
-use crate::plan::{BrokenChain, CronJobObject, Place, Pool};
+use crate::model::{Job, ObjectKey, SkipCause, WallTime};
+use crate::plan::{BrokenChain, CronJobObject, Pool, QueuePosition};
 
-/// The pool has no slot for the run. `holder` is one of the Jobs that have one.
+/// The pool has no free slot for the run. `holder` names one of the Jobs that occupy a slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Full {
+pub(crate) struct PoolFull {
     pub(crate) holder: Option<Arc<str>>,
 }
 
@@ -17,26 +21,28 @@ pub(crate) struct Full {
 pub(crate) enum Creation<'a> {
     Created(&'a Job),
     Rejected,
+    /// The Job may or may not exist, as after a timeout.
     Unknown,
 }
 
-/// One reconcile's access to the shared table. No method does I/O or blocks. The table enqueues the CronJob when a
-/// response would change. Dropping the value counts as a failed reconcile.
+/// One reconcile's access to the shared table. No method does I/O or blocks. The table enqueues the CronJob when the
+/// result of a method would change. Dropping the value counts as a failed reconcile.
 pub(crate) trait Coordinator: Debug + Send + Sync {
+    /// The missing upstream or the cycle that the CronJob's `after` annotation leads to, if there is one.
     fn broken_chain(&self, cronjob: &CronJobObject) -> Option<BrokenChain>;
 
-    /// The upstream that keeps the run scheduled at `at` from starting.
-    fn upstream_obstacle(&self, cronjob: &CronJobObject, at: WallTime) -> Option<Cause>;
+    /// Why an upstream CronJob keeps the run scheduled at `at` from starting, if one does.
+    fn upstream_obstacle(&self, cronjob: &CronJobObject, at: WallTime) -> Option<SkipCause>;
 
-    /// The limit of the CronJob's pool, and the member that sets it.
+    /// The lowest limit that a member of the CronJob's pool declares, and that member.
     fn strictest(&self) -> Option<(u32, Arc<str>)>;
 
-    /// Joins the queue of `pool` or stays in it. `Ok`: a slot is kept for `job`.
-    fn wait(&mut self, pool: &Pool, job: &ObjectKey, place: Place) -> Result<(), Full>;
+    /// Joins the queue of `pool` or stays in it. `Ok` means that a slot is kept free for `job`.
+    fn wait(&mut self, pool: &Pool, job: &ObjectKey, place: QueuePosition) -> Result<(), PoolFull>;
 
     /// Like [`Self::wait`], but takes the slot, because `job` is about to be created. Without a `place` it takes one
     /// even if the pool is full.
-    fn reserve(&mut self, pool: &Pool, job: &ObjectKey, place: Option<Place>) -> Result<(), Full>;
+    fn reserve(&mut self, pool: &Pool, job: &ObjectKey, place: Option<QueuePosition>) -> Result<(), PoolFull>;
 
     /// Reports the result for the Job that [`Self::reserve`] took a slot for.
     fn on_created(&mut self, creation: Creation<'_>);
@@ -44,6 +50,6 @@ pub(crate) trait Coordinator: Debug + Send + Sync {
     /// Whether this reconcile has asked for a slot that it has not taken.
     fn is_waiting(&self) -> bool;
 
-    /// The decisions are made. A CronJob that has not asked for a slot leaves the queue.
+    /// Reports that the reconcile has made its decisions. A CronJob that has not asked for a slot leaves the queue.
     fn on_decided(&mut self, has_failed: bool);
 }

@@ -1,36 +1,37 @@
-//! The public view of when a CronJob is due: an [`Agenda`] without our annotations.
+//! [`Timetable`], the public interface for finding the scheduled times of a CronJob. It wraps [`PendingRuns`] and
+//! ignores this project's policy annotations.
 
 use chrono::TimeDelta;
 
 use crate::model::{CronJob, WallTime};
-use crate::plan::{Agenda, Times, effective_schedule};
+use crate::plan::{PendingRuns, Times, effective_schedule};
 use crate::schedule::{Missed, NeverTwice, ParseError, Schedule, Zone};
 
-/// Added to every wake-up for a due instant, so that a timer that fires a little early still finds it due.
+/// Added to the delay of a requeue for a scheduled time, so that the run is due even if the timer fires slightly early.
 pub const WAKE_DELAY: TimeDelta = TimeDelta::milliseconds(100);
 
-/// How far the clocks of replicas and of the API server may differ, and a run that is ours lie ahead.
+/// The largest assumed clock skew between replicas and the API server. A Job whose scheduled time is further in the
+/// future than this is not taken for a run that this controller started.
 pub const CLOCKS_DIFFER_BY: TimeDelta = TimeDelta::hours(3);
 
-/// A CronJob's schedule, ready to be asked.
+/// The scheduled times of a CronJob as seen at one moment. A scheduled time is "pending" if it has passed and is later
+/// than the last run.
 #[derive(Clone, Copy, Debug)]
 pub struct Timetable {
     schedule: Schedule,
-    /// For a schedule whose text names no zone.
+    /// The time zone for a schedule that names none.
     local: Zone,
     last_run: Option<WallTime>,
     created: Option<WallTime>,
     deadline_s: Option<i64>,
-    /// Nothing due at or before it starts (rule `edit-floor`).
+    /// When the schedule was last edited. No run scheduled at or before this time starts (rule `edit-floor`).
     floor: Option<WallTime>,
     now: WallTime,
 }
 
 impl Timetable {
-    /// The timetable of `cronjob`, whose status may differ from the object's own: `last_schedule_time` is given apart.
-    ///
-    /// # Errors
-    /// The schedule does not parse.
+    /// Parses the schedule of `cronjob`. `last_schedule_time` is used in place of the one in its status, and `local` is
+    /// the default time zone. No run scheduled at or before `floor` starts.
     pub fn new(
         cronjob: &CronJob,
         last_schedule_time: Option<WallTime>,
@@ -49,60 +50,65 @@ impl Timetable {
         })
     }
 
-    fn agenda(&self) -> Agenda {
-        let agenda = Agenda::new(Times::Upstream(self.schedule), self.created, self.deadline_s, self.local, self.now);
-        agenda.after_run(self.last_run).closed(self.floor)
+    fn pending_runs(&self) -> PendingRuns {
+        let pending_runs =
+            PendingRuns::new(Times::Upstream(self.schedule), self.created, self.deadline_s, self.local, self.now);
+        pending_runs.after_run(self.last_run).closed(self.floor)
     }
 
-    /// What is pending within the deadline; its newest is the run to start.
+    /// The pending runs that are within their starting deadline. The newest of them is the run to start.
     ///
     /// # Errors
     /// The schedule never fires, or fires once more and then never.
     pub fn due(&self) -> Result<Missed, NeverTwice> {
-        self.agenda().due()
+        self.pending_runs().due()
     }
 
-    /// What is pending whatever the deadline says, and came after `since` if that is given.
+    /// The pending runs regardless of the starting deadline. If `since` is given, only those scheduled after it.
     ///
     /// # Errors
     /// As [`due`](Self::due).
     pub fn pending(&self, since: Option<WallTime>) -> Result<Missed, NeverTwice> {
-        self.agenda().pending(since)
+        self.pending_runs().pending(since)
     }
 
-    /// The start of the window in which a run may still start; it is open there (due > start). `None`: never too late.
+    /// The runs scheduled at or before this time are past their starting deadline. `None` if there is no deadline.
     pub fn window(&self) -> Option<WallTime> {
-        self.agenda().window()
+        self.pending_runs().window()
     }
 
-    /// The next due instant after what is pending now. `None`: it never fires again.
+    /// The next scheduled time after the pending runs. `None` if the schedule never fires again.
     pub fn next_due(&self) -> Option<WallTime> {
-        self.agenda().next_due()
+        self.pending_runs().next_due()
     }
 
-    /// Whether the Job of an instant would have the name of the last run's (rule `minute-taken`).
+    /// Whether the Job for the scheduled time `at` would have the same name as the Job of the last run. Job names
+    /// contain only the minute (rule `minute-taken`).
     pub fn is_taken(&self, at: WallTime) -> bool {
-        self.agenda().is_taken(at)
+        self.pending_runs().is_taken(at)
     }
 
-    /// How far apart the instants of an `@every` are that come more than once in a minute, seconds.
+    /// The interval in seconds of an `@every` schedule that fires more than once a minute.
     pub fn within_a_minute_s(&self) -> Option<u8> {
-        self.agenda().within_a_minute_s()
+        self.pending_runs().within_a_minute_s()
     }
 
-    /// The first instant that is not settled: pending since then, or due then. `None`: it never fires again.
+    /// The first scheduled time whose run can still start, in the past or the future. `None` if the schedule never
+    /// fires again.
     pub fn first_due(&self) -> Option<WallTime> {
-        self.agenda().first_due()
+        self.pending_runs().first_due()
     }
 
-    /// The same whatever the deadline says: its run may have started in time.
+    /// Like [`first_due`](Self::first_due), but regardless of the starting deadline: a run that is now too late may
+    /// have started in time without being recorded in the status.
     pub fn first_unrecorded(&self) -> Option<WallTime> {
-        self.agenda().first_unrecorded()
+        self.pending_runs().first_unrecorded()
     }
 
-    /// What is pending, within `window` if one is given, lies after this: anchor, window or floor, whichever is latest.
+    /// The time after which the pending runs are scheduled: the latest of the last run (or the creation of the
+    /// CronJob), `window`, and the last edit of the schedule.
     pub fn since(&self, window: Option<WallTime>) -> WallTime {
-        self.agenda().since(window)
+        self.pending_runs().since(window)
     }
 }
 
@@ -112,7 +118,7 @@ mod tests {
     use crate::reconcile::fixtures::{at, cronjob};
 
     #[test]
-    fn a_run_without_a_record_has_a_minute_of_its_own_and_may_have_started_before_its_deadline() {
+    fn the_first_unrecorded_run_is_in_a_new_minute_and_ignores_the_deadline() {
         let mut cronjob = cronjob();
         (cronjob.spec.schedule, cronjob.spec.starting_deadline_s) = ("@every 30s".into(), Some(10));
         let now = at(2) + TimeDelta::seconds(5);

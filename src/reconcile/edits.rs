@@ -1,25 +1,31 @@
-//! Edits of the schedule or time zone, and the cutoff that follows from them (rules `edit-floor`, `edit-keeps-pending`).
+//! Tracks edits of a CronJob's schedule or time zone.
+//!
+//! An edit sets a cutoff: no run scheduled at or before it starts (rule `edit-floor`), except a run that was already
+//! pending and that the new schedule includes too (rule `edit-keeps-pending`). [`ScheduleState`] keeps the cutoff
+//! between reconciles.
 
 use chrono::TimeDelta;
 
 use crate::model::{CronJob, Cutoff, Uid, WallTime};
-use crate::plan::{Agenda, CronJobObject, Jitter, Times, fingerprint, source, times_of};
+use crate::plan::{CronJobObject, Jitter, PendingRuns, Times, fingerprint, source, times_of};
 use crate::schedule::Zone;
 
 /// An edit as the watch showed it. Standby replicas keep the last one, in case the leader fails before storing it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Edit {
     uid: Uid,
-    /// `None`: invalid.
+    /// The schedule before the edit, or `None` if it was invalid.
     before: Option<Times>,
     after: Option<Times>,
+    /// When the watch showed the edit.
     pub(crate) at: WallTime,
     /// When the edit before this one was seen.
     pub(crate) previous: Option<WallTime>,
 }
 
 impl Edit {
-    /// `None` if both versions have the same scheduled times.
+    /// The edit from `old` to `new`. `None` if both have the same scheduled times, or either has invalid policy
+    /// annotations.
     pub(crate) fn between(old: &CronJobObject, new: &CronJobObject, local: Zone, at: WallTime) -> Option<Self> {
         if source(old) == source(new) || !old.policy().errors.is_empty() || !new.policy().errors.is_empty() {
             return None;
@@ -44,6 +50,7 @@ enum Previous {
     Valid(Times),
 }
 
+/// What is remembered about the schedule of one CronJob, in order to detect edits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ScheduleState {
     previous: Previous,
@@ -51,6 +58,7 @@ pub(crate) struct ScheduleState {
     jitter: Option<Box<Jitters>>,
 }
 
+/// The values of the `jitter` annotation, which delays the start of each run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Jitters {
     current: Option<Jitter>,
@@ -61,8 +69,8 @@ struct Jitters {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Edited {
     cutoff: Cutoff,
-    /// The old timetable, until the runs that were pending under it have their outcome.
-    replaced: Option<Box<Agenda>>,
+    /// The pending runs of the old schedule, kept until a reconcile has recorded their outcome.
+    replaced: Option<Box<PendingRuns>>,
 }
 
 impl ScheduleState {
@@ -74,6 +82,7 @@ impl ScheduleState {
         self.jitter.as_ref()?.former
     }
 
+    /// Notices an edit of the jitter. The former value is kept until `lastScheduleTime` reaches the time of that edit.
     fn follow_jitter(&mut self, cronjob: &CronJobObject, now: WallTime) {
         let (old, current) = (self.jitter.as_deref().cloned().unwrap_or_default(), cronjob.policy().jitter);
         let former = old.current.filter(|old| Some(*old) != current).map(|old| (old, now)).or(old.former);
@@ -87,6 +96,7 @@ impl ScheduleState {
         self.edited.as_ref().map(|edited| edited.cutoff)
     }
 
+    /// Whether no reconcile has seen the schedule yet.
     pub(super) fn is_new(&self) -> bool {
         self.previous == Previous::Unknown
     }
@@ -100,11 +110,11 @@ impl ScheduleState {
         }
     }
 
-    /// Goes on with the schedule of `cronjob`. A change counts from when the watch showed `edit`, or from `now` if a
-    /// GET showed it first.
+    /// Updates the state to the schedule of `cronjob`. If the schedule has changed, the cutoff is the time at which the
+    /// watch showed `edit`, or `now` if a GET showed the change first.
     pub(crate) fn follow(&mut self, cronjob: &CronJobObject, edit: Option<&Edit>, local: Zone, now: WallTime) {
         self.drop_cutoff_ahead(now);
-        // The runs are held, and the intended schedule may be unknown.
+        // No run starts while an annotation is invalid, and the intended schedule may be unknown.
         if !cronjob.policy().errors.is_empty() {
             return;
         }
@@ -127,6 +137,8 @@ impl ScheduleState {
         self.edited.take_if(|edited| edited.cutoff.at.signed_duration_since(now) >= TimeDelta::minutes(1));
     }
 
+    /// Makes `schedule` the current one. If its scheduled times differ from the previous one's, sets the cutoff to
+    /// `at`.
     fn switch(&mut self, cronjob: &CronJob, schedule: Option<Times>, local: Zone, at: WallTime) {
         let before =
             match std::mem::replace(&mut self.previous, schedule.clone().map_or(Previous::Invalid, Previous::Valid)) {
@@ -137,15 +149,15 @@ impl ScheduleState {
         if are_alike(before.as_ref(), schedule.as_ref(), local) {
             return;
         }
-        let agenda = |times, now| Agenda::without_policy(times, cronjob, local, now);
-        let old = before.map(|before| agenda(before, at).with_cutoff(self.cutoff()));
-        let is_scheduled = |run: &WallTime| schedule.and_then(|new| agenda(new, *run).newest()) == Some(*run);
-        let pending = old.as_ref().and_then(Agenda::newest).filter(is_scheduled);
+        let runs_of = |times, now| PendingRuns::without_policy(times, cronjob, local, now);
+        let old = before.map(|before| runs_of(before, at).with_cutoff(self.cutoff()));
+        let is_scheduled = |run: &WallTime| schedule.and_then(|new| runs_of(new, *run).newest()) == Some(*run);
+        let pending = old.as_ref().and_then(PendingRuns::newest).filter(is_scheduled);
         let replaced = self.take_replaced().or(old.map(Box::new));
         self.edited = Some(Box::new(Edited { cutoff: Cutoff { at, pending }, replaced }));
     }
 
-    pub(super) fn take_replaced(&mut self) -> Option<Box<Agenda>> {
+    pub(super) fn take_replaced(&mut self) -> Option<Box<PendingRuns>> {
         self.edited.as_mut()?.replaced.take()
     }
 }

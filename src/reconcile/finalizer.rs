@@ -1,4 +1,7 @@
-//! When a Job no longer needs the run finalizer (rule `short-ttl-held`).
+//! Decides when the run finalizer can be removed from a Job.
+//!
+//! The CronJob controller puts this finalizer on Jobs that could otherwise be deleted before the CronJob's status
+//! records their run, for example because of a short `ttlSecondsAfterFinished` (rule `short-ttl-held`).
 
 use crate::model::{CronJob, Job, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
@@ -13,7 +16,8 @@ pub(crate) fn owns(cronjob: &CronJob, job: &Job) -> bool {
     job.controller.as_ref().is_some_and(|owner| owner.uid == cronjob.uid)
 }
 
-/// Whether the finalizer can be removed. `owner` is the CronJob at [`owner_of`], if there is one.
+/// Whether the finalizer can be removed: the Job has finished or is being deleted, and its CronJob has recorded that or
+/// is gone. `owner` is the CronJob at [`owner_of`], if there is one.
 pub(crate) fn can_release(job: &Job, owner: Option<&CronJob>) -> bool {
     if job.finish.is_none() && !job.deleting {
         return false;
@@ -26,7 +30,8 @@ pub(crate) fn can_release(job: &Job, owner: Option<&CronJob>) -> bool {
     status.last_schedule_time >= job.scheduled_time && (job.finish.is_none() || end_is_recorded())
 }
 
-/// Like [`can_release`]. The Job of a request is also held until the history has its start and its outcome.
+/// Like [`can_release`], but the Job of a manual run or a backfill also keeps the finalizer until the run history
+/// annotation has its start and its outcome.
 pub(crate) fn can_release_run(job: &JobObject, owner: Option<&CronJobObject>) -> bool {
     let is_unrecorded = |owner: &CronJobObject| {
         let Some((id, at)) = job.request.as_deref() else { return false };

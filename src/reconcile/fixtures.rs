@@ -1,4 +1,4 @@
-//! Objects for the tests of this room.
+//! Test objects for the CronJob reconcile, and [`Scenario`], which runs a reconcile against a fake API server.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(super) fn at(minutes: i64) -> WallTime {
     WallTime::from_timestamp(1_709_287_200, 0).unwrap() + TimeDelta::minutes(minutes)
 }
 
-/// `ns/cj`, hourly at the full hour, Allow, created at 09:30.
+/// The CronJob `ns/cj`, created at 09:30, which runs at every full hour with `concurrencyPolicy: Allow`.
 pub(super) fn cronjob() -> CronJob {
     CronJob {
         key: ObjectKey::new("ns", "cj"),
@@ -47,7 +47,7 @@ pub(super) fn api_version(flavor: Flavor) -> &'static str {
     }
 }
 
-/// An unfinished Job `name` with uid `name`, controlled by [`cronjob`], created (and started) at that minute. Of batch/v1.
+/// An unfinished `batch/v1` Job that [`cronjob`] controls, created and started at `minute`. Its uid is its name.
 pub(super) fn child(name: &str, minute: i64) -> Job {
     child_of(Flavor::Kubernetes, name, minute)
 }
@@ -78,7 +78,7 @@ pub(super) fn finished(finish: Finish, job: Job) -> Job {
     Job { finish: Some(finish), succeeded: finish == Finish::Complete, completion_time: job.start_time, ..job }
 }
 
-/// The run of a due instant, as the controller creates it.
+/// The Job that the controller would create for the run scheduled at `minute`.
 pub(super) fn run(flavor: Flavor, minute: i64) -> Job {
     let name = job_name("cj", at(minute));
     Job { scheduled_time: Some(at(minute)), ..child_of(flavor, &name, minute) }
@@ -97,42 +97,44 @@ pub(super) fn failure(reason: &str) -> ApiFailure {
     ApiFailure { code: 500, reason: reason.into(), message: format!("it is {reason}").into(), ..ApiFailure::default() }
 }
 
-/// What one step sees, and how its calls are answered unless [`Scene::answers`] says otherwise.
-pub(super) struct Scene {
+/// The inputs of a reconcile, and the state of the fake API server that responds to its requests.
+pub(super) struct Scenario {
     pub flavor: Flavor,
     pub cronjob: CronJob,
-    /// What a live GET returns; the cached one unless set.
+    /// What a GET of the CronJob returns. Defaults to `cronjob`, the cached copy.
     pub live: Option<CronJob>,
-    /// The cache, which is also what the server holds unless `server` is set.
+    /// The cached Jobs. The API server has the same ones, unless `server` is set.
     pub jobs: Vec<Job>,
-    /// The newest run whose Job came and went unrecorded.
+    /// What [`JobCache::vanished`] returns: the newest run whose Job was deleted before the status recorded it.
     pub vanished: Option<WallTime>,
-    /// Up to which version the cache is complete; `None`: it cannot tell.
-    pub shown: Option<&'static str>,
+    /// The resource version up to which the Job cache is complete, or `None` if that is unknown.
+    pub cache_version: Option<&'static str>,
+    /// The Jobs on the API server, if they differ from the cached ones.
     pub server: Option<Vec<Job>>,
     pub memory: Memory,
     pub now: WallTime,
-    /// Calls that are answered by a failure: the call's text and the failure.
+    /// The requests that fail, in the format of [`text`], each with its error.
     pub failing: Vec<(&'static str, ApiFailure)>,
 }
 
-/// What one step did.
-pub(super) struct Run {
+/// What one reconcile did.
+pub(super) struct ReconcileResult {
+    /// The requests, in the format of [`text`].
     pub calls: Vec<String>,
     pub outcome: Outcome,
     /// The status in the last write.
     pub written: Option<CronJobStatus>,
-    /// Resource version in the last write.
+    /// The `resourceVersion` on which the last write was conditional.
     pub version: Option<Box<str>>,
 }
 
-impl Run {
+impl ReconcileResult {
     pub(super) fn reasons(&self) -> Vec<&'static str> {
         self.outcome.events.iter().map(|event| event.reason).collect()
     }
 }
 
-impl JobCache for Scene {
+impl JobCache for Scenario {
     fn children(&self, owner: &Uid) -> Vec<Arc<Job>> {
         let owned = |job: &&Job| job.controller.as_ref().is_some_and(|controller| controller.uid == *owner);
         self.jobs.iter().filter(owned).cloned().map(Arc::new).collect()
@@ -143,11 +145,14 @@ impl JobCache for Scene {
     }
 
     fn version(&self) -> Option<Box<str>> {
-        self.shown.map(Into::into)
+        self.cache_version.map(Into::into)
     }
 
     fn knows_gone(&self, key: &ObjectKey, uid: &Uid, version: &str) -> bool {
-        let is_shown = self.shown.and_then(|shown| compare_versions(shown, version)).is_some_and(Ordering::is_ge);
+        let is_shown = self
+            .cache_version
+            .and_then(|cache_version| compare_versions(cache_version, version))
+            .is_some_and(Ordering::is_ge);
         is_shown && self.get(key).is_none_or(|job| job.uid != *uid)
     }
 
@@ -156,8 +161,8 @@ impl JobCache for Scene {
     }
 }
 
-impl Scene {
-    /// A scene at 100 ms past `minute`, around [`cronjob`] without Jobs.
+impl Scenario {
+    /// A scenario at 100 ms past `minute`, with the CronJob of [`cronjob`] and no Jobs.
     pub(super) fn new(flavor: Flavor, minute: i64) -> Self {
         Self {
             flavor,
@@ -165,7 +170,7 @@ impl Scene {
             live: None,
             jobs: Vec::new(),
             vanished: None,
-            shown: None,
+            cache_version: None,
             server: None,
             memory: Memory::default(),
             now: at(minute) + TimeDelta::milliseconds(100),
@@ -173,8 +178,8 @@ impl Scene {
         }
     }
 
-    /// Runs one step to its end.
-    pub(super) fn step(&mut self) -> Run {
+    /// Runs one reconcile to its end. It updates `memory`, but neither the cache nor the API server.
+    pub(super) fn reconcile(&mut self) -> ReconcileResult {
         let settings = Settings { flavor: self.flavor, local_zone: Zone::UTC };
         let mut memory = std::mem::take(&mut self.memory);
         let mut step = Step::begin(settings, Arc::new(self.cronjob.clone()), &*self, &mut memory, self.now);
@@ -189,15 +194,15 @@ impl Scene {
                         written = Some(status.clone());
                         version = Some(base.resource_version.clone());
                     }
-                    answer = Some(self.answer(&call));
+                    answer = Some(self.respond(&call));
                 }
             }
         };
         self.memory = memory;
-        Run { calls, outcome, written, version }
+        ReconcileResult { calls, outcome, written, version }
     }
 
-    fn answer(&self, call: &Call) -> Answer {
+    fn respond(&self, call: &Call) -> Answer {
         let called = text(call);
         let fault = self.failing.iter().find(|(what, _)| *what == called).map(|(_, failure)| failure.clone());
         let server = self.server.as_ref().unwrap_or(&self.jobs);
@@ -235,7 +240,7 @@ impl Scene {
     }
 }
 
-/// A call in the words of the vectors.
+/// Formats a request as the recorded upstream test vectors do, for example `getJob ns/name`.
 pub(super) fn text(call: &Call) -> String {
     match call {
         Call::GetCronJob { key } => format!("getCronJob {key}"),

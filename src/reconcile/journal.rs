@@ -1,4 +1,7 @@
-//! The working copy of the run history, and whether it needs a write.
+//! [`Journal`], the in-memory copy of a CronJob's run history.
+//!
+//! The run history is an annotation on the CronJob. A reconcile edits the working copy, and the journal tracks whether
+//! that copy needs a write, and when to retry a write that failed.
 
 use std::sync::Arc;
 
@@ -8,12 +11,14 @@ use crate::model::{
     Blocked, CreateError, Cutoff, Day, FinishedRun, History, Reason, RunRecord, StoredHistory, WallTime, shortened,
 };
 
-/// While status writes fail, more entries are kept, so that Jobs that stay in `status.active` are reported only once.
+/// The number of entries that are kept while status writes fail. It exceeds `History::KEPT`, so that finished Jobs that
+/// stay in `status.active` are reported only once.
 const UNWRITTEN_LIMIT: usize = 100;
 const LONGEST_ERROR_BYTES: usize = 300;
 const RETRY_AFTER: TimeDelta = TimeDelta::seconds(5);
 const RETRY_REJECTED_AFTER: TimeDelta = TimeDelta::minutes(10);
-/// Until an incident is stored, the commands may contradict the receivers.
+/// Shorter, because until an incident (a problem that users have been notified of) is stored, the CLI may contradict
+/// the notifications.
 const RETRY_INCIDENT_AFTER: TimeDelta = TimeDelta::minutes(1);
 /// Another client that overwrites the annotation this soon, this many times in a row, is assumed to do so always.
 const OVERWRITTEN_WITHIN: TimeDelta = TimeDelta::minutes(1);
@@ -21,7 +26,7 @@ const MOST_OVERWRITES: u8 = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Journal {
-    /// Shares its memory with the cached CronJob while the two are equal.
+    /// The history with this actor's edits. Shares its allocation with the cached CronJob while the two are equal.
     working: Option<Arc<History>>,
     /// The annotation as last seen on the API server.
     stored: Option<Arc<History>>,
@@ -59,12 +64,13 @@ impl Journal {
         self.rejected
     }
 
-    /// Drops the oldest finished request whose annotation was removed, once there are too many of them.
+    /// Drops the progress of the oldest finished run request (a manual run or backfill) whose annotation was removed,
+    /// once there are more than `History::KEPT` of those. `is_present` looks up the annotation by request id.
     pub(super) fn forget_requests(&mut self, is_present: impl Fn(&str) -> bool) {
         let requests = self.history().requests.iter().enumerate();
         let mut removed = requests.filter(|(_, progress)| progress.active.is_empty() && !is_present(&progress.id));
         if let Some((oldest, _)) = removed.next().filter(|_| removed.count() >= History::KEPT) {
-            self.edit().requests.remove(oldest);
+            self.edit_lazily().requests.remove(oldest);
         }
     }
 
@@ -77,19 +83,20 @@ impl Journal {
         self.overwrites >= MOST_OVERWRITES
     }
 
-    /// A write without a clear result may have changed the annotation, which must not count as another client's doing.
+    /// Records a write that may or may not have been applied. If it was, the change must not be attributed to another
+    /// client.
     pub(super) fn on_write_unconfirmed(&mut self) {
         (self.intact_since, self.overwrites) = (None, 0);
     }
 
-    /// Takes in the annotation. Returns whether it differs from the one seen before.
+    /// Merges the stored annotation into the working copy. Returns whether it differs from the one seen before.
     pub(super) fn load(&mut self, stored: &StoredHistory) -> bool {
         let StoredHistory::Valid(stored) = stored else { return false };
         let is_new = self.stored.replace(stored.clone()).as_ref() != Some(stored);
         if is_new {
             let local = self.working.replace(stored.clone());
             if let Some(local) = local.filter(|local| local != stored) {
-                self.edit().merge(&local);
+                self.edit_lazily().merge(&local);
             }
         }
         if self.history() == &**stored {
@@ -98,95 +105,110 @@ impl Journal {
         is_new
     }
 
-    /// For changes that can wait for the next write.
-    pub(super) fn edit(&mut self) -> &mut History {
+    /// The working copy, for changes that can wait for the next write.
+    pub(super) fn edit_lazily(&mut self) -> &mut History {
         Arc::make_mut(self.working.get_or_insert_default())
     }
 
-    /// For changes that need a write.
-    pub(super) fn change(&mut self) -> &mut History {
+    /// The working copy, for changes that need a write of their own.
+    pub(super) fn edit_and_flush(&mut self) -> &mut History {
         self.trim(UNWRITTEN_LIMIT);
         self.dirty = true;
-        self.edit()
+        self.edit_lazily()
     }
 
-    /// Returns false if the outcome is known already.
+    /// Adds a finished run. Returns false if the history already has its outcome.
     pub(super) fn add_finished(&mut self, run: &FinishedRun, needs_write: bool) -> bool {
         let is_new = self.history().lacks(run);
         if is_new {
             self.trim(UNWRITTEN_LIMIT);
             self.dirty |= needs_write;
-            self.edit().add_finished(run.clone());
+            self.edit_lazily().add_finished(run.clone());
         }
         is_new
     }
 
-    /// A cause needs a write if the CronJob and its own Jobs may not show it later.
+    /// Sets why runs are not starting. This needs a write only if the reason cannot be derived later from the CronJob
+    /// and its Jobs: it lasts until a user edits the CronJob (`is_hold`), or it lies in other objects (`is_wait`).
     pub(super) fn set_blocked(&mut self, blocked: Option<Blocked>) {
         let old = &self.history().blocked;
         if *old != blocked {
             let mut reasons = old.iter().chain(&blocked).map(|blocked| blocked.cause.reason);
             self.dirty |= reasons.any(|reason| reason.is_hold() || reason.is_wait() || reason == Reason::NameTaken);
-            self.edit().blocked = blocked;
+            self.edit_lazily().blocked = blocked;
         }
     }
 
+    /// Sets since when the CronJob has waited for a slot in its pool, a limit on Jobs that several CronJobs share.
     pub(super) fn set_queued(&mut self, since: Option<WallTime>) {
         if self.history().queued != since {
-            self.change().queued = since;
+            self.edit_and_flush().queued = since;
         }
     }
 
-    /// Keeps the first message for each run, so that retries cause no writes.
+    /// Stores why the Job of a run could not be created. Keeps the first message for each run, so that retries cause no
+    /// writes.
     pub(super) fn set_create_error(&mut self, at: WallTime, message: &str) {
         if self.history().create_error.as_ref().is_none_or(|error| error.at != at) {
             let message = shortened(message.to_owned(), LONGEST_ERROR_BYTES);
-            self.change().create_error = Some(Box::new(CreateError { at, message }));
+            self.edit_and_flush().create_error = Some(Box::new(CreateError { at, message }));
         }
     }
 
+    /// Stores the hash of the `ping` annotation, if it has changed. That shows a command which has set the annotation
+    /// that the controller is running.
     pub(super) fn confirm_ping(&mut self, ping: Option<u32>) {
         if ping.is_some() && ping != self.history().ping {
-            self.change().ping = ping;
+            self.edit_and_flush().ping = ping;
         }
     }
 
+    /// Stores when the schedule was last edited, with the fingerprint of the new schedule. Its scheduled times before
+    /// the edit do not start.
     pub(super) fn set_cutoff(&mut self, cutoff: Option<(Cutoff, u32)>) {
         let cutoff = cutoff.map(|(cutoff, schedule)| (Cutoff { at: cutoff.at.trunc_subsecs(0), ..cutoff }, schedule));
         if self.history().cutoff != cutoff {
-            self.change().cutoff = cutoff;
+            self.edit_and_flush().cutoff = cutoff;
         }
     }
 
     pub(super) fn trim(&mut self, kept: usize) {
         if self.history().runs.len() > kept {
-            self.edit().trim(kept);
+            self.edit_lazily().trim(kept);
         }
     }
 
-    /// Drops the skips that were recorded under a clock that was ahead, unless `last_run` keeps them from starting.
-    /// Also ends a retry delay that is over.
+    /// Drops what was recorded with future times by a clock that was ahead. Skipped runs up to `last_run` stay, because
+    /// they cannot start anyway. Also ends the retry delay of a failed write if it has elapsed.
     pub(super) fn forget_future(&mut self, now: WallTime, last_run: Option<WallTime>) {
         let is_ahead = |at: WallTime| Some(at) > last_run && at.signed_duration_since(now) > TimeDelta::minutes(1);
         if self.history().skipped().any(|runs| is_ahead(runs.last)) {
-            self.change().runs.retain(|record| !matches!(record, RunRecord::Skipped(runs) if is_ahead(runs.last)));
+            self.edit_and_flush()
+                .runs
+                .retain(|record| !matches!(record, RunRecord::Skipped(runs) if is_ahead(runs.last)));
         }
+        // No run up to `closed_through` may start, so a future value would block runs.
         if self.history().closed_through.is_some_and(is_ahead) {
-            self.change().closed_through = None;
+            self.edit_and_flush().closed_through = None;
         }
+        // The ends of the runs that were trimmed from the history, and the counts for each day.
         let ends = self.history().trimmed_ends;
         if [ends.scheduled, ends.requested].into_iter().flatten().any(|end| end - now > TimeDelta::hours(1)) {
-            self.edit().trimmed_ends = ends.until(now.trunc_subsecs(0));
+            self.edit_lazily().trimmed_ends = ends.until(now.trunc_subsecs(0));
         }
         if let Some(days) = self.history().days.until(Day(Day::of(now).0 + 1)) {
-            self.edit().days = days;
+            self.edit_lazily().days = days;
         }
         if self.failed_at.is_some_and(|at| (now - at).abs() >= self.retry_delay()) {
             (self.failed_at, self.rejected) = (None, false);
         }
     }
 
-    /// The record to write, unless the API server has recently rejected one.
+    /// The history to write, trimmed and then reduced by `fit` to its size limit. `None` if the API server has recently
+    /// rejected the annotation.
+    ///
+    /// `next` is the next scheduled time, and `marked` says whether the CronJob is adopted. `observed_schedule` is the
+    /// fingerprint of the schedule if another controller starts the runs and this one only records them.
     pub(super) fn snapshot(
         &mut self,
         next: Option<WallTime>,
@@ -197,7 +219,7 @@ impl Journal {
         if self.rejected {
             return None;
         }
-        let history = self.edit();
+        let history = self.edit_lazily();
         (history.next, history.marked, history.observed_schedule) = (next, marked, observed_schedule);
         history.observed.take_if(|_| observed_schedule.is_none());
         let mut snapshot = self.working.clone()?;
@@ -226,11 +248,12 @@ impl Journal {
         }
     }
 
-    /// A write with the [snapshot](Self::snapshot) succeeded. Returns false if the response lacks the record.
+    /// Handles a successful write of the [snapshot](Self::snapshot). Returns false if the annotation in the response
+    /// differs from what was sent.
     pub(super) fn on_written(&mut self, response: &StoredHistory, now: WallTime, fit: impl Fn(&mut History)) -> bool {
         self.trim(History::KEPT);
         if self.history().may_need_fitting() {
-            fit(self.edit());
+            fit(self.edit_lazily());
         }
         let is_stored = matches!(response, StoredHistory::Valid(stored) if **stored == *self.history());
         if is_stored {

@@ -1,10 +1,11 @@
-//! The run ledger: the state of each run of one CronJob.
+//! [`RunLedger`], the state of each run of one CronJob. A run is one scheduled time, whether or not it gets a Job.
 //!
-//! [`RunLedger::apply`] is the only way to change a run. Events, metrics, logs and the history derive from the
-//! [`Transition`] that it returns. Without policy annotations, the stored outcomes never decide whether a run starts.
+//! A reconcile passes what it learns about a run as an [`Observation`] to [`RunLedger::apply`], which is the only way
+//! to change a run. Events, metrics, logs and the run history derive from the [`Transition`] that it returns. Without
+//! policy annotations, the stored outcomes never decide whether a run starts.
 
 use super::journal::Journal;
-use crate::model::{Blocked, Cause, FinishedRun, Reason, RunRecord, SkippedRuns, WallTime, unix_minutes};
+use crate::model::{Blocked, FinishedRun, Reason, RunRecord, SkipCause, SkippedRuns, WallTime, unix_minutes};
 use crate::plan::RunRequest;
 
 /// A new leader emits `MissSchedule` again for this many minutes before the failover, because the previous leader may
@@ -24,10 +25,10 @@ impl Minute {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum RunState {
     Pending,
-    /// Can still start.
-    Blocked(Cause),
+    /// The run is waiting, and can still start.
+    Blocked(SkipCause),
     Active,
-    /// Had a Job that is not known to be running.
+    /// The run has or had a Job, which is not known to be running.
     Finished,
     Skipped,
 }
@@ -37,7 +38,7 @@ struct Run {
     /// The scheduled time.
     at: WallTime,
     state: RunState,
-    /// The run may have a Job that no cache shows. No other run starts before a GET has settled that.
+    /// The run may have a Job that is not in the cache. No other run starts before a GET has checked that.
     needs_lookup: bool,
     /// `status.lastScheduleTime` on the API server covers the run.
     persisted: bool,
@@ -47,44 +48,33 @@ struct Run {
 
 const MANY_MISSED: u32 = 1 << 31;
 
-/// Something that a reconcile has learned about one run.
+/// Something that a reconcile has learned about one run. "It" in the variants is that run.
 #[derive(Clone, Debug)]
 pub(super) enum Observation {
-    /// Its Job may exist: the creation got no response, or the previous leader may have sent one.
+    /// Its Job may exist: the create request got no response, or the previous leader may have sent one.
     Unconfirmed,
-    /// Its lookup is done.
+    /// The GET for its Job is done.
     LookedUp,
-    /// The lookup found its Job. This settles all other lookups: where runs must not overlap, earlier ones have ended.
+    /// The GET found its Job. This makes all other lookups unnecessary: where runs must not overlap, the earlier ones
+    /// have ended.
     Found,
     /// It is the newest of more than 100 pending runs.
     ManyMissed,
-    Blocked(Cause),
+    /// It cannot start yet.
+    Blocked(SkipCause),
     /// It has, or had, a Job.
-    Started {
-        running: bool,
-    },
-    /// Its Job has ended. `is_news` is false for a Job that ended before the history began.
-    Ended {
-        run: FinishedRun,
-        is_news: bool,
-    },
-    /// It is the last of `runs`. `previous` is the scheduled time before them.
-    Skipped {
-        runs: SkippedRuns,
-        previous: Option<WallTime>,
-    },
+    Started { running: bool },
+    /// Its Job has ended. `is_reportable` is false for a Job that ended before the run history began.
+    Ended { run: FinishedRun, is_reportable: bool },
+    /// It is the last of `runs`, which were skipped. `previous` is the scheduled time before them.
+    Skipped { runs: SkippedRuns, previous: Option<WallTime> },
     /// It was recorded as skipped and has a Job after all. `rest` is what remains of its range.
-    NotSkipped {
-        rest: Vec<SkippedRuns>,
-    },
+    NotSkipped { rest: Vec<SkippedRuns> },
     /// It was skipped by policy. No run up to it starts, even if the policy is removed.
     Closed,
-    /// It is a run of a request, and has a Job.
-    RequestStarted {
-        request: RunRequest,
-        is_last: bool,
-    },
-    /// The request starts no further run.
+    /// It belongs to a run request (a manual run or a backfill), and has a Job.
+    RequestStarted { request: RunRequest, is_last: bool },
+    /// The run request starts no further run.
     RequestClosed(RunRequest),
     /// It is the newest pending run, and its starting deadline has passed.
     Expired,
@@ -102,17 +92,19 @@ pub(super) enum Transition {
     ManyMissed,
     Blocked(Reason),
     Expired,
+    /// The run has its final outcome.
     Final(RunRecord),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RunLedger {
-    /// The last started run and those that are not settled, oldest first.
+    /// The last started run and the runs whose outcome is still open, oldest first.
     open: Vec<Run>,
     /// The previous leader counted the missed runs up to this one.
     counted_through: Minute,
     /// Runs up to this one need no `MissSchedule`.
     reported_through: Minute,
+    /// The run history, which holds the final outcomes.
     pub(super) journal: Journal,
 }
 
@@ -125,7 +117,7 @@ impl Run {
         matches!(self.state, RunState::Active | RunState::Finished)
     }
 
-    /// Returns true the first time.
+    /// Marks the bit `event` as emitted. Returns true the first time.
     fn emit(&mut self, event: u32) -> bool {
         let is_first = self.emitted & event == 0;
         self.emitted |= event;
@@ -145,30 +137,30 @@ impl RunLedger {
             Observation::ManyMissed => transition = self.entry(at).emit(MANY_MISSED).then_some(Transition::ManyMissed),
             Observation::Blocked(cause) => transition = self.block(at, cause),
             Observation::Started { running } => self.start(at, running),
-            Observation::Ended { run, is_news } => {
+            Observation::Ended { run, is_reportable } => {
                 if run.request.is_none() && self.get(at).is_some_and(Run::has_started) {
                     self.entry(at).state = RunState::Finished;
                 }
-                let is_added = self.journal.add_finished(&run, is_news);
-                transition = (is_added && is_news).then_some(Transition::Final(RunRecord::Finished(run)));
+                let is_added = self.journal.add_finished(&run, is_reportable);
+                transition = (is_added && is_reportable).then_some(Transition::Final(RunRecord::Finished(run)));
             }
             Observation::Skipped { runs, previous } => {
                 let lost = self.open.iter_mut().filter(|run| run.at <= at && !run.has_started());
                 lost.for_each(|run| run.state = RunState::Skipped);
                 self.open.retain(|run| run.state != RunState::Skipped || run.id() == id || run.needs_lookup);
-                self.journal.change().add_skipped(runs.clone(), previous);
+                self.journal.edit_and_flush().add_skipped(runs.clone(), previous);
                 transition = Some(Transition::Final(RunRecord::Skipped(runs)));
             }
-            Observation::NotSkipped { rest } => self.journal.change().split_skipped(at, rest),
-            Observation::Closed => self.journal.change().closed_through = Some(at),
+            Observation::NotSkipped { rest } => self.journal.edit_and_flush().split_skipped(at, rest),
+            Observation::Closed => self.journal.edit_and_flush().closed_through = Some(at),
             Observation::RequestStarted { request, is_last } => {
-                let progress = self.journal.change().progress_mut(&request.id);
+                let progress = self.journal.edit_and_flush().progress_mut(&request.id);
                 (progress.hash, progress.is_backfill) = (request.hash, request.range.is_some());
                 (progress.through, progress.done) = (Some(at), is_last);
                 progress.active.push(at);
             }
             Observation::RequestClosed(request) => {
-                let progress = self.journal.change().progress_mut(&request.id);
+                let progress = self.journal.edit_and_flush().progress_mut(&request.id);
                 (progress.hash, progress.done) = (request.hash, true);
             }
             Observation::Expired if self.reported_through < id => {
@@ -186,7 +178,7 @@ impl RunLedger {
         transition
     }
 
-    fn block(&mut self, at: WallTime, cause: Cause) -> Option<Transition> {
+    fn block(&mut self, at: WallTime, cause: SkipCause) -> Option<Transition> {
         let reason = cause.reason;
         if reason.is_concurrency() {
             self.reported_through = Minute::of(at);
@@ -224,6 +216,7 @@ impl RunLedger {
         &mut self.open[index]
     }
 
+    /// Drops the runs about which there is nothing left to look up, write or report.
     fn drop_settled(&mut self) {
         let last_started = self.last_started();
         self.open.retain(|run| {
@@ -237,12 +230,12 @@ impl RunLedger {
         });
     }
 
-    /// Another controller starts the runs, so what this one knew of them becomes outdated.
+    /// Forgets the open runs. Another controller starts the runs from here on, so their state would become outdated.
     pub(super) fn forget_open(&mut self) {
         self.open = Vec::new();
     }
 
-    /// The deadline of the runs up to `at` passed under the previous leader.
+    /// Records that the starting deadline of the runs up to `at` passed under the previous leader.
     pub(super) fn on_failover(&mut self, at: WallTime) {
         self.counted_through = Minute::of(at);
         self.reported_through = self.reported_through.max(Minute(unix_minutes(at) - REPORTED_WITHIN_MIN));
@@ -299,7 +292,7 @@ impl RunLedger {
         self.get(at).is_some_and(|run| run.needs_lookup)
     }
 
-    pub(super) fn blocked_by(&self, at: WallTime) -> Option<&Cause> {
+    pub(super) fn blocked_by(&self, at: WallTime) -> Option<&SkipCause> {
         if let RunState::Blocked(cause) = &self.get(at)?.state { Some(cause) } else { None }
     }
 
@@ -308,6 +301,7 @@ impl RunLedger {
         self.get(at).is_some_and(|run| run.emitted & 1 << reason as u32 != 0)
     }
 
+    /// Whether the previous leader has already counted this run as missed in its metrics.
     pub(super) fn was_counted_before(&self, at: WallTime) -> bool {
         Minute::of(at) <= self.counted_through
     }

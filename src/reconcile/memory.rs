@@ -1,4 +1,5 @@
-//! The state that the actor of one CronJob keeps between reconciles.
+//! [`Memory`], the state that the actor of one CronJob keeps between reconciles: its writes that the caches may not
+//! show yet, the state of its runs, and edits of the schedule.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -14,21 +15,22 @@ use crate::plan::CronJobObject;
 /// Kept by the actor of one CronJob and passed to each of its reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
-    /// The CronJob that everything here belongs to, except the edit cutoff.
+    /// The uid of the CronJob that this state belongs to. Only the cutoff of a schedule edit survives a change of uid.
     uid: Uid,
     pub(super) writes: PendingWrites,
     pub(super) runs: RunLedger,
     pub(super) schedule: ScheduleState,
     pub(super) cleanup: CleanupState,
-    /// Only of an observed CronJob.
+    /// Set only for an observed CronJob, which another controller runs.
     pub(super) gate: Option<Box<GateState>>,
-    /// A hash of the cached `resourceVersion` at the last conflict. Triggers a GET unless the cache has moved on.
+    /// A hash of the cached `resourceVersion` at the last 409 Conflict. If the cache still has that version, the next
+    /// reconcile begins with a GET.
     pub(super) conflicted: Option<NonZeroU32>,
-    /// The state that the previous leader left is known.
+    /// True once this actor has checked what the previous leader left behind.
     pub(super) recovered: bool,
-    /// No open request has a Job that this actor does not know of.
+    /// True if no open run request (a manual run or backfill) can have a Job that this actor does not know of.
     pub(super) requests_confirmed: bool,
-    /// Identifies the configuration problems that were last reported, and the hour of that report.
+    /// A hash of the configuration problems that were last reported, and of the period in which that happened.
     pub(super) reported_problems: u16,
     /// The interval of the `@every` for which `MinuteTaken` was emitted.
     pub(super) reported_interval_s: Option<u8>,
@@ -44,7 +46,8 @@ impl Memory {
         self.schedule = ScheduleState::with_cutoff(cutoff);
     }
 
-    /// The run scheduled at `at` may have an unrecorded Job. It is looked up before another run starts.
+    /// Marks the run scheduled at `at` as unconfirmed: it may have a Job that the status does not record. That Job is
+    /// looked up before another run starts.
     pub fn doubt(&mut self, at: WallTime) {
         self.runs.apply(at, Observation::Unconfirmed);
     }
@@ -54,13 +57,13 @@ impl Memory {
         self.runs.last_started()
     }
 
-    /// The API server no longer has the CronJob.
+    /// Records that the CronJob `known` no longer exists on the API server.
     pub fn on_gone(&mut self, known: &CronJob, now: WallTime) {
         self.ensure_uid(&known.uid);
         self.writes.on_cronjob_deleted(known, now);
     }
 
-    /// Forgets the state of an earlier CronJob of the same name.
+    /// Resets the state if it belongs to an earlier CronJob with the same name and another uid.
     pub fn ensure_uid(&mut self, uid: &Uid) {
         if self.uid != *uid {
             let schedule = ScheduleState::with_cutoff(self.schedule.cutoff());
@@ -68,18 +71,19 @@ impl Memory {
         }
     }
 
-    /// The API server returned `live` while the cache shows `cached`.
+    /// Records that a GET returned `live` while the cache shows `cached`. `live` is used until the cache catches up.
     pub fn on_read(&mut self, cached: &Arc<CronJob>, live: Arc<CronJob>, now: WallTime) {
         self.ensure_uid(&cached.uid);
         self.on_live(cached, Arc::new(CronJobObject::plain(live)), now);
     }
 
-    /// The deadline of the runs up to `at` passed under the previous leader, which has counted them.
+    /// Records that the deadline of the runs up to `at` passed under the previous leader, which has counted them as
+    /// missed.
     pub fn on_counted_before(&mut self, at: WallTime) {
         self.runs.on_failover(at);
     }
 
-    /// A GET returned `live`. That its last run has started stays known, however late the cache is.
+    /// Records that a GET returned `live`. Its last run is remembered as started, however stale the cache is.
     pub(super) fn on_live(&mut self, cached: &CronJob, live: Arc<CronJobObject>, now: WallTime) -> Arc<CronJobObject> {
         if let Some(at) = live.status.last_schedule_time {
             self.runs.apply(at, Observation::Started { running: false });
@@ -87,7 +91,7 @@ impl Memory {
         self.on_written(cached, live, now)
     }
 
-    /// A request based on `base` returned `newer`.
+    /// Records that a request based on `base` returned `newer`, and returns the copy to continue with.
     pub(super) fn on_written(
         &mut self,
         base: &CronJob,
@@ -115,7 +119,8 @@ impl Memory {
         Some(cached.clone())
     }
 
-    /// Accepts a user's reset of a `lastScheduleTime` that was written under a clock that was ahead.
+    /// Lets a user reset a `lastScheduleTime` that was written by a clock that was ahead: forgets the last started run
+    /// if it is in the future and the status, which once covered it, now has the earlier time `last`.
     pub(super) fn accept_reset(&mut self, last: Option<WallTime>, now: WallTime) {
         if let Some(at) = self.runs.last_persisted().filter(|at| *at > now && last < Some(*at)) {
             self.runs.apply(at, Observation::Revoked);

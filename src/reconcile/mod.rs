@@ -1,17 +1,31 @@
-//! Decisions: what a CronJob needs now, as a pure step machine ([`Step`]), and what a watch event means ([`on_cronjob_updated`] and
-//! its like). One machine serves both controllers: what differs in a step is data (`profile.rs`). What an event means
-//! differs in code, in the branches of `watch.rs`.
+//! The decision logic of the CronJob controller, for both `batch/v1` and Volcano CronJobs.
 //!
-//! Invariants
-//! - No I/O, no clock, no randomness, no map of random order: the same inputs give the same calls, events and status.
-//! - Forbid never creates a Job while `active` holds one; lastScheduleTime never moves back; the name of a Job follows from its due instant.
-//! - Every deviation from the peers is a [`Rule`].
+//! A reconcile is a state machine without I/O: it returns the next API request, the caller sends that request and
+//! passes in the response, and so on until the reconcile is done. Begin reading at `Reconcile` in `step.rs`. [`Step`]
+//! is its public wrapper ("step" in a public name means one reconcile), and [`Memory`] is the state that is kept from
+//! one reconcile of a CronJob to the next. The functions in `watch.rs`, such as [`on_cronjob_updated`], decide which
+//! keys a watch event enqueues.
+//!
+//! The "upstream controllers" are the CronJob controllers of Kubernetes and of Volcano, which this one replaces. Where
+//! the two reconcile differently, the difference is data in `profile.rs`. Where they handle watch events differently,
+//! `watch.rs` branches.
+//!
+//! Invariants:
+//! - Nothing here does I/O, reads a clock, draws random numbers or iterates in random order. The same inputs give the
+//!   same requests, events and status.
+//! - Under `concurrencyPolicy: Forbid`, no Job is created while `status.active` lists one.
+//! - `status.lastScheduleTime` never decreases.
+//! - The name of a scheduled Job is derived from its scheduled time.
+//! - Every deviation from the upstream controllers is a named rule in `docs/parity.md`; see [`Rule`]. Comments cite
+//!   them as "rule `some-name`".
 
 mod adapter;
 mod cache;
 mod call;
 mod cleanup;
 mod coordinator;
+#[cfg(test)]
+mod deadline_tests;
 mod due;
 mod edits;
 pub(crate) mod finalizer;
@@ -38,12 +52,13 @@ mod writes;
 pub use adapter::Step;
 pub use cache::JobCache;
 pub use call::{Answer, Call, Next, Outcome, Retry, StepError};
-pub(crate) use coordinator::{Coordinator, Creation, Full};
+pub(crate) use coordinator::{Coordinator, Creation, PoolFull};
 pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
 pub use memory::Memory;
 pub(crate) use request::{
-    Context, Expiry, Failover, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
+    Context, CronJobValidity, Expiry, Failover, Notice, Priority, Protection, ReconcileProgress, ReconcileReport,
+    ReconcileRequest, ReconcileResponse,
 };
 pub use rules::Rule;
 pub(crate) use step::{HistoryHandle, Reconcile};

@@ -1,49 +1,54 @@
-//! What differs between the two controllers, as data: one [`Profile`] each. The machine itself never asks which one it serves.
+//! The differences between the upstream CronJob controllers of Kubernetes and Volcano, as one [`Profile`] for each. The
+//! reconcile reads the profile and never branches on the API itself.
 
 use crate::model::{EventType, Finish, Flavor, Job, ObjectReference, WallTime};
 use crate::schedule::quote;
 
-/// The stages before the decision whether to start, in the order in which a controller does them.
+/// A part of the status upkeep that precedes the decision whether to start a run. The profile gives their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Look at every child: note finished ones, or ask about unknown ones, or both in one pass.
+    /// Check each Job that the CronJob controls (its "children"), for one or both of the following.
     Children {
-        /// Finished children leave `active` and set lastSuccessfulTime.
+        /// Remove finished Jobs from `status.active`, and update `lastSuccessfulTime`.
         finished: bool,
-        /// Unfinished children missing from `active` are looked into.
+        /// Investigate unfinished Jobs that `status.active` does not list.
         unknown: bool,
     },
-    /// Delete finished children beyond the history limits.
+    /// Delete finished Jobs beyond the history limits.
     History,
-    /// Entries of `active` without a child are checked.
+    /// Check the entries of `status.active` that match none of the CronJob's cached Jobs.
     ActiveList,
 }
 
-/// How one controller decides and what it says. Where the peers print with `%q`, the texts use [`quote`].
+/// How one upstream controller behaves, and how it words its events. Where it formats with Go's `%q`, the texts use
+/// [`quote`].
 pub(super) struct Profile {
     pub flavor: Flavor,
     /// `apiVersion` of CronJob and Job.
     pub api_version: &'static str,
-    /// See [`Stage`].
+    /// The upkeep stages, in the order in which they run.
     pub stages: &'static [Stage],
-    /// An object being deleted still gets its history cleaned and its status kept; else a step does nothing at all.
+    /// Whether a CronJob that is being deleted still has its old Jobs deleted and its status updated. If not, its
+    /// reconcile does nothing.
     pub upkeep_while_deleting: bool,
-    /// The zone is checked before `suspend`, so that a suspended object with a bad zone says so.
+    /// Whether the time zone is checked before `spec.suspend`, so that a suspended CronJob also gets the Warning for an
+    /// invalid one.
     pub zone_before_suspend: bool,
-    /// A bad zone or schedule is an error of the step, not only an event.
+    /// Whether an invalid time zone or schedule fails the reconcile, in addition to the event.
     pub bad_input_is_error: bool,
-    /// An entry of `active` without a child is looked up on the server, else in the Job cache.
-    pub asks_live_about_active: bool,
-    /// A Job that came back from creation without our owner reference is deleted again.
+    /// Whether an entry of `status.active` without a cached child is looked up on the API server. If not, it is looked
+    /// up by name in the Job cache.
+    pub gets_active_jobs_live: bool,
+    /// Whether a created Job is deleted again if the response lacks the CronJob's owner reference.
     pub checks_returned_owner: bool,
-    /// An existing Job of ours is taken into `active` even if it has finished already.
+    /// Whether a Job of this CronJob that is found after `AlreadyExists` is added to `status.active` even if it has
+    /// finished.
     pub adopts_finished: bool,
-    /// A patch of the status subresource also stores annotations. Custom resources drop them.
+    /// Whether a patch of the status subresource also stores annotations. Custom resources drop them.
     pub status_takes_annotations: bool,
-    /// The time that orders history; absent is the newest.
+    /// The time by which Jobs are sorted for the history limits. A Job without it counts as the newest.
     pub history_key: fn(&Job) -> Option<WallTime>,
-    /// Reasons and messages.
-    pub words: Words,
+    pub texts: EventTexts,
 }
 
 impl Profile {
@@ -61,34 +66,34 @@ impl Profile {
     }
 }
 
-/// A reason and the message that goes with it.
-pub(super) type Said = (&'static str, String);
+/// The reason and the message of an event.
+pub(super) type ReasonAndMessage = (&'static str, String);
 
-/// Events that differ between the two. Those with equal words are written where they happen.
-pub(super) struct Words {
+/// The texts of the events that differ between the two controllers. Identical texts are written where they are emitted.
+pub(super) struct EventTexts {
     pub saw_completed: fn(&Job, Finish) -> String,
-    pub unknown_job: fn(&Job) -> Said,
-    /// Type and reason of the event when an entry of `active` is dropped.
+    pub unknown_job: fn(&Job) -> ReasonAndMessage,
+    /// The type and reason of the event for an entry that is dropped from `status.active`.
     pub stale_entry: (EventType, &'static str),
     pub gone_from_active: fn(&ObjectReference) -> String,
     pub deleted: fn(name: &str) -> String,
     pub failed_delete: fn(name: &str, error: &str) -> String,
-    pub bad_zone: fn(zone: &str, error: &str) -> Said,
+    pub bad_zone: fn(zone: &str, error: &str) -> ReasonAndMessage,
     pub never_fires: fn(schedule: &str, error: &str) -> String,
     pub unsupported_schedule: fn(schedule: &str) -> String,
-    /// Skipped by Forbid: type, reason, message.
+    /// The type, reason and message of the event for a run that Forbid blocks.
     pub forbidden: (EventType, &'static str, &'static str),
-    /// Said before active Jobs are replaced, if anything is.
+    /// The reason and message of the event that precedes the deletions for Replace, if the controller emits one.
     pub replacing: Option<(&'static str, &'static str)>,
     pub created: fn(namespace: &str, cronjob: &str, job: &str) -> String,
     pub failed_create: fn(error: &str) -> String,
-    /// Said when the namespace is terminating, if anything is.
-    pub namespace_terminating: Option<fn(namespace: &str) -> Said>,
-    /// Text of the error when the existing Job of the name could not be fetched.
+    /// The event for a terminating namespace, if the controller emits one.
+    pub namespace_terminating: Option<fn(namespace: &str) -> ReasonAndMessage>,
+    /// The error message for a failed GET of the existing Job after `AlreadyExists`.
     pub existing_not_fetched: fn(not_found: bool, error: &str) -> String,
 }
 
-/// The row of a flavor.
+/// The profile of the upstream controller for `flavor`.
 pub(super) fn profile(flavor: Flavor) -> &'static Profile {
     match flavor {
         Flavor::Kubernetes => &KUBERNETES,
@@ -103,12 +108,12 @@ static KUBERNETES: Profile = Profile {
     upkeep_while_deleting: true,
     zone_before_suspend: true,
     bad_input_is_error: false,
-    asks_live_about_active: true,
+    gets_active_jobs_live: true,
     checks_returned_owner: false,
     adopts_finished: true,
     status_takes_annotations: true,
     history_key: |job| job.start_time,
-    words: Words {
+    texts: EventTexts {
         saw_completed: |job, finish| {
             let condition = if finish == Finish::Complete { "Complete" } else { "Failed" };
             format!("Saw completed job: {}, condition: {condition}", job.key.name)
@@ -154,12 +159,12 @@ static VOLCANO: Profile = Profile {
     upkeep_while_deleting: false,
     zone_before_suspend: false,
     bad_input_is_error: true,
-    asks_live_about_active: false,
+    gets_active_jobs_live: false,
     checks_returned_owner: true,
     adopts_finished: false,
     status_takes_annotations: false,
     history_key: |job| job.creation_time,
-    words: Words {
+    texts: EventTexts {
         saw_completed: |job, _| format!("Saw completed job: {} in active, remove", job.key.name),
         unknown_job: |job| {
             let message = format!(

@@ -1,199 +1,217 @@
-//! Tests of the rules, named after them, about what the status records of runs before history deletes their Jobs.
+//! Tests that the CronJob reconcile records each run in the status, even if a write fails, a response is lost, or the
+//! history limits delete the Job.
+//!
+//! Each test name begins with the rule in `docs/parity.md` that it checks, if there is one. Two rules concern a Job
+//! that this controller created and that the status lacks: `own-run-readopted` puts an unfinished one back into
+//! `status.active`, and `own-run-recorded` advances `lastScheduleTime` for a finished one.
+//!
+//! `at(n)` is `n` minutes after 10:00, and the CronJob runs at every full hour.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::fixtures::{Scene, at, child_of, failure, finished, reference, run};
+use super::fixtures::{Scenario, at, child_of, failure, finished, reference, run};
 use super::rule_tests::{BOTH, creates, creation};
 use crate::model::{ApiFailure, Finish, Flavor, Job, ObjectKey, Policy};
 
 #[test]
 fn own_run_recorded_though_its_job_is_gone() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 1);
-        scene.vanished = Some(at(0));
-        let ran = scene.step();
+        let mut scenario = Scenario::new(flavor, 1);
+        scenario.vanished = Some(at(0));
+        let result = scenario.reconcile();
         assert_eq!(
-            (ran.calls, ran.written.unwrap().last_schedule_time),
+            (result.calls, result.written.unwrap().last_schedule_time),
             (vec!["updateStatus ns/cj".into()], Some(at(0)))
         );
 
-        // It was of a wrong clock, which has gone back since.
-        scene.vanished = Some(at(60));
-        assert_eq!(creates(&scene.step().calls).len(), 0);
-        scene.now = at(60);
-        scene.vanished = Some(at(0));
-        assert_eq!(creates(&scene.step().calls).len(), 1);
+        // The deleted Job has a future scheduled time from a wrong clock, so that run still starts when it is due.
+        scenario.vanished = Some(at(60));
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 0);
+        scenario.now = at(60);
+        scenario.vanished = Some(at(0));
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 1);
     }
 }
 
 #[test]
-fn own_run_recorded_though_its_status_was_refused_and_nothing_shows_its_job() {
+fn own_run_recorded_though_the_status_write_failed_and_its_job_is_gone() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.failing = vec![("updateStatus ns/cj", failure("InternalError"))];
-        assert_eq!(creates(&scene.step().calls).len(), 1);
-        scene.failing.clear();
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.failing = vec![("updateStatus ns/cj", failure("InternalError"))];
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 1);
+        scenario.failing.clear();
         // The cache is as new as the Job, and does not have it.
-        (scene.shown, scene.server) = (Some("1000000"), Some(Vec::new()));
-        let ran = scene.step();
-        assert_eq!(creates(&ran.calls).len(), 0, "{:?}", ran.calls);
-        assert_eq!(ran.written.unwrap().last_schedule_time, Some(at(0)));
+        (scenario.cache_version, scenario.server) = (Some("1000000"), Some(Vec::new()));
+        let result = scenario.reconcile();
+        assert_eq!(creates(&result.calls).len(), 0, "{:?}", result.calls);
+        assert_eq!(result.written.unwrap().last_schedule_time, Some(at(0)));
     }
 }
 
 #[test]
-fn own_run_recorded_though_only_its_name_was_asked_for() {
+fn own_run_recorded_though_only_a_lookup_found_its_job() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
+        let mut scenario = Scenario::new(flavor, 0);
         let lost = ApiFailure { code: 0, message: "connection reset".into(), ..ApiFailure::default() };
-        scene.failing = vec![(creation(0).leak(), lost)];
-        assert_eq!(scene.step().reasons(), ["FailedCreate"]);
-        scene.failing.clear();
-        scene.server = Some(vec![finished(Finish::Complete, run(flavor, 0))]);
-        let ran = scene.step();
-        assert_eq!(ran.calls, [format!("getJob ns/{}", run(flavor, 0).key.name), "updateStatus ns/cj".into()]);
-        assert_eq!(ran.written.unwrap().last_schedule_time, Some(at(0)));
+        scenario.failing = vec![(creation(0).leak(), lost)];
+        assert_eq!(scenario.reconcile().reasons(), ["FailedCreate"]);
+        scenario.failing.clear();
+        scenario.server = Some(vec![finished(Finish::Complete, run(flavor, 0))]);
+        let result = scenario.reconcile();
+        assert_eq!(result.calls, [format!("getJob ns/{}", run(flavor, 0).key.name), "updateStatus ns/cj".into()]);
+        assert_eq!(result.written.unwrap().last_schedule_time, Some(at(0)));
     }
 }
 
 #[test]
 fn own_run_recorded() {
     for flavor in BOTH {
-        // The Job of 10:00 was created, its status never written, and it has finished; no history is kept.
-        let mut scene = Scene::new(flavor, 1);
-        scene.cronjob.spec.successful_limit = Some(0);
-        scene.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
-        let ran = scene.step();
-        assert_eq!(ran.calls, ["updateStatus ns/cj"]);
-        scene.cronjob.status = ran.written.unwrap();
-        assert_eq!(scene.cronjob.status.last_schedule_time, Some(at(0)));
-        assert_eq!(scene.step().calls[0], format!("deleteJob ns/{}", run(flavor, 0).key.name));
+        // The Job for 10:00 has finished, but the status write after its creation was lost. The history limit is 0.
+        let mut scenario = Scenario::new(flavor, 1);
+        scenario.cronjob.spec.successful_limit = Some(0);
+        scenario.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
+        let result = scenario.reconcile();
+        assert_eq!(result.calls, ["updateStatus ns/cj"]);
+        scenario.cronjob.status = result.written.unwrap();
+        assert_eq!(scenario.cronjob.status.last_schedule_time, Some(at(0)));
+        assert_eq!(scenario.reconcile().calls[0], format!("deleteJob ns/{}", run(flavor, 0).key.name));
     }
 }
 
 #[test]
-fn own_run_recorded_or_not_history_keeps_the_newest_alone() {
+fn own_run_recorded_keeps_only_the_newest_job_while_status_writes_fail() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.cronjob.spec.successful_limit = Some(0);
-        scene.failing = vec![("updateStatus ns/cj", failure("Forbidden"))];
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.cronjob.spec.successful_limit = Some(0);
+        scenario.failing = vec![("updateStatus ns/cj", failure("Forbidden"))];
         for hour in 0..4 {
-            scene.now = at(60 * hour);
-            let ran = scene.step();
-            let deleted = ran.calls.iter().filter(|call| call.starts_with("deleteJob")).count();
-            assert_eq!((creates(&ran.calls).len(), deleted), (1, usize::from(hour > 1)), "{flavor:?} {:?}", ran.calls);
-            scene.jobs.retain(|job| !ran.calls.contains(&format!("deleteJob {}", job.key)));
+            scenario.now = at(60 * hour);
+            let result = scenario.reconcile();
+            let deleted = result.calls.iter().filter(|call| call.starts_with("deleteJob")).count();
+            assert_eq!(
+                (creates(&result.calls).len(), deleted),
+                (1, usize::from(hour > 1)),
+                "{flavor:?} {:?}",
+                result.calls
+            );
+            scenario.jobs.retain(|job| !result.calls.contains(&format!("deleteJob {}", job.key)));
             let uid = format!("created-{}", run(flavor, 60 * hour).key.name).into();
-            scene.jobs.push(finished(Finish::Complete, Job { uid, ..run(flavor, 60 * hour) }));
+            scenario.jobs.push(finished(Finish::Complete, Job { uid, ..run(flavor, 60 * hour) }));
         }
     }
 }
 
 #[test]
-fn a_success_is_deleted_before_it_is_written_as_in_the_peers() {
+fn a_successful_job_is_deleted_before_the_status_write_as_upstream_does() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 1);
-        scene.cronjob.status.last_schedule_time = Some(at(0));
-        scene.cronjob.spec.successful_limit = Some(0);
-        scene.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
-        let ran = scene.step();
-        assert_eq!(ran.calls, [format!("deleteJob ns/{}", run(flavor, 0).key.name), "updateStatus ns/cj".into()]);
-        assert_eq!(ran.written.unwrap().last_successful_time, Some(at(0)));
-        // The process died between the two: the Job is gone, and nobody knows of its success any more.
-        scene.jobs.clear();
-        scene.memory = super::Memory::default();
-        assert!(scene.step().written.is_none());
+        let mut scenario = Scenario::new(flavor, 1);
+        scenario.cronjob.status.last_schedule_time = Some(at(0));
+        scenario.cronjob.spec.successful_limit = Some(0);
+        scenario.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
+        let result = scenario.reconcile();
+        assert_eq!(result.calls, [format!("deleteJob ns/{}", run(flavor, 0).key.name), "updateStatus ns/cj".into()]);
+        assert_eq!(result.written.unwrap().last_successful_time, Some(at(0)));
+        // The process crashed between the deletion and the write, so the success is lost with the Job.
+        scenario.jobs.clear();
+        scenario.memory = super::Memory::default();
+        assert!(scenario.reconcile().written.is_none());
     }
 }
 
 #[test]
-fn what_a_refused_status_was_to_tell_the_next_one_tells() {
+fn the_changes_of_a_failed_status_write_are_in_the_next_one() {
     for flavor in BOTH {
-        // The Job that was deleted is gone, or still stands for the sake of a finalizer.
+        // The deleted Job is either gone or still held by a finalizer.
         for is_gone in [true, false] {
-            let mut scene = Scene::new(flavor, 1);
+            let mut scenario = Scenario::new(flavor, 1);
             let job = finished(Finish::Complete, run(flavor, 0));
-            (scene.cronjob.spec.policy, scene.cronjob.spec.successful_limit) = (Policy::Forbid, Some(0));
-            scene.cronjob.status.last_schedule_time = Some(at(0));
-            scene.cronjob.status.active = vec![reference(&job)];
-            scene.jobs = vec![job];
-            scene.failing = vec![("updateStatus ns/cj", failure("Conflict"))];
-            assert!(scene.step().reasons().contains(&"SuccessfulDelete"));
-            scene.failing.clear();
-            scene.jobs.retain(|_| !is_gone);
-            scene.now = at(60);
-            let ran = scene.step();
-            assert_eq!(ran.calls, [creation(60), "updateStatus ns/cj".into()]);
-            assert_eq!(ran.reasons(), ["SuccessfulCreate"], "nothing is missing that we deleted");
-            let status = ran.written.unwrap();
+            (scenario.cronjob.spec.policy, scenario.cronjob.spec.successful_limit) = (Policy::Forbid, Some(0));
+            scenario.cronjob.status.last_schedule_time = Some(at(0));
+            scenario.cronjob.status.active = vec![reference(&job)];
+            scenario.jobs = vec![job];
+            scenario.failing = vec![("updateStatus ns/cj", failure("Conflict"))];
+            assert!(scenario.reconcile().reasons().contains(&"SuccessfulDelete"));
+            scenario.failing.clear();
+            scenario.jobs.retain(|_| !is_gone);
+            scenario.now = at(60);
+            let result = scenario.reconcile();
+            assert_eq!(result.calls, [creation(60), "updateStatus ns/cj".into()]);
+            assert_eq!(result.reasons(), ["SuccessfulCreate"], "no MissingJob for a Job that we deleted");
+            let status = result.written.unwrap();
             assert_eq!((status.last_successful_time, status.active.len()), (Some(at(0)), 1));
         }
     }
 }
 
+/// One reconcile deletes at most 50 old Jobs while a run is due.
 #[test]
 fn history_in_portions() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.cronjob.status.last_schedule_time = Some(at(-1));
-        scene.cronjob.spec.successful_limit = Some(0);
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.cronjob.status.last_schedule_time = Some(at(-1));
+        scenario.cronjob.spec.successful_limit = Some(0);
         let job = |n: i64| {
             let mut job = finished(Finish::Complete, run(flavor, -n));
             job.uid = format!("uid-{n}").into();
             job
         };
-        scene.jobs = (1..=120).map(job).collect();
-        let ran = scene.step();
-        let deletions = ran.calls.iter().filter(|call| call.starts_with("deleteJob")).count();
+        scenario.jobs = (1..=120).map(job).collect();
+        let result = scenario.reconcile();
+        let deletions = result.calls.iter().filter(|call| call.starts_with("deleteJob")).count();
         assert_eq!(deletions, 50);
-        assert_eq!(creates(&ran.calls).len(), 1, "what is due starts in the same step");
+        assert_eq!(creates(&result.calls).len(), 1, "the due run starts in the same reconcile");
     }
 }
 
 #[test]
-fn history_in_portions_goes_on_behind_those_that_cannot_be_deleted() {
+fn history_in_portions_continues_past_jobs_that_cannot_be_deleted() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 1);
-        scene.cronjob.status.last_schedule_time = Some(at(0));
-        scene.cronjob.spec.successful_limit = Some(0);
-        scene.jobs = (1..=60).map(|n| finished(Finish::Complete, run(flavor, -n))).collect();
+        let mut scenario = Scenario::new(flavor, 1);
+        scenario.cronjob.status.last_schedule_time = Some(at(0));
+        scenario.cronjob.spec.successful_limit = Some(0);
+        scenario.jobs = (1..=60).map(|n| finished(Finish::Complete, run(flavor, -n))).collect();
         let deletion = |job: &Job| format!("deleteJob {}", job.key);
-        let (newest, oldest) = scene.jobs.split_at(10);
-        let refused = |job: &Job| -> (&'static str, ApiFailure) {
+        let (newest, oldest) = scenario.jobs.split_at(10);
+        let rejected = |job: &Job| -> (&'static str, ApiFailure) {
             (deletion(job).leak(), ApiFailure { code: 403, ..ApiFailure::default() })
         };
-        scene.failing = oldest.iter().map(refused).collect();
+        scenario.failing = oldest.iter().map(rejected).collect();
         let newest: Vec<String> = newest.iter().map(deletion).collect();
-        scene.step();
-        assert_eq!(scene.step().calls[..10].iter().filter(|call| newest.contains(call)).count(), 10);
+        scenario.reconcile();
+        assert_eq!(scenario.reconcile().calls[..10].iter().filter(|call| newest.contains(call)).count(), 10);
     }
 }
 
+/// A failed deletion of an old Job does not fail the reconcile, and is retried unless the error is permanent.
 #[test]
 fn history_retried() {
     for flavor in BOTH {
-        let refused = |code| ApiFailure { code, ..ApiFailure::default() };
+        let rejected = |code| ApiFailure { code, ..ApiFailure::default() };
         let failures = [
-            (refused(0), true, 1),
-            (refused(401), true, 1),
-            (refused(409), true, 1),
-            (refused(429), true, 1),
-            (refused(503), true, 1),
-            (refused(403), false, 1),
+            (rejected(0), true, 1),
+            (rejected(401), true, 1),
+            (rejected(409), true, 1),
+            (rejected(429), true, 1),
+            (rejected(503), true, 1),
+            (rejected(403), false, 1),
             (ApiFailure::withheld(), true, 0),
         ];
-        for (failure, again, said) in failures {
-            let mut scene = Scene::new(flavor, 1);
-            scene.cronjob.status.last_schedule_time = Some(at(0));
-            scene.cronjob.spec.successful_limit = Some(0);
-            scene.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
+        for (failure, is_retried, expected_events) in failures {
+            let mut scenario = Scenario::new(flavor, 1);
+            scenario.cronjob.status.last_schedule_time = Some(at(0));
+            scenario.cronjob.spec.successful_limit = Some(0);
+            scenario.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
             let deletion: &'static str = format!("deleteJob ns/{}", run(flavor, 0).key.name).leak();
-            scene.failing = vec![(deletion, failure.clone())];
-            let outcome = scene.step().outcome;
-            let told = outcome.events.iter().filter(|event| event.reason == "FailedDelete").count();
-            assert_eq!((outcome.error, outcome.left_over.is_some(), told), (None, again, said), "{failure:?}");
+            scenario.failing = vec![(deletion, failure.clone())];
+            let outcome = scenario.reconcile().outcome;
+            let emitted = outcome.events.iter().filter(|event| event.reason == "FailedDelete").count();
+            assert_eq!(
+                (outcome.error, outcome.left_over.is_some(), emitted),
+                (None, is_retried, expected_events),
+                "{failure:?}"
+            );
         }
     }
 }
@@ -201,39 +219,39 @@ fn history_retried() {
 #[test]
 fn own_run_readopted() {
     for flavor in BOTH {
-        // The Job of 10:00 exists; that it was started was never recorded. It is 11:00 now.
-        let mut scene = Scene::new(flavor, 60);
-        scene.cronjob.spec.policy = Policy::Forbid;
-        scene.jobs = vec![run(flavor, 0)];
-        let ran = scene.step();
-        let question = format!("getJob {}", run(flavor, 0).key);
-        assert_eq!(ran.calls, ["getCronJob ns/cj".into(), question, "updateStatus ns/cj".into()]);
-        let status = ran.written.unwrap();
+        // It is 11:00. The Job for 10:00 exists, but the status never recorded it.
+        let mut scenario = Scenario::new(flavor, 60);
+        scenario.cronjob.spec.policy = Policy::Forbid;
+        scenario.jobs = vec![run(flavor, 0)];
+        let result = scenario.reconcile();
+        let lookup = format!("getJob {}", run(flavor, 0).key);
+        assert_eq!(result.calls, ["getCronJob ns/cj".into(), lookup, "updateStatus ns/cj".into()]);
+        let status = result.written.unwrap();
         assert_eq!((&*status.active[0].name, status.last_schedule_time), (&*run(flavor, 0).key.name, Some(at(0))));
         let skipped = if flavor == Flavor::Kubernetes { "JobAlreadyActive" } else { "ForbidConcurrent" };
-        assert_eq!(ran.outcome.events.iter().map(|h| h.reason).collect::<Vec<_>>(), [skipped]);
+        assert_eq!(result.outcome.events.iter().map(|event| event.reason).collect::<Vec<_>>(), [skipped]);
 
-        // A Job made by hand has a name of its own, or no annotation.
+        // A manually created Job has another name or lacks the annotation with the scheduled time.
         for manual in [Job { scheduled_time: None, ..run(flavor, 0) }, child_of(flavor, "by-hand", 0)] {
-            let mut scene = Scene::new(flavor, 60);
-            scene.cronjob.spec.policy = Policy::Forbid;
-            scene.jobs = vec![manual];
-            assert_eq!(creates(&scene.step().calls).len(), 1);
+            let mut scenario = Scenario::new(flavor, 60);
+            scenario.cronjob.spec.policy = Policy::Forbid;
+            scenario.jobs = vec![manual];
+            assert_eq!(creates(&scenario.reconcile().calls).len(), 1);
         }
     }
 }
 
 #[test]
-fn own_run_readopted_without_asking_if_no_status_tells_of_it_yet() {
+fn own_run_readopted_without_a_get_if_no_status_records_it_yet() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.failing = vec![("updateStatus ns/cj", ApiFailure { code: 504, ..ApiFailure::default() })];
-        assert_eq!(creates(&scene.step().calls).len(), 1);
-        // Nothing else is answered: what the status says of the run, it says with its entry.
-        scene.failing = vec![("getCronJob ns/cj", ApiFailure { code: 504, ..ApiFailure::default() })];
-        let ran = scene.step();
-        assert_eq!(ran.calls, ["updateStatus ns/cj"]);
-        let status = ran.written.unwrap();
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.failing = vec![("updateStatus ns/cj", ApiFailure { code: 504, ..ApiFailure::default() })];
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 1);
+        // The GET would fail, but none is needed: the status gets `lastScheduleTime` and the active entry together.
+        scenario.failing = vec![("getCronJob ns/cj", ApiFailure { code: 504, ..ApiFailure::default() })];
+        let result = scenario.reconcile();
+        assert_eq!(result.calls, ["updateStatus ns/cj"]);
+        let status = result.written.unwrap();
         assert_eq!((status.active.len(), status.last_schedule_time), (1, Some(at(0))));
     }
 }
@@ -243,139 +261,143 @@ fn own_run_readopted_only_while_the_server_has_it_running() {
     for flavor in BOTH {
         for policy in [Policy::Forbid, Policy::Replace] {
             for is_there in [true, false] {
-                // The run of 10:00 is over and left `active`; the cache of Jobs is late.
-                let mut scene = Scene::new(flavor, 60);
-                (scene.cronjob.spec.policy, scene.cronjob.status.last_schedule_time) = (policy, Some(at(0)));
-                scene.jobs = vec![run(flavor, 0)];
+                // The run for 10:00 has ended and left `status.active`, but the Job cache is stale.
+                let mut scenario = Scenario::new(flavor, 60);
+                (scenario.cronjob.spec.policy, scenario.cronjob.status.last_schedule_time) = (policy, Some(at(0)));
+                scenario.jobs = vec![run(flavor, 0)];
                 let ended = finished(Finish::Complete, run(flavor, 0));
-                scene.server = Some(if is_there { vec![ended] } else { Vec::new() });
-                let ran = scene.step();
-                let question = format!("getJob {}", run(flavor, 0).key);
-                assert_eq!(ran.calls, ["getCronJob ns/cj".into(), question, creation(60), "updateStatus ns/cj".into()]);
-                assert_eq!(ran.reasons(), ["SuccessfulCreate"]);
-                // One that is gone is not asked for again.
-                assert_eq!(scene.step().calls.is_empty(), !is_there);
+                scenario.server = Some(if is_there { vec![ended] } else { Vec::new() });
+                let result = scenario.reconcile();
+                let lookup = format!("getJob {}", run(flavor, 0).key);
+                assert_eq!(
+                    result.calls,
+                    ["getCronJob ns/cj".into(), lookup, creation(60), "updateStatus ns/cj".into()]
+                );
+                assert_eq!(result.reasons(), ["SuccessfulCreate"]);
+                // A Job that is gone is not looked up again.
+                assert_eq!(scenario.reconcile().calls.is_empty(), !is_there);
             }
         }
     }
 }
 
 #[test]
-fn own_run_readopted_not_if_it_was_found_ended_and_no_status_could_say_so() {
+fn own_run_readopted_not_if_it_has_ended_even_if_the_status_write_fails() {
     for flavor in BOTH {
-        // The run of 10:00 is over and was never recorded; the cache of Jobs is late, and the status is refused.
-        let mut scene = Scene::new(flavor, 60);
-        scene.cronjob.spec.policy = Policy::Forbid;
-        scene.jobs = vec![run(flavor, 0)];
-        scene.server = Some(vec![finished(Finish::Complete, run(flavor, 0))]);
-        scene.failing = ["updateStatus ns/cj", creation(60).leak()]
+        // The run for 10:00 has ended and was never recorded. The Job cache is stale, and the status write fails.
+        let mut scenario = Scenario::new(flavor, 60);
+        scenario.cronjob.spec.policy = Policy::Forbid;
+        scenario.jobs = vec![run(flavor, 0)];
+        scenario.server = Some(vec![finished(Finish::Complete, run(flavor, 0))]);
+        scenario.failing = ["updateStatus ns/cj", creation(60).leak()]
             .map(|call| (call, ApiFailure { code: 503, ..ApiFailure::default() }))
             .to_vec();
-        assert_eq!(creates(&scene.step().calls).len(), 1);
-        scene.failing.clear();
-        assert_eq!(creates(&scene.step().calls).len(), 1, "it holds back no other");
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 1);
+        scenario.failing.clear();
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 1, "the finished Job blocks no run");
     }
 }
 
 #[test]
-fn own_run_readopted_with_the_instant_that_it_names_where_its_minute_has_several() {
+fn own_run_readopted_with_the_exact_scheduled_time_of_its_job() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 1);
-        (scene.cronjob.spec.schedule, scene.cronjob.spec.policy) = ("@every 30s".into(), Policy::Forbid);
+        let mut scenario = Scenario::new(flavor, 1);
+        (scenario.cronjob.spec.schedule, scenario.cronjob.spec.policy) = ("@every 30s".into(), Policy::Forbid);
         let second = at(0) + TimeDelta::seconds(30);
-        let live = Arc::new(scene.cronjob.clone());
-        scene.memory.on_read(&live, live.clone(), at(1));
-        scene.memory.doubt(at(0));
-        scene.server = Some(vec![Job { scheduled_time: Some(second), ..run(flavor, 0) }]);
-        assert_eq!(scene.step().written.unwrap().last_schedule_time, Some(second));
+        let live = Arc::new(scenario.cronjob.clone());
+        scenario.memory.on_read(&live, live.clone(), at(1));
+        scenario.memory.doubt(at(0));
+        scenario.server = Some(vec![Job { scheduled_time: Some(second), ..run(flavor, 0) }]);
+        assert_eq!(scenario.reconcile().written.unwrap().last_schedule_time, Some(second));
     }
 }
 
 #[test]
-fn own_run_readopted_after_a_lost_answer() {
+fn own_run_readopted_after_a_lost_response() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.cronjob.spec.policy = Policy::Forbid;
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.cronjob.spec.policy = Policy::Forbid;
         let lost = ApiFailure { code: 0, message: "connection reset".into(), ..ApiFailure::default() };
-        scene.failing = vec![(creation(0).leak(), lost)];
-        assert_eq!(scene.step().reasons(), ["FailedCreate"]);
+        scenario.failing = vec![(creation(0).leak(), lost)];
+        assert_eq!(scenario.reconcile().reasons(), ["FailedCreate"]);
 
         // An hour later the cache does not show the Job yet, but the server has it.
-        scene.now = at(60);
-        scene.failing.clear();
-        scene.server = Some(vec![run(flavor, 0)]);
-        let ran = scene.step();
-        assert_eq!(ran.calls, [format!("getJob ns/{}", run(flavor, 0).key.name), "updateStatus ns/cj".into()]);
-        assert_eq!(ran.written.unwrap().active.len(), 1);
+        scenario.now = at(60);
+        scenario.failing.clear();
+        scenario.server = Some(vec![run(flavor, 0)]);
+        let result = scenario.reconcile();
+        assert_eq!(result.calls, [format!("getJob ns/{}", run(flavor, 0).key.name), "updateStatus ns/cj".into()]);
+        assert_eq!(result.written.unwrap().active.len(), 1);
     }
 }
 
 #[test]
-fn own_run_readopted_after_its_name_was_found_taken_and_nothing_more_was_answered() {
+fn own_run_readopted_after_already_exists_and_a_failed_get() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.cronjob.spec.policy = Policy::Forbid;
-        scene.server = Some(vec![run(flavor, 0)]);
-        let question: &'static str = format!("getJob ns/{}", run(flavor, 0).key.name).leak();
-        scene.failing = vec![(question, ApiFailure { code: 503, ..ApiFailure::default() })];
-        assert_eq!(scene.step().calls, [creation(0), question.into()]);
-        scene.now = at(60);
-        scene.failing.clear();
-        assert_eq!(creates(&scene.step().calls).len(), 0, "it runs");
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.cronjob.spec.policy = Policy::Forbid;
+        scenario.server = Some(vec![run(flavor, 0)]);
+        let lookup: &'static str = format!("getJob ns/{}", run(flavor, 0).key.name).leak();
+        scenario.failing = vec![(lookup, ApiFailure { code: 503, ..ApiFailure::default() })];
+        assert_eq!(scenario.reconcile().calls, [creation(0), lookup.into()]);
+        scenario.now = at(60);
+        scenario.failing.clear();
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 0, "the earlier Job is still running");
     }
 }
 
 #[test]
 fn a_run_found_ended_is_not_started_again_once_its_job_is_gone() {
     for flavor in BOTH {
-        let mut scene = Scene::new(flavor, 0);
-        scene.server = Some(vec![finished(Finish::Complete, run(flavor, 0))]);
-        assert_eq!(creates(&scene.step().calls).len(), 1);
-        scene.server = Some(Vec::new());
-        assert_eq!(creates(&scene.step().calls).len(), 0);
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.server = Some(vec![finished(Finish::Complete, run(flavor, 0))]);
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 1);
+        scenario.server = Some(Vec::new());
+        assert_eq!(creates(&scenario.reconcile().calls).len(), 0);
     }
 }
 
 #[test]
-fn own_run_readopted_after_a_lost_answer_also_under_the_name_that_a_webhook_gave_it() {
+fn own_run_readopted_after_a_lost_response_even_if_a_webhook_renamed_its_job() {
     for (flavor, has_ended) in BOTH.into_iter().flat_map(|flavor| [(flavor, true), (flavor, false)]) {
-        let mut scene = Scene::new(flavor, 0);
-        scene.cronjob.spec.policy = Policy::Forbid;
-        scene.cronjob.spec.successful_limit = Some(0);
+        let mut scenario = Scenario::new(flavor, 0);
+        scenario.cronjob.spec.policy = Policy::Forbid;
+        scenario.cronjob.spec.successful_limit = Some(0);
         let lost = ApiFailure { code: 0, message: "connection reset".into(), ..ApiFailure::default() };
-        scene.failing = vec![(creation(0).leak(), lost)];
-        scene.step();
-        scene.failing.clear();
+        scenario.failing = vec![(creation(0).leak(), lost)];
+        scenario.reconcile();
+        scenario.failing.clear();
         let renamed = Job { key: ObjectKey::new("ns", "renamed"), ..run(flavor, 0) };
         let job = if has_ended { finished(Finish::Complete, renamed) } else { renamed };
-        (scene.jobs, scene.server) = (vec![job.clone()], Some(vec![job]));
-        let ran = scene.step();
-        assert_eq!(creates(&ran.calls).len(), 0, "{flavor:?} {:?}", ran.calls);
-        let status = ran.written.unwrap();
+        (scenario.jobs, scenario.server) = (vec![job.clone()], Some(vec![job]));
+        let result = scenario.reconcile();
+        assert_eq!(creates(&result.calls).len(), 0, "{flavor:?} {:?}", result.calls);
+        let status = result.written.unwrap();
         assert_eq!((status.last_schedule_time, status.active.len()), (Some(at(0)), usize::from(!has_ended)));
     }
 }
 
 #[test]
-fn own_run_readopted_after_an_answer_that_leaves_open_whether_it_was_made() {
-    let refusal = |code, message: &str| ApiFailure { code, message: message.into(), ..ApiFailure::default() };
-    let open = [500, 502, 503, 504].map(|code| (refusal(code, "timed out"), true));
-    let webhook = refusal(500, "Internal error occurred: failed calling webhook");
-    let clear = [webhook, refusal(429, ""), refusal(403, ""), ApiFailure::withheld()].map(|failure| (failure, false));
+fn own_run_readopted_after_an_error_that_leaves_the_creation_uncertain() {
+    let rejection = |code, message: &str| ApiFailure { code, message: message.into(), ..ApiFailure::default() };
+    let open = [500, 502, 503, 504].map(|code| (rejection(code, "timed out"), true));
+    let webhook = rejection(500, "Internal error occurred: failed calling webhook");
+    let clear =
+        [webhook, rejection(429, ""), rejection(403, ""), ApiFailure::withheld()].map(|failure| (failure, false));
     for (failure, is_open) in open.into_iter().chain(clear) {
-        for (flavor, is_made) in BOTH.into_iter().flat_map(|flavor| [(flavor, true), (flavor, false)]) {
-            let mut scene = Scene::new(flavor, 0);
-            scene.cronjob.spec.policy = Policy::Forbid;
-            scene.failing = vec![(creation(0).leak(), failure.clone())];
-            scene.step();
+        for (flavor, was_created) in BOTH.into_iter().flat_map(|flavor| [(flavor, true), (flavor, false)]) {
+            let mut scenario = Scenario::new(flavor, 0);
+            scenario.cronjob.spec.policy = Policy::Forbid;
+            scenario.failing = vec![(creation(0).leak(), failure.clone())];
+            scenario.reconcile();
             // An hour later the cache does not show the Job yet, if there is one.
-            scene.now = at(60);
-            scene.failing.clear();
-            scene.server = Some(if is_made { vec![run(flavor, 0)] } else { Vec::new() });
-            let calls = scene.step().calls;
-            let is_asked_for = calls.contains(&format!("getJob {}", run(flavor, 0).key));
+            scenario.now = at(60);
+            scenario.failing.clear();
+            scenario.server = Some(if was_created { vec![run(flavor, 0)] } else { Vec::new() });
+            let calls = scenario.reconcile().calls;
+            let is_looked_up = calls.contains(&format!("getJob {}", run(flavor, 0).key));
             let is_held_back = creates(&calls).is_empty();
-            assert_eq!((is_asked_for, is_held_back), (is_open, is_open && is_made), "{failure:?} {calls:?}");
+            assert_eq!((is_looked_up, is_held_back), (is_open, is_open && was_created), "{failure:?} {calls:?}");
         }
     }
 }

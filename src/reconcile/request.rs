@@ -1,4 +1,6 @@
-//! The inputs and outputs of a [`Reconcile`](super::Reconcile). [`Call`] and [`Answer`] are the public subset.
+//! The inputs and outputs of a [`Reconcile`](super::Reconcile) of one CronJob. It begins with a [`Context`], exchanges
+//! [`ReconcileRequest`]s for [`ReconcileResponse`]s, and ends with a [`ReconcileReport`]. [`Call`] and [`Answer`] are
+//! the public subset of the requests and responses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +18,7 @@ use crate::plan::{Calendar, CronJobObject};
 
 const LONGEST_JOB_STATUS_WAIT: TimeDelta = TimeDelta::seconds(10);
 
-/// The length of the annotation, for the CronJob with this uid.
+/// Computes the length of the run history annotation for the CronJob with this uid.
 pub(crate) type HistorySize = fn(&History, &Uid) -> usize;
 
 /// What a reconcile needs to know about the process that runs it.
@@ -25,13 +27,13 @@ pub(crate) struct Context {
     /// The last edit of the schedule that the watch showed.
     pub(crate) edit: Option<Arc<Edit>>,
     pub(crate) calendar: Option<Arc<Calendar>>,
-    /// Without it, `pool` and `after` hold no run.
+    /// Access to other CronJobs. Without it, the annotations `pool` and `after` delay no run.
     pub(crate) coordinator: Option<Box<dyn Coordinator>>,
     pub(crate) failover: Option<Failover>,
     pub(crate) selector: CronJobSelector,
-    /// What is wrong with the receivers that the CronJob names.
+    /// Warning messages about the notification receivers that the CronJob names and that are not configured.
     pub(crate) unknown_receivers: Box<[String]>,
-    /// Without it, the history has no size limit.
+    /// Without it, the run history has no size limit.
     pub(crate) history_size: Option<HistorySize>,
     pub(crate) reads_history: bool,
     pub(crate) writes_history: bool,
@@ -60,8 +62,8 @@ impl Failover {
         self.previous_renewal.filter(|since| *since < at && at <= self.at).map(|since| since.trunc_subsecs(0))
     }
 
-    /// Until then, a Job that looks unfinished may have completed during the outage. The wait grows with the outage, so
-    /// that a routine failover delays little.
+    /// Until this time, a Job that looks unfinished may have completed during the outage. The wait grows with the
+    /// length of the outage, so that a routine failover causes little delay.
     pub(super) fn job_status_stale_until(&self) -> Option<WallTime> {
         let outage = self.at.signed_duration_since(self.previous_renewal.filter(|_| self.includes_jobs)?);
         self.at.checked_add_signed((outage / 4).min(LONGEST_JOB_STATUS_WAIT))
@@ -74,19 +76,23 @@ pub(crate) enum Protection {
     /// The Job stays long enough.
     #[default]
     None,
+    /// The Job is created with the run finalizer.
     Finalizer,
     /// The controller may be unable to remove a finalizer, so the status is written ahead of other runs.
     RecordAtOnce,
 }
 
 impl Protection {
+    /// Whether a Job of `cronjob` could be deleted within `short_ttl`. `beside_built_in` means that the built-in
+    /// CronJob controller is running too.
     pub(crate) fn is_needed(cronjob: &CronJobObject, short_ttl: Duration, beside_built_in: bool) -> bool {
         // The built-in controller deletes a finished Job whether or not its run is recorded.
         let keeps_none = [cronjob.spec.successful_limit, cronjob.spec.failed_limit].contains(&Some(0));
-        // Replace can delete the Job of a request at any time.
+        // Replace can delete the Job of a manual run or a backfill at any time.
         let is_open = |id| cronjob.history.get().progress(id).is_none_or(|progress| !progress.done);
         let has_request = cronjob.policy().requests.iter().any(|request| is_open(&request.id));
-        // The finalizer turns a deletion into one in the foreground, so that the Job keeps its slot while it has Pods.
+        // The finalizer makes a deletion behave like a foreground one, so the Job keeps its pool slot while it has
+        // Pods.
         let is_held = has_request || cronjob.policy().pool.is_some();
         let ttl_s = if is_held || beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
         ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
@@ -95,15 +101,18 @@ impl Protection {
 
 /// Why [`Reconcile::advance`](super::Reconcile::advance) has returned.
 #[derive(Debug)]
-pub(crate) enum Progress {
-    Request(Request),
-    /// The decision is made. What is added to the history now goes out with the writes that follow.
+pub(crate) enum ReconcileProgress {
+    /// The caller must send this request and pass in the response.
+    Request(ReconcileRequest),
+    /// The decisions are made. What the caller adds to the run history now is included in the writes that follow.
     Decided,
     Done,
 }
 
+/// A request to the API server. `base` is the version of the CronJob that a patch is based on, and `history` is the new
+/// value of the run history annotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Request {
+pub(crate) enum ReconcileRequest {
     GetCronJob {
         key: ObjectKey,
     },
@@ -128,8 +137,8 @@ pub(crate) enum Request {
     },
 }
 
-impl Request {
-    /// The request without our metadata; `None` if nothing is left.
+impl ReconcileRequest {
+    /// Converts to the public form, without this project's metadata. `None` for a request that has no public form.
     pub(crate) fn into_call(self) -> Option<Call> {
         Some(match self {
             Self::GetCronJob { key } => Call::GetCronJob { key },
@@ -169,13 +178,13 @@ pub(crate) struct Priority {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Response {
+pub(crate) enum ReconcileResponse {
     CronJob(Result<Arc<CronJobObject>, ApiFailure>),
     Job(Result<Arc<Job>, ApiFailure>),
     Deleted(Result<(), ApiFailure>),
 }
 
-impl From<Answer> for Response {
+impl From<Answer> for ReconcileResponse {
     fn from(answer: Answer) -> Self {
         match answer {
             Answer::CronJob(result) => Self::CronJob(result.map(|cronjob| Arc::new(CronJobObject::plain(cronjob)))),
@@ -185,10 +194,10 @@ impl From<Answer> for Response {
     }
 }
 
-/// Something to report that the upstream controllers do not report.
+/// Something that a reconcile passes to the monitor to report, and that the upstream controllers do not report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Notice {
-    /// The history has a new entry for `run`, without a cause.
+    /// The run history has a new entry for `run`. The cause of a failure is not yet filled in.
     Recorded {
         run: FinishedRun,
         job: Arc<Job>,
@@ -198,7 +207,7 @@ pub(crate) enum Notice {
         run: FinishedRun,
         job: Arc<Job>,
     },
-    /// A final outcome. `counted_before`: the previous leader has counted it in its metrics.
+    /// A run has its final outcome. `counted_before` is true if the previous leader has counted it in its metrics.
     Final {
         record: RunRecord,
         counted_before: bool,
@@ -209,23 +218,24 @@ pub(crate) enum Notice {
 
 /// Whether a CronJob can run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Validity {
+pub(crate) enum CronJobValidity {
     /// The reconcile failed before it could check.
     #[default]
     Unknown,
     Valid,
-    /// Its schedule matches no further date. Upstream calls that invalid, and users choose it to run a CronJob only by hand.
+    /// Its schedule matches no further date. Upstream treats that as invalid, but users choose it for a CronJob that
+    /// they only trigger manually.
     NeverDue,
     Invalid(InvalidReason),
 }
 
 /// The result of a reconcile.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Report {
+pub(crate) struct ReconcileReport {
     pub(crate) outcome: Outcome,
-    pub(crate) validity: Validity,
+    pub(crate) validity: CronJobValidity,
     /// When to reconcile for another reason than the next scheduled time.
     pub(crate) requeue_at: Option<WallTime>,
-    /// A run waits for the Job controller's reconciles that were queued before this time.
+    /// Set if a run waits for the Job controller to finish the reconciles that were queued before this time.
     pub(crate) awaits_backlog_before: Option<WallTime>,
 }

@@ -1,51 +1,108 @@
-//! The named deviations from the upstream controllers. Each has a row in `docs/parity.md` and a test of the same name.
+//! The named deviations of the CronJob controller from the upstream controllers. Each has a row in `docs/parity.md` and
+//! a test of the same name.
 //!
 //! [`Rule`] is public and exhaustive, so the rules about run history, finalizers, marked mode and policies have no
-//! variant. Their tests are in `tests/controllers/controller`. Nor do `deleting-job-left`, tested in `rule_tests.rs`, and
-//! `event-budget`, tested in `cluster/events`.
+//! variant. Their tests are in `tests/controllers/controller`. Nor do `deleting-job-left`, tested in `rule_tests.rs`,
+//! and `event-budget`, tested in `cluster/events`.
+//!
+//! Each entry below has the variant, the rule's name and the variant's documentation.
 
 use crate::model::named_rules;
 
 named_rules! {
-    ExactNewest "exact-newest" "The newest pending instant starts even where the peers' estimate jumps past it."
-    GetInNamespace "get-in-namespace" "A Job whose name is taken is fetched from the CronJob's namespace, never from none."
-    ForeignRequeues "foreign-requeues" "A taken name never leaves a CronJob without its timer; a foreign Job is named in a Warning ForeignJob."
-    FreedNameWakes "freed-name-wakes" "When a foreign Job under a run's name is gone, the CronJob is looked at: the run may still be owed."
-    OwnerByUid "owner-by-uid" "A Job is a child only if its controller has the CronJob's name, kind, group and uid."
-    ConsistentLiveCopy "consistent-live-copy" "One copy of the CronJob is decided on and written; a live copy, once adopted, is that copy."
-    StrangersReadOnce "strangers-read-once" "The live CronJob is read once in a step for all unfinished Jobs that active does not list, and not again for those that were told of."
-    SnapshotIteration "snapshot-iteration" "A loop over the active list runs over the list as it was at its start."
-    NoParserPanic "no-parser-panic" "A schedule on which the peers' parser panics is a parse error."
-    StatusAlwaysWritten "status-always-written" "A changed status is written after an error too, and a failed write is an error."
-    SameNameOtherUid "same-name-other-uid" "An active entry whose name now belongs to another uid is dropped as missing."
-    LateCacheAsks "late-cache-asks" "An active entry is asked about before it is dropped where the cache of Jobs is older, or has left out a Job that cannot be read."
-    NamelessEntryDropped "nameless-entry-dropped" "An active entry without a uid, or without a name and with the uid of no child, refers to nothing: it is dropped and told, without a request."
-    OnlyOwnDeleted "only-own-deleted" "Replace deletes only a Job that this CronJob controls, in its namespace; every deletion names the uid it means."
-    UnreadableJobStays "unreadable-job-stays" "An active entry whose Job cannot be read stays, with a Warning UnreadableObject, and the step goes on."
-    OwnRunReadopted "own-run-readopted" "A run of ours that the status forgot, and that the server has running, goes back into active and raises lastScheduleTime."
-    OwnRunRecorded "own-run-recorded" "A finished run of ours that the status forgot raises lastScheduleTime, before history may delete it."
-    HistoryInPortions "history-in-portions" "One step deletes 50 Jobs for history, fewer if a due run has waited for a second, more for a second at most while nothing is due; the next steps go on."
-    HistoryRetried "history-retried" "A history deletion that failed and may succeed later is tried again after a back-off of its own."
-    DeadlineZero "deadline-zero" "startingDeadlineSeconds 0 is a window of one second."
-    DeadlineSaturates "deadline-saturates" "A deadline too long for Go's Duration means never too late."
-    EveryKeepsAnchor "every-keeps-anchor" "@every with a deadline stays on the grid of its last run or creation; the window only filters."
-    MissSpeaks "miss-speaks" "Runs found only after the deadline give one Warning MissSchedule for the newest, and are counted."
-    AheadSpeaks "ahead-speaks" "A lastScheduleTime more than a minute ahead of the clock, which holds back every run, is told in a Warning."
-    BadScheduleSpeaks "bad-schedule-speaks" "A Volcano CronJob with an unparseable schedule gets UnparseableSchedule too."
-    TerminatedIsFailed "terminated-is-failed" "A Volcano Job in phase Terminated counts as failed for the history limits."
-    DeleteNotfoundOk "delete-notfound-ok" "A Job that is gone already counts as deleted, without an event."
-    MinuteTaken "minute-taken" "An instant in the minute of lastScheduleTime, whose Job's name is taken by that run, is passed over; the reason is told once."
-    StuckWalk "stuck-walk" "Where the search for the next instant stands still or goes back, it is asked again a minute later."
-    EditFloor "edit-floor" "Nothing due at or before a change of schedule or zone starts, if a replica saw the change."
-    NeverAsleep "never-asleep" "Whatever a step returns, the next due instant is known to whoever arms timers."
+    ExactNewest "exact-newest"
+        "The newest pending scheduled time starts, even where the upstream controllers' estimate misses it."
+    GetInNamespace "get-in-namespace"
+        "When a Job's name is taken, the existing Job is read from the CronJob's namespace, never without a \
+         namespace."
+    ForeignRequeues "foreign-requeues"
+        "The CronJob is requeued even if the name of its Job is taken. An unrelated Job with that name is reported in \
+         the warning event `ForeignJob`."
+    FreedNameWakes "freed-name-wakes"
+        "When an unrelated Job with the name of a run is deleted, the CronJob is enqueued, because the run may still \
+         be pending."
+    OwnerByUid "owner-by-uid"
+        "A Job belongs to a CronJob only if its controller reference has the CronJob's name, kind, group and uid."
+    ConsistentLiveCopy "consistent-live-copy"
+        "A reconcile decides on and writes a single copy of the CronJob. Once it switches from the cached copy to one \
+         from the API server, it uses only that."
+    StrangersReadOnce "strangers-read-once"
+        "If unfinished Jobs are missing from `status.active`, a reconcile reads the CronJob from the API server once \
+         for all of them, and not at all for Jobs that have already been reported."
+    SnapshotIteration "snapshot-iteration"
+        "Each entry of `status.active` is visited exactly once, even if entries are removed meanwhile."
+    NoParserPanic "no-parser-panic"
+        "A schedule on which the upstream cron parser panics is a parse error."
+    StatusAlwaysWritten "status-always-written"
+        "A changed status is written even if the reconcile has failed, and a failed write is an error."
+    SameNameOtherUid "same-name-other-uid"
+        "An entry of `status.active` whose name belongs to a Job with another uid is dropped as missing."
+    LateCacheAsks "late-cache-asks"
+        "Before an entry of `status.active` is dropped, its Job is read from the API server if the Job cache is older \
+         than the entry or could not decode the Job."
+    NamelessEntryDropped "nameless-entry-dropped"
+        "An entry of `status.active` is dropped with an event, and without reading a Job, if it has no uid, or if it \
+         has no name and its uid matches none of the CronJob's Jobs."
+    OnlyOwnDeleted "only-own-deleted"
+        "`Replace` deletes only a Job that this CronJob controls, in the CronJob's namespace. Every deletion has a \
+         uid precondition."
+    UnreadableJobStays "unreadable-job-stays"
+        "An entry of `status.active` whose Job cannot be decoded is kept, with the warning event `UnreadableObject`, \
+         and the reconcile continues."
+    OwnRunReadopted "own-run-readopted"
+        "A Job of a scheduled run that is missing from `status.active` is added again, and advances \
+         `lastScheduleTime`, once the API server confirms that it is running."
+    OwnRunRecorded "own-run-recorded"
+        "A finished run that the status does not record advances `lastScheduleTime` before the history limits may \
+         delete its Job."
+    HistoryInPortions "history-in-portions"
+        "One reconcile deletes a batch of 50 Jobs that exceed the history limits, and later reconciles delete the \
+         rest. It stops early if a due run has waited for a second, and may use up to a second to delete more if no \
+         run is due."
+    HistoryRetried "history-retried"
+        "A deletion for the history limits that fails transiently is retried with a separate backoff."
+    DeadlineZero "deadline-zero"
+        "A `startingDeadlineSeconds` of 0 allows a run to start for one second."
+    DeadlineSaturates "deadline-saturates"
+        "A `startingDeadlineSeconds` that would overflow Go's `Duration` means that no run is too late."
+    EveryKeepsAnchor "every-keeps-anchor"
+        "With a starting deadline, `@every` still counts from the last run or the CronJob's creation. The deadline \
+         only filters the scheduled times."
+    MissSpeaks "miss-speaks"
+        "Runs that are found only after their starting deadline are counted, and the newest is reported in one \
+         warning event `MissSchedule`."
+    AheadSpeaks "ahead-speaks"
+        "A `lastScheduleTime` more than a minute in the future, which delays every run, is reported in a warning \
+         event."
+    BadScheduleSpeaks "bad-schedule-speaks"
+        "A Volcano CronJob with an unparseable schedule also gets the event `UnparseableSchedule`."
+    TerminatedIsFailed "terminated-is-failed"
+        "A Volcano Job in the phase `Terminated` counts as failed for the history limits."
+    DeleteNotfoundOk "delete-notfound-ok"
+        "A Job that is already gone counts as deleted, and no event is emitted."
+    MinuteTaken "minute-taken"
+        "A scheduled time in the same minute as `lastScheduleTime` is skipped, because the earlier run has taken its \
+         Job name. An event reports this once."
+    StuckWalk "stuck-walk"
+        "If the search for the next scheduled time does not advance, it is repeated from one minute later."
+    EditFloor "edit-floor"
+        "After a change of the schedule or the time zone that a replica has observed, no run starts that was \
+         scheduled at or before the change."
+    NeverAsleep "never-asleep"
+        "Whatever the result of a reconcile, it includes the next scheduled time, so that the caller can requeue the \
+         CronJob."
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const TESTS: &str =
-        concat!(include_str!("rule_tests.rs"), include_str!("record_tests.rs"), include_str!("guard_tests.rs"));
+    const TESTS: &str = concat!(
+        include_str!("rule_tests.rs"),
+        include_str!("deadline_tests.rs"),
+        include_str!("record_tests.rs"),
+        include_str!("guard_tests.rs")
+    );
 
     #[test]
     fn every_rule_has_its_test() {

@@ -1,27 +1,33 @@
-//! One reconcile of one CronJob as a state machine: it returns a request, takes the response, and so on until it is done.
+//! [`Reconcile`], one reconcile of one CronJob as a state machine. It returns an API request, takes the response, and
+//! so on until it is done.
 //!
+//! The remaining work is a queue of tasks. Begin reading at `Reconcile::prepare`, which plans them, and at `tasks.rs`,
+//! which dispatches each to a method in another submodule. A "child" is a Job that the CronJob controls. Comments cite
+//! the rules of `docs/parity.md`, which are the deviations from the upstream controllers.
+//!
+//! Invariants:
 //! - It does no I/O and reads no clock. All decisions use the same `now`.
 //! - Nothing is in flight between two requests, so a test can interrupt it at each gap.
-//! - One copy of the CronJob (`base`) is decided on and written (rule `consistent-live-copy`).
-//! - Searches for the one run that it starts have a [`Budget`] of their own. All other searches share one.
-//! - It sends at most three requests for each Job and active entry, and a few more.
+//! - It decides on one copy of the CronJob, `base`, and bases its writes on that copy (rule `consistent-live-copy`).
+//! - Schedule searches for the one run that it starts have a [`Budget`] of their own. All other searches share one.
+//! - It sends at most three requests for each Job and each entry of `status.active`, and a few more.
 
 mod active;
 mod admission;
 mod backlog;
 mod coordination;
 mod create;
+mod deletion_budget;
+mod dry_run;
 mod entries;
-mod gates;
 mod history_handle;
 mod limits;
 mod observed;
 mod outcomes;
 mod persist;
-mod portion;
+mod preconditions;
 mod problems;
 mod recover;
-mod rehearsal;
 mod requested;
 mod skips;
 mod tasks;
@@ -34,10 +40,10 @@ use chrono::TimeDelta;
 
 use self::active::ActiveList;
 use self::backlog::Backlog;
+use self::deletion_budget::DeletionBudget;
+pub use self::deletion_budget::PORTION;
 pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::observed::GateState;
-pub use self::portion::PORTION;
-use self::portion::Portion;
 use self::tasks::Task;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
@@ -48,39 +54,40 @@ use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{
-    Context, Expiry, Failover, HistorySize, Notice, Priority, Progress, Protection, Report, Request, Response, Validity,
+    Context, CronJobValidity, Expiry, Failover, HistorySize, Notice, Priority, Protection, ReconcileProgress,
+    ReconcileReport, ReconcileRequest, ReconcileResponse,
 };
 use crate::model::{
     ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job, Reason, Role,
     RunResult, Uid, WallTime, unix_minutes,
 };
-use crate::plan::{Agenda, Budget, Calendar, CronJobObject, Mistake, Plan, RunId};
+use crate::plan::{Budget, Calendar, CronJobObject, Mistake, PendingRuns, Plan, RunId};
 use crate::schedule::Zone;
 
 /// How long a request that can be repeated later may keep a run waiting in the client's queue.
-const PATIENCE: TimeDelta = TimeDelta::seconds(1);
+const TOLERATED_DELAY: TimeDelta = TimeDelta::seconds(1);
 
-/// What is the same for every step of one controller.
+/// The settings that are the same for every reconcile of one controller.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// Which API.
+    /// Whether the controller serves the CronJobs of Kubernetes or of Volcano.
     pub flavor: Flavor,
-    /// The zone of schedules and CronJobs that name none, and of the name `Local`.
+    /// The time zone for CronJobs that specify none, and for the zone name `Local`.
     pub local_zone: Zone,
 }
 
-/// A reconcile in progress. Made by [`begin`](Self::begin), driven by [`advance`](Self::advance).
+/// A reconcile in progress. Create it with [`begin`](Self::begin), then call [`advance`](Self::advance) repeatedly.
 pub(crate) struct Reconcile<'a> {
     profile: &'static Profile,
     local: Zone,
     now: WallTime,
-    /// The latest time that the driver has passed in. Only retry delays use it.
+    /// The latest time that the caller has passed in. It is used for delays and timeouts, not to find due runs.
     time: WallTime,
     edit: Option<Arc<Edit>>,
-    /// Of `base`.
+    /// The parsed schedule and policy annotations of `base`.
     plan: Box<Plan>,
     budget: Budget,
-    /// The next run of each open request of `base`.
+    /// The next run of each open run request (a manual run or a backfill) of `base`.
     requested: Box<[RunId]>,
     failover: Option<Failover>,
     ended_jobs: Box<[Uid]>,
@@ -89,39 +96,40 @@ pub(crate) struct Reconcile<'a> {
     history_size: Option<HistorySize>,
     backlog: Backlog,
     /// When to reconcile again for work that has to wait.
-    revisit_at: Option<WallTime>,
+    requeue_at: Option<WallTime>,
     reads_history: bool,
     writes_history: bool,
     protection: Protection,
     memory: &'a mut Memory,
     coordinator: Option<Box<dyn Coordinator>>,
     cache: &'a dyn JobCache,
-    /// The CronJob as the watch shows it.
+    /// The CronJob from the watch cache.
     cached: Arc<CronJobObject>,
-    /// The copy decided on.
+    /// The copy of the CronJob that is reconciled: `cached`, or a newer one from the API server.
     base: Arc<CronJobObject>,
-    /// Its status as edited so far, but for `active`, which is the next field.
+    /// The status as edited so far, except for `status.active`, which is in the next field.
     status: CronJobStatus,
     /// `status.active` as edited so far.
     active: ActiveList,
-    /// Whether `status` is to be written; also set by edits that change nothing, as in the peers.
+    /// Whether the status needs a write. As upstream, some edits set this even if they change nothing.
     changed: bool,
-    /// Uids taken out of `active` in this step; they stay out when a live copy is adopted.
+    /// The uids that this reconcile removed from `active`. They stay removed if `base` is replaced by a live copy.
     dropped: BTreeSet<Uid>,
     children: Vec<Arc<Job>>,
-    /// The CronJob as the server showed it in this step.
+    /// The CronJob from a GET, if this reconcile has sent one.
     live: Option<Arc<CronJobObject>>,
-    /// How much history this step cleans.
-    portion: Portion,
-    /// Whether an active Job was deleted in favour of the run.
+    /// Limits how many Jobs beyond the history limits this reconcile deletes.
+    deletion_budget: DeletionBudget,
+    /// Whether an active Job was deleted to make way for the run, under Replace.
     has_replaced: bool,
     todo: VecDeque<Task>,
+    /// The task whose request is in flight.
     awaiting: Option<Task>,
-    /// Whether the peers would arm a timer for the next due instant.
-    requeue: bool,
+    /// Whether the upstream controller would requeue the CronJob for its next scheduled time.
+    upstream_requeues: bool,
     outcome: Box<Outcome>,
     notices: Vec<Notice>,
-    validity: Validity,
+    validity: CronJobValidity,
 }
 
 impl<'a> Reconcile<'a> {
@@ -170,7 +178,7 @@ impl<'a> Reconcile<'a> {
             unknown_receivers,
             history_size,
             backlog: backlog_since.map_or(Backlog::Empty, Backlog::Since),
-            revisit_at: None,
+            requeue_at: None,
             reads_history,
             writes_history,
             protection,
@@ -182,14 +190,14 @@ impl<'a> Reconcile<'a> {
             dropped: BTreeSet::new(),
             children: Vec::new(),
             live: None,
-            portion: Portion::new(now),
+            deletion_budget: DeletionBudget::new(now),
             has_replaced: false,
             todo,
             awaiting: None,
-            requeue: false,
+            upstream_requeues: false,
             outcome: Box::default(),
             notices: Vec::new(),
-            validity: Validity::Unknown,
+            validity: CronJobValidity::Unknown,
             cached,
             base,
             memory,
@@ -199,31 +207,32 @@ impl<'a> Reconcile<'a> {
         reconcile
     }
 
+    /// Collects the CronJob's Jobs, applies the writes that the caches do not show yet, and queues the remaining tasks.
     fn prepare(&mut self) {
         match self.role() {
             Role::Runs => {}
             Role::Observes => return self.observe_only(),
-            Role::Ignores => return self.let_go(),
+            Role::Ignores => return self.ignore_cronjob(),
         }
         self.memory.accept_reset(self.base.status.last_schedule_time, self.now);
         if self.base.deleting && !self.profile.upkeep_while_deleting {
             return;
         }
         let lacks_history = self.memory.runs.journal.is_blank();
-        let (children, never_shown) = self.memory.writes.children(self.cache, &self.base, self.now);
+        let (children, never_cached) = self.memory.writes.children(self.cache, &self.base, self.now);
         // Add what earlier reconciles could not write.
         let (started, success) = (self.memory.started(), self.memory.writes.unwritten_success());
         self.changed = self.status.last_schedule_time < started || self.status.last_successful_time < success;
         self.status.last_schedule_time = self.status.last_schedule_time.max(started);
         self.status.last_successful_time = self.status.last_successful_time.max(success);
-        if let Some(at) = never_shown {
+        if let Some(at) = never_cached {
             self.observe(at, Observation::Unconfirmed);
         }
         self.children = children.into_iter().filter(|job| is_child(job, &self.base, self.profile)).collect();
         self.list_active();
         self.list_unrecorded();
         self.recover_requests();
-        // Before any of them is deleted for the history limits.
+        // Record the outcomes of finished Jobs before the history limits delete any of them.
         self.children.clone().iter().for_each(|job| self.observe_end(job));
         self.drop_ended_jobs();
         if lacks_history {
@@ -231,33 +240,38 @@ impl<'a> Reconcile<'a> {
         }
         self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
         self.todo.extend(self.memory.runs.lookups().map(RunId::Scheduled).map(Task::Lookup));
-        self.todo.extend([Task::FindOverdue, Task::Requests, Task::Gates, Task::Assess, Task::Write]);
+        self.todo.extend([Task::FindOverdue, Task::RequestedRun, Task::ScheduledRun, Task::Assess, Task::Write]);
     }
 
-    /// Takes the response to the previous request, if there was one. After [`Progress::Done`], call [`Self::finish`].
-    pub(crate) fn advance(&mut self, response: Option<Response>) -> Progress {
+    /// Takes the response to the previous request, if there was one. After [`ReconcileProgress::Done`], call
+    /// [`Self::finish`].
+    pub(crate) fn advance(&mut self, response: Option<ReconcileResponse>) -> ReconcileProgress {
         if let Some(task) = self.awaiting.take() {
-            self.on_response(task, response.unwrap_or_else(|| Response::Deleted(Err(ApiFailure::no_answer()))));
+            self.on_response(
+                task,
+                response.unwrap_or_else(|| ReconcileResponse::Deleted(Err(ApiFailure::no_answer()))),
+            );
         }
         while let Some(task) = self.todo.pop_front() {
             if let Some(request) = self.start(&task) {
                 self.awaiting = Some(task);
-                return Progress::Request(request);
+                return ReconcileProgress::Request(request);
             }
             if matches!(task, Task::Assess) {
-                return Progress::Decided;
+                return ReconcileProgress::Decided;
             }
         }
-        Progress::Done
+        ReconcileProgress::Done
     }
 
-    /// [`Self::advance`] for callers without a monitor. `None` means done.
-    pub(crate) fn next_request(&mut self, mut response: Option<Response>) -> Option<Request> {
+    /// Like [`Self::advance`], but does not stop once the decisions are made. Returns `None` when the reconcile is
+    /// done.
+    pub(crate) fn next_request(&mut self, mut response: Option<ReconcileResponse>) -> Option<ReconcileRequest> {
         loop {
             match self.advance(response.take()) {
-                Progress::Request(request) => return Some(request),
-                Progress::Decided => {}
-                Progress::Done => return None,
+                ReconcileProgress::Request(request) => return Some(request),
+                ReconcileProgress::Decided => {}
+                ReconcileProgress::Done => return None,
             }
         }
     }
@@ -266,6 +280,7 @@ impl<'a> Reconcile<'a> {
         self.base.role(self.selector)
     }
 
+    /// Whether the built-in CronJob controller is running too. It then also updates the status and deletes old Jobs.
     fn is_beside_built_in(&self) -> bool {
         self.selector.is_beside_built_in()
     }
@@ -276,7 +291,7 @@ impl<'a> Reconcile<'a> {
 
     pub(crate) fn set_time(&mut self, time: WallTime) {
         self.time = time;
-        self.portion.tell_time(time);
+        self.deletion_budget.set_time(time);
     }
 
     pub(crate) fn base(&self) -> &CronJobObject {
@@ -288,15 +303,15 @@ impl<'a> Reconcile<'a> {
         &self.cached
     }
 
-    /// Whether the concurrency policy, the pool or an upstream made the run wait.
+    /// Whether the concurrency policy, the `pool` annotation or the `after` annotation made the run wait.
     pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
         let reasons = [Reason::Forbid, Reason::MaxActive, Reason::Pool, Reason::Dependency];
         reasons.into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
     }
 
-    /// When the run scheduled at `at` is meant to start.
+    /// When the run scheduled at `at` is meant to start, which is later than `at` if the CronJob has jitter.
     pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
-        self.plan.timetable().map_or(at, |timetable| timetable.start_time(at))
+        self.plan.pending_runs().map_or(at, |pending_runs| pending_runs.start_time(at))
     }
 
     pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
@@ -307,15 +322,16 @@ impl<'a> Reconcile<'a> {
         self.memory.started()
     }
 
-    /// The scheduled time for which this reconcile may still create a Job. Until it has chosen among several, the newest.
+    /// The scheduled time for which this reconcile may still create a Job. Until it has chosen among several, this
+    /// is the newest.
     pub(crate) fn pending_run(&self) -> Option<WallTime> {
         // Search from the end: thousands of Jobs may come first.
         for task in self.awaiting.iter().chain(self.todo.iter().rev()) {
             match task {
                 Task::Create(RunId::Scheduled(at)) => return Some(*at),
-                Task::Prepare | Task::Gates if self.base.deleting || self.base.spec.suspend => return None,
-                Task::Prepare | Task::Gates => {
-                    return self.timetable()?.newest_due().filter(|at| Some(*at) > self.started());
+                Task::Prepare | Task::ScheduledRun if self.base.deleting || self.base.spec.suspend => return None,
+                Task::Prepare | Task::ScheduledRun => {
+                    return self.pending_runs()?.newest_due().filter(|at| Some(*at) > self.started());
                 }
                 _ => {}
             }
@@ -325,7 +341,7 @@ impl<'a> Reconcile<'a> {
 
     /// The priority of the request that [`Self::advance`] returned last.
     pub(crate) fn priority(&self) -> Priority {
-        let soon = self.time.checked_add_signed(PATIENCE);
+        let soon = self.time.checked_add_signed(TOLERATED_DELAY);
         let records_start = self.status.last_schedule_time > self.base.status.last_schedule_time;
         let (run, give_up_at) = match self.awaiting {
             Some(Task::WriteStatus(_)) if records_start && self.protection == Protection::RecordAtOnce => {
@@ -360,42 +376,46 @@ impl<'a> Reconcile<'a> {
         Priority { run, needed_at, give_up_at, expiry, relieves_built_in }
     }
 
-    pub(crate) fn finish(&mut self) -> Report {
+    /// Returns the result, including when to reconcile again.
+    pub(crate) fn finish(&mut self) -> ReconcileReport {
         let mut outcome = std::mem::take(&mut *self.outcome);
-        let timetable = self.valid_timetable();
-        outcome.next_due = timetable.as_ref().and_then(Agenda::next_due);
-        if self.requeue && outcome.error.is_none() {
-            let wake = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
-            outcome.requeue = wake.map(|wake| wake.signed_duration_since(self.now).to_std().unwrap_or_default());
+        let pending_runs = self.valid_pending_runs();
+        outcome.next_due = pending_runs.as_ref().and_then(PendingRuns::next_due);
+        if self.upstream_requeues && outcome.error.is_none() {
+            let timer = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
+            outcome.requeue = timer.map(|timer| timer.signed_duration_since(self.now).to_std().unwrap_or_default());
         }
-        let waiting = timetable.as_ref().filter(|timetable| !self.base.spec.suspend && timetable.window().is_some());
-        let expiry = waiting.and_then(|timetable| {
-            timetable.deadline_of(timetable.candidate(&mut self.budget)?)?.checked_add_signed(WAKE_DELAY)
+        let waiting =
+            pending_runs.as_ref().filter(|pending_runs| !self.base.spec.suspend && pending_runs.window().is_some());
+        let expiry = waiting.and_then(|pending_runs| {
+            pending_runs.deadline_of(pending_runs.candidate(&mut self.budget)?)?.checked_add_signed(WAKE_DELAY)
         });
         let cleanup = self.memory.cleanup.retry_at(outcome.left_over.as_ref(), self.time);
         let retry = self.memory.runs.journal.retry_at();
-        let requeue_at = [self.revisit_at, expiry, cleanup, retry].into_iter().flatten().min();
-        Report { outcome, validity: self.validity, requeue_at, awaits_backlog_before: self.backlog.awaited() }
+        let requeue_at = [self.requeue_at, expiry, cleanup, retry].into_iter().flatten().min();
+        ReconcileReport { outcome, validity: self.validity, requeue_at, awaits_backlog_before: self.backlog.awaited() }
     }
 
-    fn valid_timetable(&self) -> Option<Agenda> {
-        self.timetable().filter(|_| self.role() == Role::Runs && !self.base.deleting)
+    /// The pending runs, if this controller runs the CronJob and the CronJob is not being deleted.
+    fn valid_pending_runs(&self) -> Option<PendingRuns> {
+        self.pending_runs().filter(|_| self.role() == Role::Runs && !self.base.deleting)
     }
 
-    /// The agenda of the controller that runs the CronJob, whichever that is.
-    fn effective_timetable(&self) -> Option<Agenda> {
+    /// The pending runs as the controller that runs the CronJob sees them. Another controller ignores our annotations.
+    fn effective_pending_runs(&self) -> Option<PendingRuns> {
         if self.role() != Role::Observes || self.base.deleting {
-            return self.valid_timetable();
+            return self.valid_pending_runs();
         }
-        Plan::of(Arc::new(self.base.without_policy()), None, self.local, self.now).agenda().ok()
+        Plan::of(Arc::new(self.base.without_policy()), None, self.local, self.now).stored_pending_runs().ok()
     }
 
-    fn timetable(&self) -> Option<Agenda> {
+    /// The pending runs according to the status as edited so far. `None` if the schedule or time zone is invalid.
+    fn pending_runs(&self) -> Option<PendingRuns> {
         let (cutoff, history) = (self.memory.schedule.cutoff(), self.memory.runs.journal.history());
-        self.plan.agenda_after(self.status.last_schedule_time, cutoff, history).ok()
+        self.plan.pending_runs_after(self.status.last_schedule_time, cutoff, history).ok()
     }
 
-    /// Goes on with another copy of the CronJob.
+    /// Replaces `base` with another copy of the CronJob, and rebuilds the plan from it.
     fn replan(&mut self, base: Arc<CronJobObject>) {
         *self.plan = plan_of(&base, self.plan.calendar().cloned(), self.local, self.now);
         (self.base, self.requested) = (base, Box::default());
@@ -409,27 +429,28 @@ impl<'a> Reconcile<'a> {
         }
     }
 
-    /// Whether a Job names this CronJob as its controller. Whether its kind and group are right as well is for [`is_child`] to say.
+    /// Whether the Job's controller owner reference has this CronJob's uid. [`is_child`] also checks its name, kind and
+    /// group.
     fn controls(&self, job: &Job) -> bool {
         job.key.namespace == self.base.key.namespace
             && job.controller.as_ref().is_some_and(|owner| owner.uid == self.base.uid)
     }
 
-    /// Ends the step with an error; what the status gained so far is still written (rule `status-always-written`).
+    /// Ends the reconcile with an error. Changes to the status are still written (rule `status-always-written`).
     fn fail(&mut self, error: StepError) {
         self.outcome.error = Some(error);
         self.stop();
     }
 
-    /// Ends the step but for the status, where the peers set no timer.
+    /// Drops all remaining tasks except the final writes. For cases in which upstream does not requeue the CronJob.
     fn stop(&mut self) {
         self.todo.clear();
         self.todo.extend([Task::Assess, Task::Write]);
     }
 
-    /// The same where the peers set a timer for the next due instant; ours is armed in any case.
+    /// Like [`Self::stop`], for cases in which upstream requeues for the next scheduled time. We requeue in both.
     fn stop_with_timer(&mut self) {
-        self.requeue = true;
+        self.upstream_requeues = true;
         self.stop();
     }
 
@@ -437,15 +458,16 @@ impl<'a> Reconcile<'a> {
         self.outcome.events.push(EventContent { event_type, reason, message, due_minutes: None });
     }
 
-    /// Emits an event that the built-in controller also emits if it is running.
+    /// Emits an event about status upkeep, unless the built-in controller is running and emits it itself.
     fn emit_upkeep(&mut self, event_type: EventType, reason: &'static str, message: String) {
         if !self.is_beside_built_in() {
             self.emit(event_type, reason, message);
         }
     }
 
-    fn revisit(&mut self, at: Option<WallTime>) {
-        self.revisit_at = self.revisit_at.into_iter().chain(at).min();
+    /// Requests another reconcile no later than `at`.
+    fn requeue_by(&mut self, at: Option<WallTime>) {
+        self.requeue_at = self.requeue_at.into_iter().chain(at).min();
     }
 
     fn emit_for_run(&mut self, event_type: EventType, reason: &'static str, message: String, at: WallTime) {
@@ -453,7 +475,7 @@ impl<'a> Reconcile<'a> {
         self.outcome.events.push(EventContent { event_type, reason, message, due_minutes });
     }
 
-    fn note(&mut self, result: RunResult) {
+    fn count_result(&mut self, result: RunResult) {
         self.outcome.results.push(result);
     }
 
@@ -461,7 +483,7 @@ impl<'a> Reconcile<'a> {
         self.active.holds(uid)
     }
 
-    /// Takes a uid out of `active`; the status counts as changed even if it wasn't in, as in the peers.
+    /// Removes a uid from `active`. As upstream, the status counts as changed even if the uid was not listed.
     fn drop_active(&mut self, uid: &Uid) {
         self.active.remove(uid);
         self.dropped.insert(uid.clone());
@@ -469,28 +491,28 @@ impl<'a> Reconcile<'a> {
     }
 
     /// Appends a Job to `active`.
-    fn list(&mut self, job: &Job) {
+    fn push_active(&mut self, job: &Job) {
         self.changed = true;
         self.active.push(self.profile.reference_to(job));
     }
 
     /// Lists the Job of a scheduled run as active and raises `lastScheduleTime`.
     fn add_active(&mut self, job: &Job, at: WallTime) {
-        self.list(job);
-        self.know_run(at);
+        self.push_active(job);
+        self.mark_started(at);
         if job.finish.is_none() {
             self.observe(at, Observation::Started { running: true });
         }
     }
 
-    /// The run of `at` has, or had, its Job: lastScheduleTime is to say so, and this actor remembers it until the server knows, even if
-    /// the Job vanishes before.
-    fn know_run(&mut self, at: WallTime) {
+    /// Records that the run scheduled at `at` has or had a Job, and advances `lastScheduleTime`. The actor remembers
+    /// the run until the API server has stored that status, even if the Job is deleted first.
+    fn mark_started(&mut self, at: WallTime) {
         if self.status.last_schedule_time < Some(at) {
-            let timetable = self.timetable();
+            let pending_runs = self.pending_runs();
             self.status.last_schedule_time = Some(at);
-            if let Some(timetable) = timetable {
-                self.skip_before(&timetable, at);
+            if let Some(pending_runs) = pending_runs {
+                self.skip_before(&pending_runs, at);
             }
         }
         self.changed = true;
@@ -498,10 +520,12 @@ impl<'a> Reconcile<'a> {
     }
 }
 
-/// A GET can show a new calendar annotation before the watch does. The runs wait for that calendar.
+/// Builds the plan with the `loaded` calendar. A GET can show a new calendar annotation before the watch does; the runs
+/// then wait until that calendar is loaded.
 fn plan_of(cronjob: &Arc<CronJobObject>, loaded: Option<Arc<Calendar>>, local: Zone, now: WallTime) -> Plan {
     let unloaded = |key| Arc::new(Calendar::unusable(key, None, Mistake::new("is not loaded yet", "wait a moment")));
-    let calendar = cronjob.calendar().map(|key| loaded.filter(|it| it.key == key).unwrap_or_else(|| unloaded(key)));
+    let calendar =
+        cronjob.calendar().map(|key| loaded.filter(|calendar| calendar.key == key).unwrap_or_else(|| unloaded(key)));
     Plan::of(cronjob.clone(), calendar, local, now)
 }
 
@@ -516,19 +540,19 @@ fn is_child(job: &Job, cronjob: &CronJob, profile: &Profile) -> bool {
         })
 }
 
-/// The group in an `apiVersion`; empty for core.
+/// The API group of an `apiVersion`, which is empty for the core group.
 fn group(api_version: &str) -> &str {
     api_version.rsplit_once('/').map_or("", |(group, _)| group)
 }
 
-fn cronjob_of(response: Response) -> Result<Arc<CronJobObject>, ApiFailure> {
-    if let Response::CronJob(result) = response { result } else { Err(ApiFailure::no_answer()) }
+fn cronjob_of(response: ReconcileResponse) -> Result<Arc<CronJobObject>, ApiFailure> {
+    if let ReconcileResponse::CronJob(result) = response { result } else { Err(ApiFailure::no_answer()) }
 }
 
-fn job_of(response: Response) -> Result<Arc<Job>, ApiFailure> {
-    if let Response::Job(result) = response { result } else { Err(ApiFailure::no_answer()) }
+fn job_of(response: ReconcileResponse) -> Result<Arc<Job>, ApiFailure> {
+    if let ReconcileResponse::Job(result) = response { result } else { Err(ApiFailure::no_answer()) }
 }
 
-fn deleted_of(response: Response) -> Result<(), ApiFailure> {
-    if let Response::Deleted(result) = response { result } else { Err(ApiFailure::no_answer()) }
+fn deleted_of(response: ReconcileResponse) -> Result<(), ApiFailure> {
+    if let ReconcileResponse::Deleted(result) = response { result } else { Err(ApiFailure::no_answer()) }
 }

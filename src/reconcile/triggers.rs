@@ -1,4 +1,5 @@
-//! Watch events that enqueue a CronJob although the upstream controllers ignore them.
+//! Predicates for the CronJob controller's watch handlers. They identify Job events that must enqueue a CronJob or be
+//! reported, although the upstream controllers ignore them.
 
 use chrono::TimeDelta;
 
@@ -6,7 +7,7 @@ use super::finalizer::owns;
 use crate::model::{Adoption, CronJob, EventContent, EventType, Job, JobObject, ObjectKey, WallTime};
 use crate::plan::CronJobObject;
 
-/// The CronJob whose runs have names like `job`.
+/// The key of the CronJob whose Jobs have names like `job`, that is, `CRONJOB-SUFFIX`.
 pub(crate) fn named_after(job: &ObjectKey) -> Option<ObjectKey> {
     job.name.rsplit_once('-').map(|(cronjob, _)| ObjectKey::new(job.namespace.clone(), cronjob))
 }
@@ -28,16 +29,17 @@ pub(crate) fn needs_relist_check(cronjob: &CronJob) -> bool {
     !cronjob.status.active.is_empty()
 }
 
-/// The scheduled time of a deleted Job that is the only proof of its run. `owner` is the cached CronJob of the owner's
-/// name. A time in the future comes from a wrong clock, and that run is still wanted.
+/// The scheduled time of a deleted Job whose run the CronJob's status does not record. `owner` is the cached CronJob
+/// with the owner's name, and `has_synced` is whether that cache has synced. A time in the future is ignored: it comes
+/// from a wrong clock, and that run should still start.
 pub(crate) fn unrecorded_run(job: &Job, owner: Option<&CronJob>, has_synced: bool, now: WallTime) -> Option<WallTime> {
     let at = job.run_of(&job.controller.as_ref()?.name).filter(|at| *at <= now)?;
     let owner = owner.filter(|owner| owns(owner, job));
     owner.map_or(!has_synced, |owner| owner.status.last_schedule_time < Some(at)).then_some(at)
 }
 
-/// The Warning for a new Job of a marked CronJob that this controller did not create. A Job that is not new may be from
-/// before the adoption.
+/// The Warning for a new Job of an adopted CronJob that this controller did not create. An older Job gets none, because
+/// it may date from before the adoption.
 pub(crate) fn started_by_another(cronjob: &CronJobObject, job: &JobObject, now: WallTime) -> Option<EventContent> {
     let is_new = now.signed_duration_since(job.creation_time?) < TimeDelta::minutes(1);
     let is_run = || owns(cronjob, job) && job.run_of(&cronjob.key.name).is_some();

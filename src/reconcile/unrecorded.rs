@@ -33,8 +33,8 @@ fn is_missing_from_active(status: &CronJobStatus, job: &Job) -> bool {
     job.finish.is_none() && !job.deleting && status.active.iter().all(|entry| entry.uid != job.uid)
 }
 
-/// What to tell users if `job` is an unfinished run of `cronjob` that `status.active` lacks. `now` is no later than when
-/// the CronJob was read.
+/// The warning for users if `job` is an unfinished run of `cronjob` that `status.active` lacks. `now` must be no later
+/// than the time at which the CronJob was read.
 pub(crate) fn unlisted_job_warning(cronjob: &CronJob, job: &Job, now: WallTime) -> Option<String> {
     let scheduled = scheduled_run(cronjob, job)?;
     if !is_missing_from_active(&cronjob.status, job) || now - job.creation_time? < LISTED_WITHIN {

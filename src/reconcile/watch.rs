@@ -1,4 +1,5 @@
-//! What a watch event means: which keys go into the queue, and what is said. Pure, for both controllers.
+//! The CronJob controller's watch event handlers, as pure functions. Each returns the keys to enqueue and the events to
+//! emit, for both Kubernetes and Volcano CronJobs.
 
 use std::time::Duration;
 
@@ -8,23 +9,23 @@ use super::step::Settings;
 use crate::model::{CronJob, EventContent, EventType, Flavor, Job, ObjectKey, OwnerReference, Uid, WallTime};
 use crate::plan::are_due_alike;
 
-/// Something for the work queue.
+/// An operation on the work queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Now.
+    /// Enqueue the CronJob now.
     Add(ObjectKey),
-    /// After a delay; the earlier of two delays of one key wins.
+    /// Enqueue the CronJob after a delay. If it already has a delayed entry, the earlier one wins.
     AddAfter(ObjectKey, Duration),
 }
 
-/// What a watch event leads to.
+/// What to do in response to a watch event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reaction {
-    /// For the queue, in order.
+    /// The work queue operations, in order.
     pub operations: Vec<Operation>,
-    /// To be told about the CronJob.
+    /// The events to emit on the CronJob.
     pub events: Vec<EventContent>,
-    /// Other instants are due than before: the instant for [`super::Memory::set_floor`].
+    /// The time of the edit, if it changed the scheduled times. Pass it to [`super::Memory::set_floor`].
     pub edited: Option<WallTime>,
 }
 
@@ -34,13 +35,13 @@ impl Reaction {
     }
 }
 
-/// A CronJob appeared.
+/// Handles an added CronJob by enqueuing it.
 pub fn on_cronjob_added(cronjob: &CronJob) -> Reaction {
     Reaction::add(&cronjob.key)
 }
 
-/// A CronJob changed from `old` to `new`, or a resync shows it again. A new schedule or zone is waited for, any other change is looked
-/// at at once.
+/// Handles an update of a CronJob from `old` to `new`, or a resync. After a change of the schedule or time zone, the
+/// CronJob is enqueued for its next scheduled time. After any other change it is enqueued at once.
 pub fn on_cronjob_updated(settings: Settings, old: &CronJob, new: &CronJob, now: WallTime) -> Reaction {
     let resync = old.resource_version == new.resource_version;
     if resync && settings.flavor == Flavor::Volcano {
@@ -49,7 +50,7 @@ pub fn on_cronjob_updated(settings: Settings, old: &CronJob, new: &CronJob, now:
     if old.spec.schedule == new.spec.schedule && old.spec.time_zone == new.spec.time_zone {
         return Reaction::add(&new.key);
     }
-    // Written otherwise, the same runs are due, and what is pending stays so.
+    // A different spelling of the same scheduled times is not an edit, so pending runs stay pending.
     let edited = (!are_due_alike(&old.spec, &new.spec, settings.local_zone)).then_some(now);
     let Ok(timetable) = Timetable::new(new, new.status.last_schedule_time, settings.local_zone, None, now) else {
         let message = format!("unparseable schedule for cronjob: {}", new.spec.schedule);
@@ -57,9 +58,9 @@ pub fn on_cronjob_updated(settings: Settings, old: &CronJob, new: &CronJob, now:
         let event = EventContent { event_type: EventType::Warning, reason, message, due_minutes: None };
         return Reaction { events: vec![event], edited, ..Reaction::default() };
     };
-    // A schedule that never fires has no delay; the step then says so at once.
-    let wake = timetable.next_due().and_then(|due| due.checked_add_signed(WAKE_DELAY));
-    let delay = wake.and_then(|wake| wake.signed_duration_since(now).to_std().ok()).unwrap_or_default();
+    // A schedule that never fires is enqueued without a delay, so that the reconcile reports it at once.
+    let timer = timetable.next_due().and_then(|due| due.checked_add_signed(WAKE_DELAY));
+    let delay = timer.and_then(|timer| timer.signed_duration_since(now).to_std().ok()).unwrap_or_default();
     let operation = if delay.is_zero() && settings.flavor == Flavor::Volcano {
         Operation::Add(new.key.clone())
     } else {
@@ -68,22 +69,24 @@ pub fn on_cronjob_updated(settings: Settings, old: &CronJob, new: &CronJob, now:
     Reaction { operations: vec![operation], edited, ..Reaction::default() }
 }
 
-/// The cache of CronJobs: the uid of the one of this name.
+/// Looks up the uid of a CronJob in the cache.
 pub type Owners<'a> = &'a dyn Fn(&ObjectKey) -> Option<Uid>;
 
-/// A Job appeared: its CronJob is looked at.
+/// Handles an added Job by enqueuing its CronJob.
 pub fn on_job_added(flavor: Flavor, job: &Job, owners: Owners<'_>) -> Reaction {
     reaction(resolve(flavor, job, owners))
 }
 
-/// A Job is gone: its CronJob is looked at.
+/// Handles a deleted Job by enqueuing its CronJob.
 pub fn on_job_deleted(flavor: Flavor, job: &Job, owners: Owners<'_>) -> Reaction {
     on_job_added(flavor, job, owners)
 }
 
-/// A Job is gone that belongs to nobody in the cache, or to another than the CronJob after whose run it is named: that CronJob is
-/// looked at, since the run may be waiting for the name (rule `freed-name-wakes`). Not for one of Volcano that says it is that run and
-/// whose owner somebody took away: we deleted it ourselves, and its run waits for the back-off.
+/// Handles a deleted Job that has the name of a run of a CronJob that does not own it. That CronJob is enqueued,
+/// because its run may be waiting for the name (rule `freed-name-wakes`).
+///
+/// The exception is a Volcano Job that is annotated as that run but lacks the owner reference. The controller has
+/// deleted it itself, and the run must wait for the backoff.
 pub fn on_name_freed(flavor: Flavor, job: &Job, owners: Owners<'_>) -> Reaction {
     let cronjob = job.key.name.rsplit_once('-').map(|(name, _)| ObjectKey::new(job.key.namespace.clone(), name));
     let uid = cronjob.as_ref().and_then(owners);
@@ -94,7 +97,7 @@ pub fn on_name_freed(flavor: Flavor, job: &Job, owners: Owners<'_>) -> Reaction 
     reaction(cronjob.filter(|_| uid.is_some() && !is_its_own && !is_disowned))
 }
 
-/// A Job changed: its CronJob is looked at, and so is the one it belonged to before, if that is another.
+/// Handles an updated Job by enqueuing its CronJob, and also the previous one if the owner has changed.
 pub fn on_job_updated(flavor: Flavor, old: &Job, new: &Job, owners: Owners<'_>) -> Reaction {
     if old.resource_version == new.resource_version {
         return Reaction::default();
@@ -142,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_schedule_or_zone_is_waited_for_and_known_as_an_edit() {
+    fn a_new_schedule_or_zone_is_an_edit_and_enqueues_for_the_next_run() {
         for flavor in BOTH {
             let reaction = update(flavor, |new| new.spec.schedule = "30 * * * *".into());
             let delay = Duration::from_millis(25 * 60_000 + 100);
@@ -152,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_instants_written_otherwise_are_no_edit() {
+    fn another_spelling_of_the_same_scheduled_times_is_not_an_edit() {
         for flavor in BOTH {
             for zone in ["UTC", "Etc/UTC"] {
                 assert_eq!(update(flavor, |new| new.spec.time_zone = Some(zone.into())).edited, None, "{zone}");
@@ -168,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_schedule_that_does_not_parse_is_spoken_of_and_wakes_nobody() {
+    fn an_unparseable_schedule_emits_an_event_and_enqueues_nothing() {
         for flavor in BOTH {
             let reaction = update(flavor, |new| new.spec.schedule = "x".into());
             assert_eq!(reaction.events[0].message, "unparseable schedule for cronjob: x");
@@ -177,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn any_other_change_is_looked_at_at_once_and_is_no_edit() {
+    fn any_other_change_enqueues_at_once_and_is_not_an_edit() {
         for flavor in BOTH {
             let reaction = update(flavor, |new| new.spec.suspend = true);
             assert_eq!((reaction.operations, reaction.edited), (vec![Operation::Add(key())], None));
@@ -188,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_made_by_hand_is_of_no_run() {
+    fn a_manually_created_job_is_not_a_scheduled_run() {
         let job = run(Flavor::Kubernetes, 10);
         assert_eq!((job.run_of("cj"), job.run_of("other")), (Some(at(10)), None));
         assert_eq!(Job { key: ObjectKey::new("ns", "by-hand"), ..job.clone() }.run_of("cj"), None);
@@ -196,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_wakes_the_cached_cronjob_of_its_uid_only() {
+    fn a_job_enqueues_only_the_cached_cronjob_with_its_owner_uid() {
         for flavor in BOTH {
             let job = child_of(flavor, "job", 0);
             let owned_by = |uid: &'static str| on_job_added(flavor, &job, &|_| Some(uid.into())).operations;

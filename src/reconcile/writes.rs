@@ -1,4 +1,5 @@
-//! Writes of this actor that the caches may not show yet.
+//! [`PendingWrites`], the writes of one CronJob's actor that the watch caches may not show yet. They serve the purpose
+//! of expectations in Kubernetes' controllers.
 //!
 //! A pending write overrides the cache until the watch shows a version at least as new, and for at most
 //! [`BELIEVED_FOR`].
@@ -17,7 +18,7 @@ use crate::plan::CronJobObject;
 /// How long a pending write overrides a cache that does not show it.
 pub const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(10);
 
-/// The limit of created Jobs that are remembered. Normally the watch shows each within milliseconds.
+/// How many created Jobs are remembered at most. Normally the watch shows each within milliseconds.
 const MAX_CREATED: usize = 16;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,7 +41,7 @@ struct Checked(BTreeSet<Uid>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Override {
     version: Box<str>,
-    /// `None`: it is deleted.
+    /// `None` if the CronJob is deleted.
     newer: Option<Arc<CronJobObject>>,
     since: WallTime,
 }
@@ -57,8 +58,9 @@ struct Created {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Freshness {
     Current,
+    /// The cache is stale, and this copy is newer.
     Overridden(Arc<CronJobObject>),
-    /// The cache did not catch up in time, as after a restore from a backup. It counts again.
+    /// The cache did not catch up in time, as after a restore from a backup. The cached copy is used again.
     Expired,
     Deleted,
 }
@@ -78,7 +80,7 @@ impl PendingWrites {
         if is_stale { Freshness::Expired } else { Freshness::Current }
     }
 
-    /// The API server returned `newer` for a request that was based on `base`.
+    /// Records that the API server returned `newer` for a request that was based on `base`.
     pub(super) fn on_cronjob(
         &mut self,
         base: &CronJob,
@@ -86,7 +88,7 @@ impl PendingWrites {
         now: WallTime,
     ) -> Arc<CronJobObject> {
         self.success = self.success.filter(|at| newer.status.last_successful_time < Some(*at));
-        // Keep one copy of the template.
+        // Share the Job template's allocation with `base`, to save memory.
         if newer.spec.template == base.spec.template && !Arc::ptr_eq(&newer.spec.template, &base.spec.template) {
             Arc::make_mut(&mut Arc::make_mut(&mut newer).cronjob).spec.template = base.spec.template.clone();
         }
@@ -115,13 +117,13 @@ impl PendingWrites {
         cronjob: &CronJob,
         now: WallTime,
     ) -> (Vec<Arc<Job>>, Option<WallTime>) {
-        // Read before the Jobs, so that the version never claims more than the list holds.
+        // Read the version before the Jobs, so that it is never newer than the list.
         let version = if self.created.is_empty() { None } else { cache.version() };
         let mut children = cache.children(&cronjob.uid);
         if self.deleted.is_empty() && self.checked.is_none() && self.created.is_empty() {
             return (children, None);
         }
-        self.forget_shown(&children, version.as_deref(), &cronjob.status);
+        self.forget_cached(&children, version.as_deref(), &cronjob.status);
         let expired = self.created.extract_if(.., |created| !is_recent(created.since, now));
         let lost = expired.filter(|created| !created.deleted).filter_map(|created| created.job.scheduled_time).max();
         self.created.shrink_to_fit();
@@ -133,7 +135,8 @@ impl PendingWrites {
         (children, lost)
     }
 
-    fn forget_shown(&mut self, children: &[Arc<Job>], version: Option<&str>, status: &CronJobStatus) {
+    /// Forgets the writes that the cache has caught up with. `children` are the cached Jobs as of `version`.
+    fn forget_cached(&mut self, children: &[Arc<Job>], version: Option<&str>, status: &CronJobStatus) {
         let shown: BTreeSet<&Uid> = children.iter().map(|child| &child.uid).filter(|uid| self.knows(uid)).collect();
         let listed: BTreeSet<&Uid> = status.active.iter().map(|entry| &entry.uid).collect();
         let is_visible = |uid: &Uid| shown.contains(uid) || listed.contains(uid);
@@ -150,6 +153,7 @@ impl PendingWrites {
         });
     }
 
+    /// Whether anything is remembered about the Job with this uid.
     fn knows(&self, uid: &Uid) -> bool {
         let created = || self.created.iter().any(|created| created.job.uid == *uid);
         self.deleted.contains(uid) || self.was_checked(uid) || created()
@@ -184,7 +188,7 @@ impl PendingWrites {
         self.checked.as_ref().is_some_and(|checked| checked.0.contains(uid))
     }
 
-    /// Returns true the first time.
+    /// Records that the Job was checked on the API server. Returns true the first time.
     pub(super) fn on_checked(&mut self, uid: &Uid) -> bool {
         self.checked.get_or_insert_default().0.insert(uid.clone())
     }

@@ -1,4 +1,4 @@
-//! The body of an answer: bytes at once, or a watch that goes on.
+//! The body of an HTTP response: either complete bytes or the stream of a watch.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::stream::{BoxStream, Stream};
 use http_body::{Body, Frame, SizeHint};
 
-/// Body of every answer of the sandbox.
+/// The body of every response from the sandbox.
 pub struct SandboxBody {
     kind: Kind,
 }
@@ -21,13 +21,13 @@ enum Kind {
 }
 
 impl SandboxBody {
-    /// A body that is known at once.
+    /// Creates a body whose whole content is already known.
     pub fn whole(bytes: impl Into<Bytes>) -> Self {
         let bytes = bytes.into();
         Self { kind: Kind::Whole((!bytes.is_empty()).then_some(bytes)) }
     }
 
-    /// A body that lasts as long as the stream.
+    /// Creates a streaming body, which ends when `stream` ends.
     pub fn watch(stream: impl Stream<Item = Bytes> + Send + 'static) -> Self {
         Self { kind: Kind::Watch(Box::pin(stream)) }
     }

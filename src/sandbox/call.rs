@@ -1,4 +1,4 @@
-//! A request, understood: which verb on which resource, with the options that the API knows. Pure parsing, no store.
+//! Parses an HTTP request into a [`Call`]: the verb, the resource and the options. It does not access the store.
 
 use std::fmt;
 
@@ -9,24 +9,24 @@ use super::options::Options;
 use super::resources::{self, Resource};
 use super::status::Refusal;
 
-/// What a request does, in the API server's own words (as in RBAC rules and metrics).
+/// A Kubernetes API verb, as used in RBAC rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verb {
-    /// One object.
+    /// Reads one object.
     Get,
-    /// A collection.
+    /// Reads a collection.
     List,
-    /// A stream of changes.
+    /// Streams the changes to a collection.
     Watch,
-    /// A new object.
+    /// Creates an object (POST).
     Create,
-    /// PUT.
+    /// Replaces an object (PUT).
     Update,
-    /// PATCH.
+    /// Patches an object (PATCH).
     Patch,
-    /// One object goes.
+    /// Deletes one object.
     Delete,
-    /// All selected objects go.
+    /// Deletes all objects that the selectors match.
     DeleteCollection,
 }
 
@@ -64,7 +64,7 @@ pub enum Subresource {
 }
 
 impl Subresource {
-    /// As it stands in a path; empty for the object itself.
+    /// Returns the subresource's path segment, which is empty for the object itself.
     pub fn name(self) -> &'static str {
         match self {
             Self::Main => "",
@@ -74,10 +74,10 @@ impl Subresource {
     }
 }
 
-/// In which form the client wants objects.
+/// The representation that the client requested with its `Accept` header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
-    /// As they are.
+    /// The complete object.
     Object,
     /// `meta.k8s.io/v1` Table, what `kubectl get` asks for.
     Table,
@@ -87,22 +87,22 @@ pub enum Form {
     MetadataList,
 }
 
-/// One request on a served resource.
+/// A parsed request for a served resource.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// What is done.
+    /// The API verb.
     pub verb: Verb,
-    /// To which kind.
+    /// The resource named in the path.
     pub resource: &'static Resource,
-    /// Namespace of the path; empty for cluster-scoped kinds and for "all namespaces".
+    /// The namespace in the path; empty for cluster-scoped resources and for all namespaces.
     pub namespace: String,
-    /// Name of the path; empty for collections.
+    /// The object name in the path; empty for collections.
     pub name: String,
-    /// Part of the object.
+    /// The subresource in the path.
     pub subresource: Subresource,
     /// Query parameters.
     pub options: Options,
-    /// Form of the answer.
+    /// The requested representation of the response.
     pub form: Form,
     /// `Content-Type` without parameters; empty if none was sent.
     pub content_type: String,
@@ -110,20 +110,21 @@ pub struct Call {
     pub body: Bytes,
 }
 
-/// Where a path leads.
+/// What a request's path refers to.
 #[derive(Debug)]
 pub enum Route {
-    /// To a resource.
+    /// A served resource.
     Resource(Box<Call>),
-    /// To something else the server may know: discovery, health, OpenAPI.
+    /// Any other path, such as discovery, health checks or OpenAPI.
     Outside,
 }
 
 impl Call {
-    /// Reads a request line and its headers. The body is filled in later by the caller.
+    /// Parses a request's method, URI and headers. The caller fills in the body afterwards.
     ///
     /// # Errors
-    /// The refusal to answer with: 404, 405, 406 or 400 for options that cannot be read.
+    /// 404 for an unknown path, 405 for an unsupported verb, 406 for an unsupported `Accept` header, and 400 or 422 for
+    /// invalid query parameters.
     pub fn parse(method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<Route, Refusal> {
         let Some(target) = Target::parse(uri.path())? else { return Ok(Route::Outside) };
         let options = Options::parse(uri)?;
@@ -174,6 +175,7 @@ impl Call {
     }
 }
 
+/// The parts of a resource path.
 struct Target<'a> {
     resource: &'static Resource,
     namespace: &'a str,
@@ -182,7 +184,7 @@ struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// `None`: not a path below a version of a group that is served.
+    /// Parses a resource path. Returns `None` if the path is not below a version of a served API group.
     fn parse(path: &'a str) -> Result<Option<Self>, Refusal> {
         let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
         let (group, version, rest) = match parts.as_slice() {
@@ -224,7 +226,7 @@ fn content_type(headers: &HeaderMap) -> String {
     text.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()
 }
 
-/// The first form among the accepted ones that the server can write.
+/// Returns the first representation in the `Accept` header that the server supports.
 fn accepted_form(headers: &HeaderMap) -> Result<Form, Refusal> {
     let Some(accept) = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()) else {
         return Ok(Form::Object);

@@ -1,30 +1,30 @@
-//! How many requests were answered, by what they asked and how they ended: what tests and benchmarks assert on.
+//! Counts requests by resource, verb and status code, for assertions in tests and benchmarks.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::sync::{Mutex, PoisonError};
 
 use super::call::{Call, Subresource, Verb};
+use crate::util::lock::Mutex;
 
-/// The code under which requests are counted whose answer never reached the client.
+/// The status code under which a request is counted if the server's response never reached the client.
 pub const NO_ANSWER: u16 = 0;
 
-/// One row of the count.
+/// The labels under which a request is counted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestKey {
     /// API group; empty for core.
     pub group: &'static str,
-    /// Plural of the resource.
+    /// The plural name of the resource.
     pub resource: &'static str,
-    /// What was asked.
+    /// The verb of the request.
     pub verb: Verb,
-    /// Of which part.
+    /// The subresource that the request addressed.
     pub subresource: Subresource,
     /// HTTP status code, or [`NO_ANSWER`].
     pub code: u16,
 }
 
-/// Counts of requests on resources since the start or the last [`Counters::reset`]. Watches count when they open.
+/// Counts of resource requests since startup or the last [`Counters::reset`]. A watch is counted when it opens.
 #[derive(Debug, Default)]
 pub struct Counters {
     rows: Mutex<BTreeMap<RequestKey, u64>>,
@@ -39,26 +39,26 @@ impl Counters {
             subresource: call.subresource,
             code,
         };
-        *self.rows.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default() += 1;
+        *self.rows.lock().entry(key).or_default() += 1;
     }
 
-    /// All rows.
+    /// Returns a copy of all counts.
     pub fn snapshot(&self) -> BTreeMap<RequestKey, u64> {
-        self.rows.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.rows.lock().clone()
     }
 
-    /// Sum of the rows for which `counts` holds.
+    /// Returns the total over the keys for which `counts` returns true.
     pub fn sum(&self, counts: impl Fn(&RequestKey) -> bool) -> u64 {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let rows = self.rows.lock();
         rows.iter().filter(|(key, _)| counts(key)).map(|(_, count)| count).sum()
     }
 
-    /// Requests of a verb on a resource, whatever their end.
+    /// Returns the number of requests with this verb on this resource, whatever their status code.
     pub fn of(&self, verb: Verb, group: &str, resource: &str) -> u64 {
         self.sum(|key| key.verb == verb && key.group == group && key.resource == resource)
     }
 
-    /// All rows as text of `/metrics`, under the name and the words of the real server.
+    /// Formats all counts for `/metrics`, with kube-apiserver's metric and label names.
     pub(super) fn exposition(&self) -> String {
         let mut text = "# TYPE apiserver_request_total counter\n".to_owned();
         for (RequestKey { group, resource, verb, subresource, code }, count) in self.snapshot() {
@@ -73,13 +73,13 @@ impl Counters {
         text
     }
 
-    /// Starts again from zero.
+    /// Resets all counts to zero.
     pub fn reset(&self) {
-        self.rows.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.rows.lock().clear();
     }
 }
 
-/// How the real server's metrics call a verb.
+/// Returns the value of the `verb` label in kube-apiserver's metrics.
 fn method(verb: Verb) -> &'static str {
     match verb {
         Verb::Get => "GET",

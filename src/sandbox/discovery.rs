@@ -1,4 +1,5 @@
-//! What a client asks before it asks for objects: health, version, discovery (aggregated and legacy), OpenAPI.
+//! Serves the endpoints that clients query before they request objects: health checks, `/version`, aggregated and
+//! legacy discovery, and OpenAPI.
 
 use http::{HeaderValue, Response, header};
 use serde_json::{Value, json};
@@ -13,41 +14,41 @@ const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGrou
 const LEGACY_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 const VERBS: [&str; 8] = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 
-/// Answers a GET of `path`, or `None` if the path is none of this room's. `accept` is the request's `Accept` header; it
-/// decides between aggregated discovery and the legacy one.
+/// Returns the response to a GET of `path`, or `None` if this module does not serve the path. `accept` is the request's
+/// `Accept` header, which selects aggregated or legacy discovery.
 pub fn respond(path: &str, accept: &str) -> Option<Response<Vec<u8>>> {
     let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
     let aggregated = accept.contains("as=APIGroupDiscoveryList") && accept.contains("v=v2;");
     match parts.as_slice() {
-        ["healthz" | "livez" | "readyz", ..] => Some(answer("text/plain; charset=utf-8", b"ok".to_vec())),
-        ["version"] => Some(json_answer(&version())),
-        ["api"] if aggregated => Some(aggregated_answer(&[""])),
-        ["apis"] if aggregated => Some(aggregated_answer(&groups())),
-        ["api"] => Some(json_answer(&json!({
+        ["healthz" | "livez" | "readyz", ..] => Some(ok_response("text/plain; charset=utf-8", b"ok".to_vec())),
+        ["version"] => Some(json_response(&version())),
+        ["api"] if aggregated => Some(aggregated_response(&[""])),
+        ["apis"] if aggregated => Some(aggregated_response(&groups())),
+        ["api"] => Some(json_response(&json!({
             "kind": "APIVersions",
             "versions": ["v1"],
             "serverAddressByClientCIDRs": [],
         }))),
         ["apis"] => {
             let groups: Vec<Value> = groups().into_iter().map(legacy_group).collect();
-            Some(json_answer(&json!({ "kind": "APIGroupList", "apiVersion": "v1", "groups": groups })))
+            Some(json_response(&json!({ "kind": "APIGroupList", "apiVersion": "v1", "groups": groups })))
         }
         ["apis", group] => groups().contains(group).then(|| {
             let mut found = legacy_group(group);
             found["kind"] = "APIGroup".into();
             found["apiVersion"] = "v1".into();
-            json_answer(&found)
+            json_response(&found)
         }),
         ["api", version] => legacy_resources("", version),
         ["apis", group, version] => legacy_resources(group, version),
         ["openapi", "v2"] if accept.contains("proto-openapi.spec.v2") => {
-            Some(answer(LEGACY_PROTOBUF, openapi::LEGACY_PROTOBUF.to_vec()))
+            Some(ok_response(LEGACY_PROTOBUF, openapi::LEGACY_PROTOBUF.to_vec()))
         }
-        ["openapi", "v2"] => Some(json_answer(&openapi::legacy())),
-        ["openapi", "v3"] => Some(json_answer(&openapi::index())),
-        ["openapi", "v3", "api", version] => openapi::document("", version).map(|document| json_answer(&document)),
+        ["openapi", "v2"] => Some(json_response(&openapi::legacy())),
+        ["openapi", "v3"] => Some(json_response(&openapi::index())),
+        ["openapi", "v3", "api", version] => openapi::document("", version).map(|document| json_response(&document)),
         ["openapi", "v3", "apis", group, version] => {
-            openapi::document(group, version).map(|document| json_answer(&document))
+            openapi::document(group, version).map(|document| json_response(&document))
         }
         _ => None,
     }
@@ -67,7 +68,7 @@ fn version() -> Value {
     })
 }
 
-/// The named groups, each once, in the order of the table.
+/// Returns the API groups other than core, without duplicates, in the order of [`RESOURCES`].
 fn groups() -> Vec<&'static str> {
     let mut groups = Vec::new();
     for resource in RESOURCES.iter().filter(|resource| !resource.group.is_empty()) {
@@ -78,20 +79,20 @@ fn groups() -> Vec<&'static str> {
     groups
 }
 
-/// Resources of a group; each group here has one version.
-pub(super) fn members(group: &str) -> impl Iterator<Item = &'static Resource> {
+/// Returns the resources of a group. Every served group has exactly one version.
+pub(super) fn group_resources(group: &str) -> impl Iterator<Item = &'static Resource> {
     RESOURCES.iter().filter(move |resource| resource.group == group)
 }
 
 fn version_of(group: &str) -> &'static str {
-    members(group).next().map_or("v1", |resource| resource.version)
+    group_resources(group).next().map_or("v1", |resource| resource.version)
 }
 
-fn aggregated_answer(groups: &[&str]) -> Response<Vec<u8>> {
+fn aggregated_response(groups: &[&str]) -> Response<Vec<u8>> {
     let items: Vec<Value> = groups
         .iter()
         .map(|group| {
-            let resources: Vec<Value> = members(group).map(aggregated_resource).collect();
+            let resources: Vec<Value> = group_resources(group).map(aggregated_resource).collect();
             json!({
                 "metadata": if group.is_empty() { json!({}) } else { json!({ "name": group }) },
                 "versions": [{ "version": version_of(group), "resources": resources, "freshness": "Current" }],
@@ -104,11 +105,11 @@ fn aggregated_answer(groups: &[&str]) -> Response<Vec<u8>> {
         "metadata": {},
         "items": items,
     });
-    answer(AGGREGATED, list.to_string().into_bytes())
+    ok_response(AGGREGATED, list.to_string().into_bytes())
 }
 
 fn aggregated_resource(resource: &Resource) -> Value {
-    // Group and version are left to the reader, who knows where it stands.
+    // An empty group and version mean those of the enclosing entry.
     let kind = json!({ "group": "", "version": "", "kind": resource.kind });
     let subresources: Vec<Value> = subresources(resource)
         .into_iter()
@@ -128,7 +129,7 @@ fn aggregated_resource(resource: &Resource) -> Value {
     found
 }
 
-/// What a resource is also called; nothing is said of what it has not.
+/// Adds `shortNames` and `categories` to a discovery entry, unless they are empty.
 fn put_names(found: &mut Value, resource: &Resource) {
     for (field, names) in [("shortNames", resource.short_names), ("categories", resource.categories)] {
         if !names.is_empty() {
@@ -137,7 +138,8 @@ fn put_names(found: &mut Value, resource: &Resource) {
     }
 }
 
-/// Namespaces are not deleted together; of custom kinds the server names the verbs in another order.
+/// Returns a resource's verbs. Namespaces have no `deletecollection`, and kube-apiserver lists the verbs of custom
+/// resources in a different order.
 fn verbs(resource: &Resource) -> Vec<&'static str> {
     if resource.custom {
         return vec!["delete", "deletecollection", "get", "list", "patch", "create", "update", "watch"];
@@ -163,9 +165,9 @@ fn legacy_group(group: &str) -> Value {
 }
 
 fn legacy_resources(group: &str, version: &str) -> Option<Response<Vec<u8>>> {
-    let first = members(group).find(|resource| resource.version == version)?;
+    let first = group_resources(group).find(|resource| resource.version == version)?;
     let mut resources = Vec::new();
-    for resource in members(group) {
+    for resource in group_resources(group) {
         let mut found = json!({
             "name": resource.plural,
             "singularName": resource.singular,
@@ -190,18 +192,18 @@ fn legacy_resources(group: &str, version: &str) -> Option<Response<Vec<u8>>> {
         "groupVersion": first.api_version(),
         "resources": resources,
     });
-    // The core's own list does not say.
+    // The core group's list has no `apiVersion`.
     if !group.is_empty() {
         list["apiVersion"] = "v1".into();
     }
-    Some(json_answer(&list))
+    Some(json_response(&list))
 }
 
-fn json_answer(body: &Value) -> Response<Vec<u8>> {
-    answer("application/json", body.to_string().into_bytes())
+fn json_response(body: &Value) -> Response<Vec<u8>> {
+    ok_response("application/json", body.to_string().into_bytes())
 }
 
-fn answer(content_type: &'static str, body: Vec<u8>) -> Response<Vec<u8>> {
+fn ok_response(content_type: &'static str, body: Vec<u8>) -> Response<Vec<u8>> {
     let mut response = Response::new(body);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
     response
@@ -247,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn health_and_version_are_there_and_other_paths_are_not_ours() {
+    fn health_and_version_are_served_and_unknown_paths_are_not() {
         assert_eq!(respond("/readyz", "").unwrap().body(), b"ok");
         assert_eq!(body("/version", "")["minor"], "37");
         for path in ["/apis/apps/v1", "/apis/nope", "/api/v2", "/openapi/v3/apis/nope/v1", "/metrics", "/"] {
@@ -256,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn the_openapi_documents_tell_kubectl_that_the_server_validates_fields() {
+    fn the_openapi_documents_advertise_server_side_field_validation() {
         let index = body("/openapi/v3", "");
         let url = index["paths"]["apis/batch/v1"]["serverRelativeURL"].as_str().unwrap();
         let path = url.split('?').next().unwrap();

@@ -1,10 +1,11 @@
-//! Two views of one store: `events.k8s.io/v1` events are core/v1 events under other field names. Stored is the core form.
+//! Converts between the two Event APIs. An `events.k8s.io/v1` Event is a core/v1 Event with other field names. The
+//! store keeps the core/v1 form, and `events.k8s.io/v1` is a view of it.
 
 use serde_json::Value;
 
 use super::resources::{Resource, stored_as};
 
-/// Field of `events.k8s.io/v1` and its counterpart in core/v1; all others are equal.
+/// The fields that are named differently, as (`events.k8s.io/v1` name, core/v1 name).
 const NAMES: [(&str, &str); 7] = [
     ("regarding", "involvedObject"),
     ("note", "message"),
@@ -15,25 +16,25 @@ const NAMES: [(&str, &str); 7] = [
     ("deprecatedCount", "count"),
 ];
 
-/// An object as its resource shows it, from the form it is stored in.
+/// Converts a stored object to the form in which `resource` serves it.
 pub fn to_view(resource: &Resource, stored: Value) -> Value {
     if !is_view(resource) {
         return stored;
     }
     let mut shown = renamed(resource, stored, |(view, core)| (core, view));
     if let Some(fields) = shown.as_object_mut() {
-        // What core events show empty this view leaves out.
+        // core/v1 includes these fields even when they are empty, but `events.k8s.io/v1` omits them.
         fields.retain(|name, value| !(matches!(&**name, "reportingController" | "reportingInstance") && value == ""));
     }
     shown
 }
 
-/// An object in the form it is stored in, from how its resource shows it.
+/// Converts an object from the form in which `resource` serves it to the stored form.
 pub fn to_stored(resource: &Resource, shown: Value) -> Value {
     if is_view(resource) { renamed(stored_as(resource), shown, |names| names) } else { shown }
 }
 
-/// Whether the resource shows objects in another form than they are stored in.
+/// Whether `resource` serves objects in a form other than the stored one.
 pub fn is_view(resource: &Resource) -> bool {
     !std::ptr::eq(resource, stored_as(resource))
 }
@@ -59,7 +60,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn what_one_view_writes_the_other_reads_and_back() {
+    fn an_event_round_trips_between_the_two_apis() {
         let view = find("events.k8s.io", "v1", "events").unwrap();
         let shown = json!({
             "kind": "Event", "apiVersion": "events.k8s.io/v1", "metadata": {"name": "x"}, "note": "hello", "reason": "R",

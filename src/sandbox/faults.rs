@@ -1,11 +1,12 @@
-//! Faults on demand, between the wire and the store: what networks, proxies and busy servers do to a client.
+//! Fault injection between the client and the store. It simulates what networks, proxies and overloaded API servers do
+//! to requests. Build a [`Fault`] from an [`Action`], and install it in [`Faults`].
 //!
 //! Invariants
-//! - A fault never changes what the store may hold, only whether, when and how often a request reaches it and what of its
-//!   effects is seen.
-//! - Everything is drawn from one seed, in the order of requests, so a run with faults repeats.
+//! - A fault never changes what the store accepts. It changes only whether, when and how often a request reaches the
+//!   store, and which of its effects the client sees.
+//! - All random choices come from one seed, in the order of the requests, so a run with faults is repeatable.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::MutexGuard;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
@@ -15,8 +16,9 @@ use tokio::time::Instant;
 use super::call::{Call, Subresource, Verb};
 use super::resources::{Resource, stored_as};
 use super::status::Refusal;
+use crate::util::lock::Mutex;
 
-/// One rule: which requests, how often, and what happens to them.
+/// A fault injection rule: which requests it matches, how often it hits them, and what happens to them.
 #[derive(Debug, Clone)]
 pub struct Fault {
     verbs: Vec<Verb>,
@@ -25,70 +27,72 @@ pub struct Fault {
     namespace: Option<String>,
     name: Option<String>,
     client: Option<String>,
-    /// Chance that a matching request is hit, 0 to 1.
+    /// The probability, from 0 to 1, that a matching request is hit.
     probability: f64,
-    /// Matching requests to let pass first.
+    /// How many more matching requests pass before the fault can hit one.
     skip: u32,
-    /// Hits left; `None` for no end.
+    /// The remaining number of hits; `None` if unlimited.
     times: Option<u32>,
     action: Action,
 }
 
-/// What happens to a request that is hit.
+/// What a fault does to a request that it hits.
 #[derive(Debug, Clone)]
 pub enum Action {
-    /// It is refused and not applied.
+    /// The request is rejected with this error and is not applied.
     Refuse(Refusal),
-    /// It is lost on the way: not applied, the connection breaks.
+    /// The request is not applied, and the connection breaks.
     LostRequest,
-    /// It is applied, but the answer is lost: the connection breaks.
+    /// The request is applied, but the connection breaks before the response is sent.
     LostAnswer,
-    /// It waits before it is applied.
+    /// The request is applied after this delay.
     Delay(Duration),
-    /// It is applied at once, the answer waits.
+    /// The request is applied at once, but the response is delayed.
     DelayAnswer(Duration),
-    /// It is applied twice; the client sees the second answer.
+    /// The request is applied twice, and the client gets the second response.
     Duplicate,
-    /// It is applied and answered, but watches of its resource do not show this write nor any later one until the release.
+    /// The request succeeds, but watches of its resource deliver neither this write nor later ones until the hold is
+    /// released.
     StaleCache(Hold),
-    /// A watch ends, without an error, this long after it began.
+    /// A watch is closed, without an error, this long after it opened.
     CutWatch(Duration),
     /// A watch opens and then sends nothing, until it ends.
     StallWatch,
-    /// A watch shows every change so much later than it happens.
+    /// A watch delivers every change with this delay.
     LagWatch(Duration),
-    /// Something else answers in the server's place: with 200, and with words of its own.
+    /// Something other than the API server, such as a proxy, responds with 200 and an unrelated JSON body. The request
+    /// is not applied.
     Impostor,
-    /// A watch answers that its revision is too old.
+    /// A watch fails with an `ERROR` event of code 410: its resource version is too old.
     ExpireWatch,
 }
 
-/// How long a cache is held back.
+/// Describes a simulated stale watch cache, which is held at one revision until it is released.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hold {
-    /// What releases it.
+    /// When the hold ends.
     pub until: Release,
-    /// Whether lists are answered from the held state too.
+    /// Whether lists are also served from the held revision.
     pub lists: bool,
 }
 
-/// What releases a held cache.
+/// When a [`Hold`] ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Release {
-    /// Time, from the write that began it.
+    /// After this time, counted from the start of the hold.
     After(Duration),
-    /// Further writes to the resource.
+    /// After this many further writes to the resource.
     Writes(u32),
-    /// Only [`crate::sandbox::Sandbox::release_cache`] or [`Faults::clear`].
+    /// Only when [`crate::sandbox::Sandbox::release_cache`] or [`Faults::clear`] is called.
     Told,
 }
 
-/// Names an installed fault.
+/// Identifies an installed fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FaultId(u64);
 
 impl Fault {
-    /// A fault that hits every request until it is narrowed.
+    /// Creates a fault that hits every request. The builder methods restrict it.
     pub fn new(action: Action) -> Self {
         Self {
             verbs: Vec::new(),
@@ -104,7 +108,8 @@ impl Fault {
         }
     }
 
-    /// Refused with a code; `retry_after_s` becomes the header `Retry-After`.
+    /// Creates a fault that rejects requests with the HTTP status `code`. `retry_after_s` becomes the `Retry-After`
+    /// header.
     pub fn refuse(code: u16, retry_after_s: Option<u32>) -> Self {
         let (reason, message) = match code {
             409 => (
@@ -124,59 +129,59 @@ impl Fault {
         Self::new(Action::Refuse(Refusal { retry_after_s, ..Refusal::new(code, reason, message) }))
     }
 
-    /// Applied but the answer was lost.
+    /// Creates a fault that applies requests but loses their responses.
     pub fn lost_answer() -> Self {
         Self::new(Action::LostAnswer)
     }
 
-    /// Stale cache after own write.
+    /// Creates a fault that hides a write, and all later ones, from watches, so that the writer's own cache is stale.
     pub fn stale_cache(until: Release) -> Self {
         Self::new(Action::StaleCache(Hold { until, lists: false }))
     }
 
-    /// Only requests with this verb (or one of several, if said again).
+    /// Matches only this verb. Call it repeatedly to match several.
     #[must_use]
     pub fn on(mut self, verb: Verb) -> Self {
         self.verbs.push(verb);
         self
     }
 
-    /// Only requests on this resource; core has the empty group.
+    /// Matches only this resource. The core group is the empty string.
     #[must_use]
     pub fn resource(mut self, group: &str, plural: &str) -> Self {
         self.resource = Some((group.to_owned(), plural.to_owned()));
         self
     }
 
-    /// Only requests on this part of objects; by default on any.
+    /// Matches only this subresource. By default the object and all its subresources match.
     #[must_use]
     pub fn subresource(mut self, subresource: Subresource) -> Self {
         self.subresource = Some(subresource);
         self
     }
 
-    /// Only requests in this namespace.
+    /// Matches only requests in this namespace.
     #[must_use]
     pub fn namespace(mut self, namespace: &str) -> Self {
         self.namespace = Some(namespace.to_owned());
         self
     }
 
-    /// Only requests on this object; of a create, the name in its body.
+    /// Matches only requests for the object of this name. For a create, the name is read from the body.
     #[must_use]
     pub fn name(mut self, name: &str) -> Self {
         self.name = Some(name.to_owned());
         self
     }
 
-    /// Only requests of this client; see [`super::Sandbox::service_of`].
+    /// Matches only requests from this client; see [`super::Sandbox::service_of`].
     #[must_use]
     pub fn client(mut self, client: &str) -> Self {
         self.client = Some(client.to_owned());
         self
     }
 
-    /// Hits each matching request with this chance, 0 to 1.
+    /// Hits each matching request with this probability, from 0 to 1.
     #[must_use]
     pub fn probability(mut self, probability: f64) -> Self {
         self.probability = probability.clamp(0.0, 1.0);
@@ -190,7 +195,7 @@ impl Fault {
         self
     }
 
-    /// Ends after this many hits.
+    /// Removes the fault after this many hits.
     #[must_use]
     pub fn times(mut self, hits: u32) -> Self {
         self.times = Some(hits);
@@ -208,13 +213,13 @@ impl Fault {
             && equal(&self.client, client)
     }
 
-    fn is_spent(&self) -> bool {
+    fn is_exhausted(&self) -> bool {
         self.times == Some(0)
     }
 
-    /// Counts a matching request; whether it is hit.
+    /// Counts a matching request, and returns whether the fault hits it.
     fn hits(&mut self, rng: &mut StdRng) -> bool {
-        if self.is_spent() {
+        if self.is_exhausted() {
             return false;
         }
         if self.skip > 0 {
@@ -229,9 +234,9 @@ impl Fault {
     }
 }
 
-/// A cache that is held back: nothing after `ceiling` is shown.
+/// An active hold: watches of `resource` deliver no revision after `ceiling`.
 #[derive(Debug)]
-struct Held {
+struct ActiveHold {
     resource: &'static Resource,
     ceiling: u64,
     until: Until,
@@ -242,19 +247,19 @@ struct Held {
 enum Until {
     At(Instant),
     Writes(u32),
-    Told,
+    Manual,
 }
 
-/// What of a resource may be seen now.
+/// How far the watches of a resource may currently advance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Visible {
-    /// The last revision that watches show.
+pub(super) struct Visibility {
+    /// The highest revision that watches may deliver.
     pub(super) ceiling: u64,
-    /// When to ask again.
+    /// When the ceiling will rise, if that depends on time.
     pub(super) until: Option<Instant>,
 }
 
-/// The installed faults. Takes effect with the next request; open watches notice holds and cuts at once.
+/// The installed faults. A change takes effect with the next request. Holds and cuts also affect open watches.
 #[derive(Debug)]
 pub struct Faults {
     inner: Mutex<Inner>,
@@ -265,12 +270,12 @@ struct Inner {
     rng: StdRng,
     next_id: u64,
     rules: Vec<(FaultId, Fault)>,
-    held: Vec<Held>,
-    /// Counts [`Faults::cut_watches`]; a watch that sees another number than at its start ends.
+    held: Vec<ActiveHold>,
+    /// The number of calls to [`Faults::cut_watches`]. A watch ends when this differs from the value at its start.
     cuts: u64,
     /// How often a fault hit a request.
     hits: u64,
-    /// The faults that have hit none, even if they are removed.
+    /// The faults that have never hit a request, including those that have been removed.
     unfired: Vec<(FaultId, Fault)>,
 }
 
@@ -291,7 +296,7 @@ impl Faults {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// How often a fault has hit a request so far; a request hit by two counts twice.
@@ -304,7 +309,7 @@ impl Faults {
         self.lock().unfired.iter().map(|(_, fault)| fault.clone()).collect()
     }
 
-    /// Installs a fault. Of several that hit one request, all act.
+    /// Installs a fault. If several faults hit the same request, all their actions apply.
     pub fn install(&self, fault: Fault) -> FaultId {
         let mut inner = self.lock();
         inner.next_id += 1;
@@ -314,20 +319,20 @@ impl Faults {
         id
     }
 
-    /// Removes one fault; a cache that it holds back stays held.
+    /// Removes one fault. A hold that it has set stays in effect.
     pub fn remove(&self, id: FaultId) {
         self.lock().rules.retain(|(known, _)| *known != id);
     }
 
-    /// Removes every fault and releases every held cache. Open watches may only notice with the next change; [`super::Sandbox::heal`]
-    /// wakes them as well.
+    /// Removes every fault and releases every hold. Open watches may not notice until the next write;
+    /// [`super::Sandbox::heal`] also notifies them.
     pub fn clear(&self) {
         let mut inner = self.lock();
         inner.rules.clear();
         inner.held.clear();
     }
 
-    /// What happens to this request, in the order of installation.
+    /// Returns the actions of the faults that hit this request, in the order of their installation.
     pub(super) fn decide(&self, call: &Call, client: &str) -> Vec<Action> {
         let Inner { rng, rules, hits, unfired, .. } = &mut *self.lock();
         if rules.is_empty() {
@@ -343,11 +348,11 @@ impl Faults {
         };
         let actions: Vec<Action> = rules.iter_mut().filter_map(act).collect();
         *hits += actions.len() as u64;
-        rules.retain(|(_, rule)| !rule.is_spent());
+        rules.retain(|(_, rule)| !rule.is_exhausted());
         actions
     }
 
-    /// Holds the caches of a resource back at `ceiling`; a hold that is there already stays.
+    /// Holds the watches of a resource at the revision `ceiling`. Does nothing if the resource is already held.
     pub(super) fn hold(&self, resource: &'static Resource, ceiling: u64, hold: Hold, now: Instant) {
         let resource = stored_as(resource);
         let mut inner = self.lock();
@@ -357,12 +362,12 @@ impl Faults {
         let until = match hold.until {
             Release::After(duration) => Until::At(now + duration),
             Release::Writes(writes) => Until::Writes(writes),
-            Release::Told => Until::Told,
+            Release::Told => Until::Manual,
         };
-        inner.held.push(Held { resource, ceiling, until, lists: hold.lists });
+        inner.held.push(ActiveHold { resource, ceiling, until, lists: hold.lists });
     }
 
-    /// Counts a write to a resource against holds that wait for writes.
+    /// Counts a write to `resource` toward a hold that ends after a number of writes.
     pub(super) fn on_write(&self, resource: &'static Resource) {
         let mut inner = self.lock();
         inner.held.retain_mut(|held| match &mut held.until {
@@ -374,24 +379,26 @@ impl Faults {
         });
     }
 
-    /// Releases the caches of a resource.
+    /// Releases the hold on a resource.
     pub(super) fn release(&self, resource: &'static Resource) {
         self.lock().held.retain(|held| !std::ptr::eq(held.resource, stored_as(resource)));
     }
 
-    /// What watches of a resource may show at `now`.
-    pub(super) fn visible(&self, resource: &'static Resource, now: Instant) -> Visible {
+    /// Returns how far the watches of a resource may advance at `now`.
+    pub(super) fn visible(&self, resource: &'static Resource, now: Instant) -> Visibility {
         let mut inner = self.lock();
         inner.held.retain(|held| !matches!(held.until, Until::At(at) if at <= now));
         let held = inner.held.iter().find(|held| std::ptr::eq(held.resource, stored_as(resource)));
         match held {
-            None => Visible { ceiling: u64::MAX, until: None },
-            Some(Held { ceiling, until: Until::At(at), .. }) => Visible { ceiling: *ceiling, until: Some(*at) },
-            Some(Held { ceiling, .. }) => Visible { ceiling: *ceiling, until: None },
+            None => Visibility { ceiling: u64::MAX, until: None },
+            Some(ActiveHold { ceiling, until: Until::At(at), .. }) => {
+                Visibility { ceiling: *ceiling, until: Some(*at) }
+            }
+            Some(ActiveHold { ceiling, .. }) => Visibility { ceiling: *ceiling, until: None },
         }
     }
 
-    /// The revision at which lists of a resource are answered, if held back.
+    /// Returns the revision from which lists of a resource are served, if a hold applies to lists.
     pub(super) fn list_ceiling(&self, resource: &'static Resource, now: Instant) -> Option<u64> {
         let visible = self.visible(resource, now).ceiling;
         let inner = self.lock();
@@ -408,13 +415,13 @@ impl Faults {
     }
 }
 
-/// The object a request is about: of a create, the name in its body.
+/// Returns the name of the object that a request addresses. For a create, it is read from the body.
 fn name_of(call: &Call) -> String {
     if call.verb != Verb::Create {
         return call.name.clone();
     }
     #[derive(Default, serde::Deserialize)]
-    struct Shell {
+    struct PartialObject {
         #[serde(default)]
         metadata: Metadata,
     }
@@ -423,5 +430,5 @@ fn name_of(call: &Call) -> String {
         #[serde(default)]
         name: String,
     }
-    serde_json::from_slice::<Shell>(&call.body).map(|shell| shell.metadata.name).unwrap_or_default()
+    serde_json::from_slice::<PartialObject>(&call.body).map(|object| object.metadata.name).unwrap_or_default()
 }

@@ -1,20 +1,21 @@
-//! What a server draws at random: uids and the suffixes of generated names. All of it from one seed, so that a run repeats.
+//! Generates uids and the suffixes of generated names. Both come from one seed, so that runs are repeatable.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-/// The alphabet of generated suffixes: no vowels (no words), nothing that looks like another letter.
+/// The characters of generated suffixes. There are no vowels, so that no words form, and no digits that resemble
+/// letters.
 pub(super) const SUFFIX_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 const SUFFIX_LEN: usize = 5;
 
-/// Draws uids and suffixes.
+/// A seeded generator of uids and name suffixes.
 #[derive(Debug)]
 pub struct Ids {
     rng: StdRng,
 }
 
 impl Ids {
-    /// The same seed draws the same sequence.
+    /// Creates a generator. The same seed always gives the same sequence.
     pub fn new(seed: u64) -> Self {
         Self { rng: StdRng::seed_from_u64(seed) }
     }

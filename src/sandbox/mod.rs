@@ -1,8 +1,12 @@
-//! An API server inside the process, and a stand-in for what runs the Jobs.
+//! An in-process Kubernetes API server, with simulated Job controllers and a simulated kubelet.
 //!
-//! [`Sandbox`] is the whole of it: a pure [`store`], one [`service`] in front that speaks the REST API (in the process to a
-//! `kube::Client`, over HTTP to kubectl), [`faults`] between the two, [`counters`] beside. Time comes from a [`Clock`] and
-//! random numbers from a seed, so under paused tokio time a run repeats byte for byte.
+//! Begin with [`Sandbox`], the handle to all of it. A request reaches the [`service`], either directly from a
+//! `kube::Client` or over HTTP from kubectl, and is parsed into a [`call::Call`]. It passes the injected [`faults`], is
+//! applied to the [`store`], which does no I/O, and is counted in [`counters`]. [`runner`] and [`kubelet`] simulate
+//! Jobs and Pods.
+//!
+//! Time comes from a [`Clock`] and random numbers from a seed, so with tokio's time paused a run is repeatable byte for
+//! byte.
 
 pub mod admission;
 pub mod body;
@@ -49,21 +53,22 @@ use store::Store;
 
 use crate::clock::Clock;
 
-/// Most objects that one step of the garbage collector looks at.
+/// The batch size of one garbage collection pass.
 const GC_BATCH: usize = 1000;
 
-/// What can be chosen about a sandbox.
+/// The configuration of a sandbox.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Namespaces that exist from the start, besides those of every cluster.
+    /// Namespaces to create at startup, in addition to the standard ones.
     pub namespaces: Vec<String>,
-    /// Changes that each resource's event log keeps; older revisions answer 410.
+    /// How many changes are kept for each resource. A request for an older resource version gets 410 Gone.
     pub log_limit: usize,
-    /// Wall time between steps of the garbage collector and of namespace deletion in [`Sandbox::run_background`].
+    /// The wall time between two passes of garbage collection and namespace deletion in [`Sandbox::run_background`].
     pub gc_every: Duration,
-    /// How long Events live, in wall time; as `--event-ttl` of the real server.
+    /// How long Events are kept, in wall time, like kube-apiserver's `--event-ttl`.
     pub event_ttl: Duration,
-    /// The first resource version, at least 1. Above those of an earlier server at the same address, watches of that one answer 410.
+    /// The first resource version, at least 1. If it is higher than those of an earlier server at the same address,
+    /// watches that resume from that server's versions get 410 Gone.
     pub first_revision: u64,
 }
 
@@ -79,7 +84,7 @@ impl Default for Options {
     }
 }
 
-/// An API server in the process. Cheap to clone; clones are the same server.
+/// An in-process API server. It is cheap to clone, and all clones are the same server.
 #[derive(Debug, Clone)]
 pub struct Sandbox {
     shared: Arc<Shared>,
@@ -87,48 +92,51 @@ pub struct Sandbox {
 }
 
 impl Sandbox {
-    /// An empty server with the namespaces `default`, `kube-system`, `kube-public`, `kube-node-lease` and those of the options.
+    /// Creates an empty server with the namespaces `default`, `kube-system`, `kube-public` and `kube-node-lease`, and
+    /// those in `options`.
     pub fn new(clock: Clock, seed: u64, options: Options) -> Self {
         let shared = Arc::new(Shared::new(clock, seed, Store::new(options.log_limit, options.first_revision)));
-        let always = ["default", "kube-node-lease", "kube-public", "kube-system"];
+        let standard = ["default", "kube-node-lease", "kube-public", "kube-system"];
         shared.write(|store, moment| {
-            for name in always.into_iter().chain(options.namespaces.iter().map(String::as_str)) {
+            for name in standard.into_iter().chain(options.namespaces.iter().map(String::as_str)) {
                 store.ensure_namespace(name, moment);
             }
         });
         Self { shared, options: Arc::new(options) }
     }
 
-    /// The server as a service for HTTP requests with any body.
+    /// Returns the server as a tower service for HTTP requests.
     pub fn service(&self) -> SandboxService {
         SandboxService::new(self.shared.clone())
     }
 
-    /// The same for a client with a name: faults can be narrowed to it ([`faults::Fault::client`]), and a [`tap::Tap`] hears
-    /// who sent what.
+    /// Like [`Sandbox::service`], for a named client. Faults can be limited to that client ([`faults::Fault::client`]),
+    /// and a [`tap::Tap`] receives the name with each request.
     pub fn service_of(&self, client: &str) -> SandboxService {
-        self.service().of(client)
+        self.service().for_client(client)
     }
 
-    /// The same for other programs on other connections: faults do not touch it.
+    /// Like [`Sandbox::service_of`], but no faults are injected into its requests. It represents other programs, which
+    /// have their own connections.
     pub fn service_without_faults(&self, client: &str) -> SandboxService {
-        self.service().of(client).without_faults()
+        self.service().for_client(client).without_faults()
     }
 
-    /// Lets `tap` hear of everything from now on. One is enough for a server; whether this is the first.
+    /// Registers `tap` to observe all further writes and requests. A server has at most one tap; returns false, and
+    /// keeps the earlier one, if one is already registered.
     pub fn listen(&self, tap: Arc<dyn tap::Tap>) -> bool {
         self.shared.taps.set(tap)
     }
 
-    /// A client that talks to this server without a socket. Needs a tokio runtime around it, as every kube client does.
+    /// Returns a client that calls this server without a socket. Like every kube client, it needs a tokio runtime.
     pub fn client(&self) -> kube::Client {
         kube::Client::new(self.service(), "default")
     }
 
-    /// Serves over HTTP until `shutdown`, then ends the watches and lets other requests finish. [`server::kubeconfig`] says
-    /// how kubectl finds it.
+    /// Serves HTTP until `shutdown` is cancelled, then closes the watches and lets the other requests finish.
+    /// [`server::kubeconfig`] generates a kubeconfig for the listener's address.
     pub async fn serve(&self, listener: TcpListener, shutdown: CancellationToken) {
-        // The commands take the time from the server, whose clock may be accelerated.
+        // The CLI commands read the time from the `Date` header, because the server's clock may be accelerated.
         let clock = self.shared.clock.clone();
         let service = tower::util::MapResponse::new(self.service(), move |mut response: http::Response<_>| {
             let date = http::HeaderValue::try_from(clock.wall().format("%a, %d %b %Y %T GMT").to_string());
@@ -145,84 +153,86 @@ impl Sandbox {
         serving.await;
     }
 
-    /// Reads the store.
+    /// Calls `read` with the store locked.
     pub fn with_store<T>(&self, read: impl FnOnce(&Store) -> T) -> T {
         self.shared.read(read)
     }
 
-    /// One object as stored; `None` if it is not there.
+    /// Returns an object as it is stored, or `None` if it does not exist.
     pub fn get(&self, resource: &Resource, namespace: &str, name: &str) -> Option<Value> {
         self.shared.read(|store| store.get(resource, namespace, name))
     }
 
-    /// Stores `object` as it is, past every rule and over what has its name: as a server of another release has left it. A uid and
-    /// times are not added. Answers whether there was one of that name.
+    /// Stores `object` without defaulting or validation, as a server of another Kubernetes release might have left it.
+    /// No uid or timestamps are added. Returns true if it replaced an object of the same name.
     pub fn store_unvalidated(&self, resource: &Resource, object: &Value) -> bool {
         self.shared.write(|store, _| store.overwrite(resource, object))
     }
 
-    /// Sets what `kubectl logs` shows of a container.
+    /// Sets the text that `kubectl logs` shows for a container.
     pub fn set_log(&self, namespace: &str, pod: &str, container: &str, text: &str) {
         self.shared.write(|store, _| store.set_log(namespace, pod, container, text));
     }
 
-    /// Forgets every change up to `revision`: what resumes from before answers 410.
+    /// Discards the change history up to `revision`. A watch or list that resumes from an earlier one gets 410 Gone.
     pub fn compact(&self, revision: u64) {
         self.shared.write(|store, _| store.compact(revision));
     }
 
-    /// Counts of requests.
+    /// Returns the request counters.
     pub fn requests(&self) -> &Counters {
         &self.shared.counters
     }
 
-    /// The faults that are or will be installed.
+    /// Returns the fault injector, with which faults are installed and removed.
     pub fn faults(&self) -> &Faults {
         &self.shared.faults
     }
 
-    /// Holds the watches (and lists, if so chosen) of a resource at the present state, from now on.
+    /// Simulates a stale watch cache: watches of `resource` deliver no changes after the current revision until the
+    /// hold is released. With [`Hold::lists`], lists are served from that revision too.
     pub fn hold_cache(&self, resource: &'static Resource, hold: Hold) {
         let revision = self.shared.read(Store::revision);
         self.shared.faults.hold(resource, revision, hold, self.shared.clock.mono());
     }
 
-    /// Releases what [`Sandbox::hold_cache`] or a stale-cache fault holds back.
+    /// Releases a hold set by [`Sandbox::hold_cache`] or by a stale-cache fault.
     pub fn release_cache(&self, resource: &'static Resource) {
         self.shared.faults.release(resource);
-        self.shared.wake_all();
+        self.shared.notify_all_watches();
     }
 
     /// Ends every open watch, without an error.
     pub fn cut_watches(&self) {
         self.shared.faults.cut_watches();
-        self.shared.wake_all();
+        self.shared.notify_all_watches();
     }
 
     /// Removes every fault and releases every held cache.
     pub fn heal(&self) {
         self.shared.faults.clear();
-        self.shared.wake_all();
+        self.shared.notify_all_watches();
     }
 
-    /// One step of the garbage collector. Answers how many objects it wrote or removed; what that causes is left to the next.
+    /// Runs one garbage collection pass and returns how many objects it wrote or removed. Objects that become garbage
+    /// as a result are left to the next pass.
     pub fn gc_step(&self) -> usize {
         self.shared.write(|store, moment| store.gc_step(moment.now, GC_BATCH))
     }
 
-    /// One step of emptying namespaces that are being deleted. Answers how many objects it wrote or removed.
+    /// Runs one pass of emptying terminating namespaces. Returns how many objects it wrote or removed.
     pub fn namespace_step(&self) -> usize {
         self.shared.write(|store, moment| store.namespace_step(moment.now))
     }
 
-    /// Removes Events that nobody wrote to for the time that Events live. Answers how many.
+    /// Removes the Events that have not been written for [`Options::event_ttl`], and returns their number.
     pub fn expire_events(&self) -> usize {
         let ttl = chrono::TimeDelta::from_std(self.options.event_ttl).unwrap_or(chrono::TimeDelta::MAX);
         self.shared.write(|store, moment| store.expire_events(moment.now, ttl))
     }
 
-    /// Lets Jobs of both kinds run, as far as their statuses tell, until `cancel`. With [`RunnerOptions::job_controller`]
-    /// batch/v1 Jobs are left to a controller, and Pods run instead.
+    /// Simulates `batch/v1` and Volcano Jobs by writing their statuses, until `cancel` is cancelled. With
+    /// [`RunnerOptions::job_controller`], `batch/v1` Jobs are left to a real controller and Pods are simulated instead.
     pub async fn run_jobs(&self, options: RunnerOptions, seed: u64, cancel: CancellationToken) {
         let nodes = async {
             if options.job_controller {
@@ -232,8 +242,8 @@ impl Sandbox {
         tokio::join!(runner::run(self.shared.clone(), options, seed, cancel.clone()), nodes);
     }
 
-    /// Does in the background what a cluster does: collects garbage, empties namespaces, lets Events expire. Ends with the
-    /// token.
+    /// Runs a cluster's housekeeping until `cancel` is cancelled: garbage collection, namespace deletion and the expiry
+    /// of Events.
     pub async fn run_background(&self, cancel: CancellationToken) {
         let every = self.shared.clock.lasting(self.options.gc_every);
         loop {
@@ -243,7 +253,7 @@ impl Sandbox {
                 () = tokio::time::sleep(every) => {}
             }
             while self.gc_step() > 0 {
-                // Everybody else gets a turn between batches.
+                // Let other tasks run between batches.
                 tokio::task::yield_now().await;
             }
             self.namespace_step();

@@ -1,12 +1,16 @@
-//! OpenAPI, as little as kubectl needs: that the server validates fields itself, and which kinds there are.
+//! The minimal OpenAPI documents that kubectl needs. They list the kinds, and show that the server validates fields
+//! itself.
 //!
-//! `kubectl create` and `apply` look in v3 for one PATCH of the kind with a query parameter `fieldValidation` and then leave the
-//! validation to the server. Schemas are opaque, so `kubectl explain` prints kind and version and no fields. What is of kind List is
-//! judged by the schemas of v2, and by kubectl 1.28 and older everything is; what has none there passes, and the server validates it.
+//! `kubectl create` and `apply` look in OpenAPI v3 for a PATCH operation of the kind that has the `fieldValidation`
+//! parameter, and then leave validation to the server. The schemas are opaque, so `kubectl explain` prints the kind and
+//! version but no fields.
+//!
+//! kubectl validates a `List` against OpenAPI v2, and versions up to 1.28 do so for every object. An object without a
+//! schema there passes, so again the server validates it.
 
 use serde_json::{Map, Value, json};
 
-use super::discovery::{VERSION, members};
+use super::discovery::{VERSION, group_resources};
 use super::resources::{RESOURCES, Resource};
 
 /// `/openapi/v2`, without any schema.
@@ -14,10 +18,11 @@ pub(super) fn legacy() -> Value {
     json!({ "swagger": "2.0", "info": { "title": "Kubernetes", "version": VERSION }, "paths": {} })
 }
 
-/// The same in protobuf, the only form that kubectl reads: an `openapi.v2.Document` whose first field, a text of three bytes, is "2.0".
+/// `/openapi/v2` in protobuf, the only encoding that kubectl reads: an `openapi.v2.Document` with only its first field,
+/// the string "2.0".
 pub(super) const LEGACY_PROTOBUF: &[u8] = b"\x0a\x032.0";
 
-/// `/openapi/v3`: where the document of each group and version is. Documents never change, so neither do their hashes.
+/// `/openapi/v3`: the URL of each group version's document. The documents never change, so their hashes are constant.
 pub(super) fn index() -> Value {
     let mut paths = Map::new();
     for resource in RESOURCES {
@@ -32,7 +37,7 @@ pub(super) fn index() -> Value {
 pub(super) fn document(group: &str, version: &str) -> Option<Value> {
     let mut paths = Map::new();
     let mut schemas = Map::new();
-    for resource in members(group).filter(|resource| resource.version == version) {
+    for resource in group_resources(group).filter(|resource| resource.version == version) {
         let kind = kind(resource);
         paths.insert(item_path(resource), item(resource, &kind));
         schemas.insert(schema_name(resource), schema(resource, &kind));

@@ -1,4 +1,4 @@
-//! Query parameters of a request, and the rules that the server has for them before it looks at anything else.
+//! Parses and validates the query parameters of a request. The server does this before it reads any object.
 
 use axum::extract::Query;
 use http::Uri;
@@ -7,7 +7,7 @@ use super::admission::FieldValidation;
 use super::call::Verb;
 use super::status::{Cause, Refusal};
 
-/// Query parameters that the server reads; others are ignored, as the real server does.
+/// The supported query parameters. Others are ignored, as kube-apiserver ignores unknown ones.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
     /// `labelSelector`.
@@ -30,7 +30,7 @@ pub struct Options {
     pub bookmarks: bool,
     /// `sendInitialEvents`; `None` if not sent.
     pub initial_events: Option<bool>,
-    /// `dryRun`, every one of them.
+    /// All values of `dryRun`.
     pub dry_run: Vec<String>,
     /// `fieldValidation`; empty if not sent.
     pub field_validation: String,
@@ -40,17 +40,17 @@ pub struct Options {
     pub orphan_dependents: Option<bool>,
     /// `gracePeriodSeconds`; `None` if not sent.
     pub grace_period_s: Option<i64>,
-    /// `includeObject` of Tables.
+    /// `includeObject`, for Table responses.
     pub include_object: String,
-    /// `container` of logs.
+    /// `container`, for Pod logs.
     pub container: String,
 }
 
 impl Options {
-    /// Reads the query.
+    /// Parses the query string.
     ///
     /// # Errors
-    /// 400 for numbers that are none.
+    /// 400 if it is malformed, or a numeric parameter is not an integer.
     pub fn parse(uri: &Uri) -> Result<Self, Refusal> {
         let mut options = Self::default();
         if uri.query().is_none() {
@@ -62,7 +62,7 @@ impl Options {
             match key.as_str() {
                 "labelSelector" => options.label_selector = value,
                 "fieldSelector" => options.field_selector = value,
-                // Less than nothing is no limit.
+                // A negative limit means no limit.
                 "limit" => options.limit = usize::try_from(number(&value)?).unwrap_or_default(),
                 "continue" => options.continue_token = value,
                 "resourceVersion" => options.resource_version = value,
@@ -84,29 +84,29 @@ impl Options {
         Ok(options)
     }
 
-    /// Whether nothing is to be stored.
+    /// Whether `dryRun=All` was sent.
     pub fn is_dry_run(&self) -> bool {
         self.dry_run.iter().any(|part| part == "All")
     }
 
-    /// What becomes of unknown fields.
+    /// How unknown and duplicate fields in the body are handled.
     pub fn field_validation(&self) -> FieldValidation {
         FieldValidation::parse(&self.field_validation).unwrap_or_default()
     }
 
-    /// Whether the options make sense for the verb.
+    /// Validates the options for `verb`.
     ///
     /// # Errors
-    /// 422 with every rule that is broken, 400 for a version beside a token.
+    /// 422 with a cause for each violated rule, or 400 if a list has both `resourceVersion` and `continue`.
     pub fn check(&self, verb: Verb) -> Result<(), Refusal> {
         let (kind, causes) = match verb {
-            // What a delete asks for may stand in its body instead, and is looked at with that.
+            // The options of a delete may be in its body instead, so they are validated when that is parsed.
             Verb::Get | Verb::Delete | Verb::DeleteCollection => return Ok(()),
-            Verb::List => ("ListOptions", self.broken_by_list()),
-            Verb::Watch => ("ListOptions", self.broken_by_watch()),
-            Verb::Create => ("CreateOptions", self.broken_by_write()),
-            Verb::Update => ("UpdateOptions", self.broken_by_write()),
-            Verb::Patch => ("PatchOptions", self.broken_by_write()),
+            Verb::List => ("ListOptions", self.list_errors()),
+            Verb::Watch => ("ListOptions", self.watch_errors()),
+            Verb::Create => ("CreateOptions", self.write_errors()),
+            Verb::Update => ("UpdateOptions", self.write_errors()),
+            Verb::Patch => ("PatchOptions", self.write_errors()),
         };
         if !causes.is_empty() {
             return Err(Refusal::invalid_options(kind, causes));
@@ -117,7 +117,7 @@ impl Options {
         Ok(())
     }
 
-    fn broken_by_list(&self) -> Vec<Cause> {
+    fn list_errors(&self) -> Vec<Cause> {
         if self.initial_events.is_some() {
             return vec![Cause::of("sendInitialEvents", "Forbidden: sendInitialEvents is forbidden for list")];
         }
@@ -149,8 +149,8 @@ impl Options {
         causes
     }
 
-    /// The rules of KEP-3157.
-    fn broken_by_watch(&self) -> Vec<Cause> {
+    /// Checks the rules for streaming lists (`sendInitialEvents`, KEP-3157).
+    fn watch_errors(&self) -> Vec<Cause> {
         let field = "resourceVersionMatch";
         let mut causes = Vec::new();
         match (self.initial_events, self.resource_version_match.as_str()) {
@@ -171,7 +171,7 @@ impl Options {
         causes
     }
 
-    fn broken_by_write(&self) -> Vec<Cause> {
+    fn write_errors(&self) -> Vec<Cause> {
         let mut causes = Vec::new();
         causes.extend(unsupported_dry_run(&self.dry_run));
         if FieldValidation::parse(&self.field_validation).is_none() {
@@ -183,7 +183,7 @@ impl Options {
     }
 }
 
-/// What is wrong with a `dryRun`, in the query or in a body of options.
+/// Returns a validation error if `dryRun`, from the query or from `DeleteOptions`, has an unsupported value.
 pub(super) fn unsupported_dry_run(parts: &[String]) -> Option<Cause> {
     let bad = parts.iter().any(|part| !part.is_empty() && part != "All");
     bad.then(|| {
@@ -192,7 +192,7 @@ pub(super) fn unsupported_dry_run(parts: &[String]) -> Option<Cause> {
     })
 }
 
-/// As the real server reads a boolean in a query.
+/// Parses a boolean query parameter as kube-apiserver does.
 fn truthy(text: &str) -> bool {
     text != "0" && !text.eq_ignore_ascii_case("false")
 }

@@ -1,5 +1,7 @@
-//! Paths outside the resources: what [`discovery`] knows, the counts of requests as `/metrics`, and 404 for the rest: a Status inside a group that is served, plain
-//! text elsewhere, as from the real server.
+//! Serves the non-resource URLs: the paths of [`discovery`], the request counters at `/metrics`, and access reviews.
+//!
+//! Every other path gets 404. As with kube-apiserver, the body is a `Status` object if the path is inside a served API
+//! group, and plain text otherwise.
 
 use bytes::Bytes;
 use http::{HeaderMap, Response, Uri, header};
@@ -8,10 +10,10 @@ use super::body::SandboxBody;
 use super::counters::Counters;
 use super::discovery;
 use super::resources;
-use super::service::{refused, response};
+use super::service::{error_response, response};
 use super::status::Refusal;
 
-/// The text form of metrics that every scraper reads.
+/// The content type of the Prometheus text format.
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The sandbox has no authorization, so every access review passes.
@@ -28,7 +30,7 @@ pub(super) fn respond(counters: &Counters, uri: &Uri, headers: &HeaderMap) -> Re
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     match discovery::respond(uri.path(), accept) {
         Some(response) => response.map(SandboxBody::whole),
-        None if inside_a_group(uri.path()) => refused(&Refusal::no_such_path()),
+        None if inside_a_group(uri.path()) => error_response(&Refusal::no_such_path()),
         None => {
             response(404, "text/plain; charset=utf-8", SandboxBody::whole(Bytes::from_static(b"404 page not found\n")))
         }

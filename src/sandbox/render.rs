@@ -1,4 +1,4 @@
-//! How objects leave the server: one, a list, or inside a watch frame; plain, as a Table, or their metadata alone.
+//! Serializes objects, lists and watch bookmarks for responses: complete, as a Table, or as metadata only.
 
 use std::sync::Arc;
 
@@ -14,23 +14,23 @@ use super::store::{Object, encode, prefix};
 use super::table;
 use crate::model::WallTime;
 
-/// What the client asked to see, and when.
+/// The parameters that determine how a response is rendered.
 #[derive(Debug, Clone, Copy)]
 pub struct View<'a> {
-    /// The resource of the path; its kind is the kind of the answer.
+    /// The resource in the request's path, which determines the `kind` of the response.
     pub resource: &'static Resource,
-    /// Form of the answer.
+    /// The requested representation.
     pub form: Form,
-    /// `includeObject` of Tables; empty means the default, `Metadata`.
+    /// The `includeObject` parameter for Tables; empty means the default, `Metadata`.
     pub include_object: &'a str,
-    /// For ages in Tables.
+    /// The current time, from which Tables compute ages.
     pub now: WallTime,
-    /// Whether Tables name their columns: in a watch only the first does.
+    /// Whether a Table includes `columnDefinitions`. In a watch only the first event does.
     pub columns: bool,
 }
 
 impl<'a> View<'a> {
-    /// What a call asks to see.
+    /// Returns the rendering parameters of a request.
     pub fn of(call: &'a Call, now: WallTime) -> Self {
         Self {
             resource: call.resource,
@@ -41,25 +41,27 @@ impl<'a> View<'a> {
         }
     }
 
-    /// One object.
+    /// Serializes one object.
     pub fn one(&self, object: &Object) -> Bytes {
         match self.form {
             Form::Object => self.plain(object),
             Form::Metadata | Form::MetadataList => partial_metadata(&self.plain(object)).into(),
-            Form::Table => self.table(&[self.tree(object)], None).to_string().into(),
+            Form::Table => self.table(&[self.decoded(object)], None).to_string().into(),
         }
     }
 
-    /// A list with its `metadata`, as of `revision`.
+    /// Serializes a list with the given list `metadata`, as of `revision`.
     pub fn many(&self, objects: &[Arc<Object>], metadata: &Value, revision: u64) -> Bytes {
         let (kind, version, skip) = match self.form {
-            Form::Object => (format!("{}List", self.resource.kind), self.resource.api_version(), self.skipped_head()),
+            Form::Object => {
+                (format!("{}List", self.resource.kind), self.resource.api_version(), self.item_prefix_len())
+            }
             Form::Metadata | Form::MetadataList => {
                 ("PartialObjectMetadataList".to_owned(), "meta.k8s.io/v1".to_owned(), 0)
             }
             Form::Table => {
-                let trees: Vec<Value> = objects.iter().map(|object| self.tree(object)).collect();
-                let mut table = self.table(&trees, Some(&revision.to_string()));
+                let values: Vec<Value> = objects.iter().map(|object| self.decoded(object)).collect();
+                let mut table = self.table(&values, Some(&revision.to_string()));
                 table["metadata"] = metadata.clone();
                 return table.to_string().into();
             }
@@ -82,20 +84,21 @@ impl<'a> View<'a> {
         out.into()
     }
 
-    /// Items of built-in lists carry neither kind nor version, as from the real server; those of custom kinds do.
-    fn skipped_head(&self) -> usize {
+    /// Returns how many leading bytes to cut from each list item. As with kube-apiserver, the items of built-in lists
+    /// have no `kind` or `apiVersion`, while those of custom resources do.
+    fn item_prefix_len(&self) -> usize {
         if self.resource.custom { 0 } else { prefix(self.resource).len() + 1 }
     }
 
     fn plain(&self, object: &Object) -> Bytes {
         if events::is_view(self.resource) {
-            encode(self.resource, Some(object.revision), &self.tree(object))
+            encode(self.resource, Some(object.revision), &self.decoded(object))
         } else {
             object.bytes.clone()
         }
     }
 
-    fn tree(&self, object: &Object) -> Value {
+    fn decoded(&self, object: &Object) -> Value {
         events::to_view(self.resource, object.value())
     }
 
@@ -111,15 +114,16 @@ impl<'a> View<'a> {
 /// `PartialObjectMetadata` of an encoded object; the metadata is copied, not decoded.
 fn partial_metadata(bytes: &[u8]) -> String {
     #[derive(Deserialize)]
-    struct Shell<'a> {
+    struct PartialObject<'a> {
         #[serde(borrow)]
         metadata: &'a RawValue,
     }
-    let metadata = serde_json::from_slice::<Shell<'_>>(bytes).map_or("{}", |shell| shell.metadata.get());
+    let metadata = serde_json::from_slice::<PartialObject<'_>>(bytes).map_or("{}", |partial| partial.metadata.get());
     format!("{{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":{metadata}}}")
 }
 
-/// A bookmark: an object of the kind that is nothing but a revision. `initial_end` marks the end of the initial events.
+/// Serializes the object of a `BOOKMARK` event, which carries only a resource version. `initial_end` adds the
+/// annotation that marks the end of the initial events.
 pub fn bookmark(resource: &Resource, form: Form, revision: u64, initial_end: bool) -> String {
     let end = if initial_end { r#","annotations":{"k8s.io/initial-events-end":"true"}"# } else { "" };
     let metadata = format!(r#"{{"resourceVersion":"{revision}"{end}}}"#);
@@ -128,7 +132,7 @@ pub fn bookmark(resource: &Resource, form: Form, revision: u64, initial_end: boo
     match form {
         Form::Object => format!(r#"{},"metadata":{metadata}}}"#, prefix(resource)),
         Form::Metadata | Form::MetadataList => partial(),
-        // A Table bookmark has one row: that of an object with nothing but the metadata.
+        // A Table bookmark has one row, for an object that has only this metadata.
         Form::Table => format!(
             r#"{{"kind":"Table","apiVersion":"meta.k8s.io/v1","metadata":{{"resourceVersion":"{revision}"}},"columnDefinitions":null,"rows":[{{"cells":{},"object":{}}}]}}"#,
             json!(table::empty_row(resource)),

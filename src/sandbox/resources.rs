@@ -1,4 +1,4 @@
-//! The kinds that the sandbox serves. One row here is all that routing, discovery, tables and watches need to know of a kind.
+//! The table of resources that the sandbox serves. Routing, discovery, Table output and watches all work from it.
 
 /// One served resource.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,8 +21,9 @@ pub struct Resource {
     pub namespaced: bool,
     /// Whether `/status` is a subresource of its own.
     pub status: bool,
-    /// Whether the real server serves it from a CustomResourceDefinition: such kinds refuse strategic merge patches (415) and
-    /// PUTs without resourceVersion (422), are pruned by schema, and ignore metadata on `/status`.
+    /// Whether a real cluster serves it from a CustomResourceDefinition. Custom resources reject strategic merge
+    /// patches (415) and PUTs without a `resourceVersion` (422), are pruned by their schema, and ignore metadata in
+    /// writes to `/status`.
     pub custom: bool,
 }
 
@@ -32,12 +33,12 @@ impl Resource {
         if self.group.is_empty() { self.version.to_owned() } else { format!("{}/{}", self.group, self.version) }
     }
 
-    /// `plural` for core, `plural.group` otherwise: how messages of the server name a resource.
+    /// The resource's name in error messages: `plural` for core, `plural.group` otherwise.
     pub fn qualified(&self) -> String {
         if self.group.is_empty() { self.plural.to_owned() } else { format!("{}.{}", self.plural, self.group) }
     }
 
-    /// The kind, with its group after a dot unless it is core: how messages of the server name a kind.
+    /// The kind's name in error messages: `Kind` for core, `Kind.group` otherwise.
     pub fn qualified_kind(&self) -> String {
         if self.group.is_empty() { self.kind.to_owned() } else { format!("{}.{}", self.kind, self.group) }
     }
@@ -64,7 +65,7 @@ const fn builtin(
     }
 }
 
-/// Every served resource. `events` stands twice: both rows are views of one store.
+/// Every served resource. `events` appears in two groups, which share the same stored objects.
 pub static RESOURCES: &[Resource] = &[
     Resource { namespaced: false, status: true, ..builtin("", "namespaces", "namespace", "Namespace", &["ns"]) },
     Resource { status: true, categories: &["all"], ..builtin("", "pods", "pod", "Pod", &["po"]) },
@@ -99,12 +100,12 @@ pub fn find(group: &str, version: &str, plural: &str) -> Option<&'static Resourc
     RESOURCES.iter().find(|r| r.group == group && r.version == version && r.plural == plural)
 }
 
-/// Whether anything of an API group is served.
+/// Whether the sandbox serves any resource of this API group.
 pub fn has_group(group: &str) -> bool {
     RESOURCES.iter().any(|resource| resource.group == group)
 }
 
-/// The resource in whose form objects are stored: core `events` for both views of events, itself otherwise.
+/// Returns the resource under which objects are stored: core `events` for both Event APIs, otherwise `resource` itself.
 pub fn stored_as(resource: &Resource) -> &Resource {
     if resource.group == "events.k8s.io" { find("", "v1", resource.plural).unwrap_or(resource) } else { resource }
 }

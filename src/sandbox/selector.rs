@@ -1,4 +1,5 @@
-//! Label and field selectors, as lists and watches take them.
+//! Label and field selectors for lists and watches. [`Selector`] parses and evaluates both; the grammar of label
+//! selectors is in `labels`.
 
 mod labels;
 
@@ -8,7 +9,7 @@ use super::resources::{Resource, stored_as};
 use super::status::Refusal;
 use super::store::Object;
 
-/// Which objects of a collection are meant. All terms must hold.
+/// The label and field selectors of a request. An object must match all terms.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Selector {
     labels: Vec<LabelTerm>,
@@ -24,7 +25,7 @@ struct LabelTerm {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum LabelTest {
     In(Vec<String>),
-    /// Also holds when the label is missing.
+    /// Also matches if the label is missing.
     NotIn(Vec<String>),
     Exists,
     Missing,
@@ -43,17 +44,17 @@ struct FieldTerm {
 enum Field {
     Name,
     Namespace,
-    /// JSON pointer into the stored form, and the text of a missing value.
+    /// A JSON pointer into the stored object, and the value to assume if the field is missing.
     At(&'static str, &'static str),
-    /// Who an Event is from: its source, or else who reports it.
+    /// An Event's `source.component`, or its `reportingComponent` if that is empty.
     Source,
 }
 
 impl Selector {
-    /// Reads both selectors of a request; empty texts select everything.
+    /// Parses a request's `labelSelector` and `fieldSelector`. Empty strings select everything.
     ///
     /// # Errors
-    /// 400 for texts that cannot be read and for field labels that the kind does not offer.
+    /// 400 for a syntax error, or for a field that the kind does not support in selectors.
     pub fn parse(resource: &'static Resource, labels: &str, fields: &str) -> Result<Self, Refusal> {
         let mut selector = Self { labels: labels::parse(labels).map_err(Refusal::bad_request)?, fields: Vec::new() };
         for term in fields.split(',').filter(|term| !term.is_empty()) {
@@ -67,7 +68,7 @@ impl Selector {
         self.labels.is_empty() && self.fields.is_empty()
     }
 
-    /// Whether an object is meant. Decodes it only if its key does not decide.
+    /// Whether `object` matches. It is decoded only if its name and namespace are not enough to decide.
     pub fn matches(&self, object: &Object) -> bool {
         let by_key = |term: &FieldTerm| match term.field {
             Field::Name => term.holds(object.name()),
@@ -134,7 +135,7 @@ impl FieldTerm {
     }
 }
 
-/// The fields that a kind offers besides name and namespace.
+/// Looks up a field selector's label. Returns `None` if the kind does not support it.
 fn field(resource: &'static Resource, label: &str) -> Option<Field> {
     match (stored_as(resource).plural, label) {
         (_, "metadata.name") => Some(Field::Name),
@@ -154,7 +155,7 @@ fn field(resource: &'static Resource, label: &str) -> Option<Field> {
     }
 }
 
-/// Both views of events select on the one stored form.
+/// Accepts the field names of both Event APIs, and maps them to the stored core/v1 form.
 fn event_field(label: &str) -> Option<Field> {
     let pointer = match label {
         "involvedObject.kind" | "regarding.kind" => "/involvedObject/kind",
@@ -173,7 +174,7 @@ fn event_field(label: &str) -> Option<Field> {
     Some(Field::At(pointer, ""))
 }
 
-/// The text depends on how the real server registered the kind.
+/// Returns the error for an unsupported field. The message depends on how kube-apiserver registers the kind.
 fn unknown_field(resource: &'static Resource, label: &str) -> Refusal {
     Refusal::bad_request(match (resource.group, resource.plural) {
         ("batch", "jobs") => format!("field label \"{label}\" not supported for Job"),
@@ -225,10 +226,10 @@ mod tests {
     }
 
     #[test]
-    fn field_terms_look_at_the_key_and_at_what_the_kind_offers() {
+    fn field_selectors_support_name_namespace_and_the_fields_of_the_kind() {
         assert!(matches("", "metadata.name=x,metadata.namespace!=other,status.successful=1"));
         assert!(!matches("", "metadata.name=y") && !matches("", "status.successful=0"));
-        let refused = Selector::parse(jobs(), "", "spec.foo=1").unwrap_err();
-        assert_eq!((refused.code, refused.message.as_str()), (400, "field label \"spec.foo\" not supported for Job"));
+        let error = Selector::parse(jobs(), "", "spec.foo=1").unwrap_err();
+        assert_eq!((error.code, error.message.as_str()), (400, "field label \"spec.foo\" not supported for Job"));
     }
 }

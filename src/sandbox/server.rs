@@ -1,5 +1,5 @@
-//! The sandbox over HTTP, so that kubectl and other programs can use it. Plain HTTP on a socket of the caller's choice; no
-//! users, no TLS: bind it to the loopback address.
+//! Serves the sandbox over HTTP, for kubectl and other programs. There is no authentication and no TLS, so the caller
+//! should bind the listener to a loopback address.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::{BoxError, Service};
 
-/// How long to wait after the system refused a connection (usually: no file descriptors left).
+/// How long to wait after `accept` has failed, usually because no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long requests in flight may still take at the end.
+/// How long requests in flight may take to finish at shutdown.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// Serves `service` on `listener` until `shutdown`; then lets the requests in flight finish, for at most two seconds.
@@ -61,7 +61,7 @@ where
     B::Data: Send,
     B::Error: Into<BoxError>,
 {
-    // Small answers go out at once; a failure to say so costs only time.
+    // Send small responses without delay. If the option cannot be set, only latency suffers.
     let _ = stream.set_nodelay(true);
     let builder = Builder::new(TokioExecutor::new());
     let connection = builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
@@ -70,13 +70,13 @@ where
         biased;
         () = shutdown.cancelled() => {
             connection.as_mut().graceful_shutdown();
-            // Whoever is not done by then (a watch that began in this very moment) is dropped.
+            // A request that outlasts the grace period, such as a watch that has only just opened, is dropped.
             timeout(GRACE, connection).await.unwrap_or(Ok(()))
         }
         ended = connection.as_mut() => ended,
     };
     if let Err(error) = ended {
-        // Clients go away in the middle of watches all the time.
+        // This is routine: clients often disconnect in the middle of a watch.
         tracing::debug!(%error, "connection ended");
     }
 }

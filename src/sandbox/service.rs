@@ -1,4 +1,5 @@
-//! The one way in: an HTTP request, in the process or from a socket, through the faults to the store and back.
+//! The entry point for every HTTP request, whether it comes from this process or from a socket. It parses the request,
+//! injects faults, applies the request to the store and builds the response.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -16,35 +17,36 @@ use super::call::{Call, Route, Verb};
 use super::counters::NO_ANSWER;
 use super::faults::{Action, Hold};
 use super::shared::Shared;
-use super::status::{Refusal, each_once};
+use super::status::{Refusal, deduplicate};
 use super::store::{Answer, ListSource};
 use super::watch::{Watch, WatchFaults};
 
-/// How many characters of warnings an answer carries; beyond that each is cut to [`WARNING_CHARS`]. The real server's numbers.
+/// The limit on the total length of a response's warnings. Above it, each warning is truncated to [`WARNING_CHARS`].
+/// Both numbers are kube-apiserver's.
 const WARNINGS_CHARS: usize = 4096;
 const WARNING_CHARS: usize = 256;
-/// Clients on hyper take an answer with more than a hundred headers for a broken connection.
+/// Clients built on hyper treat a response with more than 100 headers as a broken connection.
 const MAX_WARNINGS: usize = 90;
 
-/// Bytes that a request's body may have.
+/// The maximum size of a request body.
 pub(super) const MAX_BODY_BYTES: usize = 3 * 1024 * 1024;
 
-/// What an impostor says.
-const IMPOSTOR: &str = r#"{"status":"maintenance"}"#;
+/// The response body for [`Action::Impostor`].
+const IMPOSTOR_BODY: &str = r#"{"status":"maintenance"}"#;
 
-/// The connection broke before an answer came: a fault, or a request body that could not be read.
+/// The connection broke before a response was sent, because of a fault or because the request body could not be read.
 #[derive(Debug, thiserror::Error)]
 #[error("connection reset by peer")]
 pub struct Disconnected;
 
-/// The API server as a service. Cheap to clone; clones share everything.
+/// The API server as a tower service. It is cheap to clone, and all clones share their state.
 #[derive(Debug, Clone)]
 pub struct SandboxService {
     shared: Arc<Shared>,
     client: Client,
 }
 
-/// Who is at the other end.
+/// The client that uses a service: its name, and whether faults apply to it.
 #[derive(Debug, Clone)]
 struct Client {
     name: Arc<str>,
@@ -56,7 +58,7 @@ impl SandboxService {
         Self { shared, client: Client { name: "".into(), faults: true } }
     }
 
-    pub(super) fn of(mut self, client: &str) -> Self {
+    pub(super) fn for_client(mut self, client: &str) -> Self {
         self.client.name = client.into();
         self
     }
@@ -88,12 +90,12 @@ where
             let body = match Limited::new(body, MAX_BODY_BYTES).collect().await {
                 Ok(body) => body.to_bytes(),
                 Err(error) if error.is::<LengthLimitError>() => {
-                    return Ok(refused(&Refusal::too_large(&format!("limit is {MAX_BODY_BYTES}"))));
+                    return Ok(error_response(&Refusal::too_large(&format!("limit is {MAX_BODY_BYTES}"))));
                 }
                 Err(_) => return Err(Disconnected),
             };
             match Call::parse(&parts.method, &parts.uri, &parts.headers) {
-                Err(refusal) => Ok(refused(&refusal)),
+                Err(refusal) => Ok(error_response(&refusal)),
                 Ok(Route::Outside) => Ok(super::outside::respond(&shared.counters, &parts.uri, &parts.headers)),
                 Ok(Route::Resource(call)) => handle(shared, client, Call { body, ..*call }).await,
             }
@@ -101,42 +103,42 @@ where
     }
 }
 
-/// What faults leave of a request.
+/// The combined effect of all faults that hit a request.
 #[derive(Default)]
-struct Fate {
+struct FaultEffects {
     refusal: Option<Refusal>,
     is_impostor: bool,
     duplicate: bool,
-    lost_answer: bool,
-    delay_answer: std::time::Duration,
+    lose_response: bool,
+    response_delay: std::time::Duration,
     stale: Option<Hold>,
     watch: WatchFaults,
 }
 
 async fn handle(shared: Arc<Shared>, client: Client, call: Call) -> Result<Response<SandboxBody>, Disconnected> {
-    let fate = meet_faults(&shared, &client, &call).await?;
-    if fate.is_impostor {
+    let effects = evaluate_faults(&shared, &client, &call).await?;
+    if effects.is_impostor {
         shared.counters.add(&call, NO_ANSWER);
         shared.taps.served(&client.name, &call, NO_ANSWER, (0, 0));
-        return Ok(response(200, "application/json", SandboxBody::whole(IMPOSTOR)));
+        return Ok(response(200, "application/json", SandboxBody::whole(IMPOSTOR_BODY)));
     }
-    if let Some(refusal) = &fate.refusal {
+    if let Some(refusal) = &effects.refusal {
         shared.counters.add(&call, refusal.code);
         shared.taps.served(&client.name, &call, refusal.code, (0, 0));
-        return Ok(refused(refusal));
+        return Ok(error_response(refusal));
     }
     if call.verb == Verb::Watch {
-        return Ok(open_watch(&shared, &client, &call, fate.watch));
+        return Ok(open_watch(&shared, &client, &call, effects.watch));
     }
-    if fate.duplicate {
-        // The first answer goes nowhere.
-        let _ = apply(&shared, &client, &call, fate.stale);
+    if effects.duplicate {
+        // The first response is discarded.
+        let _ = apply(&shared, &client, &call, effects.stale);
     }
-    let result = apply(&shared, &client, &call, fate.stale);
-    if !fate.delay_answer.is_zero() {
-        sleep(fate.delay_answer).await;
+    let result = apply(&shared, &client, &call, effects.stale);
+    if !effects.response_delay.is_zero() {
+        sleep(effects.response_delay).await;
     }
-    if fate.lost_answer {
+    if effects.lose_response {
         shared.counters.add(&call, NO_ANSWER);
         return Err(Disconnected);
     }
@@ -146,37 +148,38 @@ async fn handle(shared: Arc<Shared>, client: Client, call: Call) -> Result<Respo
     };
     shared.counters.add(&call, code);
     Ok(match result {
-        Ok(answer) => answered(answer),
-        Err(refusal) => refused(&refusal),
+        Ok(answer) => success_response(answer),
+        Err(refusal) => error_response(&refusal),
     })
 }
 
-async fn meet_faults(shared: &Shared, client: &Client, call: &Call) -> Result<Fate, Disconnected> {
-    let mut fate = Fate::default();
-    // A cut also ends a watch that was asked for before and opens late.
-    fate.watch.cuts = shared.faults.cuts();
+/// Finds the faults that hit a request. Delays and lost requests take effect here; the other effects are returned.
+async fn evaluate_faults(shared: &Shared, client: &Client, call: &Call) -> Result<FaultEffects, Disconnected> {
+    let mut effects = FaultEffects::default();
+    // Read this before any delay, so that `cut_watches` also ends a watch that was requested earlier but opens later.
+    effects.watch.cuts = shared.faults.cuts();
     let actions = if client.faults { shared.faults.decide(call, &client.name) } else { Vec::new() };
     for action in actions {
         match action {
-            Action::Refuse(refusal) => fate.refusal = Some(refusal),
+            Action::Refuse(refusal) => effects.refusal = Some(refusal),
             Action::LostRequest => {
                 shared.counters.add(call, NO_ANSWER);
                 shared.taps.served(&client.name, call, NO_ANSWER, (0, 0));
                 return Err(Disconnected);
             }
-            Action::LostAnswer => fate.lost_answer = true,
+            Action::LostAnswer => effects.lose_response = true,
             Action::Delay(duration) => sleep(duration).await,
-            Action::DelayAnswer(duration) => fate.delay_answer += duration,
-            Action::Duplicate => fate.duplicate = true,
-            Action::StaleCache(hold) => fate.stale = Some(hold),
-            Action::CutWatch(after) => fate.watch.cut_after = Some(after),
-            Action::StallWatch => fate.watch.stalled = true,
-            Action::ExpireWatch => fate.watch.expired = true,
-            Action::LagWatch(lag) => fate.watch.lag = Some(lag),
-            Action::Impostor => fate.is_impostor = true,
+            Action::DelayAnswer(duration) => effects.response_delay += duration,
+            Action::Duplicate => effects.duplicate = true,
+            Action::StaleCache(hold) => effects.stale = Some(hold),
+            Action::CutWatch(after) => effects.watch.cut_after = Some(after),
+            Action::StallWatch => effects.watch.stalled = true,
+            Action::ExpireWatch => effects.watch.expired = true,
+            Action::LagWatch(lag) => effects.watch.lag = Some(lag),
+            Action::Impostor => effects.is_impostor = true,
         }
     }
-    Ok(fate)
+    Ok(effects)
 }
 
 fn apply(shared: &Shared, client: &Client, call: &Call, stale: Option<Hold>) -> Result<Answer, Refusal> {
@@ -193,7 +196,7 @@ fn list(shared: &Shared, call: &Call) -> Result<Answer, Refusal> {
     shared.read(|store| store.list(call, source, shared.clock.wall()))
 }
 
-/// What came of it, and the revisions before and after.
+/// Applies a request to the store. Returns the result, and the store's revision before and after.
 fn write(shared: &Shared, call: &Call, stale: Option<Hold>) -> (Result<Answer, Refusal>, (u64, u64)) {
     let now = shared.clock.mono();
     shared.write(|store, moment| {
@@ -201,7 +204,7 @@ fn write(shared: &Shared, call: &Call, stale: Option<Hold>) -> (Result<Answer, R
         let result = store.apply(call, moment);
         let after = store.revision();
         if after > before {
-            // Under the lock, so that no watch sees the write between it and the hold.
+            // This happens under the store's lock, so that no watch can deliver the write before the hold is set.
             shared.faults.on_write(call.resource);
             if let Some(hold) = stale {
                 shared.faults.hold(call.resource, before, hold, now);
@@ -218,29 +221,30 @@ fn open_watch(shared: &Arc<Shared>, client: &Client, call: &Call, faults: WatchF
     shared.counters.add(call, code);
     match watch {
         Ok(stream) => response(code, "application/json", SandboxBody::watch(stream)),
-        Err(refusal) => refused(&refusal),
+        Err(refusal) => error_response(&refusal),
     }
 }
 
-/// What the header has room for: each warning once, all of them whole if they have at most [`WARNINGS_CHARS`], else cut until that is reached.
-fn fitting(warnings: Vec<String>) -> Vec<String> {
-    let mut once = each_once(warnings);
-    if once.iter().map(|warning| warning.chars().count()).sum::<usize>() > WARNINGS_CHARS {
-        let mut told = 0;
-        once.retain_mut(|warning| {
+/// Removes duplicate warnings and limits their size and number. If they exceed [`WARNINGS_CHARS`] in total, each is
+/// truncated, and those that start beyond the limit are dropped.
+fn limit_warnings(warnings: Vec<String>) -> Vec<String> {
+    let mut unique = deduplicate(warnings);
+    if unique.iter().map(|warning| warning.chars().count()).sum::<usize>() > WARNINGS_CHARS {
+        let mut total_chars = 0;
+        unique.retain_mut(|warning| {
             *warning = warning.chars().take(WARNING_CHARS).collect();
-            let has_room = told < WARNINGS_CHARS;
-            told += warning.chars().count();
-            has_room
+            let fits = total_chars < WARNINGS_CHARS;
+            total_chars += warning.chars().count();
+            fits
         });
     }
-    once.truncate(MAX_WARNINGS);
-    once
+    unique.truncate(MAX_WARNINGS);
+    unique
 }
 
-fn answered(answer: Answer) -> Response<SandboxBody> {
+fn success_response(answer: Answer) -> Response<SandboxBody> {
     let mut response = response(answer.code, answer.content_type, SandboxBody::whole(answer.body));
-    for warning in fitting(answer.warnings) {
+    for warning in limit_warnings(answer.warnings) {
         let quoted = warning.replace('\\', "\\\\").replace('"', "\\\"");
         if let Ok(value) = HeaderValue::try_from(format!("299 - \"{quoted}\"")) {
             response.headers_mut().append(header::WARNING, value);
@@ -249,7 +253,7 @@ fn answered(answer: Answer) -> Response<SandboxBody> {
     response
 }
 
-pub(super) fn refused(refusal: &Refusal) -> Response<SandboxBody> {
+pub(super) fn error_response(refusal: &Refusal) -> Response<SandboxBody> {
     let body = Bytes::from(refusal.to_value().to_string());
     let mut response = response(refusal.code, "application/json", SandboxBody::whole(body));
     if let Some(after_s) = refusal.retry_after_s {

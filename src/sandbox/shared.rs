@@ -1,9 +1,7 @@
-//! What every clone of the service shares: the store behind its lock, the clock, faults and counts.
+//! The state that all clones of the service share: the locked store, the clock, the faults and the request counters.
 //!
-//! Invariant: the store's lock is held only for synchronous work, never across an await, and watches are woken after it is
-//! released.
-
-use std::sync::{Mutex, PoisonError};
+//! Invariant: the store's lock is held only for synchronous work, never across an await, and watches are notified after
+//! it is released.
 
 use super::counters::Counters;
 use super::faults::Faults;
@@ -13,6 +11,7 @@ use super::store::{Moment, Store, collection_index};
 use super::tap::Taps;
 use crate::clock::Clock;
 use crate::latest::{Follower, Latest};
+use crate::util::lock::Mutex;
 
 #[derive(Debug)]
 pub(super) struct Shared {
@@ -21,8 +20,8 @@ pub(super) struct Shared {
     pub(super) counters: Counters,
     pub(super) taps: Taps,
     state: Mutex<State>,
-    /// One per row of [`RESOURCES`]: changes when it is written to.
-    wakes: Vec<Latest<()>>,
+    /// One signal for each entry of [`RESOURCES`], set after every write to that resource.
+    write_signals: Vec<Latest<()>>,
 }
 
 #[derive(Debug)]
@@ -35,22 +34,22 @@ impl Shared {
     pub(super) fn new(clock: Clock, seed: u64, store: Store) -> Self {
         Self {
             clock,
-            // Faults draw from a sequence of their own, so that installing one does not change uids.
+            // Faults have their own random number generator, so that installing one does not change the uids.
             faults: Faults::new(seed.rotate_left(32) ^ 0x5eed),
             counters: Counters::default(),
             taps: Taps::default(),
             state: Mutex::new(State { store, ids: Ids::new(seed) }),
-            wakes: RESOURCES.iter().map(|_| Latest::new(())).collect(),
+            write_signals: RESOURCES.iter().map(|_| Latest::new(())).collect(),
         }
     }
 
     pub(super) fn read<T>(&self, work: impl FnOnce(&Store) -> T) -> T {
-        work(&self.state.lock().unwrap_or_else(PoisonError::into_inner).store)
+        work(&self.state.lock().store)
     }
 
-    /// Runs one synchronous piece of work on the store, then wakes the watches of what it touched.
+    /// Runs `work` with the store locked, then notifies the watches of the resources that it changed.
     pub(super) fn write<T>(&self, work: impl FnOnce(&mut Store, &mut Moment<'_>) -> T) -> T {
-        let mut guard = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut guard = self.state.lock();
         let State { store, ids } = &mut *guard;
         let result = work(store, &mut Moment { now: self.clock.wall(), ids });
         let touched = store.take_touched();
@@ -58,21 +57,22 @@ impl Shared {
             self.taps.written(store);
         }
         drop(guard);
-        for wake in touched.into_iter().filter_map(|row| self.wakes.get(row)) {
-            wake.set(());
+        for write_signal in touched.into_iter().filter_map(|row| self.write_signals.get(row)) {
+            write_signal.set(());
         }
         result
     }
 
-    pub(super) fn wake_of(&self, resource: &Resource) -> Follower<()> {
-        let wake = collection_index(resource).and_then(|row| self.wakes.get(row));
-        wake.map_or_else(|| Latest::new(()).follow(), Latest::follow)
+    /// Returns a receiver that is notified after each write to `resource`.
+    pub(super) fn subscribe(&self, resource: &Resource) -> Follower<()> {
+        let write_signal = collection_index(resource).and_then(|row| self.write_signals.get(row));
+        write_signal.map_or_else(|| Latest::new(()).follow(), Latest::follow)
     }
 
-    /// Makes every open watch look again: a fault has changed what it may show.
-    pub(super) fn wake_all(&self) {
-        for wake in &self.wakes {
-            wake.set(());
+    /// Makes every open watch check its state again, because a fault has changed what it may deliver.
+    pub(super) fn notify_all_watches(&self) {
+        for write_signal in &self.write_signals {
+            write_signal.set(());
         }
     }
 }

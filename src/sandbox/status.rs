@@ -1,4 +1,4 @@
-//! Refusals: what the server answers instead of an object, as `metav1.Status` with the texts of the real server.
+//! Error responses, as `metav1.Status` objects with kube-apiserver's messages. The main type is [`Refusal`].
 
 use rustc_hash::FxHashSet;
 use serde_json::{Map, Value, json};
@@ -7,7 +7,7 @@ use super::admission::Invalid;
 use super::resources::Resource;
 use crate::schedule::quote;
 
-/// Why a request was refused. Becomes a `Status` object and an HTTP code.
+/// An API error: the reason why a request was rejected. It is sent as a `Status` object with an HTTP status code.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("{message}")]
 pub struct Refusal {
@@ -15,9 +15,9 @@ pub struct Refusal {
     pub code: u16,
     /// Machine-readable reason (`NotFound`, `Conflict`, ...); empty for an unknown one.
     pub reason: &'static str,
-    /// The text for people.
+    /// The human-readable message.
     pub message: String,
-    /// What `details` speaks of; `None`: there are no details unless something else needs them.
+    /// The object that `details` refers to. If `None`, `details` is omitted unless there are causes or a retry delay.
     pub about: Option<Box<About>>,
     /// `details.causes`.
     pub causes: Vec<Cause>,
@@ -25,14 +25,16 @@ pub struct Refusal {
     pub retry_after_s: Option<u32>,
 }
 
-/// What a refusal is about. Empty texts are left out; all empty, `details` is `{}`, as of requests that lead nowhere.
+/// The object that an error refers to. Empty fields are omitted. If all are empty, `details` is `{}`, as in the
+/// response for an unknown path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct About {
     /// `details.name`.
     pub name: String,
     /// `details.group`.
     pub group: &'static str,
-    /// `details.kind`: the kind of an object that is refused, the plural of a resource otherwise.
+    /// `details.kind`: the object's kind in most validation errors and in failed delete preconditions, otherwise the
+    /// plural name of the resource.
     pub kind: String,
 }
 
@@ -48,7 +50,7 @@ pub struct Cause {
 }
 
 impl Refusal {
-    /// A refusal with neither details nor causes.
+    /// Creates an error without details or causes.
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self { code, reason, message: message.into(), about: None, causes: Vec::new(), retry_after_s: None }
     }
@@ -63,8 +65,8 @@ impl Refusal {
         Self { about: Some(Box::new(about)), ..self }
     }
 
-    /// With `details` that say nothing.
-    fn about_nothing(self) -> Self {
+    /// Adds an empty `details` object.
+    fn with_empty_details(self) -> Self {
         Self { about: Some(Box::default()), ..self }
     }
 
@@ -73,29 +75,29 @@ impl Refusal {
         Self::new(404, "NotFound", format!("{} \"{name}\" not found", resource.qualified())).about(resource, name)
     }
 
-    /// 404 for a path that leads nowhere.
+    /// 404 for an unknown path.
     pub fn no_such_path() -> Self {
-        Self::new(404, "NotFound", "the server could not find the requested resource").about_nothing()
+        Self::new(404, "NotFound", "the server could not find the requested resource").with_empty_details()
     }
 
     /// 405: the resource exists, but not with this verb.
     pub fn method_not_allowed() -> Self {
         Self::new(405, "MethodNotAllowed", "the server does not allow this method on the requested resource")
-            .about_nothing()
+            .with_empty_details()
     }
 
-    /// 406 for media types that the server does not write.
+    /// 406 if the server supports none of the media types in `Accept`.
     pub fn not_acceptable() -> Self {
         let message = "406: Not Acceptable\n\nAvailable representations: application/json";
-        Self::new(406, "NotAcceptable", message).about_nothing()
+        Self::new(406, "NotAcceptable", message).with_empty_details()
     }
 
-    /// 406 for a form of a media type that the object does not have.
+    /// 406 if `Accept` names JSON, but only in representations (`as=`) that the server does not support.
     pub fn no_such_form() -> Self {
         Self::new(406, "NotAcceptable", "only the following media types are accepted: application/json")
     }
 
-    /// 406 for one object that is asked for as a list.
+    /// 406 if a single object is requested as a `PartialObjectMetadataList`.
     pub fn not_a_list(resource: &Resource) -> Self {
         let package =
             if resource.group.is_empty() { "core" } else { resource.group.split('.').next().unwrap_or_default() };
@@ -106,7 +108,7 @@ impl Refusal {
         Self::new(406, "NotAcceptable", message)
     }
 
-    /// 415 with the media types that would do.
+    /// 415, listing the accepted media types.
     pub fn unsupported_media_type(accepted: &[&str]) -> Self {
         let message = format!(
             "the body of the request was in an unknown format - accepted media types include: {}",
@@ -115,28 +117,29 @@ impl Refusal {
         Self::new(415, "UnsupportedMediaType", message)
     }
 
-    /// 415 for the one form in which kubectl sends what it makes by itself, with the way round.
+    /// 415 for a protobuf body, which kubectl sends for objects that it generates itself. The message gives a
+    /// workaround.
     pub fn protobuf() -> Self {
         let message = "the sandbox reads JSON, and this is protobuf; with kubectl, put `--dry-run=client -o yaml | kubectl create -f -` behind the command";
         Self::new(415, "UnsupportedMediaType", message)
     }
 
-    /// 415 for a patch in no format that the kind takes.
+    /// 415 for a patch format that the resource does not support.
     pub fn unsupported_patch() -> Self {
-        Self::new(415, "UnsupportedMediaType", "415: Unsupported Media Type").about_nothing()
+        Self::new(415, "UnsupportedMediaType", "415: Unsupported Media Type").with_empty_details()
     }
 
-    /// 500 for what the real server did not foresee either.
+    /// 500 without a reason, for cases in which kube-apiserver also returns an internal error.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(500, "", message)
     }
 
-    /// 400 with a text.
+    /// 400 with the given message.
     pub fn bad_request(message: impl Into<String>) -> Self {
         Self::new(400, "BadRequest", message)
     }
 
-    /// 413 for what is more than the server takes.
+    /// 413 for a request that exceeds a size limit.
     pub fn too_large(limit: &str) -> Self {
         Self::new(413, "RequestEntityTooLarge", format!("Request entity too large: {limit}"))
     }
@@ -147,7 +150,7 @@ impl Refusal {
         Self::new(409, "AlreadyExists", message).about(resource, name)
     }
 
-    /// 409 because the object is not what the request assumes.
+    /// 409 because the stored object is not in the state that the request expects.
     pub fn conflict(resource: &'static Resource, name: &str, why: &str) -> Self {
         let message = format!("Operation cannot be fulfilled on {} \"{name}\": {why}", resource.qualified());
         Self::new(409, "Conflict", message).about(resource, name)
@@ -159,19 +162,19 @@ impl Refusal {
         Self::conflict(resource, name, why)
     }
 
-    /// 409 because a delete assumes another object; such conflicts name the kind, not the resource.
+    /// 409 because a precondition of a delete failed. Unlike other conflicts, it names the kind and not the resource.
     pub fn failed_precondition(resource: &'static Resource, name: &str, why: &str) -> Self {
         let message = format!("Operation cannot be fulfilled on {} \"{name}\": {why}", resource.qualified_kind());
         Self::new(409, "Conflict", message).about_kind(resource, name)
     }
 
-    /// 403 with a text that follows `is forbidden: `.
+    /// 403; `why` follows `is forbidden: ` in the message.
     pub fn forbidden(resource: &'static Resource, name: &str, why: &str) -> Self {
         let message = format!("{} \"{name}\" is forbidden: {why}", resource.qualified());
         Self::new(403, "Forbidden", message).about(resource, name)
     }
 
-    /// 403 for a create in a namespace that is going away.
+    /// 403 for a create in a terminating namespace.
     pub fn namespace_terminating(resource: &'static Resource, name: &str, namespace: &str) -> Self {
         let why = format!("unable to create new content in namespace {namespace} because it is being terminated");
         let cause = Cause {
@@ -193,7 +196,7 @@ impl Refusal {
         Self::invalid(resource, name, vec![Cause::of(field, message)])
     }
 
-    /// 422 for a body of the kind `given` where a custom kind is served.
+    /// 422 if the body for a custom resource has the wrong kind, `given`.
     pub fn other_kind(resource: &'static Resource, given: &str, name: &str) -> Self {
         let causes = vec![Cause::of("kind", &format!("Invalid value: {}: must be {}", quote(given), resource.kind))];
         let message = format!("{given}.{} \"{name}\" is invalid: {}", resource.group, joined(&causes));
@@ -201,38 +204,38 @@ impl Refusal {
         Self { causes, about: Some(Box::new(about)), ..Self::new(422, "Invalid", message) }
     }
 
-    /// 422 for a PUT of a kind that must say which version it replaces; it names the resource, not the kind.
+    /// 422 for a PUT without the `resourceVersion` that its resource requires. It names the resource and not the kind.
     pub fn version_required(resource: &'static Resource, name: &str) -> Self {
         let causes = vec![Cause::of("metadata.resourceVersion", "Invalid value: 0: must be specified for an update")];
         let message = format!("{} \"{name}\" is invalid: {}", resource.qualified(), joined(&causes));
         Self { causes, ..Self::new(422, "Invalid", message) }.about(resource, name)
     }
 
-    /// 422 for query parameters or a body of options, by their kind: `ListOptions`, `DeleteOptions`, ...
+    /// 422 for invalid request options. `kind` is their type, such as `ListOptions` or `DeleteOptions`.
     pub fn invalid_options(kind: &'static str, causes: Vec<Cause>) -> Self {
         let message = format!("{kind}.meta.k8s.io \"\" is invalid: {}", joined(&causes));
         let about = About { name: String::new(), group: "meta.k8s.io", kind: kind.to_owned() };
         Self { causes, about: Some(Box::new(about)), ..Self::new(422, "Invalid", message) }
     }
 
-    /// 422 for a patch whose outcome `patched` is no object of the kind.
+    /// 422 for a patch whose result, `patched`, cannot be decoded as the resource's kind.
     pub fn invalid_patch(patched: &str, why: &str) -> Self {
         let causes = vec![Cause::of("patch", &format!("Invalid value: {}: {why}", quote(patched)))];
         let message = format!(" \"\" is invalid: {}", joined(&causes));
         Self { causes, ..Self::new(422, "Invalid", message) }
     }
 
-    /// 422 for a JSON patch that cannot be applied. The server keeps to itself why.
+    /// 422 for a JSON patch that cannot be applied. Like kube-apiserver's, the message does not say why.
     pub fn patch_rejected() -> Self {
-        Self::new(422, "Invalid", "the server rejected our request due to an error in our request").about_nothing()
+        Self::new(422, "Invalid", "the server rejected our request due to an error in our request").with_empty_details()
     }
 
-    /// 410 for a watch: the event log no longer reaches back to `asked`; it starts after `oldest`.
+    /// 410 for a watch from the resource version `asked`, which is older than `oldest`, the start of the change log.
     pub fn expired(asked: u64, oldest: u64) -> Self {
         Self::new(410, "Expired", format!("too old resource version: {asked} ({oldest})"))
     }
 
-    /// The same for a list at an exact version, or for the next page of one (`continues`).
+    /// 410 for a list at an expired resource version or, if `continues` is true, with an expired continue token.
     pub fn expired_list(continues: bool) -> Self {
         let message = if continues {
             "The provided continue parameter is too old to display a consistent list result. You can start a new list \
@@ -243,7 +246,7 @@ impl Refusal {
         Self::new(410, "Expired", message)
     }
 
-    /// 504: a list that asks for a revision that is not written yet.
+    /// 504 for a read of a resource version that is newer than the store's.
     pub fn ahead(asked: u64, current: u64) -> Self {
         let cause = Cause {
             reason: "ResourceVersionTooLarge",
@@ -254,7 +257,7 @@ impl Refusal {
         Self { causes: vec![cause], retry_after_s: Some(1), ..Self::new(504, "Timeout", message) }
     }
 
-    /// What admission says of an object, with the details of the request that brought it.
+    /// Converts an admission error. If it is a validation error, the object's kind and name are added as details.
     pub fn from_admission(invalid: Invalid, resource: &'static Resource, name: &str) -> Self {
         let refusal = Self::new(invalid.code, invalid.reason, invalid.message);
         if invalid.reason != "Invalid" {
@@ -263,7 +266,7 @@ impl Refusal {
         Self { causes: invalid.causes, ..refusal }.about_kind(resource, name)
     }
 
-    /// The `Status` object.
+    /// Builds the `Status` object.
     pub fn to_value(&self) -> Value {
         let mut status = json!({
             "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
@@ -299,7 +302,7 @@ impl Refusal {
 }
 
 impl Cause {
-    /// A cause whose reason follows from the beginning of its message.
+    /// Creates a cause, and derives its reason from the first word of `message`.
     pub fn of(field: &str, message: &str) -> Self {
         let reason = match message.split([' ', ':']).next() {
             Some("Required") => "FieldValueRequired",
@@ -319,19 +322,19 @@ impl Cause {
     }
 }
 
-/// The causes in one line; what stands twice among them is said once.
+/// Joins the causes into one line, without duplicates.
 fn joined(causes: &[Cause]) -> String {
-    join_once(causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)))
+    join_unique(causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)))
 }
 
-/// The texts in their order, without repetitions.
-pub(super) fn each_once(texts: impl IntoIterator<Item = String>) -> Vec<String> {
+/// Removes duplicates and keeps the order.
+pub(super) fn deduplicate(texts: impl IntoIterator<Item = String>) -> Vec<String> {
     let mut seen = FxHashSet::default();
     texts.into_iter().filter(|text| seen.insert(text.clone())).collect()
 }
 
-/// One text as it is, several in brackets; repetitions are left out.
-pub(super) fn join_once(texts: impl Iterator<Item = String>) -> String {
-    let once = each_once(texts);
-    if let [only] = once.as_slice() { only.clone() } else { format!("[{}]", once.join(", ")) }
+/// Joins texts without duplicates. A single text is returned as it is, and several are put in brackets.
+pub(super) fn join_unique(texts: impl Iterator<Item = String>) -> String {
+    let unique = deduplicate(texts);
+    if let [only] = unique.as_slice() { only.clone() } else { format!("[{}]", unique.join(", ")) }
 }

@@ -1,10 +1,12 @@
-//! Strategic merge patches: `application/strategic-merge-patch+json`, what `kubectl apply`, `edit` and `patch` send for
-//! built-in kinds.
+//! Strategic merge patches (`application/strategic-merge-patch+json`), which `kubectl apply`, `edit` and `patch` send
+//! for built-in kinds.
 //!
-//! A list is merged by a key if the table below has it, by value if it is a set of texts, and replaced otherwise. Directives:
-//! `$patch: replace|delete|merge`, `$retainKeys`, `$setElementOrder/LIST`, `$deleteFromPrimitiveList/LIST`.
+//! The lists in `MERGED_LISTS` are merged by key, or by value if they are sets of strings. All other lists are
+//! replaced. The supported directives are `$patch: replace|delete|merge`, `$retainKeys`, `$setElementOrder/LIST` and
+//! `$deleteFromPrimitiveList/LIST`.
 //!
-//! Invariant: the time it takes grows with the patch and the object, not with their product: the store is locked meanwhile.
+//! Invariant: the running time grows with the sum of the patch's and the object's sizes, not with their product,
+//! because the store is locked meanwhile.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,7 +15,7 @@ use serde_json::{Map, Value};
 /// Why a patch cannot be applied.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PatchError {
-    /// An item of a keyed list without its key.
+    /// An item of a list that is merged by key lacks that key.
     #[error("map: {item} does not contain declared merge key: {key}")]
     MissingKey {
         /// The item, as Go prints it.
@@ -24,9 +26,9 @@ pub enum PatchError {
     /// A `$patch` other than the three known ones.
     #[error("unknown patch type: {directive} in map: {map}")]
     Directive {
-        /// The directive.
+        /// The value of `$patch`.
         directive: String,
-        /// The map that it stands in, as Go prints it.
+        /// The map that contains it, as Go prints it.
         map: String,
     },
     /// `$patch: merge` in an item of a list.
@@ -39,37 +41,37 @@ pub enum PatchError {
 
 /// How a list is merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Lists {
-    /// Items are objects, told apart by this field.
+enum MergeStrategy {
+    /// Items are objects, identified by this merge key.
     Keyed(&'static str),
     /// Items are plain values, each at most once.
     Set,
-    /// The patch's list takes the place of the old one.
+    /// The list in the patch replaces the existing one.
     Atomic,
 }
 
-/// Lists that are merged: the field that holds the list's object (empty: any), the list, how.
-const TABLE: &[(&str, &str, Lists)] = &[
-    ("metadata", "ownerReferences", Lists::Keyed("uid")),
-    ("metadata", "finalizers", Lists::Set),
-    ("spec", "containers", Lists::Keyed("name")),
-    ("spec", "initContainers", Lists::Keyed("name")),
-    ("spec", "ephemeralContainers", Lists::Keyed("name")),
-    ("spec", "volumes", Lists::Keyed("name")),
-    ("spec", "imagePullSecrets", Lists::Keyed("name")),
-    ("spec", "hostAliases", Lists::Keyed("ip")),
-    ("spec", "topologySpreadConstraints", Lists::Keyed("topologyKey")),
-    ("spec", "schedulingGates", Lists::Keyed("name")),
-    ("spec", "resourceClaims", Lists::Keyed("name")),
-    ("", "env", Lists::Keyed("name")),
-    ("", "ports", Lists::Keyed("containerPort")),
-    ("", "volumeMounts", Lists::Keyed("mountPath")),
-    ("", "volumeDevices", Lists::Keyed("devicePath")),
-    ("status", "conditions", Lists::Keyed("type")),
-    ("status", "podIPs", Lists::Keyed("ip")),
-    ("status", "hostIPs", Lists::Keyed("ip")),
-    // Of a ServiceAccount; its imagePullSecrets are replaced.
-    ("root", "secrets", Lists::Keyed("name")),
+/// The lists that are merged, as (parent field, list field, strategy). An empty parent matches any parent.
+const MERGED_LISTS: &[(&str, &str, MergeStrategy)] = &[
+    ("metadata", "ownerReferences", MergeStrategy::Keyed("uid")),
+    ("metadata", "finalizers", MergeStrategy::Set),
+    ("spec", "containers", MergeStrategy::Keyed("name")),
+    ("spec", "initContainers", MergeStrategy::Keyed("name")),
+    ("spec", "ephemeralContainers", MergeStrategy::Keyed("name")),
+    ("spec", "volumes", MergeStrategy::Keyed("name")),
+    ("spec", "imagePullSecrets", MergeStrategy::Keyed("name")),
+    ("spec", "hostAliases", MergeStrategy::Keyed("ip")),
+    ("spec", "topologySpreadConstraints", MergeStrategy::Keyed("topologyKey")),
+    ("spec", "schedulingGates", MergeStrategy::Keyed("name")),
+    ("spec", "resourceClaims", MergeStrategy::Keyed("name")),
+    ("", "env", MergeStrategy::Keyed("name")),
+    ("", "ports", MergeStrategy::Keyed("containerPort")),
+    ("", "volumeMounts", MergeStrategy::Keyed("mountPath")),
+    ("", "volumeDevices", MergeStrategy::Keyed("devicePath")),
+    ("status", "conditions", MergeStrategy::Keyed("type")),
+    ("status", "podIPs", MergeStrategy::Keyed("ip")),
+    ("status", "hostIPs", MergeStrategy::Keyed("ip")),
+    // The `secrets` of a ServiceAccount. Its `imagePullSecrets` are replaced, not merged.
+    ("root", "secrets", MergeStrategy::Keyed("name")),
 ];
 
 const PATCH: &str = "$patch";
@@ -80,7 +82,7 @@ const DELETE_VALUES: &str = "$deleteFromPrimitiveList/";
 /// Applies `patch` to `original`.
 ///
 /// # Errors
-/// [`PatchError`]; `original` may then be changed in part, so the caller patches a copy.
+/// [`PatchError`]. `original` may then be partly changed, so the caller should patch a copy.
 pub fn apply(original: &mut Value, patch: &Value) -> Result<(), PatchError> {
     match patch {
         Value::Object(patch) => merge_object(original, patch, "root"),
@@ -88,12 +90,12 @@ pub fn apply(original: &mut Value, patch: &Value) -> Result<(), PatchError> {
     }
 }
 
-fn how(parent: &str, list: &str) -> Lists {
-    let row = TABLE.iter().find(|(field, name, _)| *name == list && (field.is_empty() || *field == parent));
-    row.map_or(Lists::Atomic, |(_, _, how)| *how)
+fn merge_strategy(parent: &str, list: &str) -> MergeStrategy {
+    let row = MERGED_LISTS.iter().find(|(field, name, _)| *name == list && (field.is_empty() || *field == parent));
+    row.map_or(MergeStrategy::Atomic, |(_, _, strategy)| *strategy)
 }
 
-/// Merges `patch` into the object at `target`, which stands in the field `parent`.
+/// Merges `patch` into the object `target`, which is the value of the field named `parent`.
 fn merge_object(target: &mut Value, patch: &Map<String, Value>, parent: &str) -> Result<(), PatchError> {
     match patch.get(PATCH) {
         None => {}
@@ -131,12 +133,12 @@ fn merge_object(target: &mut Value, patch: &Map<String, Value>, parent: &str) ->
         let order = patch.get(&format!("{SET_ORDER}{name}"));
         merge_field(fields, name, value, order, parent)?;
     }
-    // An order may come without items: then it only sorts.
+    // A `$setElementOrder` for a list that is not in the patch only reorders the existing items.
     for (name, order) in patch.iter().filter_map(|(name, order)| Some((name.strip_prefix(SET_ORDER)?, order))) {
         if !patch.contains_key(name)
             && let Some(Value::Array(items)) = fields.get_mut(name)
         {
-            sort(items, None, order, how(parent, name))?;
+            sort(items, None, order, merge_strategy(parent, name))?;
         }
     }
     Ok(())
@@ -168,10 +170,12 @@ fn merge_field(
             merge_object(&mut fresh, patch, name)?;
             fields.insert(name.to_owned(), fresh);
         }
-        (Some(Value::Array(items)), Value::Array(patch)) => merge_list(items, patch, order, how(parent, name))?,
+        (Some(Value::Array(items)), Value::Array(patch)) => {
+            merge_list(items, patch, order, merge_strategy(parent, name))?
+        }
         (None, Value::Array(patch)) => {
             let mut items = Vec::new();
-            merge_list(&mut items, patch, order, how(parent, name))?;
+            merge_list(&mut items, patch, order, merge_strategy(parent, name))?;
             fields.insert(name.to_owned(), Value::Array(items));
         }
         (_, patch) => {
@@ -181,29 +185,34 @@ fn merge_field(
     Ok(())
 }
 
-fn merge_list(items: &mut Vec<Value>, patch: &[Value], order: Option<&Value>, how: Lists) -> Result<(), PatchError> {
-    let patch = match how {
-        Lists::Atomic => {
+fn merge_list(
+    items: &mut Vec<Value>,
+    patch: &[Value],
+    order: Option<&Value>,
+    strategy: MergeStrategy,
+) -> Result<(), PatchError> {
+    let patch = match strategy {
+        MergeStrategy::Atomic => {
             *items = patch.to_vec();
             return Ok(());
         }
-        Lists::Set => patch.to_vec(),
-        Lists::Keyed(key) => follow_directives(items, patch, key)?,
+        MergeStrategy::Set => patch.to_vec(),
+        MergeStrategy::Keyed(key) => follow_directives(items, patch, key)?,
     };
     let server_order = items.clone();
-    if let Lists::Keyed(key) = how {
+    if let MergeStrategy::Keyed(key) = strategy {
         merge_keyed(items, &patch, key)?;
     } else {
         let mut known: HashSet<&Value> = server_order.iter().collect();
         items.extend(patch.iter().filter(|value| known.insert(value)).cloned());
     }
-    // Without an order of its own the patch's items stand in the order of the patch.
+    // Without `$setElementOrder`, the patched items keep the order that they have in the patch.
     let patched = Value::Array(patch);
-    sort(items, Some(&server_order), order.unwrap_or(&patched), how)
+    sort(items, Some(&server_order), order.unwrap_or(&patched), strategy)
 }
 
-/// Does first what the directives among the items of a patch say: `delete` takes an item out, and one `replace` all of them. Answers
-/// the items without a directive that are still to be merged.
+/// Applies the `$patch` directives among a list's patch items: `delete` removes one item, and `replace` replaces the
+/// whole list. Returns the items without a directive that remain to be merged.
 fn follow_directives(items: &mut Vec<Value>, patch: &[Value], key: &'static str) -> Result<Vec<Value>, PatchError> {
     let (mut plain, mut deleted, mut replaces) = (Vec::new(), HashSet::new(), false);
     for item in patch {
@@ -227,31 +236,31 @@ fn follow_directives(items: &mut Vec<Value>, patch: &[Value], key: &'static str)
 }
 
 fn merge_keyed(items: &mut Vec<Value>, patch: &[Value], key: &'static str) -> Result<(), PatchError> {
-    // Where the first item of each key stands.
-    let mut places: HashMap<Value, usize> = HashMap::new();
-    for (place, item) in items.iter().enumerate() {
+    // The index of the first item with each key.
+    let mut positions: HashMap<Value, usize> = HashMap::new();
+    for (position, item) in items.iter().enumerate() {
         if let Some(id) = item.get(key) {
-            places.entry(id.clone()).or_insert(place);
+            positions.entry(id.clone()).or_insert(position);
         }
     }
     for item in patch {
-        let place = *places.entry(id_of(item, key)?.clone()).or_insert(items.len());
-        if place == items.len() {
+        let position = *positions.entry(id_of(item, key)?.clone()).or_insert(items.len());
+        if position == items.len() {
             items.push(Value::Object(Map::new()));
         }
-        if let (Some(old), Value::Object(patch)) = (items.get_mut(place), item) {
+        if let (Some(old), Value::Object(patch)) = (items.get_mut(position), item) {
             merge_object(old, patch, "")?;
         }
     }
     Ok(())
 }
 
-/// What tells an item of a keyed list apart from the others.
+/// Returns the value of an item's merge key.
 fn id_of<'a>(item: &'a Value, key: &'static str) -> Result<&'a Value, PatchError> {
     item.get(key).ok_or_else(|| PatchError::MissingKey { item: go_text(item), key })
 }
 
-/// A value as Go prints one that it has decoded without a type: `map[a:1 b:[x y]]`.
+/// Formats a value as Go prints untyped JSON: `map[a:1 b:[x y]]`.
 pub(super) fn go_text(value: &Value) -> String {
     match value {
         Value::Null => "<nil>".to_owned(),
@@ -267,15 +276,21 @@ pub(super) fn go_text(value: &Value) -> String {
     }
 }
 
-/// Sorts a merged list: items named in `order` as it says, the server's others among them where they stood before.
-fn sort(items: &mut Vec<Value>, before: Option<&[Value]>, order: &Value, how: Lists) -> Result<(), PatchError> {
+/// Sorts a merged list. The items named in `order` follow that order. The others are interleaved with them according to
+/// their positions in `before`, the list before the patch.
+fn sort(
+    items: &mut Vec<Value>,
+    before: Option<&[Value]>,
+    order: &Value,
+    strategy: MergeStrategy,
+) -> Result<(), PatchError> {
     let order = order.as_array().ok_or_else(|| PatchError::Malformed(SET_ORDER.to_owned()))?;
     let before = before.map_or_else(|| items.clone(), <[Value]>::to_vec);
-    let (order, before) = (places(order, how), places(&before, how));
+    let (order, before) = (positions(order, strategy), positions(&before, strategy));
     let (mut named, mut others): (Vec<Value>, Vec<Value>) =
-        items.drain(..).partition(|item| order.contains_key(&identity(item, how)));
-    named.sort_by_key(|item| order.get(&identity(item, how)).copied());
-    others.sort_by_key(|item| before.get(&identity(item, how)).copied());
+        items.drain(..).partition(|item| order.contains_key(&identity(item, strategy)));
+    named.sort_by_key(|item| order.get(&identity(item, strategy)).copied());
+    others.sort_by_key(|item| before.get(&identity(item, strategy)).copied());
     let (mut named, mut others) = (named.into_iter().peekable(), others.into_iter().peekable());
     loop {
         let other_first = match (others.peek(), named.peek()) {
@@ -283,7 +298,7 @@ fn sort(items: &mut Vec<Value>, before: Option<&[Value]>, order: &Value, how: Li
             (Some(_), None) => true,
             (None, Some(_)) => false,
             (Some(other), Some(named)) => {
-                match (before.get(&identity(other, how)), before.get(&identity(named, how))) {
+                match (before.get(&identity(other, strategy)), before.get(&identity(named, strategy))) {
                     (Some(other), Some(named)) => other < named,
                     _ => false,
                 }
@@ -293,17 +308,17 @@ fn sort(items: &mut Vec<Value>, before: Option<&[Value]>, order: &Value, how: Li
     }
 }
 
-/// What makes two items of a list the same.
-fn identity(item: &Value, how: Lists) -> Option<&Value> {
-    match how {
-        Lists::Keyed(key) => item.get(key),
-        Lists::Set | Lists::Atomic => Some(item),
+/// Returns the value that identifies a list item: its merge key, or else the whole item.
+fn identity(item: &Value, strategy: MergeStrategy) -> Option<&Value> {
+    match strategy {
+        MergeStrategy::Keyed(key) => item.get(key),
+        MergeStrategy::Set | MergeStrategy::Atomic => Some(item),
     }
 }
 
-/// Where each item stands first.
-fn places(list: &[Value], how: Lists) -> HashMap<Option<&Value>, usize> {
-    list.iter().enumerate().rev().map(|(place, item)| (identity(item, how), place)).collect()
+/// Maps the identity of each item to the index of its first occurrence.
+fn positions(list: &[Value], strategy: MergeStrategy) -> HashMap<Option<&Value>, usize> {
+    list.iter().enumerate().rev().map(|(position, item)| (identity(item, strategy), position)).collect()
 }
 
 #[cfg(test)]
@@ -341,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_order_sorts_what_it_names_and_leaves_the_servers_own_in_place() {
+    fn set_element_order_sorts_the_named_items_and_keeps_the_positions_of_others() {
         let patch = json!({"spec": {
             "$setElementOrder/containers": [{"name": "c"}, {"name": "a"}],
             "containers": [{"name": "c", "image": "c:1"}]
@@ -366,9 +381,9 @@ mod tests {
         let old = || pod(json!([{"name": "a"}, {"name": "b"}]));
         assert_eq!(patched(old(), pod(json!([{"name": "a", "$patch": "delete"}]))), pod(json!([{"name": "b"}])));
         assert_eq!(patched(old(), pod(json!([{"name": "z"}, {"$patch": "replace"}]))), pod(json!([{"name": "z"}])));
-        // Directives come first wherever they stand, and leave nothing of themselves.
-        let anew = json!([{"name": "a", "image": "x"}, {"name": "a", "$patch": "delete"}]);
-        assert_eq!(patched(old(), pod(anew)), pod(json!([{"name": "a", "image": "x"}, {"name": "b"}])));
+        // Directives are applied first, wherever they are in the list, and do not appear in the result.
+        let recreated = json!([{"name": "a", "image": "x"}, {"name": "a", "$patch": "delete"}]);
+        assert_eq!(patched(old(), pod(recreated)), pod(json!([{"name": "a", "image": "x"}, {"name": "b"}])));
         let only = json!([{"$patch": "replace"}, {"name": "b", "$patch": "delete"}, {"name": "z"}]);
         assert_eq!(patched(old(), pod(only)), pod(json!([{"name": "z"}])));
         let labels = json!({"metadata": {"labels": {"a": "1", "b": "2"}}});
@@ -413,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn nulls_and_directives_do_not_reach_the_object_where_nothing_stood_before() {
+    fn nulls_and_directives_are_stripped_from_newly_added_fields() {
         let patch = json!({"metadata": {"annotations": {"a": "1", "b": null}}, "spec": {"$setElementOrder/containers": [{"name": "a"}], "containers": [{"name": "a", "$retainKeys": ["name"]}]}});
         assert_eq!(
             patched(json!({}), patch),
@@ -422,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_that_is_deleted_and_named_again_begins_anew_at_the_end() {
+    fn an_item_that_is_deleted_and_added_again_loses_its_old_fields() {
         let old = pod(json!([{"name": "a", "image": "x"}, {"name": "b"}, {"name": "a"}]));
         let patch = json!([{"name": "a", "$patch": "delete"}, {"name": "a", "command": ["y"]}]);
         let order = json!([{"name": "b"}, {"name": "a"}]);
@@ -430,7 +445,7 @@ mod tests {
         assert_eq!(patched(old, patch), pod(json!([{"name": "b"}, {"name": "a", "command": ["y"]}])));
     }
 
-    /// If each item were looked for among all others, this would take minutes.
+    /// With a linear search for each item, this test would take minutes.
     #[test]
     fn lists_of_a_hundred_thousand_items_are_merged() {
         const MANY: usize = 100_000;

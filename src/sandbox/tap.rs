@@ -1,8 +1,9 @@
-//! A tap on the server: whoever checks what happened hears of every write and every answered request, as it happens.
+//! A hook through which tests observe every write to the store and every request, as they happen.
 //!
 //! Invariants
-//! - Writes are told under the store's lock, in order, each before any watch shows it.
-//! - A request is told when it was applied, with the revisions that it made, whether or not its answer arrives.
+//! - Writes are reported in order and under the store's lock, each before any watch delivers it.
+//! - A request is reported when it has been applied, with the revisions that it created, even if its response never
+//!   reaches the client.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -10,34 +11,35 @@ use std::sync::{Arc, OnceLock};
 use super::call::Call;
 use super::store::Store;
 
-/// One request that was applied or refused. Those that a fault lost or refused before they reached the store are told too.
+/// A request that was applied or rejected. This includes requests that a fault dropped or rejected before they reached
+/// the store.
 #[derive(Debug)]
 pub struct Served<'a> {
-    /// Who sent it; see [`crate::sandbox::Sandbox::service_of`].
+    /// The name of the client; see [`crate::sandbox::Sandbox::service_of`].
     pub client: &'a str,
-    /// What was asked.
+    /// The parsed request.
     pub call: &'a Call,
-    /// HTTP status code of the answer, [`super::counters::NO_ANSWER`] if it never reached the store.
+    /// The HTTP status code, or [`super::counters::NO_ANSWER`] if a fault dropped or intercepted the request.
     pub code: u16,
-    /// The server's revision before it was applied and after; equal if it wrote nothing.
+    /// The store's revision before and after the request. They are equal if it wrote nothing.
     pub revisions: (u64, u64),
 }
 
-/// Whoever listens. Must not block and must not call back into the sandbox.
+/// An observer of writes and requests. Its methods must not block or call back into the sandbox.
 pub trait Tap: Send + Sync {
-    /// The store was written to by whomever.
+    /// Called after each write to the store, whether it came from a request or from the sandbox itself.
     fn on_written(&self, store: &Store);
 
-    /// A request was served.
+    /// Called once a request has been applied, rejected or dropped.
     fn on_served(&self, served: &Served<'_>);
 }
 
-/// The place where one tap may be set.
+/// Holds the server's tap, if one is registered.
 #[derive(Default)]
 pub(super) struct Taps(OnceLock<Arc<dyn Tap>>);
 
 impl Taps {
-    /// Sets it; whether none was there.
+    /// Registers `tap`. Returns false if a tap is already registered.
     pub(super) fn set(&self, tap: Arc<dyn Tap>) -> bool {
         self.0.set(tap).is_ok()
     }

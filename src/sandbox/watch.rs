@@ -1,9 +1,10 @@
-//! A watch: the event log of a collection from a revision on, as frames.
+//! Serves a watch request: streams a collection's change log from a given revision. Each watch event is one line of
+//! JSON, called a frame here.
 //!
 //! Invariants
-//! - A watch either sends every change its selector may see, in order, or it ends.
-//! - In a frame `type` comes before `object`: clients that decode in one pass depend on it.
-//! - After a bookmark with revision R nothing at or before R follows.
+//! - A watch either sends every change that matches its selectors, in order, or it ends.
+//! - In a frame, `type` comes before `object`, because clients that decode in one pass depend on it.
+//! - After a bookmark with revision R, no event at or before R follows.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use futures::stream::{self, Stream, StreamExt};
 use tokio::time::{Instant, sleep_until};
 
 use super::call::Call;
-use super::faults::Visible;
+use super::faults::Visibility;
 use super::render::{View, bookmark};
 use super::resources::Resource;
 use super::selector::Selector;
@@ -23,15 +24,15 @@ use super::status::Refusal;
 use super::store::{Change, Entry, Expired, Object, Store, revision_of};
 use crate::latest::Follower;
 
-/// Between bookmarks of an idle watch.
+/// The interval between bookmarks.
 const BOOKMARK_EVERY: Duration = Duration::from_secs(60);
 /// The last bookmark comes this long before the deadline.
 const LAST_BOOKMARK_BEFORE: Duration = Duration::from_secs(2);
-/// How long a watch lasts that does not say.
+/// The timeout of a watch without `timeoutSeconds`.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1800);
-/// As good as for ever, and no more than time can hold.
+/// The upper bound on `timeoutSeconds`: practically unlimited, but small enough not to overflow an `Instant`.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(100 * 365 * 86_400);
-/// Frames are gathered up to about this size, in bytes.
+/// Frames are sent in chunks of up to about this many bytes.
 const BATCH: usize = 64 * 1024;
 
 /// What faults do to one watch.
@@ -41,7 +42,7 @@ pub(super) struct WatchFaults {
     pub(super) stalled: bool,
     pub(super) expired: bool,
     pub(super) lag: Option<Duration>,
-    /// Cuts that had been ordered when the watch was asked for.
+    /// The value of `Faults::cuts` when the watch was requested.
     pub(super) cuts: u64,
 }
 
@@ -49,33 +50,33 @@ pub(super) struct Watch {
     shared: Arc<Shared>,
     call: Arc<Call>,
     selector: Selector,
-    /// Objects that stand for the state at the start, not yet sent.
+    /// The existing objects that are still to be sent as initial `ADDED` events.
     initial: VecDeque<Arc<Object>>,
-    /// Whether the end of `initial` is still to be said.
+    /// Whether the bookmark that marks the end of the initial events is still to be sent.
     initial_end: bool,
     /// Everything at or before this revision has been sent or filtered out.
     position: u64,
-    wake: Follower<()>,
-    /// End of the stream.
+    write_signal: Follower<()>,
+    /// When the stream ends.
     deadline: Instant,
     next_bookmark: Instant,
     last_bookmark_sent: bool,
-    /// Whether the columns of a Table are still to be named: the first object does that.
-    names_columns: bool,
-    /// Cuts that had been ordered when this watch was asked for.
+    /// True until the first object is sent. In a watch of Tables, only that one has the column definitions.
+    needs_columns: bool,
+    /// The value of `Faults::cuts` when the watch was requested. The watch ends when it changes.
     cuts: u64,
     stalled: bool,
     lag: Option<Duration>,
-    /// Of a watch that lags: revisions that it does not show yet, each with the time from which it does.
-    coming: VecDeque<(Instant, u64)>,
+    /// With `lag`: the revisions that are not delivered yet, each with the time at which it becomes visible.
+    delayed_revisions: VecDeque<(Instant, u64)>,
 }
 
 impl Watch {
     /// Opens a watch.
     ///
     /// # Errors
-    /// 400 and 422 for options that cannot be read. A revision that the log no longer reaches is not an error but an ERROR
-    /// event, as on the real server.
+    /// 400 for an invalid selector, and 500 for a `resourceVersion` that is not a number. As with kube-apiserver, an
+    /// expired resource version is reported as an `ERROR` event in the stream instead.
     pub(super) fn open(
         shared: Arc<Shared>,
         call: Call,
@@ -84,16 +85,16 @@ impl Watch {
         let options = &call.options;
         let selector = Selector::parse(call.resource, &options.label_selector, &options.field_selector)?;
         let from = revision_of(&options.resource_version).map_err(Refusal::internal)?;
-        let wanted = options.initial_events.unwrap_or_default();
-        let replay = wanted || from == 0 && options.initial_events.is_none();
-        // Asked for nothing of what is there, it begins with what comes.
+        let send_initial_events = options.initial_events.unwrap_or_default();
+        let replay = send_initial_events || from == 0 && options.initial_events.is_none();
+        // Without initial events or a resource version, the watch starts at the current revision.
         let from = if from == 0 && !replay { shared.read(Store::revision) } else { from };
         let now = shared.clock.mono();
-        let asked = options.timeout_s.filter(|timeout_s| *timeout_s > 0).map(Duration::from_secs);
-        let timeout = asked.map_or(DEFAULT_TIMEOUT, |asked| asked.min(LONGEST_TIMEOUT));
+        let requested = options.timeout_s.filter(|timeout_s| *timeout_s > 0).map(Duration::from_secs);
+        let timeout = requested.map_or(DEFAULT_TIMEOUT, |requested| requested.min(LONGEST_TIMEOUT));
         let deadline = now + faults.cut_after.map_or(timeout, |cut| cut.min(timeout));
-        let wake = shared.wake_of(call.resource);
-        let initial_end = wanted && options.bookmarks;
+        let write_signal = shared.subscribe(call.resource);
+        let initial_end = send_initial_events && options.bookmarks;
         let mut watch = Self {
             shared,
             call: Arc::new(call),
@@ -101,20 +102,20 @@ impl Watch {
             initial: VecDeque::new(),
             initial_end,
             position: from,
-            wake,
+            write_signal,
             deadline,
             next_bookmark: now + BOOKMARK_EVERY,
             last_bookmark_sent: false,
-            names_columns: true,
+            needs_columns: true,
             cuts: faults.cuts,
             stalled: faults.stalled,
             lag: faults.lag,
-            coming: VecDeque::new(),
+            delayed_revisions: VecDeque::new(),
         };
         let begun = if replay { watch.load_initial() } else { watch.check_reachable(from) };
         let refusal = begun.err().or_else(|| faults.expired.then(|| Refusal::expired(from, from + 1)));
         let error = refusal.map(|refusal| frame("ERROR", refusal.to_value().to_string().as_bytes()));
-        // Nothing follows an error.
+        // The stream ends after an `ERROR` event.
         let watch = error.is_none().then_some(watch);
         let frames = stream::unfold(watch, |watch| async move {
             let mut watch = watch?;
@@ -131,7 +132,7 @@ impl Watch {
         self.shared.faults.visible(self.resource(), self.shared.clock.mono()).ceiling
     }
 
-    /// Takes the state of now (or as far as it may be seen) as what to send first.
+    /// Queues the matching objects as initial events, as of the newest revision that faults let the watch see.
     fn load_initial(&mut self) -> Result<(), Refusal> {
         let ceiling = self.ceiling();
         let (revision, initial) = self.shared.read(|store| {
@@ -161,10 +162,11 @@ impl Watch {
             if now >= self.deadline || self.shared.faults.cuts() != self.cuts {
                 return None;
             }
-            self.wake.mark_seen();
-            let visible = self.behind(self.shared.faults.visible(self.resource(), now), now);
+            self.write_signal.mark_seen();
+            let visible = self.apply_lag(self.shared.faults.visible(self.resource(), now), now);
             if !self.stalled {
-                // A watcher so slow that the log has left it behind is cut off, and finds out when it comes back.
+                // If the log has been trimmed past a slow watcher's position, the stream ends. The client gets 410 when
+                // it reconnects.
                 let frames = self.gather(visible.ceiling, now).ok()?;
                 if !frames.is_empty() {
                     return Some(frames);
@@ -176,28 +178,29 @@ impl Watch {
             }
             tokio::select! {
                 biased;
-                () = self.wake.changed() => {}
+                () = self.write_signal.changed() => {}
                 () = sleep_until(until) => {}
             }
         }
     }
 
-    /// What may be seen now by a watch that lags: what could be so long ago.
-    fn behind(&mut self, visible: Visible, now: Instant) -> Visible {
+    /// Lowers the ceiling of a lagging watch, so that each revision becomes visible `lag` after the watch first noticed
+    /// it.
+    fn apply_lag(&mut self, visible: Visibility, now: Instant) -> Visibility {
         let Some(lag) = self.lag else { return visible };
         let (position, newest) = (self.position, self.shared.read(Store::revision));
-        self.coming.retain(|(_, revision)| *revision > position);
-        if self.coming.back().map_or(position, |(_, last)| *last) < newest {
-            self.coming.push_back((now + lag, newest));
+        self.delayed_revisions.retain(|(_, revision)| *revision > position);
+        if self.delayed_revisions.back().map_or(position, |(_, last)| *last) < newest {
+            self.delayed_revisions.push_back((now + lag, newest));
         }
-        let due = self.coming.partition_point(|(at, _)| *at <= now);
-        let last_due = due.checked_sub(1).and_then(|last| self.coming.get(last));
+        let due = self.delayed_revisions.partition_point(|(at, _)| *at <= now);
+        let last_due = due.checked_sub(1).and_then(|last| self.delayed_revisions.get(last));
         let shown = last_due.map_or(position, |(_, revision)| *revision);
-        let next = self.coming.get(due).map(|(at, _)| *at);
-        Visible { ceiling: visible.ceiling.min(shown), until: visible.until.into_iter().chain(next).min() }
+        let next = self.delayed_revisions.get(due).map(|(at, _)| *at);
+        Visibility { ceiling: visible.ceiling.min(shown), until: visible.until.into_iter().chain(next).min() }
     }
 
-    /// Everything there is to send now, up to the size of a batch.
+    /// Returns the frames that can be sent now, up to about [`BATCH`] bytes.
     fn gather(&mut self, ceiling: u64, now: Instant) -> Result<Bytes, Expired> {
         let mut out = Vec::new();
         let call = self.call.clone();
@@ -205,7 +208,7 @@ impl Watch {
         while out.len() < BATCH
             && let Some(object) = self.initial.pop_front()
         {
-            view.columns = std::mem::take(&mut self.names_columns);
+            view.columns = std::mem::take(&mut self.needs_columns);
             push_frame(&mut out, "ADDED", &view.one(&object));
         }
         if !self.initial.is_empty() {
@@ -216,7 +219,8 @@ impl Watch {
         }
         self.gather_changes(ceiling, view, &mut out)?;
         if self.has_bookmarks() && now >= self.bookmark_due() && out.len() < BATCH {
-            // As on the real server, who waits for a version that is still to come hears nothing until then.
+            // As with kube-apiserver, a watch from a future resource version gets no bookmarks until the store reaches
+            // it.
             if self.position <= self.shared.read(|store| store.revision()) {
                 push_bookmark(&mut out, &view, self.position, false);
             }
@@ -226,10 +230,10 @@ impl Watch {
         Ok(out.into())
     }
 
-    /// Changes after `position`, up to `ceiling`.
+    /// Appends frames for the changes after `position`, up to the revision `ceiling`.
     fn gather_changes(&mut self, ceiling: u64, mut view: View<'_>, out: &mut Vec<u8>) -> Result<(), Expired> {
         let (shared, call, selector) = (&self.shared, &self.call, &self.selector);
-        let (position, names_columns) = (&mut self.position, &mut self.names_columns);
+        let (position, needs_columns) = (&mut self.position, &mut self.needs_columns);
         shared.read(|store| {
             let Some(collection) = store.collection(call.resource) else { return Ok(()) };
             for entry in collection.log().since(*position)? {
@@ -238,9 +242,9 @@ impl Watch {
                 }
                 *position = entry.revision;
                 if in_namespace(&entry.object, &call.namespace)
-                    && let Some((event, object)) = seen_as(entry, selector, collection.resource)
+                    && let Some((event, object)) = event_for_selector(entry, selector, collection.resource)
                 {
-                    view.columns = std::mem::take(names_columns);
+                    view.columns = std::mem::take(needs_columns);
                     push_frame(out, event, &view.one(&object));
                 }
             }
@@ -254,7 +258,7 @@ impl Watch {
         if self.last_bookmark_sent { self.next_bookmark } else { self.next_bookmark.min(last) }
     }
 
-    /// Periodic bookmarks come from the watch cache, which Events do not have.
+    /// kube-apiserver sends periodic bookmarks from its watch cache, and Events have no watch cache.
     fn has_bookmarks(&self) -> bool {
         self.call.options.bookmarks && self.call.resource.plural != "events"
     }
@@ -264,9 +268,9 @@ fn in_namespace(object: &Object, namespace: &str) -> bool {
     namespace.is_empty() || object.namespace() == namespace
 }
 
-/// What a change is to somebody who sees only what the selector selects. An object that stops matching is gone to them: its
-/// last matching version, stamped with the revision of the change.
-fn seen_as(entry: &Entry, selector: &Selector, resource: &Resource) -> Option<(&'static str, Arc<Object>)> {
+/// Returns the event type and object that a watch with `selector` gets for a change, if any. An object that stops
+/// matching is sent as `DELETED`, in its last matching version but with the revision of the change.
+fn event_for_selector(entry: &Entry, selector: &Selector, resource: &Resource) -> Option<(&'static str, Arc<Object>)> {
     let before = entry.previous.as_ref().filter(|previous| selector.matches(previous));
     let after = entry.change != Change::Deleted && selector.matches(&entry.object);
     match (before, after) {

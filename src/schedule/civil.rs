@@ -1,21 +1,21 @@
-//! Calendar arithmetic on day numbers (days since 1970-01-01, proleptic Gregorian), valid for the years ±1,000,000 and beyond
-//! every instant that `chrono` can hold.
+//! Calendar arithmetic on day numbers, which count days since 1970-01-01 in the proleptic Gregorian calendar. It is
+//! valid for the years ±1,000,000, which is more than the range of `chrono`.
 
-/// Seconds of a day.
+/// The seconds in a day.
 pub(super) const DAY_S: i64 = 86_400;
 
-/// Seconds of an hour.
+/// The seconds in an hour.
 pub(super) const HOUR_S: i64 = 3_600;
-/// Seconds of a minute.
+/// The seconds in a minute.
 pub(super) const MINUTE_S: i64 = 60;
 
-/// Years are shifted by this many 400-year cycles, so that all of them count up from a positive number.
+/// Years are shifted by this many 400-year cycles, so that the computation needs no negative numbers.
 const CYCLES: i64 = 3_000;
+/// The days in 400 years.
 const CYCLE_DAYS: i64 = 146_097;
-/// Day number of 0000-03-01, negated: the computational calendar starts in March.
+/// The days from 0000-03-01 to 1970-01-01. The computations use years that start in March.
 const MARCH_ZERO: i64 = 719_468;
 
-/// A date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Date {
     pub(super) year: i64,
@@ -25,7 +25,7 @@ pub(super) struct Date {
     pub(super) day: u32,
 }
 
-/// The date of a day number (Neri and Schneider's method: multiplications instead of divisions).
+/// The date of a day number, by the method of Neri and Schneider, which replaces divisions with multiplications.
 pub(super) fn date_of(day_number: i64) -> Date {
     let shifted = (day_number + MARCH_ZERO + CYCLE_DAYS * CYCLES) as u32;
     let in_quarter_days = 4 * u64::from(shifted) + 3;
@@ -44,7 +44,7 @@ pub(super) fn date_of(day_number: i64) -> Date {
     }
 }
 
-/// The day number of a date; a day or month past its end runs over into the next, as `2026-04-31` into May 1.
+/// The day number of a date. A day or month that is out of range carries over, so 31 April is 1 May.
 pub(super) fn day_number(year: i64, month: u32, day: u32) -> i64 {
     // Years start in March, so that the leap day is the last.
     let (year, month) = (year + i64::from(month / 13), if month > 12 { month - 12 } else { month });
@@ -55,17 +55,16 @@ pub(super) fn day_number(year: i64, month: u32, day: u32) -> i64 {
     days_of_years + i64::from((979 * month - 2919) / 32) + i64::from(day) - 1 - MARCH_ZERO
 }
 
-/// 0 is Sunday.
+/// The day of the week, where 0 is Sunday.
 pub(super) fn weekday(day_number: i64) -> u32 {
     (day_number + 4).rem_euclid(7) as u32
 }
 
-/// 28-31.
 pub(super) fn days_in_month(year: i64, month: u32) -> u32 {
     match month {
         2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
         2 => 28,
-        // Long and short months take turns and start anew in August.
+        // Months of 31 and 30 days alternate, and the pattern starts again in August.
         _ => 30 + ((month + (month >> 3)) & 1),
     }
 }

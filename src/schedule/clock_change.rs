@@ -1,4 +1,7 @@
-//! Changes of a zone's offset, and how a start lies to them. What a change skips or doubles is in the description of the schedule.
+//! Lists the clock changes of a time zone, such as those of daylight saving time, and relates a scheduled time to them.
+//! The command `next` uses this to annotate the times that it prints.
+//!
+//! Which runs a change skips or repeats is determined in the module `describe`.
 
 use std::fmt;
 
@@ -7,23 +10,25 @@ use chrono::{DateTime, FixedOffset, Offset, TimeDelta, Utc};
 use crate::model::WallTime;
 use crate::schedule::Zone;
 
-/// One change of offset.
+/// One change of a zone's UTC offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ClockChange {
-    /// First instant with the new offset.
+    /// The first time with the new offset.
     pub(crate) at: WallTime,
+    /// The old offset, in seconds east of UTC.
     before_s: i32,
+    /// The new offset, in seconds east of UTC.
     after_s: i32,
 }
 
-/// How an instant lies to a change.
+/// How a time relates to a nearby clock change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
-    /// Its local time comes again.
+pub(crate) enum ChangeRelation {
+    /// It is the first occurrence of a local time that the change repeats.
     First,
-    /// Its local time was there before.
+    /// It is the second occurrence of a local time that the change repeats.
     Second,
-    /// On the same local day.
+    /// It is on the same local day as the change, and its local time occurs once.
     SameDay,
 }
 
@@ -36,7 +41,7 @@ pub(crate) fn between(zone: Zone, from: WallTime, until: WallTime) -> Vec<ClockC
         .collect()
 }
 
-/// The offset of `zone` at an instant, as chrono has it.
+/// The offset of `zone` at the time `at`, as a `chrono` type.
 pub(crate) fn offset(zone: Zone, at: WallTime) -> FixedOffset {
     fixed(zone.offset_s(at))
 }
@@ -46,7 +51,7 @@ fn fixed(offset_s: i32) -> FixedOffset {
 }
 
 impl ClockChange {
-    /// How long the gap or the repetition is.
+    /// How much local time the change skips or repeats.
     pub(crate) fn length(&self) -> TimeDelta {
         TimeDelta::seconds(i64::from((self.after_s - self.before_s).abs()))
     }
@@ -63,21 +68,21 @@ impl ClockChange {
         at.with_timezone(&fixed(self.after_s))
     }
 
-    /// How `at` lies to this change; `None`: not near.
-    pub(crate) fn place_of(&self, at: WallTime) -> Option<Place> {
+    /// How `at` relates to this change, or `None` if it is neither repeated nor on the same local day.
+    pub(crate) fn relation_of(&self, at: WallTime) -> Option<ChangeRelation> {
         if !self.goes_forward() && at >= self.at - self.length() && at < self.at {
-            return Some(Place::First);
+            return Some(ChangeRelation::First);
         }
         if !self.goes_forward() && at >= self.at && at < self.at + self.length() {
-            return Some(Place::Second);
+            return Some(ChangeRelation::Second);
         }
         let local_day = if at < self.at { self.before(at) } else { self.after(at) }.date_naive();
-        (local_day == self.after(self.at).date_naive()).then_some(Place::SameDay)
+        (local_day == self.after(self.at).date_naive()).then_some(ChangeRelation::SameDay)
     }
 }
 
 impl fmt::Display for ClockChange {
-    /// `2026-03-08, clocks go from 02:00 to 03:00`.
+    /// Writes, for example, `2026-03-08, clocks go from 02:00 to 03:00`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (old, new) = (self.before(self.at), self.after(self.at));
         let day = if self.goes_forward() { old } else { new };
@@ -89,7 +94,7 @@ impl fmt::Display for ClockChange {
 mod tests {
     use super::*;
 
-    fn instant(text: &str) -> WallTime {
+    fn utc(text: &str) -> WallTime {
         text.parse().unwrap()
     }
 
@@ -98,7 +103,7 @@ mod tests {
     }
 
     fn changes_of_2026(name: &str) -> Vec<ClockChange> {
-        between(zone(name), instant("2026-01-01T00:00:00Z"), instant("2027-01-01T00:00:00Z"))
+        between(zone(name), utc("2026-01-01T00:00:00Z"), utc("2027-01-01T00:00:00Z"))
     }
 
     #[test]
@@ -106,25 +111,25 @@ mod tests {
         let at: Vec<String> = changes_of_2026("America/New_York").iter().map(|change| change.at.to_rfc3339()).collect();
         assert_eq!(at, ["2026-03-08T07:00:00+00:00", "2026-11-01T06:00:00+00:00"]);
         for begin_s in 0..100 {
-            let from = instant("2026-01-01T00:00:00Z") + TimeDelta::seconds(begin_s * 997);
-            let changes = between(zone("Europe/Berlin"), from, instant("2027-01-01T00:00:00Z"));
-            assert_eq!(changes[1].at, instant("2026-10-25T01:00:00Z"), "from {from}");
+            let from = utc("2026-01-01T00:00:00Z") + TimeDelta::seconds(begin_s * 997);
+            let changes = between(zone("Europe/Berlin"), from, utc("2027-01-01T00:00:00Z"));
+            assert_eq!(changes[1].at, utc("2026-10-25T01:00:00Z"), "from {from}");
         }
         assert_eq!(changes_of_2026("Asia/Shanghai"), []);
-        // Two around Ramadan, and the last, by a law of that year.
+        // Morocco has two changes around Ramadan, and a final one by a law of 2026.
         assert_eq!(changes_of_2026("Africa/Casablanca").len(), 3);
         let half_an_hour = changes_of_2026("Australia/Lord_Howe")[0];
         assert_eq!(half_an_hour.to_string(), "2026-04-05, clocks go from 02:00 to 01:30");
-        let last = between(zone("Europe/Berlin"), instant("2499-01-01T00:00:00Z"), instant("2600-01-01T00:00:00Z"));
+        let last = between(zone("Europe/Berlin"), utc("2499-01-01T00:00:00Z"), utc("2600-01-01T00:00:00Z"));
         assert_eq!(last.len(), 2);
     }
 
     #[test]
-    fn an_instant_knows_whether_its_local_time_comes_twice() {
+    fn both_occurrences_of_a_repeated_local_time_are_recognized() {
         let autumn = changes_of_2026("America/New_York")[1];
-        assert_eq!(autumn.place_of(instant("2026-11-01T05:30:00Z")), Some(Place::First));
-        assert_eq!(autumn.place_of(instant("2026-11-01T06:30:00Z")), Some(Place::Second));
-        assert_eq!(autumn.place_of(instant("2026-11-01T07:00:00Z")), Some(Place::SameDay));
-        assert_eq!(autumn.place_of(instant("2026-11-02T07:00:00Z")), None);
+        assert_eq!(autumn.relation_of(utc("2026-11-01T05:30:00Z")), Some(ChangeRelation::First));
+        assert_eq!(autumn.relation_of(utc("2026-11-01T06:30:00Z")), Some(ChangeRelation::Second));
+        assert_eq!(autumn.relation_of(utc("2026-11-01T07:00:00Z")), Some(ChangeRelation::SameDay));
+        assert_eq!(autumn.relation_of(utc("2026-11-02T07:00:00Z")), None);
     }
 }

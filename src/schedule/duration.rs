@@ -1,10 +1,12 @@
-//! The duration of `@every`: Go's `time.ParseDuration`, in whole nanoseconds.
+//! Parses the duration of an `@every` schedule. This is a port of Go's `time.ParseDuration`, with the same results and
+//! error messages.
 
 use super::error::DurationError;
 
+/// The magnitude of `i64::MIN`, which no number of nanoseconds may exceed.
 const LIMIT: u64 = 1 << 63;
 
-/// Nanoseconds of `text`, e.g. `1h30m`, `-1.5s`, `0`.
+/// Parses a duration such as `1h30m`, `-1.5s` or `0` into nanoseconds.
 pub(crate) fn parse_duration_ns(text: &str) -> Result<i64, DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
     let (negative, mut rest) = match text.as_bytes().first() {
@@ -21,7 +23,7 @@ pub(crate) fn parse_duration_ns(text: &str) -> Result<i64, DurationError> {
     let mut total: u64 = 0;
     while !rest.is_empty() {
         let (group_ns, after) = parse_group(rest, text)?;
-        // Two groups of 2^63 wrap round to nothing, as in Go.
+        // Two groups of 2^63 nanoseconds wrap around to 0, as they do in Go.
         total = total.wrapping_add(group_ns);
         if total > LIMIT {
             return Err(invalid());
@@ -36,7 +38,8 @@ pub(crate) fn parse_duration_ns(text: &str) -> Result<i64, DurationError> {
     }
 }
 
-/// One number with its unit at the start of `rest`: its nanoseconds (at most 2^63) and what follows. `text` is for messages.
+/// Parses one number with its unit at the start of `rest`. Returns its nanoseconds, at most 2^63, and the remaining
+/// text. `text` is the whole duration, for error messages.
 fn parse_group<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
     let (digits, after) = split_digits(rest);
@@ -66,7 +69,7 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 
-/// The digits' value; `None` above 2^63.
+/// The value of `digits`, or `None` if it is above 2^63.
 fn whole_number(digits: &str) -> Option<u64> {
     digits.bytes().try_fold(0u64, |value, digit| {
         if value > LIMIT / 10 {
@@ -77,8 +80,8 @@ fn whole_number(digits: &str) -> Option<u64> {
     })
 }
 
-/// Digits behind a point, in nanoseconds; digits that no longer fit 63 bits are ignored. The order of the floating-point
-/// operations is Go's, so that the last nanosecond agrees.
+/// Converts the digits after a decimal point to nanoseconds. Digits that do not fit into 63 bits are ignored. The
+/// floating-point operations are in the same order as in Go, so that the results agree to the nanosecond.
 fn fraction_ns(digits: &str, unit_ns: u64) -> u64 {
     let (mut value, mut scale) = (0u64, 1f64);
     for digit in digits.bytes() {

@@ -1,17 +1,20 @@
-//! What can be wrong with a schedule or the name of a zone. The texts are the peers' own, to the letter: they appear in
-//! events and in the API's answers, and operators search for them.
+//! The errors for an invalid schedule or time zone name.
+//!
+//! The messages are exactly those of the upstream controllers, because they appear in events and in responses of the
+//! API server, and operators search for them.
 
 use thiserror::Error;
 
 use super::quote::{quote, quote_in_duration};
 
-/// Why a text is not a schedule. `Display` is exactly what the peers print.
+/// Why a text is not a schedule. `Display` gives exactly the message of the upstream controllers.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ParseError {
-    /// The text has no character at all.
+    /// The text is empty.
     #[error("empty spec string")]
     Empty,
-    /// A `TZ=` or `CRON_TZ=` prefix that no blank ends. The peers' parser panics here; Kubernetes reports the panic as this text.
+    /// No space follows a `TZ=` or `CRON_TZ=` prefix. The upstream parser panics on this, and Kubernetes reports the
+    /// panic with this message.
     #[error("invalid schedule format: runtime error: slice bounds out of range [:-1]")]
     UnendedZonePrefix,
     /// The zone named by the prefix can't be loaded.
@@ -19,10 +22,10 @@ pub enum ParseError {
     BadLocation {
         /// The name as written.
         name: String,
-        /// Why it can't be loaded (part of the peers' text, hence not a `source`).
+        /// Why it can't be loaded. This is not a `source`, because upstream's message includes it.
         cause: ZoneError,
     },
-    /// A text with `@` that is no descriptor.
+    /// The text starts with `@`, but is not a known descriptor such as `@daily`.
     #[error("unrecognized descriptor: {0}")]
     UnknownDescriptor(String),
     /// `@every` with a bad duration.
@@ -30,7 +33,7 @@ pub enum ParseError {
     BadDuration {
         /// The whole descriptor.
         text: String,
-        /// What is wrong with its duration (part of the peers' text, hence not a `source`).
+        /// What is wrong with its duration. This is not a `source`, because upstream's message includes it.
         cause: DurationError,
     },
     /// More or fewer than five fields.
@@ -71,7 +74,7 @@ pub enum FieldError {
         start: u64,
         /// Least value of the field.
         min: u64,
-        /// The piece.
+        /// The piece of the field as written.
         piece: String,
     },
     /// The range ends above the field's greatest value.
@@ -81,7 +84,7 @@ pub enum FieldError {
         end: u64,
         /// Greatest value of the field.
         max: u64,
-        /// The piece.
+        /// The piece of the field as written.
         piece: String,
     },
     /// The range ends before it begins.
@@ -91,7 +94,7 @@ pub enum FieldError {
         start: u64,
         /// Last value of the range.
         end: u64,
-        /// The piece.
+        /// The piece of the field as written.
         piece: String,
     },
     /// A step of zero.
@@ -102,7 +105,7 @@ pub enum FieldError {
 /// Why a text is not a duration (the form `1h30m` of `@every`).
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DurationError {
-    /// Not of the form, or more than 63 bits of nanoseconds.
+    /// The syntax is wrong, or the nanoseconds do not fit into 63 bits.
     #[error("time: invalid duration {}", quote_in_duration(.0))]
     Invalid(String),
     /// A number without a unit.

@@ -1,14 +1,15 @@
-//! One field of a schedule: text to a set of values.
+//! Parses one field of a cron schedule into a set of values, with the same syntax and errors as robfig/cron.
 //!
-//! A set is a `u64`: bit i says that value i is in it, bit 63 ([`STAR`]) that a piece of the field was a star without a step
-//! above one. The flag decides how the two day fields are joined (`docs/guides/schedules.md`, "The day rule").
+//! A set is a `u64` in which bit i is set if the field matches the value i. Bit 63 ([`STAR`]) is set if one of the
+//! field's comma-separated pieces is a star with no step or a step of 1. That flag decides whether both day fields must
+//! match or only one (see "The day rule" in `docs/guides/schedules.md`).
 
 use super::error::FieldError;
 
 /// The flag of a field written with `*` or `?`.
 pub(crate) const STAR: u64 = 1 << 63;
 
-/// What values and names a field has.
+/// The range of values and the names that a field accepts.
 pub(crate) struct Bounds {
     pub(crate) min: u64,
     pub(crate) max: u64,
@@ -31,15 +32,17 @@ pub(super) const DAY_OF_WEEK: Bounds =
 
 pub(crate) const FIELDS: [Bounds; 5] = [MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK];
 
-/// Whether the minute or the hour field starts with a star, which is how Vixie cron tells an interval from fixed times
-/// of the day. The other spellings of a star count too: `?`, the full range, and a step from 0.
+/// Whether a schedule means an interval, such as every 5 minutes, instead of fixed times of the day. As in Vixie cron,
+/// it does if the minute or the hour field starts with a star. The other spellings of a star count too: `?`, the full
+/// range, and a step from 0.
 pub(crate) fn is_frequent(minute: &str, hour: &str) -> bool {
     let is_star =
         |field: &str, range| field.starts_with(['*', '?', '/']) || field.starts_with("0/") || field.starts_with(range);
     is_star(minute, "0-59") || is_star(hour, "0-23")
 }
 
-/// The set of a whole field: its pieces joined; empty pieces count for nothing, so that `,` is the empty set.
+/// Parses a whole field into the union of its comma-separated pieces. Empty pieces are ignored, so `,` is the empty
+/// set.
 pub(crate) fn parse_field(field: &str, bounds: &Bounds) -> Result<u64, FieldError> {
     if field == "*" {
         return Ok(bounds.bits(bounds.min, bounds.max, 1) | STAR);
@@ -53,7 +56,8 @@ pub(crate) fn parse_field(field: &str, bounds: &Bounds) -> Result<u64, FieldErro
     Ok(set)
 }
 
-/// `value`, `low-high`, `*`, each with an optional `/step`. The order of the checks is the peers', since the first error wins.
+/// Parses `value`, `low-high` or `*`, each with an optional `/step`. The checks are in the same order as upstream's,
+/// because only the first error is reported.
 fn parse_piece(piece: &str, bounds: &Bounds) -> Result<u64, FieldError> {
     let (range, step_text) = match piece.split_once('/') {
         Some((range, step)) => (range, Some(step)),
@@ -65,7 +69,7 @@ fn parse_piece(piece: &str, bounds: &Bounds) -> Result<u64, FieldError> {
     };
     let star = matches!(low, "*" | "?");
     let (start, mut end) = if star {
-        // Whatever follows a hyphen is not even looked at.
+        // As upstream, ignore whatever follows a hyphen after a star.
         (bounds.min, bounds.max)
     } else {
         let start = bounds.value(low)?;
@@ -130,7 +134,7 @@ impl Bounds {
         Ok(())
     }
 
-    /// Every `step`-th value of `start..=end`; both lie within the bounds.
+    /// The set of every `step`-th value in `start..=end`. Both ends must be within the bounds.
     fn bits(&self, start: u64, end: u64, step: u64) -> u64 {
         if step == 1 {
             return (u64::MAX >> (63 - end)) & (u64::MAX << start);
@@ -145,7 +149,8 @@ impl Bounds {
     }
 }
 
-/// Go's lower case of one letter, as far as the names need it: U+0130 is the one letter beyond ASCII that becomes one of theirs.
+/// Converts a letter to lower case as Go does, as far as the names of months and weekdays need it. U+0130 is the only
+/// non-ASCII letter whose lower case occurs in one of those names.
 fn lower_case(c: char) -> Option<u8> {
     match c {
         '\u{130}' => Some(b'i'),
@@ -154,7 +159,8 @@ fn lower_case(c: char) -> Option<u8> {
     }
 }
 
-/// Go's `Atoi`, then the peers' own check of the sign. A number too large is told before a bad digit behind it.
+/// Parses a number like Go's `strconv.Atoi`, and then rejects a negative one as robfig/cron does. As in Go, an overflow
+/// is reported in preference to an invalid digit that follows it.
 fn number(token: &str) -> Result<u64, FieldError> {
     let (negative, digits) = match token.as_bytes() {
         [b'-', digits @ ..] => (true, digits),
@@ -200,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_makes_a_single_value_run_to_the_top() {
+    fn a_step_extends_a_single_value_to_the_maximum() {
         assert_eq!(parse_field("5/15", &MINUTE).unwrap(), 1 << 5 | 1 << 20 | 1 << 35 | 1 << 50);
         assert_eq!(parse_field("mon/2", &DAY_OF_WEEK).unwrap(), 0b10_1010);
         assert_eq!(parse_field("*/9223372036854775807", &MINUTE).unwrap(), 1);
@@ -216,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_error_of_the_peers_order_is_told() {
+    fn the_first_error_in_upstream_order_is_reported() {
         assert_eq!(message("0-99/0", &DAY_OF_MONTH), "beginning of range (0) below minimum (1): 0-99/0");
         assert_eq!(message("5-99/0", &DAY_OF_MONTH), "end of range (99) above maximum (31): 5-99/0");
         assert_eq!(message("5-1/0", &DAY_OF_MONTH), "beginning of range (5) beyond end of range (1): 5-1/0");

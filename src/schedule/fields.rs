@@ -1,12 +1,16 @@
-//! The five sets of a schedule and the questions asked of them, each answered with masks instead of loops.
+//! [`Fields`]: the five fields of a cron schedule as bit sets, and the queries on them, which use bit masks instead of
+//! loops.
+//!
+//! A *day number* counts days since 1970-01-01.
 
 use super::civil::{DAY_S, Date, HOUR_S, MINUTE_S, date_of, day_number, days_in_month, weekday};
 use super::field::STAR;
-use super::leap::{Leap, leap};
+use super::shortcut::{Shortcut, shortcut};
 use super::walk::walk;
 use super::zone::Table;
 
-/// The five sets. Bit i of a set: value i is in it. Bit 63: the field was written with a star (no step, or a step of one).
+/// The five fields of a cron schedule, each as a bit set. Bit i is set if the field matches the value i. Bit 63 is set
+/// if the field was written with a star that has no step or a step of 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fields {
     /// Minutes 0-59.
@@ -21,34 +25,36 @@ pub struct Fields {
     pub day_of_week: u64,
 }
 
-/// Multiplied by a week, gives six weeks in a row.
+/// Multiplying the seven bits of a week by this repeats them six times.
 const SIX_WEEKS: u64 = 1 | 1 << 7 | 1 << 14 | 1 << 21 | 1 << 28 | 1 << 35;
 
 impl Fields {
-    /// The next instant after `from` in UTC seconds; `None` as in [`super::Schedule::next`].
+    /// The next scheduled time after `from`, in Unix seconds. See [`super::Schedule::next`] for when it is `None`.
     pub(super) fn next_s(&self, zone: &Table, from: i64) -> Option<i64> {
-        match leap(self, zone, from) {
-            Leap::To(at) => Some(at),
-            Leap::Never => None,
-            Leap::Unsure => walk(self, zone, from),
+        match shortcut(self, zone, from) {
+            Shortcut::Found(at) => Some(at),
+            Shortcut::Never => None,
+            Shortcut::Unsure => walk(self, zone, from),
         }
     }
 
-    /// Whether the same minutes are in both, however the fields were written.
+    /// Whether both match the same times, however the fields were written.
     pub(super) fn match_like(&self, other: &Self) -> bool {
         let sets = |fields: &Self| [fields.minute, fields.hour, fields.month].map(|set| set & !STAR);
-        // The days of a month follow from the weekday of its first; seven days in a row have all.
+        // The matching days of a month depend only on the weekday of its first day, and seven consecutive day numbers
+        // cover all weekdays.
         sets(self) == sets(other) && (0..7).all(|first| self.days_of(first, 31) == other.days_of(first, 31))
     }
 
-    /// Whether both day fields must agree (one of them was written with a star); else one suffices.
+    /// Whether a day must match both day fields, which is so if one of them was written with a star. Otherwise it is
+    /// enough that one matches.
     pub(super) fn days_are_anded(&self) -> bool {
         (self.day_of_month | self.day_of_week) & STAR != 0
     }
 
-    /// A set without a member, as of the field `,`: nothing ever matches.
+    /// Whether nothing can match because a field is the empty set, as `,` is.
     pub(super) fn never_matches(&self) -> bool {
-        // The shift drops the flag.
+        // The shift drops the star flag in bit 63.
         let empty = |set: u64| set << 1 == 0;
         let no_day = if self.days_are_anded() {
             empty(self.day_of_month) || empty(self.day_of_week)
@@ -58,7 +64,7 @@ impl Fields {
         no_day || empty(self.minute) || empty(self.hour) || empty(self.month)
     }
 
-    /// Whether a wall reading (seconds as if it were UTC) is in all five sets; its second has to be 0.
+    /// Whether the local time `wall`, in seconds as if it were UTC, is a whole minute that matches the fields.
     pub(super) fn matches_reading(&self, wall: i64) -> bool {
         let (day, second_of_day) = (wall.div_euclid(DAY_S), wall.rem_euclid(DAY_S));
         let date = date_of(day);
@@ -74,7 +80,8 @@ impl Fields {
         self.month & 1 << month != 0
     }
 
-    /// The days of a month that match, as bits 1-31, whether or not the month itself does. `first` is the day number of its 1st.
+    /// The matching days of a month as bits 1 to 31, regardless of the month field. `first` is the day number of the
+    /// month's first day, and `days` is its length.
     #[inline]
     pub(super) fn days_of(&self, first: i64, days: u32) -> u64 {
         let six_weeks = (self.day_of_week & 0x7f) * SIX_WEEKS;
@@ -83,7 +90,7 @@ impl Fields {
         matching & ((2 << days) - 2)
     }
 
-    /// Day number of the first matching date from the 1st of the month after `date` on, up to the end of `last_year`.
+    /// The day number of the first matching date in a month after that of `date`, up to the end of `last_year`.
     #[inline]
     pub(super) fn date_in_later_month(&self, date: Date, last_year: i64) -> Option<i64> {
         let months = self.month & !STAR;

@@ -1,17 +1,19 @@
-//! Advice for schedules written in another cron dialect. It is separate from the errors, whose texts match upstream.
+//! Advice for a schedule that is invalid because it is written in another cron dialect. The advice is separate from the
+//! parse errors, because their messages must match those of the upstream controllers.
 
 use std::fmt;
 
 use super::{FieldError, ParseError};
 
+/// A feature of another cron dialect that `spec.schedule` does not support. `Display` gives the advice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hint {
     SundayAsSeven,
     WrappingRange,
     SecondsOrYear,
-    /// `L`, `W` or `#`, which only the annotation `schedules` takes.
+    /// `L`, `W` or `#`, which only the annotation `schedules` accepts.
     Extension(char),
-    /// Jenkins' `H`.
+    /// The `H` with which Jenkins spreads the start times of jobs.
     Hash,
 }
 

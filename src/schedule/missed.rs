@@ -1,105 +1,116 @@
-//! Which instants of a schedule have passed since its last run.
+//! Finds the scheduled times that have passed since the last run of a CronJob. Begin with [`missed_since`].
 //!
-//! The peers estimate ("the first gap, so many times"); we take the true newest one (rule `exact-newest` of `docs/parity.md`)
-//! and keep their estimate only for the warning about too many.
+//! The upstream controllers estimate the newest of them by assuming that all intervals are as long as the first. This
+//! module finds the true newest one (rule `exact-newest` in `docs/parity.md`), and uses upstream's estimate only for
+//! the warning about too many missed times.
 //!
-//! Invariants
-//! - The chain is `next_start(start), next_start(of that), …`; it always goes forward.
-//! - Time taken is bounded however long ago `start` lies: at most [`COUNTED`] steps from the start, then the chain is taken up
-//!   again close to `now` (`take_up`).
+//! # Invariants
+//!
+//! - The *sequence* of a schedule is what results from applying [`next_start`] repeatedly, beginning at `start`. It
+//!   always advances.
+//! - The cost is bounded, however long ago `start` is. At most [`COUNTED`] times are visited from the start, and then
+//!   the sequence is resumed close to `now`.
 
 use chrono::{DateTime, Utc};
 use thiserror::Error;
 
 use super::civil::{DAY_S, HOUR_S, MINUTE_S, date_of, day_number};
-use super::zone::{Barrier, Table};
+use super::zone::{IrregularChange, Table};
 use super::{Schedule, Timing, Zone};
 
-/// Missed instants are counted exactly up to this many.
+/// Missed scheduled times are counted exactly up to this number.
 pub const COUNTED: u32 = 100;
 
-/// The peers warn above this many, by their estimate.
+/// The upstream controllers emit a warning if they estimate more missed times than this.
 const MANY: i64 = 100;
-/// Greatest whole second of Go's `Duration` (63 bits of nanoseconds): the peers' differences saturate there, and their `seconds x 1e9` overflows
-/// beyond it.
+/// The largest whole number of seconds in Go's `Duration`, which has 63 bits of nanoseconds. In the upstream
+/// controllers, the difference of two times saturates at this value, and converting more seconds to a `Duration`
+/// overflows.
 pub const GO_DURATION_MAX_S: i64 = 9_223_372_036;
-/// The longest stretch of minutes over which `next` has been seen to stand still is under an hour; no change is longer than a day.
+/// How many times [`next_start`] retries, each time a minute later. [`Schedule::next`] has not been seen to be stuck
+/// for as long as an hour, and no clock change is by more than a day.
 const STUCK_MINUTES: i64 = 26 * 60;
 
-/// What has passed.
+/// The scheduled times that have passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Missed {
-    /// The newest instant at or before now.
+    /// The newest scheduled time at or before now.
     pub newest: Option<DateTime<Utc>>,
-    /// The peers' class, by their estimate.
+    /// How the upstream controllers would classify them, by their estimate.
     pub kind: MissedKind,
-    /// How many instants have passed, the newest one included.
+    /// How many scheduled times have passed, including the newest.
     pub count: MissedCount,
 }
 
-/// How the peers class what was missed.
+/// How the upstream controllers classify the number of missed times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MissedKind {
-    /// Nothing pending, or just one instant.
+    /// At most one scheduled time has passed.
     None,
-    /// Several.
+    /// Several have passed, but at most 100 by upstream's estimate.
     Few,
-    /// More than 100 by their estimate, which takes all gaps to be as long as the first.
+    /// More than 100 have passed by upstream's estimate, which assumes that all intervals are as long as the first.
     Many,
 }
 
-/// How many instants have passed.
+/// How many scheduled times have passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MissedCount {
-    /// So many; at most [`COUNTED`].
+    /// This many, which is at most [`COUNTED`].
     Exactly(u32),
     /// More than [`COUNTED`].
     More,
 }
 
-/// The schedule has no instant, or only one more and then none. The text is the peers'.
+/// The schedule has no further scheduled time, or only one. The message is that of the upstream controllers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("time difference between two schedules is less than 1 second")]
 pub struct NeverTwice;
 
-/// [`Schedule::next`] that always goes forward (rule `stuck-walk` of `docs/parity.md`): where the walk stands still or goes back, it is
-/// asked again from a minute later, and so on. `None`: nothing within five years.
+/// The next scheduled time after `base`, or `None` if there is none within five years. `local` is the zone for a
+/// schedule without one.
+///
+/// Unlike that of [`Schedule::next`], the result is always after `base`. Where upstream's search does not advance, it
+/// is repeated from a minute later until it does (rule `stuck-walk` in `docs/parity.md`).
 pub fn next_start(schedule: &Schedule, local: Zone, base: DateTime<Utc>) -> Option<DateTime<Utc>> {
     DateTime::from_timestamp(next_s(schedule, local, base.timestamp())?, 0)
 }
 
-/// What has passed of the chain from `start` (last run or creation) up to and including `now`.
+/// The scheduled times after `start`, which is the last run or the creation of the CronJob, up to and including `now`.
 ///
 /// # Errors
-/// [`NeverTwice`] where the peers report it: no next instant, or the first one has passed and no second is to come.
+///
+/// Returns [`NeverTwice`] where the upstream controllers do: there is no next scheduled time, or the first one has
+/// passed and there is no second.
 pub fn missed_since(
     schedule: &Schedule,
     local: Zone,
     start: DateTime<Utc>,
     now: DateTime<Utc>,
 ) -> Result<Missed, NeverTwice> {
-    let chain = Chain { schedule, local };
+    let sequence = Sequence { schedule, local };
     let now_s = now.timestamp();
-    let first = chain.next(start.timestamp()).ok_or(NeverTwice)?;
+    let first = sequence.next(start.timestamp()).ok_or(NeverTwice)?;
     if now_s < first {
         return Ok(Missed { newest: None, kind: MissedKind::None, count: MissedCount::Exactly(0) });
     }
-    let second = chain.next(first).ok_or(NeverTwice)?;
+    let second = sequence.next(first).ok_or(NeverTwice)?;
     let (newest, count) = match schedule.timing() {
         Timing::Every { delay_s } => newest_of_every(first, delay_s, now_s),
-        Timing::Fields(_) => chain.newest(first, now_s),
+        Timing::Fields(_) => sequence.newest(first, now_s),
     };
     let kind = if now_s < second { MissedKind::None } else { estimate(first, second, now) };
     Ok(Missed { newest: DateTime::from_timestamp(newest, 0), kind, count })
 }
 
-/// The peers' class of two or more missed instants.
+/// Upstream's classification when at least the scheduled times `first` and `second` have passed.
 fn estimate(first: i64, second: i64, now: DateTime<Utc>) -> MissedKind {
     let gap = second.saturating_sub(first).clamp(1, GO_DURATION_MAX_S);
     let elapsed = now.timestamp().saturating_sub(first).min(GO_DURATION_MAX_S);
     if elapsed / gap + 1 > MANY { MissedKind::Many } else { MissedKind::Few }
 }
 
+/// The newest time up to `now` of an `@every` whose first time is `first`, and the number of its times.
 fn newest_of_every(first: i64, delay_s: i64, now: i64) -> (i64, MissedCount) {
     let further = now.saturating_sub(first) / delay_s.max(1);
     (first + further * delay_s, MissedCount::of(further.saturating_add(1)))
@@ -114,6 +125,7 @@ impl MissedCount {
     }
 }
 
+/// Like [`next_start`], with times in Unix seconds.
 fn next_s(schedule: &Schedule, local: Zone, base: i64) -> Option<i64> {
     (0..STUCK_MINUTES)
         .map(|minutes| schedule.next_s(base.checked_add(minutes * MINUTE_S)?, local))
@@ -121,18 +133,18 @@ fn next_s(schedule: &Schedule, local: Zone, base: i64) -> Option<i64> {
         .flatten()
 }
 
-/// The chain of a schedule with five fields.
-struct Chain<'a> {
+/// The sequence of the scheduled times of a schedule, in Unix seconds. Each time in it is called a member.
+struct Sequence<'a> {
     schedule: &'a Schedule,
     local: Zone,
 }
 
-impl Chain<'_> {
+impl Sequence<'_> {
     fn next(&self, base: i64) -> Option<i64> {
         next_s(self.schedule, self.local, base)
     }
 
-    /// The chain's last member up to `now`, from its member `first`.
+    /// The last member up to `now`, and the number of members from `first` up to it.
     fn newest(&self, first: i64, now: i64) -> (i64, MissedCount) {
         let mut newest = first;
         for count in 1..=COUNTED {
@@ -141,13 +153,15 @@ impl Chain<'_> {
                 _ => return (newest, MissedCount::Exactly(count)),
             }
         }
-        (self.take_up(newest, now), MissedCount::More)
+        (self.resume_near(newest, now), MissedCount::More)
     }
 
-    /// The chain's last member up to `now`, known that `floor` is a member: begins at a [safe](Self::safe_before) instant
-    /// ever further back until a member lies between. Where the chain breaks off (a day that the zone left out, Apia 2011), it finds what
-    /// comes behind the break.
-    fn take_up(&self, floor: i64, now: i64) -> i64 {
+    /// The last member up to `now`, without visiting all members since the known member `floor`.
+    ///
+    /// It resumes the sequence at a [safe](Self::safe_before) time shortly before `now`, and goes further back until it
+    /// finds a member. If the sequence ends at a day that the zone skipped (Apia, 2011), this finds the times after
+    /// that day.
+    fn resume_near(&self, floor: i64, now: i64) -> i64 {
         for back in [2 * HOUR_S, 2 * DAY_S, 40 * DAY_S, 400 * DAY_S, 3_300 * DAY_S] {
             let from = self.safe_before(now.saturating_sub(back), floor);
             if let Some(next) = self.next(from).filter(|next| *next <= now) {
@@ -168,69 +182,77 @@ impl Chain<'_> {
         newest
     }
 
-    /// An instant at or before `at` from which the walk finds the same members as the chain from `floor` does, or `floor`.
+    /// A time at or before `at` from which upstream's search finds the same members as the sequence from `floor` does.
+    /// Returns `floor` if there is no such time after it.
     ///
-    /// The walk forgets where it began, but for three things. Within a day of an offset change its answer depends on the start; so the
-    /// instant lies two days clear of any. At a *barrier* (irregular midnight, change by part of an hour) it can pick up an odd time of
-    /// day, which it carries up to a day that matches. And at a barrier around the first of a month it can pick up an odd day of the
-    /// month as well: stepping by months it then enters the next matching month late, or overruns a short one (January 30 and
-    /// a month is March 2), and is in order again in the month after that. So between barrier and instant there must be enough
-    /// matching days or months, else the instant has to lie before the barrier.
+    /// The result of upstream's search depends on where it started in only three cases:
+    /// - Within a day of any clock change. So the returned time is at least two days from every change.
+    /// - After an [`IrregularChange`], the search can be left with a wrong time of day, which it keeps until it reaches
+    ///   a matching day.
+    /// - After such a change around the first of a month, it can also be left with a wrong day of the month. Advancing
+    ///   by months, it then enters the next matching month late, or skips a short one (30 January plus a month is 2
+    ///   March). It is correct again in the month after that.
+    ///
+    /// So there must be enough matching days or months between an irregular change and the returned time. Otherwise
+    /// that time is moved to before the change.
     fn safe_before(&self, at: i64, floor: i64) -> i64 {
         let zone = self.schedule.zone_or(self.local).table();
-        let mut at = calm_before(zone, at);
+        let mut at = away_from_changes(zone, at);
         while at > floor {
-            let unsettled_day = zone.barrier_before(at).filter(|barrier| !self.days_settle(*barrier, zone, at));
+            let unsettled_day = zone.irregular_change_before(at).filter(|change| !self.days_settle(*change, zone, at));
             let unsettled = unsettled_day
-                .or_else(|| zone.month_barrier_before(at).filter(|barrier| !self.months_settle(*barrier, zone, at)));
+                .or_else(|| zone.month_start_change_before(at).filter(|change| !self.months_settle(*change, zone, at)));
             match unsettled {
-                Some(barrier) => at = calm_before(zone, barrier.at),
+                Some(change) => at = away_from_changes(zone, change.at),
                 None => return at,
             }
         }
         floor
     }
 
-    /// Whether two days between a barrier and `at` match.
-    fn days_settle(&self, barrier: Barrier, zone: &Table, at: i64) -> bool {
-        let one = self.next(clear_of(barrier, zone)).filter(|one| *one < at);
+    /// Whether at least two days match between `change` and `at`, after which the search has the right time of day
+    /// again.
+    fn days_settle(&self, change: IrregularChange, zone: &Table, at: i64) -> bool {
+        let one = self.next(clear_of(change, zone)).filter(|one| *one < at);
         let other_day = one.and_then(|one| self.next(one + DAY_S + 2 * HOUR_S));
         other_day.is_some_and(|other| other < at)
     }
 
-    /// Whether days match in three months between a barrier and `at`.
-    fn months_settle(&self, barrier: Barrier, zone: &Table, at: i64) -> bool {
+    /// Whether days match in at least three months between `change` and `at`, after which the search has the right day
+    /// of the month again.
+    fn months_settle(&self, change: IrregularChange, zone: &Table, at: i64) -> bool {
         let later_month = |member: i64| self.next(month_after(member, zone)).filter(|next| *next < at);
-        let one = self.next(clear_of(barrier, zone)).filter(|one| *one < at);
+        let one = self.next(clear_of(change, zone)).filter(|one| *one < at);
         one.and_then(later_month).and_then(later_month).is_some()
     }
 }
 
-/// The last instant at or before `at` that is two days clear of any offset change.
-fn calm_before(zone: &Table, at: i64) -> i64 {
+/// The last time at or before `at` that is at least two days from every clock change.
+fn away_from_changes(zone: &Table, at: i64) -> i64 {
     let mut at = at;
     loop {
-        let stretch = zone.stretch(at);
-        if at.saturating_sub(stretch.start) < 2 * DAY_S {
-            at = stretch.start.saturating_sub(2 * DAY_S);
-        } else if stretch.end.saturating_sub(at) < 2 * DAY_S {
-            at = stretch.end - 2 * DAY_S;
+        let period = zone.period_at(at);
+        if at.saturating_sub(period.start) < 2 * DAY_S {
+            at = period.start.saturating_sub(2 * DAY_S);
+        } else if period.end.saturating_sub(at) < 2 * DAY_S {
+            at = period.end - 2 * DAY_S;
         } else {
             return at;
         }
     }
 }
 
-/// Past what a barrier does by itself: two days; around the first of a month two days into the next one, because a month left
-/// unchecked at its first day is checked there.
-fn clear_of(barrier: Barrier, zone: &Table) -> i64 {
-    let two_days_on = barrier.at + 2 * DAY_S;
-    if barrier.at_month_start { month_after(two_days_on, zone) } else { two_days_on }
+/// A time after the direct effects of `change`, which is normally two days later. For a change around the first of a
+/// month it is two days into the next month: the search may have entered a month without checking that it matches, and
+/// checks the month again only there.
+fn clear_of(change: IrregularChange, zone: &Table) -> i64 {
+    let two_days_on = change.at + 2 * DAY_S;
+    if change.at_month_start { month_after(two_days_on, zone) } else { two_days_on }
 }
 
-/// Two days into the month after that of `at`.
+/// Two days into the month that follows the month of `at`.
 fn month_after(at: i64, zone: &Table) -> i64 {
-    let date = date_of((at + zone.stretch(at).offset).div_euclid(DAY_S));
+    let date = date_of((at + zone.period_at(at).offset).div_euclid(DAY_S));
     day_number(date.year, date.month + 1, 3) * DAY_S
 }
 
@@ -252,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_pending_instant_is_no_miss_yet() {
+    fn a_single_pending_time_does_not_count_as_missed() {
         let none = missed("0 * * * *", "2026-01-01T00:00:00Z", "2026-01-01T00:59:59.999Z");
         assert_eq!(none, Missed { newest: None, kind: MissedKind::None, count: MissedCount::Exactly(0) });
         let one = missed("0 * * * *", "2026-01-01T00:00:00Z", "2026-01-01T01:00:00Z");
@@ -261,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hundred_are_few_and_counted_one_more_are_many() {
+    fn up_to_100_times_are_counted_and_more_are_many() {
         let hundred = missed("* * * * *", "2026-01-01T00:00:00Z", "2026-01-01T01:40:59Z");
         assert_eq!((hundred.kind, hundred.count), (MissedKind::Few, MissedCount::Exactly(100)));
         let more = missed("* * * * *", "2026-01-01T00:00:00Z", "2026-01-01T01:41:00Z");
@@ -270,20 +292,20 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_is_found_where_the_peers_estimate_jumps_past_it() {
+    fn the_newest_is_found_where_the_upstream_estimate_jumps_past_it() {
         let pair = missed("0,1 0 * * *", "2026-01-01T00:01:00Z", "2026-01-02T00:03:00Z");
         assert_eq!((pair.newest, pair.count), (Some(at("2026-01-02T00:01:00Z")), MissedCount::Exactly(2)));
     }
 
     #[test]
-    fn many_is_the_peers_estimate_even_if_few_were_missed() {
-        // Two a day a minute apart: the estimate takes every gap to be a minute.
+    fn the_kind_follows_the_upstream_estimate_even_if_few_were_missed() {
+        // The schedule has two times a day, a minute apart. The estimate assumes that every interval is a minute.
         let two_days = missed("0,1 0 * * *", "2026-01-01T00:01:00Z", "2026-01-03T12:00:00Z");
         assert_eq!((two_days.kind, two_days.count), (MissedKind::Many, MissedCount::Exactly(4)));
     }
 
     #[test]
-    fn never_and_once_more_then_never_are_errors() {
+    fn a_schedule_with_fewer_than_two_further_times_is_an_error() {
         for (text, start, now) in [
             ("0 0 30 2 *", "2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"),
             (", * * * *", "2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"),
@@ -306,9 +328,10 @@ mod tests {
     }
 
     #[test]
-    fn what_the_walk_picked_up_at_a_month_s_start_is_remembered() {
-        // Midnight of 1965-12-01 is missing: the walk from March on enters December on November 30, 23:00, and by "February 30"
-        // overruns all of February 1966, a hundred hours of which seem to be there.
+    fn a_month_that_upstream_skips_after_a_clock_change_has_no_missed_times() {
+        // The zone skipped midnight on 1965-12-01. The search from March 1965 therefore reaches 30 November 23:00
+        // instead of 1 December, and advancing by months takes it to "30 February", past all of February 1966. So the
+        // hours of that February are not scheduled times, although they match the fields.
         let (start, now) = ("1965-02-24T21:59:59Z", "1966-03-01T03:00:00Z");
         let missed = missed_in("America/Boa_Vista", "0 * * 2 *", start, now).unwrap();
         assert_eq!((missed.newest, missed.count), (Some(at("1965-03-01T02:00:00Z")), MissedCount::More));
@@ -324,11 +347,11 @@ mod tests {
     }
 
     #[test]
-    fn where_the_walk_stands_still_the_chain_goes_on() {
+    fn next_start_advances_where_the_upstream_search_is_stuck() {
         let chatham = Zone::load("Pacific/Chatham", Zone::UTC).unwrap();
         let schedule = Schedule::parse("50 3 * * *").unwrap();
         let stuck = at("2026-04-04T14:05:00Z");
-        assert_eq!(schedule.next(stuck, chatham), Some(stuck), "the peers' walk");
+        assert_eq!(schedule.next(stuck, chatham), Some(stuck), "the upstream search is stuck");
         let onwards = next_start(&schedule, chatham, stuck).unwrap();
         assert!(onwards > stuck && onwards < at("2026-04-06T00:00:00Z"), "{onwards}");
         let missed =

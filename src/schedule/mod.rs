@@ -1,11 +1,33 @@
-//! Schedules: cron text to the next instant, exactly as the peers compute it (robfig/cron v3 as Kubernetes and Volcano use it).
+//! Parses cron schedules and computes their scheduled times, exactly as the upstream CronJob controllers of Kubernetes
+//! and Volcano do with robfig/cron v3.
 //!
-//! Invariants
-//! - [`Schedule`] and [`Zone`] are `Copy` and own no heap memory; [`Schedule::next`] allocates nothing.
-//! - [`Schedule::next`] is a *walk*, not "the least matching instant": its answer can depend on its start, and near odd offset
-//!   changes it can equal its start or lie before it (`docs/guides/schedules.md`). Callers that loop use [`next_start`] or
-//!   [`missed::missed_since`], which always go forward.
-//! - No text and no instant makes anything here panic or run without end.
+//! Begin with [`Schedule`] and [`Zone`]. [`next_start`] finds the next scheduled time, [`missed_since`] those that have
+//! passed, and [`describe()`] puts a schedule into English.
+//!
+//! # Example
+//!
+//! ```
+//! use chrono::{DateTime, Utc};
+//! use cronjob_controller::schedule::{Schedule, Zone, next_start};
+//!
+//! let schedule = Schedule::parse("30 9 * * MON-FRI")?;
+//! let berlin = Zone::load("Europe/Berlin", Zone::UTC)?;
+//! let saturday: DateTime<Utc> = "2026-03-07T12:00:00Z".parse()?;
+//!
+//! // In winter, 09:30 in Berlin is 08:30 UTC.
+//! let monday: DateTime<Utc> = "2026-03-09T08:30:00Z".parse()?;
+//! assert_eq!(next_start(&schedule, berlin, saturday), Some(monday));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Invariants
+//!
+//! - [`Schedule`] and [`Zone`] are `Copy` and own no heap memory, and [`Schedule::next`] does not allocate.
+//! - [`Schedule::next`] reproduces upstream's search, which does not always find the earliest matching time. Its result
+//!   can depend on where it starts, and near unusual clock changes it can equal the start or lie before it (see
+//!   `docs/development/internals.md`). A caller that loops must use [`next_start`] or [`missed_since`], which always
+//!   advance.
+//! - No text and no time makes a function of this module panic or loop forever.
 
 mod civil;
 pub(crate) mod clock_change;
@@ -15,13 +37,13 @@ mod error;
 mod field;
 mod fields;
 mod hint;
-mod leap;
 pub mod missed;
 #[cfg(test)]
 mod oracle;
 mod parse;
 pub(crate) mod pattern;
 mod quote;
+mod shortcut;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -44,11 +66,12 @@ pub use zone::{TZDB_VERSION, Zone};
 #[derive(Clone, Copy, Debug)]
 pub struct Schedule {
     compiled: Compiled,
-    /// `None`: the caller's local zone.
+    /// The zone of a `TZ=` prefix. Without one, the caller's default zone applies.
     zone: Option<Zone>,
 }
 
-/// A [`Timing`] with the result of [`is_frequent`], which takes no space beside the tag. Each actor holds a schedule.
+/// A [`Timing`] together with the result of [`is_frequent`]. The flag fits beside the enum's tag and takes no extra
+/// space, which matters because the actor of each CronJob holds a schedule.
 #[derive(Clone, Copy, Debug)]
 enum Compiled {
     Every { delay_s: i64 },
@@ -67,18 +90,18 @@ impl Eq for Schedule {}
 /// When a schedule fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timing {
-    /// `@every`: this many whole seconds after whatever instant is asked from; at least 1.
+    /// `@every`: a fixed interval after the time at which the search starts.
     Every {
-        /// The distance in seconds.
+        /// The interval in seconds; at least 1.
         delay_s: i64,
     },
-    /// Five fields.
+    /// The five fields of a cron expression, or a descriptor such as `@daily` that stands for them.
     Fields(Fields),
 }
 
 impl Schedule {
-    /// Whether it is due whenever `other` is, and only then, however both are written; without a zone of its own each runs in `local`. Zones count
-    /// as the same only if they always were and will be.
+    /// Whether both schedules have the same scheduled times, however they are written. A schedule without a zone of its
+    /// own runs in `local`. Two zones count as the same only if their UTC offsets agree at all times, past and future.
     pub fn is_due_like(&self, other: &Self, local: Zone) -> bool {
         let zone = |schedule: &Self| schedule.zone.unwrap_or(local);
         match (&self.timing(), &other.timing()) {
@@ -89,21 +112,26 @@ impl Schedule {
         }
     }
 
-    /// Compiles five fields, a descriptor or `@every`, with an optional `TZ=` or `CRON_TZ=` prefix.
+    /// Compiles five fields, a descriptor such as `@daily`, or `@every`, with an optional `TZ=` or `CRON_TZ=` prefix.
     ///
     /// # Errors
-    /// Displays as the peers' message; a panic of their parser is an error here.
+    ///
+    /// The error displays the same message as the upstream controllers. A text that makes their parser panic is an
+    /// error too.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         parse::parse(text)
     }
 
-    /// The next instant after `from` in the text's own zone, else in `local`; a whole second. `None`: nothing within five calendar
-    /// years, or the peers' search would never end. Not always after `from`: see the head of this module.
+    /// The next scheduled time after `from`, as upstream computes it. It is a whole second. The schedule runs in the
+    /// zone of its prefix, or else in `local`.
+    ///
+    /// Returns `None` if nothing matches within five calendar years, or if upstream's search would never end. Near
+    /// unusual clock changes the result may not be after `from`; [`next_start`] always is.
     pub fn next(&self, from: DateTime<Utc>, local: Zone) -> Option<DateTime<Utc>> {
         DateTime::from_timestamp(self.next_s(from.timestamp(), local)?, 0)
     }
 
-    /// As [`Schedule::next`], in UTC seconds.
+    /// Like [`Schedule::next`], with times in Unix seconds.
     fn next_s(&self, from: i64, local: Zone) -> Option<i64> {
         match &self.compiled {
             Compiled::Every { delay_s } => from.checked_add(*delay_s),
@@ -111,12 +139,12 @@ impl Schedule {
         }
     }
 
-    /// The zone of the text's prefix; `None` without one, and for the name `Local`.
+    /// The zone of the `TZ=` or `CRON_TZ=` prefix. `None` if there is no prefix or it names `Local`.
     pub fn zone(&self) -> Option<Zone> {
         self.zone
     }
 
-    /// When it fires.
+    /// When the schedule fires: at an interval, or when its fields match.
     pub fn timing(&self) -> Timing {
         match self.compiled {
             Compiled::Every { delay_s } => Timing::Every { delay_s },

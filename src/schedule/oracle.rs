@@ -1,10 +1,14 @@
-//! The walk to the letter: one step at a time, no shortcut. Only tests use it, to judge `walk` and `leap` by.
+//! A literal port of upstream's search for the next scheduled time (`SpecSchedule.Next` of robfig/cron), which takes
+//! one step at a time. Only tests use it, as the reference for the optimized searches in `walk` and `shortcut`.
+//!
+//! `wall` is a local time, counted in seconds as if it were UTC.
 
 use super::Fields;
 use super::civil::{DAY_S, Date, HOUR_S, MINUTE_S, date_of, day_number, weekday};
 use super::zone::Table;
 
-/// The next instant after `from` (UTC seconds, fraction dropped); `None`: not within five years, or the peers would never return.
+/// The next scheduled time after `from`, in Unix seconds. `None` if there is none within five years, or if upstream's
+/// search would never end.
 pub(super) fn next_s(fields: &Fields, zone: &Table, from: i64) -> Option<i64> {
     if fields.never_matches() {
         return None;
@@ -22,22 +26,24 @@ pub(super) fn next_s(fields: &Fields, zone: &Table, from: i64) -> Option<i64> {
 struct Walk<'a> {
     fields: &'a Fields,
     zone: &'a Table,
-    /// UTC seconds.
+    /// The current position, in Unix seconds.
     at: i64,
-    /// Whether a stage has cut the smaller units off yet; only the first one does.
+    /// Whether the position has been rounded down. Only the first `seek_*` method that has to move does that, by
+    /// setting the smaller units to their lowest value.
     touched: bool,
 }
 
-/// Each stage answers whether its field matches now; if not, the walk goes back to its top.
+/// Each `seek_*` method advances until its field matches and returns true. It returns false if its unit wrapped around,
+/// and the search then starts over with the month.
 impl Walk<'_> {
     fn seek_month(&mut self) -> bool {
         while self.fields.month & 1 << self.date().month == 0 {
             let Date { year, month, .. } = self.date();
             if self.touch() {
-                self.at = self.zone.instant(day_number(year, month, 1) * DAY_S);
+                self.at = self.zone.resolve(day_number(year, month, 1) * DAY_S);
             }
             let Date { year, month, day } = self.date();
-            self.at = self.zone.instant(day_number(year, month + 1, day) * DAY_S + self.second_of_day());
+            self.at = self.zone.resolve(day_number(year, month + 1, day) * DAY_S + self.second_of_day());
             if self.date().month == 1 {
                 return false;
             }
@@ -45,14 +51,14 @@ impl Walk<'_> {
         true
     }
 
-    /// `None` where the peers' walk steps on the spot for ever: a day that the zone left out.
+    /// Returns `None` where upstream's search loops forever, which happens at a day that the zone skipped.
     fn seek_day(&mut self) -> Option<bool> {
         while !self.day_matches() {
             if self.touch() {
-                self.at = self.zone.instant(self.wall() - self.second_of_day());
+                self.at = self.zone.resolve(self.wall() - self.second_of_day());
             }
             let before = self.at;
-            self.at = self.zone.instant(self.wall() + DAY_S);
+            self.at = self.zone.resolve(self.wall() + DAY_S);
             match self.hour() {
                 0 => {}
                 hour @ 13.. => self.at += (24 - hour) * HOUR_S,
@@ -71,7 +77,7 @@ impl Walk<'_> {
     fn seek_hour(&mut self) -> bool {
         while self.fields.hour & 1 << self.hour() == 0 {
             if self.touch() {
-                self.at = self.zone.instant(self.wall() - self.second_of_day() % HOUR_S);
+                self.at = self.zone.resolve(self.wall() - self.second_of_day() % HOUR_S);
             }
             self.at += HOUR_S;
             if self.hour() == 0 {
@@ -103,7 +109,7 @@ impl Walk<'_> {
         self.at == start
     }
 
-    /// True the first time.
+    /// Returns true on the first call only, when the caller has to round the position down.
     fn touch(&mut self) -> bool {
         !std::mem::replace(&mut self.touched, true)
     }
@@ -120,7 +126,7 @@ impl Walk<'_> {
     }
 
     fn wall(&self) -> i64 {
-        self.at + self.zone.stretch(self.at).offset
+        self.at + self.zone.period_at(self.at).offset
     }
 
     fn date(&self) -> Date {

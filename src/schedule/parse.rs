@@ -1,4 +1,6 @@
-//! Text to [`Schedule`]: prefix, descriptor, five fields, in the peers' order, so that the first error is theirs.
+//! Parses the text of a [`Schedule`]: an optional time zone prefix, followed by a descriptor such as `@daily` or by
+//! five fields. The checks are in the same order as in robfig/cron, so that a text with several errors gets the same
+//! message as from the upstream controllers.
 
 use super::duration::parse_duration_ns;
 use super::error::ParseError;
@@ -17,7 +19,8 @@ pub(super) fn parse(text: &str) -> Result<Schedule, ParseError> {
     Ok(Schedule { compiled, zone })
 }
 
-/// Takes a `TZ=` or `CRON_TZ=` prefix off, up to the first blank; only then is what follows trimmed.
+/// Splits off a `TZ=` or `CRON_TZ=` prefix, which ends at the first space. As upstream, the rest is trimmed only if
+/// there is a prefix.
 fn split_zone(text: &str) -> Result<(Option<Zone>, &str), ParseError> {
     let Some(named) = text.strip_prefix("TZ=").or_else(|| text.strip_prefix("CRON_TZ=")) else {
         return Ok((None, text));
@@ -39,7 +42,7 @@ pub(crate) fn descriptor_fields(text: &str) -> Option<&'static str> {
     })
 }
 
-/// `@every DURATION`: at least a second, whole seconds.
+/// Parses `@every DURATION`. The duration is rounded down to whole seconds, and is at least one second.
 fn every(text: &str) -> Result<Compiled, ParseError> {
     let Some(duration) = text.strip_prefix("@every ") else {
         return Err(ParseError::UnknownDescriptor(text.to_owned()));
@@ -75,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_ends_at_the_first_blank_and_nowhere_else() {
+    fn a_prefix_ends_at_the_first_space_and_nowhere_else() {
         let panic = "invalid schedule format: runtime error: slice bounds out of range [:-1]";
         assert_eq!(message("TZ=UTC"), panic);
         assert_eq!(message("CRON_TZ=UTC\t*\t*\t*\t*\t*"), panic);
@@ -88,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn blanks_are_trimmed_only_behind_a_prefix() {
+    fn spaces_are_trimmed_only_after_a_prefix() {
         assert_eq!(message(" @daily"), "expected exactly 5 fields, found 1: [@daily]");
         assert_eq!(message("@daily "), "unrecognized descriptor: @daily ");
         assert_eq!(parse("TZ=UTC  @daily\u{2003}").unwrap().timing(), parse("0 0 * * *").unwrap().timing());
@@ -107,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn hostile_texts_are_refused_without_a_panic() {
+    fn hostile_texts_are_rejected_without_a_panic() {
         for text in
             ["\0", "😀", "TZ=", "@every \0", "@every 9999999999999999999999999h", "* * * * \u{feff}", "-- -- -- -- --"]
         {

@@ -1,10 +1,12 @@
-//! Go's two ways of quoting a text in a message.
+//! Quotes text as Go does, so that messages are identical to those of the upstream controllers. Go has two ways: the
+//! `%q` verb, and that of its duration parser.
 
 use std::fmt::Write;
 
-/// `%q`: quotes and backslashes escaped, printable characters kept, all others written as `\t`, `\x00`, `\u200b`, `\U000e0001`.
+/// Quotes `text` like Go's `%q`, which the upstream controllers use for the schedule in their events.
 ///
-/// Shared with whoever prints a Go `%q` (the peers' event texts quote the schedule with it).
+/// Quotes and backslashes are escaped, and printable characters are kept. All others are written as escapes such as
+/// `\t`, `\x00`, `\u200b` or `\U000e0001`.
 pub fn quote(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
@@ -26,8 +28,9 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// Letters, marks, numbers, punctuation, symbols and the blank: what Go calls printable. The standard library's debug form
-/// escapes just the others, and (after a first character) no marks.
+/// Whether Go considers `c` printable: a letter, mark, number, punctuation, symbol or the ASCII space. Rust's
+/// `str::escape_debug` escapes exactly the other characters, except that it also escapes a mark at the start of a
+/// string. So `c` is tested after a letter.
 fn is_print(c: char) -> bool {
     if c.is_ascii() {
         return matches!(c, ' '..='~');
@@ -47,7 +50,7 @@ fn push_hex(out: &mut String, c: char) {
     };
 }
 
-/// The quoting of Go's duration parser: every byte of a control or non-ASCII character as `\xNN`.
+/// Quotes `text` like Go's duration parser, which writes each byte of a control or non-ASCII character as `\xNN`.
 pub(super) fn quote_in_duration(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');

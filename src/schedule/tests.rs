@@ -1,5 +1,5 @@
-//! Properties of schedules, judged by slower and simpler ways to the same answer. Instants are drawn around offset changes,
-//! since nothing goes wrong elsewhere.
+//! Property tests that compare the optimized searches with slower and simpler ones, and check that no input causes a
+//! panic. Most times are generated near clock changes, because that is where the searches can differ.
 
 use chrono::{DateTime, Utc};
 use proptest::prelude::*;
@@ -9,7 +9,7 @@ use proptest::test_runner::Config;
 use super::missed::{COUNTED, MissedCount, missed_since, next_start};
 use super::{Schedule, Timing, Zone, oracle, walk};
 
-/// At least `least` cases; `PROPTEST_CASES` can ask for more.
+/// A configuration with at least `least` cases. `PROPTEST_CASES` can raise the number.
 fn cases(least: u32) -> Config {
     let default = Config::default();
     let cases = default.cases.max(least);
@@ -20,8 +20,8 @@ fn any_zone() -> impl Strategy<Value = Zone> {
     select(Zone::names().collect::<Vec<_>>()).prop_map(|name| Zone::load(name, Zone::UTC).unwrap())
 }
 
-/// A zone and an instant, three in four within days of one of its changes.
-fn any_zone_and_instant() -> impl Strategy<Value = (Zone, i64)> {
+/// Generates a zone and a Unix time. Three in four times are within three days of a clock change of that zone.
+fn any_zone_and_time() -> impl Strategy<Value = (Zone, i64)> {
     let near = (any::<Index>(), -3 * 86_400..3 * 86_400i64);
     let far = -2_000_000_000..5_000_000_000i64;
     (any_zone(), near, far, 0..4u8).prop_map(|(zone, (index, distance), far, which)| {
@@ -31,7 +31,7 @@ fn any_zone_and_instant() -> impl Strategy<Value = (Zone, i64)> {
     })
 }
 
-/// A field of one of the shapes that matter, with values of `low..=high`.
+/// Generates a star, a value, a list, a range or a step, with values in `low..=high`.
 fn any_field(low: u32, high: u32) -> impl Strategy<Value = String> {
     let value = low..=high;
     prop_oneof![
@@ -44,7 +44,7 @@ fn any_field(low: u32, high: u32) -> impl Strategy<Value = String> {
     ]
 }
 
-/// Five fields; the hours near midnight and the days at a month's ends come up often.
+/// Generates five fields. The hours near midnight and the days at both ends of a month are more likely than others.
 fn any_text() -> impl Strategy<Value = String> {
     let minute = prop_oneof![2 => Just("0".to_owned()), 1 => Just("30".to_owned()), 3 => any_field(0, 59)];
     let hour = prop_oneof![3 => any_field(0, 3), 1 => any_field(21, 23), 3 => any_field(0, 23)];
@@ -56,7 +56,7 @@ fn any_text() -> impl Strategy<Value = String> {
         .prop_map(|(minute, hour, day, month, weekday)| format!("{minute} {hour} {day} {month} {weekday}"))
 }
 
-fn instant(seconds: i64) -> DateTime<Utc> {
+fn utc(seconds: i64) -> DateTime<Utc> {
     DateTime::from_timestamp(seconds, 0).unwrap()
 }
 
@@ -68,15 +68,17 @@ proptest! {
     #![proptest_config(cases(6_000))]
 
     #[test]
-    fn leaping_and_striding_give_what_single_steps_give((zone, from) in any_zone_and_instant(), text in any_text()) {
+    fn the_optimized_searches_agree_with_the_literal_port((zone, from) in any_zone_and_time(), text in any_text()) {
         let Timing::Fields(fields) = parsed(&text).timing() else { unreachable!() };
         let mut at = from;
         for _ in 0..8 {
-            let wanted = oracle::next_s(&fields, zone.table(), at);
-            prop_assert_eq!(fields.next_s(zone.table(), at), wanted, "leap: {} {:?} from {}", text, zone, instant(at));
-            prop_assert_eq!(walk::walk(&fields, zone.table(), at), wanted, "walk: {} {:?} from {}", text, zone, instant(at));
-            // Where the peers stand still, go on by a minute.
-            match wanted {
+            let expected = oracle::next_s(&fields, zone.table(), at);
+            let with_shortcut = fields.next_s(zone.table(), at);
+            prop_assert_eq!(with_shortcut, expected, "shortcut: {} {:?} from {}", text, zone, utc(at));
+            let walked = walk::walk(&fields, zone.table(), at);
+            prop_assert_eq!(walked, expected, "walk: {} {:?} from {}", text, zone, utc(at));
+            // Where upstream's search does not advance, continue a minute later.
+            match expected {
                 Some(next) => at = next.max(at + 60),
                 None => break,
             }
@@ -84,22 +86,24 @@ proptest! {
     }
 
     #[test]
-    fn the_newest_missed_instant_is_the_chains_last(
-        (zone, now) in any_zone_and_instant(),
+    fn missed_since_agrees_with_visiting_each_scheduled_time(
+        (zone, now) in any_zone_and_time(),
         text in any_text(),
         back_s in prop_oneof![0..100_000i64, 0..40_000_000i64, 0..700_000_000i64],
     ) {
         let schedule = parsed(&text);
-        let (start, now) = (instant(now - back_s), instant(now));
-        let wanted = by_the_chain(&schedule, zone, start, now);
-        prop_assume!(wanted.is_some());
+        let (start, now) = (utc(now - back_s), utc(now));
+        let expected = by_visiting_each_time(&schedule, zone, start, now);
+        prop_assume!(expected.is_some());
         let got = missed_since(&schedule, zone, start, now).ok().map(|missed| (missed.newest, missed.count));
-        prop_assert_eq!(got, wanted.flatten(), "{} {:?} {} .. {}", text, zone, start, now);
+        prop_assert_eq!(got, expected.flatten(), "{} {:?} {} .. {}", text, zone, start, now);
     }
 }
 
-/// Newest instant and count by stepping along the whole chain; inner `None` for "never twice", outer if that takes too long.
-fn by_the_chain(
+/// The newest missed time and the count, found by visiting every scheduled time from `start` to `now`. The inner `None`
+/// stands for the error `NeverTwice`. The outer `None` means that this method cannot decide the case, for example
+/// because it would take too long.
+fn by_visiting_each_time(
     schedule: &Schedule,
     zone: Zone,
     start: DateTime<Utc>,
@@ -110,7 +114,8 @@ fn by_the_chain(
         match next_start(schedule, zone, at) {
             Some(next) if next <= now => (newest, at) = (Some(next), next),
             None if count < 2 => return Some(None),
-            // A chain broken off at a left-out day (Apia 2011): only a long way back is it taken up again behind the break.
+            // The sequence ends at a day that the zone skipped (Apia, 2011). After this many times, `missed_since`
+            // continues beyond such a day, which this loop cannot do.
             None if count > COUNTED => return None,
             _ => break,
         }
@@ -123,7 +128,7 @@ fn by_the_chain(
     Some(Some((newest, count)))
 }
 
-/// Texts whose searches differ most in length, for the instants and zones at the edges.
+/// Schedules whose searches differ most in length, to be combined with extreme times and zones.
 const TEXTS: [&str; 9] = [
     "* * * * *",
     "59 23 31 12 *",
@@ -137,14 +142,14 @@ const TEXTS: [&str; 9] = [
 ];
 
 #[test]
-fn no_instant_makes_a_search_panic_or_hang() {
+fn no_time_makes_a_search_panic_or_hang() {
     let edges = [
         DateTime::<Utc>::MIN_UTC,
-        instant(-62_135_596_800), // year 1, Go's zero time
-        instant(-1),
-        instant(9_223_372_036),   // the end of 64-bit nanoseconds, 2262
-        instant(16_725_225_600),  // 2500, where the rules of zones end
-        instant(253_402_300_799), // the last second of 9999
+        utc(-62_135_596_800), // year 1, Go's zero time
+        utc(-1),
+        utc(9_223_372_036),   // the end of 64-bit nanoseconds, 2262
+        utc(16_725_225_600),  // 2500, where the rules of zones end
+        utc(253_402_300_799), // the last second of 9999
         DateTime::<Utc>::MAX_UTC,
     ];
     let zones = ["UTC", "America/New_York", "Asia/Beirut", "Pacific/Apia", "Africa/Monrovia"]
@@ -168,8 +173,10 @@ proptest! {
     #![proptest_config(cases(3_000))]
 
     #[test]
-    fn no_text_makes_the_parser_panic(text in prop_oneof![".{0,80}", r"(TZ=)?[*?,/0-9a-zA-Z@ \-]{0,40}", r"@every [-+.0-9a-zµ]{0,24}"]) {
-        // Either way it answers, and an error has a text.
+    fn no_text_makes_the_parser_panic(
+        text in prop_oneof![".{0,80}", r"(TZ=)?[*?,/0-9a-zA-Z@ \-]{0,40}", r"@every [-+.0-9a-zµ]{0,24}"],
+    ) {
+        // Parsing returns, and an error has a message.
         prop_assert!(Schedule::parse(&text).map_or_else(|error| !error.to_string().is_empty(), |_| true));
     }
 }

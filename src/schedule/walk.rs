@@ -1,18 +1,25 @@
-//! The walk: how the peers find the next instant, stage by stage. Its answers depend on the way, so this keeps to the way and only
-//! takes several of its steps at once where none of them can matter: inside one stretch of constant offset, or from midnight to
-//! midnight within a month.
+//! The search for the next scheduled time as the upstream controllers do it (`SpecSchedule.Next` of robfig/cron), which
+//! this crate calls the *walk*.
+//!
+//! The walk advances the month until it matches, then the day, the hour, the minute and the second, and starts over
+//! whenever a unit wraps around. Near a clock change its result depends on the times that it passes, so this port takes
+//! the same path. It combines several steps into one only where that cannot change the result: within a period of
+//! constant UTC offset, or from midnight to midnight within a month.
+//!
+//! `wall` is a local time, counted in seconds as if it were UTC.
 
 use super::Fields;
 use super::civil::{DAY_S, Date, HOUR_S, MINUTE_S, date_of, day_number, days_in_month};
 use super::field::STAR;
-use super::zone::{Stretch, Table};
+use super::zone::{OffsetPeriod, Table};
 
-/// The next instant after `from` (UTC seconds, fraction dropped); `None`: not within five years, or the peers would never return.
+/// The next scheduled time after `from`, in Unix seconds. `None` if there is none within five years, or if upstream's
+/// search would never end.
 pub(super) fn walk(fields: &Fields, zone: &Table, from: i64) -> Option<i64> {
     if fields.never_matches() {
         return None;
     }
-    let mut walk = Walk { fields, zone, at: from + 1, stretch: *zone.stretch(from + 1), touched: false };
+    let mut walk = Walk { fields, zone, at: from + 1, period: *zone.period_at(from + 1), touched: false };
     let year_limit = walk.date().year + 5;
     while walk.date().year <= year_limit {
         if walk.seek_month() && walk.seek_day()? && walk.seek_hour() && walk.seek_minute() && walk.seek_second() {
@@ -25,15 +32,17 @@ pub(super) fn walk(fields: &Fields, zone: &Table, from: i64) -> Option<i64> {
 struct Walk<'a> {
     fields: &'a Fields,
     zone: &'a Table,
-    /// UTC seconds.
+    /// The current position, in Unix seconds.
     at: i64,
-    /// The stretch that holds `at`; every move keeps it so.
-    stretch: Stretch,
-    /// Whether a stage has cut the smaller units off yet; only the first one does.
+    /// The period of constant offset that contains `at`. Every move keeps it up to date.
+    period: OffsetPeriod,
+    /// Whether the position has been rounded down. Only the first `seek_*` method that has to move does that, by
+    /// setting the smaller units to their lowest value.
     touched: bool,
 }
 
-/// Each stage answers whether its field matches now; if not, the walk goes back to its top.
+/// Each `seek_*` method advances until its field matches and returns true. It returns false if its unit wrapped around,
+/// and the walk then starts over with the month.
 impl Walk<'_> {
     fn seek_month(&mut self) -> bool {
         while !self.fields.has_month(self.date().month) {
@@ -50,7 +59,7 @@ impl Walk<'_> {
         true
     }
 
-    /// `None` where the peers' walk steps on the spot for ever: a day that the zone left out.
+    /// Returns `None` where upstream's search loops forever, which happens at a day that the zone skipped.
     fn seek_day(&mut self) -> Option<bool> {
         loop {
             let date = self.date();
@@ -74,7 +83,8 @@ impl Walk<'_> {
         }
     }
 
-    /// Goes from this midnight to that of `day` if all those on the way are regular.
+    /// Jumps to the midnight of the day number `day`, if the position is a midnight and no clock change skips a
+    /// midnight on the way. Returns whether it did.
     fn hop_to_midnight(&mut self, day: i64) -> bool {
         let here = self.day();
         let can = self.second_of_day() == 0 && here < day && !self.zone.has_irregular(here, day);
@@ -84,7 +94,8 @@ impl Walk<'_> {
         can
     }
 
-    /// One day by wall fields, then back to midnight by what the wall hour says.
+    /// Advances the local date by one day. If a clock change leaves the position at another hour than 0, it moves by
+    /// whole hours towards the nearest midnight, as upstream does. Returns `None` if the position ends up unchanged.
     fn step_a_day(&mut self) -> Option<()> {
         let before = self.at;
         self.go_to_wall(self.wall() + DAY_S);
@@ -112,7 +123,7 @@ impl Walk<'_> {
     fn seek_minute(&mut self) -> bool {
         while self.fields.minute & 1 << self.minute() == 0 {
             if self.touch() {
-                // The peers cut to a minute of UTC, not of the wall.
+                // Upstream rounds down to a whole minute of UTC, not of local time.
                 self.go_to(self.at - self.at.rem_euclid(MINUTE_S));
             }
             self.stride(MINUTE_S, steps_to(self.fields.minute, self.minute(), 60));
@@ -132,33 +143,33 @@ impl Walk<'_> {
         self.at == start
     }
 
-    /// Up to `count` steps of `step_s` seconds, no further than the first one that leaves the stretch.
+    /// Takes up to `count` steps of `step_s` seconds, and stops after the first step that passes a clock change.
     fn stride(&mut self, step_s: i64, count: i64) {
-        let room = self.stretch.end.saturating_sub(self.at);
-        // At least one: `at` lies before the end.
-        let leaving = room / step_s + i64::from(room % step_s != 0);
+        let remaining_s = self.period.end.saturating_sub(self.at);
+        // This is at least 1, because `at` is before the end of the period.
+        let leaving = remaining_s / step_s + i64::from(remaining_s % step_s != 0);
         self.go_to(self.at + step_s * count.min(leaving));
     }
 
     fn go_to(&mut self, at: i64) {
         self.at = at;
-        if !self.stretch.contains(at) {
-            self.stretch = *self.zone.stretch(at);
+        if !self.period.contains(at) {
+            self.period = *self.zone.period_at(at);
         }
     }
 
     fn go_to_wall(&mut self, wall: i64) {
-        let (at, stretch) = self.zone.instant_and_stretch(wall);
-        (self.at, self.stretch) = (at, *stretch);
+        let (at, period) = self.zone.resolve_with_period(wall);
+        (self.at, self.period) = (at, *period);
     }
 
-    /// True the first time.
+    /// Returns true on the first call only, when the caller has to round the position down.
     fn touch(&mut self) -> bool {
         !std::mem::replace(&mut self.touched, true)
     }
 
     fn wall(&self) -> i64 {
-        self.at + self.stretch.offset
+        self.at + self.period.offset
     }
 
     fn day(&self) -> i64 {
@@ -182,7 +193,8 @@ impl Walk<'_> {
     }
 }
 
-/// Steps from `value` (below `size`) up to the next member of `set`, or round to zero.
+/// The distance from `value` to the next larger member of `set`. Without one, it is the distance to `size`, where the
+/// unit wraps around to 0.
 fn steps_to(set: u64, value: i64, size: i64) -> i64 {
     let above = set & !STAR & u64::MAX << value << 1;
     i64::from(above.trailing_zeros()).min(size) - value

@@ -1,4 +1,9 @@
-//! The fields of the kinds that this program handles, shared by the manifest reader, `lint` and the sandbox.
+//! The schemas of the kinds that this program handles, shared by the manifest reader, `lint` and the sandbox (the
+//! in-process API server).
+//!
+//! Kubernetes' own kinds are checked against their k8s-openapi types by [`typed`]. Volcano's kinds are described in
+//! [`volcano`], in terms of [`structural::Schema`]. Both report to an [`Inspection`]. [`names`] and [`quantity`]
+//! validate single values, and [`path`] looks up fields.
 
 pub(crate) mod names;
 pub(crate) mod path;
@@ -16,17 +21,19 @@ pub(crate) struct Inspection {
     pub(crate) unknown: Vec<String>,
     /// The path of each invalid value, and the error.
     pub(crate) invalid: Vec<(String, String)>,
-    /// If set by the caller, receives the path of each visited mapping with each field name that it may have.
+    /// If the caller sets this, it receives the allowed fields of each visited mapping, each as the path of the mapping
+    /// and the name of the field.
     pub(crate) allowed: Option<Vec<(String, &'static str)>>,
 }
 
-/// Bytes of a path that are spelt out: a name may be as long as a body, with a million items below it.
-const LONGEST_PATH: usize = 1_000;
+/// Paths are truncated at about this length. A key can be as long as the whole request body, and would otherwise be
+/// copied into the path of each of the many items below it.
+const MAX_PATH_BYTES: usize = 1_000;
 
-/// `path.name`, or `name` at the root; the end of an endless one is left out.
+/// Returns `path.name`, or `name` at the root. `name` is truncated if the result would exceed [`MAX_PATH_BYTES`].
 pub(crate) fn join(path: &str, name: &str) -> String {
-    let room = LONGEST_PATH.saturating_sub(path.len()).min(name.len());
-    let end = (0..=room).rev().find(|at| name.is_char_boundary(*at)).unwrap_or_default();
+    let available = MAX_PATH_BYTES.saturating_sub(path.len()).min(name.len());
+    let end = (0..=available).rev().find(|index| name.is_char_boundary(*index)).unwrap_or_default();
     let name = name.get(..end).unwrap_or_default();
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }

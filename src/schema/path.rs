@@ -1,4 +1,6 @@
-//! Looks up field paths such as `spec.containers[0].name`. A key may contain dots, so the value decides where it ends.
+//! Looks up field paths such as `spec.containers[0].name` in JSON values.
+//!
+//! A key may itself contain dots, as annotation keys do, so a path is split according to the keys that the value has.
 
 use serde_json::Value;
 
@@ -6,14 +8,16 @@ use serde_json::Value;
 pub(crate) fn keys<'v, 'p>(mut value: &'v Value, mut path: &'p str) -> (Vec<&'p str>, Option<&'v Value>) {
     let mut keys = Vec::new();
     while !path.is_empty() {
-        let Some((key, child, rest)) = first(value, path) else { return (keys, None) };
+        let Some((key, child, rest)) = split_first(value, path) else { return (keys, None) };
         keys.push(key);
         (value, path) = (child, rest);
     }
     (keys, Some(value))
 }
 
-fn first<'v, 'p>(value: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value, &'p str)> {
+/// Splits off the first segment of `path`: a list index, or the longest prefix that is a key of `value`. Returns the
+/// segment, its value and the rest of the path.
+fn split_first<'v, 'p>(value: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value, &'p str)> {
     if let Value::Array(items) = value {
         let (index, rest) = path.strip_prefix('[')?.split_once(']')?;
         return Some((index, items.get(index.parse::<usize>().ok()?)?, rest));

@@ -1,115 +1,120 @@
-//! The part of structural schemas (CustomResourceDefinitions) that the Volcano kinds use.
+//! The subset of structural schemas (the OpenAPI schemas of CustomResourceDefinitions) that Volcano's kinds use.
+//!
+//! [`Schema::inspect`] finds the mistakes in a manifest. [`Schema::prune`] removes unknown fields, as the API server
+//! does.
 
 use serde_json::Value;
 
 use super::{Inspection, join, typed};
 
-/// What may stand at one place.
+/// The schema of one value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Schema {
-    /// Anything, kept as it is.
+    /// Any value. It is neither validated nor pruned.
     Any,
     Boolean,
     /// An integer not below `min`.
     Integer {
         min: i64,
     },
-    /// A text of at most `max` bytes (0: any length).
+    /// A string of at most `max` bytes; a `max` of 0 means any length.
     Text {
         max: usize,
-        pattern: Pattern,
+        pattern: TextPattern,
     },
-    /// An RFC 3339 instant.
-    Instant,
-    /// One of these texts.
+    /// An RFC 3339 timestamp.
+    Timestamp,
+    /// One of these strings.
     Enum(&'static [&'static str]),
     /// A list of at least `min` items.
     List {
         items: &'static Schema,
         min: usize,
     },
-    /// A map from any text.
+    /// A map with arbitrary keys, whose values have this schema.
     Map(&'static Schema),
     /// An object with these fields and no others.
-    Object(&'static [Field]),
+    Object(&'static [SchemaField]),
     /// A core/v1 PodTemplateSpec.
     PodTemplate,
 }
 
-/// A text's form.
+/// The pattern that a string must match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pattern {
+pub(crate) enum TextPattern {
+    /// Any string.
     Free,
     /// DNS-1123 subdomain.
     Subdomain,
     /// DNS-1123 label.
     Label,
-    /// No colon, not empty.
+    /// A non-empty string without a colon.
     NoColon,
 }
 
 /// One field of an object.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Field {
+pub(crate) struct SchemaField {
     pub(crate) name: &'static str,
     pub(crate) schema: Schema,
     pub(crate) required: bool,
-    default: Default,
+    default: FieldDefault,
 }
 
 /// A field's default.
 #[derive(Clone, Copy, Debug)]
-enum Default {
+enum FieldDefault {
     Nothing,
     Bool(bool),
     Integer(i64),
     Text(&'static str),
 }
 
-/// Any text.
-pub(crate) const TEXT: Schema = Schema::Text { max: 0, pattern: Pattern::Free };
+/// Any string.
+pub(crate) const TEXT: Schema = Schema::Text { max: 0, pattern: TextPattern::Free };
 /// Any integer.
 pub(crate) const INTEGER: Schema = Schema::Integer { min: i64::MIN };
-/// An integer from 0.
+/// A non-negative integer.
 pub(crate) const COUNT: Schema = Schema::Integer { min: 0 };
 
-/// An optional field without default.
-pub(crate) const fn field(name: &'static str, schema: Schema) -> Field {
-    Field { name, schema, required: false, default: Default::Nothing }
+/// An optional field without a default. The `or_*` methods add one.
+pub(crate) const fn field(name: &'static str, schema: Schema) -> SchemaField {
+    SchemaField { name, schema, required: false, default: FieldDefault::Nothing }
 }
 
-impl Field {
+impl SchemaField {
     pub(crate) const fn required(self) -> Self {
         Self { required: true, ..self }
     }
 
     pub(crate) const fn or_bool(self, value: bool) -> Self {
-        Self { default: Default::Bool(value), ..self }
+        Self { default: FieldDefault::Bool(value), ..self }
     }
 
     pub(crate) const fn or_integer(self, value: i64) -> Self {
-        Self { default: Default::Integer(value), ..self }
+        Self { default: FieldDefault::Integer(value), ..self }
     }
 
     pub(crate) const fn or_text(self, value: &'static str) -> Self {
-        Self { default: Default::Text(value), ..self }
+        Self { default: FieldDefault::Text(value), ..self }
     }
 
     pub(crate) fn default_value(&self) -> Option<Value> {
         match self.default {
-            Default::Nothing => None,
-            Default::Bool(value) => Some(value.into()),
-            Default::Integer(value) => Some(value.into()),
-            Default::Text(value) => Some(value.into()),
+            FieldDefault::Nothing => None,
+            FieldDefault::Bool(value) => Some(value.into()),
+            FieldDefault::Integer(value) => Some(value.into()),
+            FieldDefault::Text(value) => Some(value.into()),
         }
     }
 }
 
-/// Handles the Pod template at a path, and appends the paths of its unknown fields.
+/// Prunes the Pod template at a path, and appends the paths of its unknown fields.
 type PrunePodTemplate = fn(&mut Value, &str, &mut Vec<String>) -> Result<(), serde_json::Error>;
 
 impl Schema {
-    /// Finds unknown fields, wrong types and values out of range. Replaces each invalid value with `null`.
+    /// Finds unknown fields, wrong types and values out of range, and replaces each invalid value with `null`. Pod
+    /// templates are passed to `pod_template`.
     pub(crate) fn inspect(
         &self,
         value: &mut Value,
@@ -152,13 +157,13 @@ impl Schema {
             (Self::PodTemplate, _) => pod_template(value, path, found),
             (Self::Boolean, _) => typed::inspect::<bool>(value, path, found),
             (Self::Integer { .. }, _) => typed::inspect::<i64>(value, path, found),
-            (Self::Text { .. } | Self::Instant | Self::Enum(_), _) => typed::inspect::<String>(value, path, found),
+            (Self::Text { .. } | Self::Timestamp | Self::Enum(_), _) => typed::inspect::<String>(value, path, found),
             (Self::List { .. }, _) => typed::inspect::<Vec<Value>>(value, path, found),
             (Self::Object(_) | Self::Map(_), _) => typed::inspect::<serde_json::Map<_, _>>(value, path, found),
         }
     }
 
-    /// Removes fields that the schema does not name, and notes their paths.
+    /// Removes the fields that the schema does not have, and appends their paths to `unknown`.
     pub(crate) fn prune(
         &self,
         value: &mut Value,

@@ -10,17 +10,17 @@ use serde_json::{Error, Value};
 
 use super::{Inspection, join};
 
-/// Each invalid value takes one more pass over the object.
-const MOST_INVALID: usize = 50;
+/// How many invalid values are reported. Decoding stops at the first error, so each takes another pass over the object.
+const MAX_INVALID: usize = 50;
 
 /// Decodes `value`, which is at `path` in its object, and appends the paths of unknown fields to `unknown`.
 #[cfg(feature = "sandbox")]
 pub(crate) fn decode<T: DeserializeOwned>(value: &Value, path: &str, unknown: &mut Vec<String>) -> Result<T, Error> {
-    let findings = RefCell::default();
-    let decoded = T::deserialize(Node { value, path: Path::Root(path), findings: &findings });
-    let findings: Findings = findings.into_inner();
-    unknown.extend(findings.unknown);
-    decoded.map_err(|error| match findings.invalid {
+    let errors = RefCell::default();
+    let decoded = T::deserialize(Node { value, path: Path::Root(path), errors: &errors });
+    let errors: FieldErrors = errors.into_inner();
+    unknown.extend(errors.unknown);
+    decoded.map_err(|error| match errors.invalid {
         Some(field) if !field.is_empty() => de::Error::custom(format!("field {field}: {error}")),
         _ => error,
     })
@@ -28,11 +28,11 @@ pub(crate) fn decode<T: DeserializeOwned>(value: &Value, path: &str, unknown: &m
 
 /// Compares `value`, which is at `path` in its object, with `T`. Replaces each invalid value with `null`.
 pub(crate) fn inspect<T: DeserializeOwned>(value: &mut Value, path: &str, found: &mut Inspection) {
-    for _ in 0..MOST_INVALID {
-        let findings =
-            RefCell::new(Findings { allowed: found.allowed.as_ref().map(|_| Vec::new()), ..Findings::default() });
-        let decoded = T::deserialize(Node { value, path: Path::Root(path), findings: &findings });
-        let Findings { unknown, invalid, allowed } = findings.into_inner();
+    for _ in 0..MAX_INVALID {
+        let errors =
+            RefCell::new(FieldErrors { allowed: found.allowed.as_ref().map(|_| Vec::new()), ..FieldErrors::default() });
+        let decoded = T::deserialize(Node { value, path: Path::Root(path), errors: &errors });
+        let FieldErrors { unknown, invalid, allowed } = errors.into_inner();
         if let Err(error) = decoded {
             let field = invalid.unwrap_or_else(|| path.to_owned());
             let removed = field.strip_prefix(path).and_then(|field| super::path::take(value, field));
@@ -49,14 +49,16 @@ pub(crate) fn inspect<T: DeserializeOwned>(value: &mut Value, path: &str, found:
     }
 }
 
+/// What one pass over an object collects.
 #[derive(Default)]
-struct Findings {
+struct FieldErrors {
     allowed: Option<Vec<(String, &'static str)>>,
     unknown: Vec<String>,
     /// The innermost field that failed to decode.
     invalid: Option<String>,
 }
 
+/// The path of a value as a linked list, which is formatted only if it is needed.
 #[derive(Clone, Copy)]
 enum Path<'a> {
     Root(&'a str),
@@ -74,23 +76,24 @@ impl fmt::Display for Path<'_> {
     }
 }
 
+/// A serde deserializer for one JSON value that knows its path, and records unknown and invalid fields.
 #[derive(Clone, Copy)]
 struct Node<'a, 'de> {
     value: &'de Value,
     path: Path<'a>,
-    findings: &'a RefCell<Findings>,
+    errors: &'a RefCell<FieldErrors>,
 }
 
 impl<'de> Node<'_, 'de> {
     fn mark_invalid(&self) {
-        self.findings.borrow_mut().invalid.get_or_insert_with(|| self.path.to_string());
+        self.errors.borrow_mut().invalid.get_or_insert_with(|| self.path.to_string());
     }
 
     /// The entries of an object; none for `null`.
     fn entries(&self) -> impl de::MapAccess<'de, Error = Error> {
         let fields = self.value.as_object().into_iter().flatten();
         MapDeserializer::new(fields.map(|(name, value)| {
-            (name.as_str(), Node { value, path: Path::Field(&self.path, name), findings: self.findings })
+            (name.as_str(), Node { value, path: Path::Field(&self.path, name), errors: self.errors })
         }))
     }
 
@@ -99,7 +102,7 @@ impl<'de> Node<'_, 'de> {
         SeqDeserializer::new(items.map(|(index, value)| Node {
             value,
             path: Path::Item(&self.path, index),
-            findings: self.findings,
+            errors: self.errors,
         }))
     }
 }
@@ -153,7 +156,7 @@ impl<'de> Deserializer<'de> for Node<'_, 'de> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        if let Some(allowed) = &mut self.findings.borrow_mut().allowed {
+        if let Some(allowed) = &mut self.errors.borrow_mut().allowed {
             let path = self.path.to_string();
             allowed.extend(fields.iter().map(|name| (path.clone(), *name)));
         }
@@ -168,11 +171,13 @@ impl<'de> Deserializer<'de> for Node<'_, 'de> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.findings.borrow_mut().unknown.push(self.path.to_string());
+        // The types of k8s-openapi ignore the value of each field that they do not know.
+        self.errors.borrow_mut().unknown.push(self.path.to_string());
         visitor.visit_unit()
     }
 
     serde::forward_to_deserialize_any! {
-        bool i8 i16 u8 u16 u32 u64 f32 f64 char bytes byte_buf unit unit_struct seq tuple tuple_struct map enum identifier
+        bool i8 i16 u8 u16 u32 u64 f32 f64 char bytes byte_buf
+        unit unit_struct seq tuple tuple_struct map enum identifier
     }
 }

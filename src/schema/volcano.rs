@@ -1,17 +1,18 @@
-//! The schemas of Volcano's two CustomResourceDefinitions, as far as their clients can tell.
+//! The schemas of Volcano's CustomResourceDefinitions for CronJob and Job (`batch.volcano.sh`): their fields, types,
+//! limits and defaults. Some nested objects are not modeled, and accept any value.
 
-use super::structural::{COUNT, Field, INTEGER, Pattern, Schema, TEXT, field};
+use super::structural::{COUNT, INTEGER, Schema, SchemaField, TEXT, TextPattern, field};
 
-/// The schema of one kind of `batch.volcano.sh`, by its plural name.
+/// Returns the schema of the CronJob if `plural` is `cronjobs`, and otherwise that of the Job.
 pub(crate) fn root(plural: &str) -> Schema {
     if plural == "cronjobs" { Schema::Object(CRONJOB) } else { Schema::Object(JOB) }
 }
 
-const SUBDOMAIN: Schema = Schema::Text { max: 253, pattern: Pattern::Subdomain };
+const SUBDOMAIN: Schema = Schema::Text { max: 253, pattern: TextPattern::Subdomain };
 const TEXTS: Schema = Schema::List { items: &TEXT, min: 0 };
 const ANY_LIST: Schema = Schema::List { items: &Schema::Any, min: 0 };
 
-const CRONJOB: &[Field] = &[
+const CRONJOB: &[SchemaField] = &[
     field("apiVersion", TEXT),
     field("kind", TEXT),
     field("metadata", Schema::Any),
@@ -19,7 +20,7 @@ const CRONJOB: &[Field] = &[
     field("status", Schema::Object(CRONJOB_STATUS)),
 ];
 
-const CRONJOB_SPEC: &[Field] = &[
+const CRONJOB_SPEC: &[SchemaField] = &[
     field("schedule", TEXT).required(),
     field("timeZone", TEXT),
     field("startingDeadlineSeconds", COUNT),
@@ -30,13 +31,13 @@ const CRONJOB_SPEC: &[Field] = &[
     field("jobTemplate", Schema::Object(JOB_TEMPLATE)).required(),
 ];
 
-const CRONJOB_STATUS: &[Field] = &[
+const CRONJOB_STATUS: &[SchemaField] = &[
     field("active", Schema::List { items: &Schema::Object(REFERENCE), min: 0 }),
-    field("lastScheduleTime", Schema::Instant),
-    field("lastSuccessfulTime", Schema::Instant),
+    field("lastScheduleTime", Schema::Timestamp),
+    field("lastSuccessfulTime", Schema::Timestamp),
 ];
 
-const REFERENCE: &[Field] = &[
+const REFERENCE: &[SchemaField] = &[
     field("apiVersion", TEXT),
     field("fieldPath", TEXT),
     field("kind", TEXT),
@@ -46,10 +47,10 @@ const REFERENCE: &[Field] = &[
     field("uid", TEXT),
 ];
 
-const JOB_TEMPLATE: &[Field] =
+const JOB_TEMPLATE: &[SchemaField] =
     &[field("metadata", Schema::Object(TEMPLATE_METADATA)), field("spec", Schema::Object(JOB_SPEC))];
 
-const TEMPLATE_METADATA: &[Field] = &[
+const TEMPLATE_METADATA: &[SchemaField] = &[
     field("annotations", Schema::Map(&TEXT)),
     field("finalizers", TEXTS),
     field("labels", Schema::Map(&TEXT)),
@@ -57,7 +58,7 @@ const TEMPLATE_METADATA: &[Field] = &[
     field("namespace", TEXT),
 ];
 
-const JOB: &[Field] = &[
+const JOB: &[SchemaField] = &[
     field("apiVersion", TEXT),
     field("kind", TEXT),
     field("metadata", Schema::Any),
@@ -65,7 +66,7 @@ const JOB: &[Field] = &[
     field("status", Schema::Object(JOB_STATUS)),
 ];
 
-const JOB_SPEC: &[Field] = &[
+const JOB_SPEC: &[SchemaField] = &[
     field("maxRetry", COUNT).or_integer(3),
     field("minAvailable", COUNT),
     field("minSuccess", Schema::Integer { min: 1 }),
@@ -75,13 +76,13 @@ const JOB_SPEC: &[Field] = &[
     field("priorityClassName", SUBDOMAIN),
     field("queue", SUBDOMAIN).or_text("default"),
     field("runningEstimate", TEXT),
-    field("schedulerName", Schema::Text { max: 63, pattern: Pattern::Free }),
+    field("schedulerName", Schema::Text { max: 63, pattern: TextPattern::Free }),
     field("tasks", Schema::List { items: &Schema::Object(TASK), min: 1 }),
     field("ttlSecondsAfterFinished", COUNT),
     field("volumes", Schema::List { items: &Schema::Object(VOLUME), min: 0 }),
 ];
 
-const NETWORK_TOPOLOGY: &[Field] = &[
+const NETWORK_TOPOLOGY: &[SchemaField] = &[
     field("highestTierAllowed", INTEGER),
     field("highestTierName", TEXT),
     field("mode", Schema::Enum(&["hard", "soft"])).or_text("hard"),
@@ -103,7 +104,7 @@ const EVENT: Schema = Schema::Enum(&[
     "TaskFailed",
 ]);
 
-const POLICY: &[Field] = &[
+const POLICY: &[SchemaField] = &[
     field("action", TEXT),
     field("event", EVENT),
     field("events", Schema::List { items: &EVENT, min: 0 }),
@@ -111,11 +112,11 @@ const POLICY: &[Field] = &[
     field("timeout", TEXT),
 ];
 
-const TASK: &[Field] = &[
+const TASK: &[SchemaField] = &[
     field("dependsOn", Schema::Object(&[field("iteration", TEXT), field("name", TEXTS)])),
     field("maxRetry", INTEGER),
     field("minAvailable", COUNT),
-    field("name", Schema::Text { max: 63, pattern: Pattern::Label }),
+    field("name", Schema::Text { max: 63, pattern: TextPattern::Label }),
     field("partitionPolicy", Schema::Any),
     field("policies", POLICIES),
     field("replicas", COUNT),
@@ -123,13 +124,13 @@ const TASK: &[Field] = &[
     field("topologyPolicy", Schema::Enum(&["none", "best-effort", "restricted", "single-numa-node"])),
 ];
 
-const VOLUME: &[Field] = &[
-    field("mountPath", Schema::Text { max: 0, pattern: Pattern::NoColon }).required(),
+const VOLUME: &[SchemaField] = &[
+    field("mountPath", Schema::Text { max: 0, pattern: TextPattern::NoColon }).required(),
     field("volumeClaim", Schema::Any),
     field("volumeClaimName", TEXT),
 ];
 
-const JOB_STATUS: &[Field] = &[
+const JOB_STATUS: &[SchemaField] = &[
     field("conditions", ANY_LIST),
     field("controlledResources", Schema::Map(&TEXT)),
     field("failed", COUNT),
@@ -146,8 +147,8 @@ const JOB_STATUS: &[Field] = &[
     field("version", INTEGER),
 ];
 
-const STATE: &[Field] = &[
-    field("lastTransitionTime", Schema::Instant),
+const STATE: &[SchemaField] = &[
+    field("lastTransitionTime", Schema::Timestamp),
     field("message", TEXT),
     field("phase", TEXT),
     field("reason", TEXT),

@@ -1,18 +1,19 @@
-//! The certificate of a TLS port: made in memory, or two files that are read again when they change.
+//! The serving certificate of a TLS port: either self-signed in memory, or a pair of PEM files that is reloaded when it
+//! changes.
 //!
 //! Invariants
-//! - There is a usable pair at all times, so that nobody waits for the files: a new pair that does not work leaves the old one in its
-//!   place, at the start one made here, and a log line and a count.
-//! - Files are compared by what they hold, so a renamed link (as Kubernetes swaps mounted secrets), a rewritten file and a
-//!   moved folder are all the same to us.
-//! - Only regular files are read: a pipe in their place cannot hold a thread up.
-//! - A key made here is never written anywhere.
+//! - There is always a usable certificate, so startup never waits for the files. If they cannot be used, the error is
+//!   logged and counted, and the previous certificate stays in use. At startup a self-signed one is used instead.
+//! - Changes are detected by comparing the contents of the files. That covers a swapped symlink (which is how the
+//!   kubelet updates a mounted Secret), a rewritten file and a moved directory alike.
+//! - Only regular files are read, so a named pipe at one of the paths cannot block a thread.
+//! - A generated private key never leaves memory.
 
 mod expiry;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
@@ -29,21 +30,22 @@ use tokio_util::sync::CancellationToken;
 use super::PortMetrics;
 use crate::file::read_regular;
 use crate::model::WallTime;
+use crate::util::lock::RwLock;
 
-/// How often the files are looked at. Kubelet itself takes up to a minute or two to bring a changed secret into a pod.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// How often the files are read. The kubelet itself takes up to a minute or two to update a mounted Secret.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Names in a certificate made here. Nobody can verify it anyway; it only has to be one.
-const NAMES: [&str; 3] = ["cronjob-controller", "localhost", "127.0.0.1"];
+/// The subject alternative names of a self-signed certificate. They hardly matter, since no client can verify it.
+const SELF_SIGNED_NAMES: [&str; 3] = ["cronjob-controller", "localhost", "127.0.0.1"];
 
 /// Where a certificate and its key come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CertificateSource {
-    /// Made at the start, signed by itself, gone with the process.
+    /// A self-signed certificate that is generated at startup and kept only in memory.
     SelfSigned,
     /// PEM files.
     Files {
-        /// The certificate, followed by those between it and the root.
+        /// The certificate, followed by any intermediate certificates.
         certificate: PathBuf,
         /// Its private key.
         key: PathBuf,
@@ -58,58 +60,59 @@ pub enum CertificateError {
     Read {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A file does not hold what it should.
+    /// A file does not contain the expected PEM section.
     #[error("{} holds no {what} in PEM form: {source}", path.display())]
     Pem {
         /// The file.
         path: PathBuf,
-        /// What was looked for.
+        /// The expected section: `certificate` or `private key`.
         what: &'static str,
-        /// What is wrong.
+        /// The error of the PEM parser.
         source: pem::Error,
     },
-    /// Certificate and key do not belong together, or rustls does not know their kind.
+    /// The key does not match the certificate, or rustls does not support its type.
     #[error("the certificate and its key cannot be used: {0}")]
     Pair(#[from] rustls::Error),
-    /// No certificate could be made.
+    /// Generating a self-signed certificate failed.
     #[error("cannot generate a certificate: {0}")]
     Make(#[from] rcgen::Error),
 }
 
-/// The pair that the port shows at the moment.
+/// The certificate and key that a port currently serves.
 pub struct Certificate {
     source: CertificateSource,
-    shown: Arc<Shown>,
-    /// What the files held when they were last looked at, whether it worked or not.
-    seen: Option<Texts>,
+    resolver: Arc<CertificateResolver>,
+    /// The contents of the files when they were last read, usable or not. `None` if they could not be read.
+    last_read: Option<PemContents>,
     metrics: PortMetrics,
 }
 
+/// Gives rustls the current certificate for each handshake.
 #[derive(Debug)]
-struct Shown(RwLock<Arc<CertifiedKey>>);
+struct CertificateResolver(RwLock<Arc<CertifiedKey>>);
 
 /// The contents of both files.
 #[derive(PartialEq, Eq)]
-struct Texts {
+struct PemContents {
     certificate: Vec<u8>,
     key: Vec<u8>,
 }
 
 impl Certificate {
-    /// Makes or reads the pair.
+    /// Generates the certificate or reads it from its files. Falls back to a self-signed one if the files are unusable.
     ///
     /// # Errors
-    /// No pair can be made.
+    /// Generating a self-signed certificate failed.
     pub fn load(source: CertificateSource, metrics: PortMetrics) -> Result<Self, CertificateError> {
-        let mut seen = None;
+        let mut last_read = None;
         let pair = match &source {
             CertificateSource::SelfSigned => self_signed()?,
             CertificateSource::Files { certificate, key } => {
-                let texts = Texts::read(certificate, key);
-                let pair = texts.and_then(|texts| seen.insert(texts).pair(certificate, key));
+                let contents = PemContents::read(certificate, key);
+                let pair = contents.and_then(|contents| last_read.insert(contents).parse(certificate, key));
                 pair.or_else(|error| {
                     metrics.on_load(false);
                     tracing::error!(%error, "cannot load the certificate; serving a self-signed one until the files change");
@@ -117,98 +120,101 @@ impl Certificate {
                 })?
             }
         };
-        metrics.on_expiry(end(&pair));
-        Ok(Self { source, shown: Arc::new(Shown(RwLock::new(Arc::new(pair)))), seen, metrics })
+        metrics.on_expiry(expiry_of(&pair));
+        Ok(Self { source, resolver: Arc::new(CertificateResolver(RwLock::new(Arc::new(pair)))), last_read, metrics })
     }
 
-    /// What accepts TLS connections, from TLS 1.2 on, always with the pair of the moment.
+    /// Returns an acceptor for TLS 1.2 and 1.3 that always serves the current certificate, also after a reload.
     ///
     /// # Errors
-    /// The cryptography of this build lacks a protocol.
+    /// The cryptography provider of this build does not support these protocol versions.
     pub fn acceptor(&self) -> Result<TlsAcceptor, CertificateError> {
         let config = ServerConfig::builder_with_provider(Arc::new(provider()))
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
             .with_no_client_auth()
-            .with_cert_resolver(self.shown.clone());
+            .with_cert_resolver(self.resolver.clone());
         Ok(TlsAcceptor::from(Arc::new(config)))
     }
 
-    /// Looks at the files again and again until `shutdown`; returns at once if there are none.
+    /// Reloads the files periodically until `shutdown` is cancelled. Returns at once for
+    /// [`CertificateSource::SelfSigned`].
     pub async fn watch(mut self, shutdown: CancellationToken) {
         if let CertificateSource::Files { certificate, key } = self.source.clone() {
-            while shutdown.run_until_cancelled(sleep(LOOK_EVERY)).await.is_some() {
-                self.look(&certificate, &key);
+            while shutdown.run_until_cancelled(sleep(RELOAD_INTERVAL)).await.is_some() {
+                self.reload(&certificate, &key);
             }
         }
     }
 
-    /// Reads both files (a few kilobytes in memory-backed mounts) and shows what they hold if it is new and works.
-    fn look(&mut self, certificate: &Path, key: &Path) {
-        let texts = match Texts::read(certificate, key) {
-            Ok(texts) if self.seen.as_ref() == Some(&texts) => return,
-            Ok(texts) => texts,
-            // In the midst of a swap, perhaps; a file that stays away is told once.
+    /// Reads both files, and serves their certificate if it has changed and is usable. The blocking read is acceptable
+    /// because the files are a few kilobytes on a memory-backed mount.
+    fn reload(&mut self, certificate: &Path, key: &Path) {
+        let contents = match PemContents::read(certificate, key) {
+            Ok(contents) if self.last_read.as_ref() == Some(&contents) => return,
+            Ok(contents) => contents,
+            // The files may be in the middle of a swap. A file that stays missing is reported only once.
             Err(error) => {
-                if self.seen.take().is_some() {
-                    self.keep(&error);
+                if self.last_read.take().is_some() {
+                    self.report_failed_reload(&error);
                 }
                 return;
             }
         };
-        match texts.pair(certificate, key) {
+        match contents.parse(certificate, key) {
             Ok(pair) => {
-                self.metrics.on_expiry(end(&pair));
-                *self.shown.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(pair);
+                self.metrics.on_expiry(expiry_of(&pair));
+                *self.resolver.0.write() = Arc::new(pair);
                 self.metrics.on_load(true);
                 tracing::info!(certificate = %certificate.display(), "certificate reloaded");
             }
-            Err(error) => self.keep(&error),
+            Err(error) => self.report_failed_reload(&error),
         }
-        self.seen = Some(texts);
+        self.last_read = Some(contents);
     }
 
-    fn keep(&self, error: &CertificateError) {
+    fn report_failed_reload(&self, error: &CertificateError) {
         self.metrics.on_load(false);
         tracing::error!(%error, "cannot reload the certificate; keeping the previous one");
     }
 }
 
-impl ResolvesServerCert for Shown {
+impl ResolvesServerCert for CertificateResolver {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.read().unwrap_or_else(PoisonError::into_inner).clone())
+        Some(self.0.read().clone())
     }
 }
 
-impl Texts {
+impl PemContents {
     fn read(certificate: &Path, key: &Path) -> Result<Self, CertificateError> {
         let read =
             |path: &Path| read_regular(path).map_err(|source| CertificateError::Read { path: path.to_owned(), source });
         Ok(Self { certificate: read(certificate)?, key: read(key)? })
     }
 
-    fn pair(&self, certificate: &Path, key: &Path) -> Result<CertifiedKey, CertificateError> {
-        let wrong = |path: &Path, what| {
+    /// Parses the contents and checks that the key matches the certificate. The paths are only for error messages.
+    fn parse(&self, certificate: &Path, key: &Path) -> Result<CertifiedKey, CertificateError> {
+        let pem_error = |path: &Path, what| {
             let path = path.to_owned();
             move |source| CertificateError::Pem { path, what, source }
         };
-        let no_certificate = wrong(certificate, "certificate");
+        let no_certificate = pem_error(certificate, "certificate");
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.certificate).collect();
         let chain = chain.and_then(|chain| if chain.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(chain) });
-        let key_der = PrivateKeyDer::from_pem_slice(&self.key).map_err(wrong(key, "private key"))?;
+        let key_der = PrivateKeyDer::from_pem_slice(&self.key).map_err(pem_error(key, "private key"))?;
         Ok(CertifiedKey::from_der(chain.map_err(no_certificate)?, key_der, &provider())?)
     }
 }
 
-/// Without an end, practically: it lives as long as the process, however long that is.
+/// Generates a self-signed certificate. It practically never expires, so it lasts as long as the process runs.
 fn self_signed() -> Result<CertifiedKey, CertificateError> {
-    let made = rcgen::generate_simple_self_signed(NAMES.map(str::to_owned))?;
-    let key = PrivateKeyDer::try_from(made.signing_key.serialize_der())
+    let generated = rcgen::generate_simple_self_signed(SELF_SIGNED_NAMES.map(str::to_owned))?;
+    let key = PrivateKeyDer::try_from(generated.signing_key.serialize_der())
         .map_err(|why| rustls::Error::General(why.to_owned()))?;
-    Ok(CertifiedKey::from_der(vec![made.cert.der().clone()], key, &provider())?)
+    Ok(CertifiedKey::from_der(vec![generated.cert.der().clone()], key, &provider())?)
 }
 
-/// When the first certificate of a pair ends.
-fn end(pair: &CertifiedKey) -> Option<WallTime> {
+/// The expiry time (`notAfter`) of the leaf certificate.
+fn expiry_of(pair: &CertifiedKey) -> Option<WallTime> {
     expiry::not_after(pair.cert.first()?)
 }
 

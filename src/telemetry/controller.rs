@@ -1,10 +1,13 @@
-//! The metrics about CronJobs (`cron_*`). What every controller has besides is counted by its queue (`workqueue_*`), its actors
-//! (`engine_*`) and the client (`rest_client_*`), in their own rooms.
+//! The metrics of the CronJob controllers (`cron_*`).
+//!
+//! The metrics that all controllers have are defined in other modules: those of the work queue (`workqueue_*`), the
+//! actors (`engine_*`) and the API client (`rest_client_*`).
 //!
 //! Invariants
-//! - Every label value comes from a closed set known at compile time, so the number of series does not grow with the cluster.
-//! - Every counter of a controller exists at zero as soon as the controller does, so that the first increase is seen by
-//!   `increase()` and not lost as "no data".
+//! - Every label value comes from a set that is fixed at compile time, so the number of series does not grow with the
+//!   cluster.
+//! - Every counter of a controller is exported as zero as soon as the controller exists, so that `increase()` sees its
+//!   first increment.
 
 use std::time::Duration;
 
@@ -16,30 +19,34 @@ use prometheus_client::registry::Registry;
 
 use crate::model::{InvalidReason, RunResult};
 
-/// The built-in controller's buckets (1 s to 512 s, doubling), with finer ones below: a healthy controller lives there.
+/// The upstream controller's buckets (1 s to 512 s, doubling), plus finer ones below a second, where the values of a
+/// healthy controller lie.
 const SKEW_BUCKETS_S: [f64; 19] = [
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0,
 ];
 
-/// A CronJob with more active Jobs than this is crowded: its Jobs come faster than they end, and nothing stops them.
+/// A CronJob with more active Jobs than this counts as crowded in `cron_crowded`: its Jobs start faster than they
+/// finish, and nothing limits them.
 pub const CROWD: usize = 100;
 
 type Label = (&'static str, &'static str);
 type ByController<M> = Family<[Label; 1], M, fn() -> M>;
 type ByControllerAnd<M> = Family<[Label; 2], M, fn() -> M>;
 
-/// What must never be, and was about to be done: label `invariant` of `cron_broken_invariants_total`.
+/// An invariant that an API request of the controller violates, which is always a bug. It is the label `invariant` of
+/// `cron_broken_invariants_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Breach {
-    /// A Job was created for an instant that has not come, was started before, or while suspended or deleted.
+    /// The request creates a Job for a scheduled time that is in the future or has already been started, or for a
+    /// CronJob that is suspended or being deleted.
     CreatedNotDue,
-    /// A time of the status would have gone back.
+    /// The request moves `lastScheduleTime` or `lastSuccessfulTime` backwards.
     StatusWentBack,
-    /// lastScheduleTime would have been set beyond now, and nothing would be due until then.
+    /// The request sets `lastScheduleTime` to a time in the future, so that no run would be due until then.
     RecordedAhead,
-    /// A finished Job was deleted before its run was recorded.
+    /// The request deletes a finished Job before `lastScheduleTime` records its run.
     DeletedUnrecorded,
-    /// An unfinished Job was deleted though nothing replaces it.
+    /// The request deletes an unfinished Job although the `concurrencyPolicy` is not `Replace`.
     DeletedUnfinished,
 }
 
@@ -52,7 +59,7 @@ impl Breach {
         Self::DeletedUnfinished,
     ];
 
-    /// The text of the label.
+    /// The value of the label `invariant`.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::CreatedNotDue => "created_not_due",
@@ -64,7 +71,8 @@ impl Breach {
     }
 }
 
-/// The metrics of all CronJob controllers of one process. Register once, then take each controller's part.
+/// The metrics of all CronJob controllers of one process. Register them once, and then call [`Self::cron`] for each
+/// controller.
 #[derive(Clone, Debug)]
 pub struct ControllerMetrics {
     runs: ByControllerAnd<Counter>,
@@ -112,32 +120,35 @@ impl ControllerMetrics {
         metrics
     }
 
-    /// The part of `controller`.
+    /// Returns the series of `controller`, and creates them with the value zero if they do not exist.
     pub fn cron(&self, controller: &'static str) -> CronMetrics {
         CronMetrics {
-            runs: RunResult::ALL
-                .map(|result| self.runs.get_or_create_owned(&by_and(controller, "result", result.as_str()))),
-            missed: self.missed.get_or_create_owned(&by(controller)),
-            invalid: InvalidReason::ALL
-                .map(|reason| self.invalid.get_or_create_owned(&by_and(controller, "reason", reason.as_str()))),
-            crowded: self.crowded.get_or_create_owned(&by(controller)),
-            broken: Breach::ALL
-                .map(|breach| self.broken.get_or_create_owned(&by_and(controller, "invariant", breach.as_str()))),
-            lag: self.lag.get_or_create_owned(&by(controller)),
+            runs: RunResult::ALL.map(|result| {
+                self.runs.get_or_create_owned(&controller_and_label(controller, "result", result.as_str()))
+            }),
+            missed: self.missed.get_or_create_owned(&controller_label(controller)),
+            invalid: InvalidReason::ALL.map(|reason| {
+                self.invalid.get_or_create_owned(&controller_and_label(controller, "reason", reason.as_str()))
+            }),
+            crowded: self.crowded.get_or_create_owned(&controller_label(controller)),
+            broken: Breach::ALL.map(|breach| {
+                self.broken.get_or_create_owned(&controller_and_label(controller, "invariant", breach.as_str()))
+            }),
+            lag: self.lag.get_or_create_owned(&controller_label(controller)),
             skew: self.skew.clone(),
         }
     }
 }
 
-fn by(controller: &'static str) -> [Label; 1] {
+fn controller_label(controller: &'static str) -> [Label; 1] {
     [("controller", controller)]
 }
 
-fn by_and(controller: &'static str, label: &'static str, value: &'static str) -> [Label; 2] {
+fn controller_and_label(controller: &'static str, label: &'static str, value: &'static str) -> [Label; 2] {
     [("controller", controller), (label, value)]
 }
 
-/// What a CronJob controller counts. Cheap to clone.
+/// The series of one CronJob controller. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct CronMetrics {
     /// In the order of [`RunResult::ALL`].
@@ -153,17 +164,18 @@ pub struct CronMetrics {
 }
 
 impl CronMetrics {
-    /// Records what became of one due instant.
+    /// Counts the result of an attempt to start a run.
     pub fn run(&self, result: RunResult) {
         self.runs[result as usize].inc();
     }
 
-    /// Records `count` due instants that passed and will get no Job.
+    /// Counts `count` scheduled times that have passed and will get no Job.
     pub fn missed(&self, count: u32) {
         self.missed.inc_by(u64::from(count));
     }
 
-    /// Moves one CronJob from one state of validity to another; `None` is valid (or gone).
+    /// Updates `cron_invalid` when the reason why a CronJob cannot run changes. `None` means that the CronJob is valid
+    /// or has been deleted.
     pub fn validity_changed(&self, from: Option<InvalidReason>, to: Option<InvalidReason>) {
         if let Some(reason) = from {
             self.invalid[reason as usize].dec();
@@ -173,30 +185,33 @@ impl CronMetrics {
         }
     }
 
-    /// Notes whether one CronJob had more than [`CROWD`] active Jobs, and whether it has.
+    /// Updates `cron_crowded`. `from` and `to` say whether a CronJob had more than [`CROWD`] active Jobs before and
+    /// after a change.
     pub fn crowding_changed(&self, from: bool, to: bool) {
         self.crowded.inc_by(i64::from(to) - i64::from(from));
     }
 
-    /// Records a bug.
+    /// Counts a request that violates an invariant.
     pub fn broken(&self, breach: Breach) {
         self.broken[breach as usize].inc();
     }
 
-    /// Forgets every CronJob that cannot run or is crowded: whoever counts them next begins anew.
+    /// Resets `cron_invalid` and `cron_crowded` to zero when a leadership term ends. The next term counts from scratch.
     pub fn nobody_is_counted(&self) {
         for gauge in self.invalid.iter().chain([&self.crowded]) {
             gauge.set(0);
         }
     }
 
-    /// Records the time from a due instant to the answer to its creation, by our own clock.
+    /// Records the time from a scheduled time until the response to the request that created its Job, by the
+    /// controller's clock.
     pub fn lag(&self, lag: Duration) {
         self.lag.observe(lag.as_secs_f64());
     }
 
-    /// Records `creationTimestamp` minus due instant, the built-in controller's own metric. The server writes whole seconds,
-    /// so the result may lie up to a second below the truth, and below zero if the server's clock is behind ours.
+    /// Records the upstream controller's metric: a Job's `creationTimestamp` minus its scheduled time. The API server
+    /// stores whole seconds, so the value can be up to a second too low. It is negative if the API server's clock is
+    /// behind the controller's.
     pub fn creation_skew(&self, skew: chrono::TimeDelta) {
         self.skew.observe(skew.as_seconds_f64());
     }
@@ -209,9 +224,9 @@ mod tests {
 
     #[test]
     fn results_index_their_own_counters() {
-        assert!(RunResult::ALL.iter().enumerate().all(|(at, result)| *result as usize == at));
-        assert!(Breach::ALL.iter().enumerate().all(|(at, breach)| *breach as usize == at));
-        assert!(InvalidReason::ALL.iter().enumerate().all(|(at, reason)| *reason as usize == at));
+        assert!(RunResult::ALL.iter().enumerate().all(|(index, result)| *result as usize == index));
+        assert!(Breach::ALL.iter().enumerate().all(|(index, breach)| *breach as usize == index));
+        assert!(InvalidReason::ALL.iter().enumerate().all(|(index, reason)| *reason as usize == index));
     }
 
     #[test]
@@ -232,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happens_is_counted_under_its_controller() {
+    fn each_controller_has_its_own_series() {
         let registry = Registry::new();
         let metrics = registry.register(ControllerMetrics::register);
         let volcano = metrics.cron("volcano-cronjob");

@@ -1,22 +1,26 @@
-//! Health: named checks, and what `/livez`, `/readyz` and `/healthz` say of them, in the text form of Kubernetes'
-//! components. Unlike theirs, a failed check tells its reason: the port speaks to the cluster's operators only.
+//! Named health checks, and the bodies of `/livez`, `/readyz` and `/healthz` in the text format of Kubernetes'
+//! components.
 //!
-//! Live means "a restart would not help": the process answers and its loops move. It does not mean that the API server
-//! answers. Ready means that the controllers work on synced caches.
+//! Unlike in those components, the body includes the reason why a check failed, because the port is meant only for the
+//! cluster's operators.
+//!
+//! Liveness fails only if a restart would help: it requires that the process responds and that its loops make progress,
+//! but not that the API server is reachable. Readiness means that the controllers work on synced caches.
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use crate::clock::Clock;
+use crate::util::lock::Mutex;
 
 /// Which probes a check belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// `/livez`, `/healthz` and `/readyz`: what is not live is not ready.
+    /// `/livez`, `/healthz` and also `/readyz`, because a process that is not live is not ready either.
     Live,
     /// `/readyz` only.
     Ready,
@@ -38,13 +42,13 @@ pub struct Health {
 
 impl fmt::Debug for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let checks = self.checks.lock();
         f.debug_list().entries(checks.iter().map(|check| check.name)).finish()
     }
 }
 
 impl Default for Health {
-    /// The check `ping` alone, which always succeeds.
+    /// Starts with only the check `ping`, which always succeeds.
     fn default() -> Self {
         let health = Self { checks: Arc::default() };
         health.check("ping", Scope::Live, || Ok(()));
@@ -53,37 +57,38 @@ impl Default for Health {
 }
 
 impl Health {
-    /// Adds a check, told in order of addition; of two with one name the later replaces the earlier. `run` must not block.
+    /// Adds a check, replacing any that has the same name. Probes list the checks in the order in which they were
+    /// added. `run` must not block.
     pub fn check(
         &self,
         name: &'static str,
         scope: Scope,
         run: impl Fn() -> Result<(), String> + Send + Sync + 'static,
     ) {
-        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checks = self.checks.lock();
         checks.retain(|check| check.name != name);
         checks.push(Check { name, scope, run: Box::new(run) });
     }
 
-    /// Adds a check that fails when nobody has called [`Heartbeat::beat`] for longer than `limit`.
+    /// Adds a check that fails if [`Heartbeat::beat`] has not been called for longer than `limit`.
     pub fn heartbeat(&self, name: &'static str, scope: Scope, clock: &Clock, limit: Duration) -> Heartbeat {
         let heartbeat = Heartbeat { clock: clock.clone(), last: Arc::new(Mutex::new(clock.mono())) };
         let watched = heartbeat.clone();
         self.check(name, scope, move || {
-            let silent = watched.silent_for();
-            if silent <= limit { Ok(()) } else { Err(format!("no heartbeat for {} s", silent.as_secs())) }
+            let elapsed = watched.since_last_beat();
+            if elapsed <= limit { Ok(()) } else { Err(format!("no heartbeat for {} s", elapsed.as_secs())) }
         });
         heartbeat
     }
 
-    /// Answers `/livez` or `/healthz` (`Scope::Live`) or `/readyz` (`Scope::Ready`). `probe` is the word without the slash;
-    /// checks named in `exclude` are not run.
-    pub(super) fn probe(&self, probe: &str, scope: Scope, exclude: &BTreeSet<String>) -> Report {
+    /// Runs the checks of `/livez` or `/healthz` (`Scope::Live`), or of `/readyz` (`Scope::Ready`), except those named
+    /// in `exclude`. `probe` is the name of the endpoint without the slash.
+    pub(super) fn probe(&self, probe: &str, scope: Scope, exclude: &BTreeSet<String>) -> ProbeReport {
         let mut lines = String::new();
         let mut failed = false;
         let mut unknown: BTreeSet<&str> = exclude.iter().map(String::as_str).collect();
-        let checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
-        for check in checks.iter().filter(|check| check.asked_by(scope)) {
+        let checks = self.checks.lock();
+        for check in checks.iter().filter(|check| check.is_run_by(scope)) {
             let line = if unknown.remove(check.name) {
                 format!("[+]{} excluded: ok\n", check.name)
             } else {
@@ -104,40 +109,41 @@ impl Health {
                 names.join(", ")
             ));
         }
-        let verdict = if failed { "failed" } else { "passed" };
-        lines.push_str(&format!("{probe} check {verdict}\n"));
-        Report { ok: !failed, verbose: lines }
+        let result = if failed { "failed" } else { "passed" };
+        lines.push_str(&format!("{probe} check {result}\n"));
+        ProbeReport { ok: !failed, verbose: lines }
     }
 
-    /// What the check `name` of `/livez` says now; `None` when there is none.
+    /// Runs the liveness check `name`. Returns `None` if there is no such check.
     #[cfg(test)]
     pub(crate) fn one_live(&self, name: &str) -> Option<Result<(), String>> {
-        self.one(Scope::Live, name)
+        self.run_check(Scope::Live, name)
     }
 
-    /// Answers `/livez/NAME` and its like; `None` when the probe has no such check.
-    pub(super) fn one(&self, scope: Scope, name: &str) -> Option<Result<(), String>> {
-        let checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
-        checks.iter().find(|check| check.name == name && check.asked_by(scope)).map(|check| (check.run)())
+    /// Runs a single check, as for `/livez/NAME`. Returns `None` if the probe has no such check.
+    pub(super) fn run_check(&self, scope: Scope, name: &str) -> Option<Result<(), String>> {
+        let checks = self.checks.lock();
+        checks.iter().find(|check| check.name == name && check.is_run_by(scope)).map(|check| (check.run)())
     }
 }
 
 impl Check {
-    fn asked_by(&self, scope: Scope) -> bool {
+    /// Whether a probe of `scope` runs this check. A readiness probe runs all checks.
+    fn is_run_by(&self, scope: Scope) -> bool {
         scope == Scope::Ready || self.scope == Scope::Live
     }
 }
 
-/// What a probe found.
+/// The result of running the checks of one probe.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Report {
+pub(super) struct ProbeReport {
     /// Whether every check succeeded.
     pub(super) ok: bool,
-    /// A line for each check and the verdict.
+    /// One line for each check, followed by the overall result.
     pub(super) verbose: String,
 }
 
-/// Proves that a loop moves. Cheap to clone.
+/// The handle with which a loop shows that it makes progress; see [`Health::heartbeat`]. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Heartbeat {
     clock: Clock,
@@ -145,13 +151,13 @@ pub struct Heartbeat {
 }
 
 impl Heartbeat {
-    /// A sign of life.
+    /// Records that the loop has made progress.
     pub fn beat(&self) {
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = self.clock.mono();
+        *self.last.lock() = self.clock.mono();
     }
 
-    fn silent_for(&self) -> Duration {
-        self.clock.mono().saturating_duration_since(*self.last.lock().unwrap_or_else(PoisonError::into_inner))
+    fn since_last_beat(&self) -> Duration {
+        self.clock.mono().saturating_duration_since(*self.last.lock())
     }
 }
 
@@ -159,41 +165,41 @@ impl Heartbeat {
 mod tests {
     use super::*;
 
-    fn none() -> BTreeSet<String> {
+    fn no_exclusions() -> BTreeSet<String> {
         BTreeSet::new()
     }
 
     #[test]
     fn a_fresh_process_is_live() {
-        let report = Health::default().probe("healthz", Scope::Live, &none());
-        assert_eq!(report, Report { ok: true, verbose: "[+]ping ok\nhealthz check passed\n".to_owned() });
+        let report = Health::default().probe("healthz", Scope::Live, &no_exclusions());
+        assert_eq!(report, ProbeReport { ok: true, verbose: "[+]ping ok\nhealthz check passed\n".to_owned() });
     }
 
     #[test]
     fn a_failed_check_fails_its_probe_with_its_reason_and_leaves_liveness_alone() {
         let health = Health::default();
         let state = Arc::new(Mutex::new(Err("not listed yet".to_owned())));
-        let asked = state.clone();
-        health.check("caches", Scope::Ready, move || asked.lock().unwrap().clone());
-        let report = health.probe("readyz", Scope::Ready, &none());
+        let checked = state.clone();
+        health.check("caches", Scope::Ready, move || checked.lock().clone());
+        let report = health.probe("readyz", Scope::Ready, &no_exclusions());
         assert!(!report.ok);
         assert_eq!(report.verbose, "[+]ping ok\n[-]caches failed: not listed yet\nreadyz check failed\n");
-        assert!(health.probe("livez", Scope::Live, &none()).ok);
-        *state.lock().unwrap() = Ok(());
-        assert!(health.probe("readyz", Scope::Ready, &none()).ok);
-        *state.lock().unwrap() = Err("lost".to_owned());
-        assert_eq!(health.one(Scope::Ready, "caches"), Some(Err("lost".to_owned())));
+        assert!(health.probe("livez", Scope::Live, &no_exclusions()).ok);
+        *state.lock() = Ok(());
+        assert!(health.probe("readyz", Scope::Ready, &no_exclusions()).ok);
+        *state.lock() = Err("lost".to_owned());
+        assert_eq!(health.run_check(Scope::Ready, "caches"), Some(Err("lost".to_owned())));
     }
 
     #[test]
-    fn what_is_not_live_is_not_ready() {
+    fn a_failed_liveness_check_also_fails_readiness() {
         let health = Health::default();
         health.check("loop", Scope::Live, || Err("stuck".to_owned()));
-        assert!(!health.probe("readyz", Scope::Ready, &none()).ok);
+        assert!(!health.probe("readyz", Scope::Ready, &no_exclusions()).ok);
     }
 
     #[test]
-    fn an_excluded_check_is_not_run_and_an_unknown_name_is_told() {
+    fn an_excluded_check_is_not_run_and_an_unknown_name_is_reported() {
         let health = Health::default();
         health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
         let exclude = BTreeSet::from(["caches".to_owned(), "cashes".to_owned()]);
@@ -206,23 +212,23 @@ mod tests {
     }
 
     #[test]
-    fn a_check_is_asked_only_by_its_own_probe() {
+    fn a_liveness_probe_does_not_run_readiness_checks() {
         let health = Health::default();
         health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
-        assert_eq!(health.one(Scope::Live, "caches"), None);
-        assert_eq!(health.one(Scope::Live, "ping"), Some(Ok(())));
+        assert_eq!(health.run_check(Scope::Live, "caches"), None);
+        assert_eq!(health.run_check(Scope::Live, "ping"), Some(Ok(())));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_loop_that_stands_still_is_found_out() {
+    async fn a_stalled_loop_fails_its_heartbeat_check() {
         let health = Health::default();
         let clock = Clock::system();
         let heartbeat = health.heartbeat("loop", Scope::Live, &clock, Duration::from_secs(30));
         tokio::time::advance(Duration::from_secs(30)).await;
-        assert_eq!(health.one(Scope::Live, "loop"), Some(Ok(())));
+        assert_eq!(health.run_check(Scope::Live, "loop"), Some(Ok(())));
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert_eq!(health.one(Scope::Live, "loop"), Some(Err("no heartbeat for 31 s".to_owned())));
+        assert_eq!(health.run_check(Scope::Live, "loop"), Some(Err("no heartbeat for 31 s".to_owned())));
         heartbeat.beat();
-        assert_eq!(health.one(Scope::Live, "loop"), Some(Ok(())));
+        assert_eq!(health.run_check(Scope::Live, "loop"), Some(Ok(())));
     }
 }

@@ -1,28 +1,31 @@
-//! The metrics about `batch/v1` Jobs and their Pods: names, labels and buckets of the peer (`job_controller_*`,
-//! `ttl_after_finished_controller_*`).
+//! The metrics about `batch/v1` Jobs and their Pods. `job_controller_*` and `ttl_after_finished_controller_*` have the
+//! names, labels and buckets of the upstream controllers.
 //!
 //! Invariants
-//! - Label values come from closed sets; what users write into a Job is mapped into one, so the number of series does not grow with
-//!   the cluster. Managers, whose names are users', are the exception: [`MOST_MANAGERS`] are told apart.
-//! - Series whose labels are few exist at zero from the start.
+//! - Label values come from fixed sets, and user-supplied values are mapped into them, so the number of series does not
+//!   grow with the cluster. The exception is `spec.managedBy`, of which up to [`MAX_MANAGERS`] values get a series.
+//! - Metrics with few label combinations are exported as zero from the start.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
-use prometheus_client::registry::Registry as Registered;
+use prometheus_client::registry::Registry as PrometheusRegistry;
 
-/// Other managers of Jobs that are told apart; the rest is `other`.
-const MOST_MANAGERS: usize = 16;
+use crate::util::lock::Mutex;
 
-/// What is not one of the values that a label has.
+/// How many values of `spec.managedBy` get a series of their own. Further values are counted as `other`.
+const MAX_MANAGERS: usize = 16;
+
+/// The label value for anything outside a label's fixed set.
 const OTHER: &str = "other";
 
-/// `reason` of `job_controller_jobs_finished_total`: the reasons that the controller gives.
+/// The values of the label `reason` of `job_controller_jobs_finished_total`: the condition reasons that the Job
+/// controller sets.
 const REASONS: [&str; 7] = [
     "CompletionsReached",
     "SuccessPolicy",
@@ -36,7 +39,7 @@ const REASONS: [&str; 7] = [
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 type Counters<const N: usize> = Family<Labels<N>, Counter>;
 
-/// The metrics of the Job controller and of the one that deletes Jobs after their end. Cheap to clone.
+/// The metrics of the Job controller and the TTL-after-finished controller. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct JobMetrics {
     syncs: Counters<3>,
@@ -49,6 +52,7 @@ pub struct JobMetrics {
     finished_indexes: Counters<2>,
     pods_creation: Counters<2>,
     external: Family<[(&'static str, String); 1], Counter>,
+    /// The values of `spec.managedBy` that have a series in `external`.
     managers: Arc<Mutex<BTreeSet<String>>>,
     expiry: Histogram,
 }
@@ -60,7 +64,7 @@ impl Default for JobMetrics {
 }
 
 impl JobMetrics {
-    /// The metrics, not shown by anybody yet.
+    /// Creates the metrics. They are exported only after [`Self::register`].
     pub fn new() -> Self {
         let sync_buckets: fn() -> Histogram = || Histogram::new(exponential_buckets(0.004, 2.0, 15));
         Self {
@@ -79,57 +83,62 @@ impl JobMetrics {
         }
     }
 
-    /// Registers the metrics; only where a controller reports to them.
-    pub fn register(&self, to: &mut Registered) {
-        self.make_series();
-        let it = self.clone();
-        to.register("job_controller_job_syncs", "Job reconciles, by completion mode, result and action", it.syncs);
+    /// Registers the metrics. Call it only if a controller that reports to them is enabled.
+    pub fn register(&self, to: &mut PrometheusRegistry) {
+        self.create_zero_series();
+        let metrics = self.clone();
+        to.register("job_controller_job_syncs", "Job reconciles, by completion mode, result and action", metrics.syncs);
         to.register(
             "job_controller_job_sync_duration_seconds",
             "Duration of Job reconciles, by completion mode, result and action",
-            it.sync_duration,
+            metrics.sync_duration,
         );
         to.register(
             "job_controller_jobs_finished",
             "Finished Jobs, by completion mode, result and reason",
-            it.finished,
+            metrics.finished,
         );
         to.register(
             "job_controller_job_pods_finished",
             "Finished Pods that were counted, by completion mode and result",
-            it.pods_finished,
+            metrics.pods_finished,
         );
         to.register(
             "job_controller_pod_failures_handled_by_failure_policy",
             "Failed Pods that a rule of a podFailurePolicy matched, by action",
-            it.failures_by_policy,
+            metrics.failures_by_policy,
         );
         to.register(
             "job_controller_terminated_pods_tracking_finalizer",
             "Terminated Pods seen with the tracking finalizer (add), and after its removal (delete)",
-            it.tracking,
+            metrics.tracking,
         );
         to.register(
             "cronjob_controller_held_pods",
             "Pods that ended at least two minutes ago and still have the tracking finalizer",
-            it.held_pods,
+            metrics.held_pods,
         );
         to.register(
             "job_controller_job_finished_indexes",
             "Finished indexes, by status and kind of backoffLimit",
-            it.finished_indexes,
+            metrics.finished_indexes,
         );
-        to.register("job_controller_job_pods_creation", "Pod creations, by reason and status", it.pods_creation);
-        to.register("job_controller_jobs_by_external_controller", "Jobs managed by another controller", it.external);
+        to.register("job_controller_job_pods_creation", "Pod creations, by reason and status", metrics.pods_creation);
+        to.register(
+            "job_controller_jobs_by_external_controller",
+            "Jobs managed by another controller",
+            metrics.external,
+        );
         to.register(
             "ttl_after_finished_controller_job_deletion_duration_seconds",
             "Time from the expiry of ttlSecondsAfterFinished until the Job was deleted",
-            it.expiry,
+            metrics.expiry,
         );
     }
 
-    /// Series at zero: the first of each family, and those of few labels.
-    fn make_series(&self) {
+    /// Creates series with the value zero: all label combinations of the small metrics, and the most common ones of the
+    /// others.
+    fn create_zero_series(&self) {
         for event in ["add", "delete"] {
             drop(self.tracking.get_or_create(&[("event", event)]));
         }
@@ -154,13 +163,14 @@ impl JobMetrics {
         }
     }
 
-    /// One instance of the Job controller had `before` held Pods, and has `now`.
+    /// Updates the gauge of ended Pods that still have the tracking finalizer, when the count of one instance of the
+    /// Job controller changes from `before` to `now`.
     pub(crate) fn recount_held_pods(&self, before: usize, now: usize) {
         let [before, now] = [before, now].map(|count| i64::try_from(count).unwrap_or(i64::MAX));
         self.held_pods.inc_by(now - before);
     }
 
-    /// One step: its Job's completion mode, whether it went well, what it did, and how long it took.
+    /// Records one reconcile: the Job's completion mode, whether it succeeded (`well`), its action and its duration.
     pub fn synced(&self, mode: &'static str, well: bool, action: &'static str, took: Duration) {
         let result = if well { "success" } else { "error" };
         let labels = [("completion_mode", mode), ("result", result), ("action", action)];
@@ -168,26 +178,26 @@ impl JobMetrics {
         self.sync_duration.get_or_create(&labels).observe(took.as_secs_f64());
     }
 
-    /// A Job ended.
+    /// Counts a finished Job. `complete` is true if it succeeded, and `reason` is the reason of its terminal condition.
     pub fn finished(&self, mode: &'static str, complete: bool, reason: &str) {
         let reason = REASONS.into_iter().find(|known| *known == reason).unwrap_or(OTHER);
         let result = if complete { "succeeded" } else { "failed" };
         self.finished.get_or_create(&[("completion_mode", mode), ("result", result), ("reason", reason)]).inc();
     }
 
-    /// So many Pods were counted.
+    /// Counts finished Pods that were added to the counters in a Job's status.
     pub fn pods_finished(&self, mode: &'static str, succeeded: u64, failed: u64) {
         for (result, number) in [("succeeded", succeeded), ("failed", failed)] {
             self.pods_finished.get_or_create(&[("completion_mode", mode), ("result", result)]).inc_by(number);
         }
     }
 
-    /// So many failed Pods matched a rule with this action.
+    /// Counts failed Pods that matched a rule of a `podFailurePolicy` with this action.
     pub fn failures_by_policy(&self, action: &'static str, number: u64) {
         self.failures_by_policy.get_or_create(&[("action", action)]).inc_by(number);
     }
 
-    /// So many indexes ended. `limit` is `perIndex` or `global`.
+    /// Counts finished indexes of an Indexed Job. `limit` is the kind of backoff limit: `perIndex` or `global`.
     pub fn finished_indexes(&self, limit: &'static str, succeeded: u64, failed: u64) {
         for (status, number) in [("succeeded", succeeded), ("failed", failed)] {
             if number > 0 {
@@ -196,7 +206,7 @@ impl JobMetrics {
         }
     }
 
-    /// So many Pods were created, and so many could not be.
+    /// Counts Pod creations that succeeded and that failed.
     pub fn pods_created(&self, reason: &'static str, succeeded: u64, failed: u64) {
         for (status, number) in [("succeeded", succeeded), ("failed", failed)] {
             if number > 0 {
@@ -205,22 +215,23 @@ impl JobMetrics {
         }
     }
 
-    /// A Pod that ended has the finalizer since now (`begins`), or has it no more.
+    /// Counts that a terminated Pod was first seen with the tracking finalizer (`begins`), or that it has lost the
+    /// finalizer.
     pub fn tracking(&self, begins: bool) {
         self.tracking.get_or_create(&[("event", if begins { "add" } else { "delete" })]).inc();
     }
 
-    /// A Job appeared that `manager` looks after.
+    /// Counts a Job that another controller, `manager`, is responsible for.
     pub fn external(&self, manager: &str) {
-        let mut managers = self.managers.lock().unwrap_or_else(PoisonError::into_inner);
-        if !managers.contains(manager) && managers.len() < MOST_MANAGERS {
+        let mut managers = self.managers.lock();
+        if !managers.contains(manager) && managers.len() < MAX_MANAGERS {
             managers.insert(manager.to_owned());
         }
         let name = if managers.contains(manager) { manager } else { OTHER };
         self.external.get_or_create(&[("controller_name", name.to_owned())]).inc();
     }
 
-    /// A Job was deleted so long after it could be.
+    /// Records the time from the expiry of a Job's `ttlSecondsAfterFinished` until its deletion.
     pub fn expired(&self, late: Duration) {
         self.expiry.observe(late.as_secs_f64());
     }
@@ -232,7 +243,7 @@ mod tests {
     use crate::telemetry::{Exposition, Registry};
 
     #[test]
-    fn what_happens_is_counted_under_the_peers_names() {
+    fn metrics_have_the_upstream_names_and_labels() {
         let registry = Registry::new();
         let metrics = JobMetrics::new();
         registry.register(|to| metrics.register(to));

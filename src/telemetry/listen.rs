@@ -1,13 +1,14 @@
-//! Serving a router on a listener, in plain HTTP/1.1 or over TLS, so that nobody can hold it up.
+//! The HTTP/1.1 server, plain or over TLS, for the metrics and probe ports. Slow or idle clients cannot exhaust it.
 //!
 //! Invariants
-//! - Whoever says nothing is cut off: a TLS handshake and the head of each request have their time, a connection its age.
-//! - At most [`MOST_CONNECTIONS`] are open at a time; when all are taken, one gives way to who comes ([`places`]).
-//! - A connection in plain HTTP, as probes have it, takes one request and is closed. One over TLS takes the next as well if that
-//!   comes soon; who scrapes twice a minute shakes hands each time.
-//! - Nothing of it outlives [`GRACE`] after the shutdown.
+//! - The TLS handshake and the headers of each request have a timeout, and each connection has a maximum age.
+//! - At most [`MAX_CONNECTIONS`] connections are served at a time. At that limit a new connection evicts an existing
+//!   one, which [`limiter`] chooses.
+//! - A plain HTTP connection, as the kubelet's probes use, is closed after one request. A TLS connection is kept alive,
+//!   but only briefly, so a client that scrapes twice a minute makes a new handshake each time.
+//! - Every connection is closed at most [`SHUTDOWN_GRACE`] after the shutdown begins.
 
-mod places;
+mod limiter;
 
 use std::io;
 use std::net::SocketAddr;
@@ -27,119 +28,126 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use self::places::{Place, Places, Stage};
+use self::limiter::{ConnectionLimiter, ConnectionPermit, Stage};
 
-/// How long requests in flight may take at the end; a client that dawdles longer is cut off.
-const GRACE: Duration = Duration::from_secs(2);
-/// Connections at a time.
-const MOST_CONNECTIONS: usize = 256;
-/// Time for the TLS handshake.
-const HANDSHAKE: Duration = Duration::from_secs(5);
-/// How long a connection is kept.
-struct Patience {
-    /// Time for the head of a request, and for the pause before the next one.
-    head: Duration,
-    /// Age at which it takes no further request.
-    age: Duration,
-    /// Whether it takes more than one.
-    kept: bool,
+/// How long a request in flight may still take at shutdown, or when its connection reaches its maximum age.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
+const MAX_CONNECTIONS: usize = 256;
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The limits on the lifetime of a connection.
+struct ConnectionLimits {
+    /// Timeout for reading the headers of a request, which includes the idle time before the request.
+    header_timeout: Duration,
+    /// The age after which the connection accepts no further request.
+    max_age: Duration,
+    /// Whether the connection serves more than one request.
+    keep_alive: bool,
 }
 
-const PLAIN: Patience = Patience { head: Duration::from_secs(3), age: Duration::from_secs(5), kept: false };
-const SECURE: Patience = Patience { head: Duration::from_secs(10), age: Duration::from_secs(120), kept: true };
+const PLAIN: ConnectionLimits =
+    ConnectionLimits { header_timeout: Duration::from_secs(3), max_age: Duration::from_secs(5), keep_alive: false };
+const SECURE: ConnectionLimits =
+    ConnectionLimits { header_timeout: Duration::from_secs(10), max_age: Duration::from_secs(120), keep_alive: true };
 
-/// Most bytes of a request's head; a token with many claims fits.
-const HEAD_BYTES: usize = 64 * 1024;
-/// Pause after the system refused a connection for want of something (file descriptors, memory).
-const BREATH: Duration = Duration::from_millis(500);
+/// Maximum size of a request's headers. It is enough for a token with many claims.
+const MAX_HEADER_BYTES: usize = 64 * 1024;
+/// The pause after `accept` has failed, typically for lack of file descriptors or memory.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 
-/// Serves `router` until `shutdown` is cancelled, then lets requests in flight finish within two seconds. With `tls` every
-/// connection must begin with a handshake.
+/// Serves `router` until `shutdown` is cancelled, and then gives requests in flight two seconds to finish. If `tls` is
+/// set, every connection must use TLS.
 pub async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, router: Router, shutdown: CancellationToken) {
-    let (connections, places) = (TaskTracker::new(), Places::new(MOST_CONNECTIONS));
-    while let Some((stream, place)) = shutdown.run_until_cancelled(accept(&listener, &places)).await {
+    let (connections, limiter) = (TaskTracker::new(), ConnectionLimiter::new(MAX_CONNECTIONS));
+    while let Some((stream, permit)) = shutdown.run_until_cancelled(accept(&listener, &limiter)).await {
         let (tls, router, shutdown) = (tls.clone(), router.clone(), shutdown.clone());
         connections.spawn(async move {
-            let give_way = place.give_way();
-            // Whoever spoke badly or went away has nobody to be told.
-            let _ended = give_way.run_until_cancelled(connection(stream, Arc::new(place), tls, router, shutdown)).await;
+            let evicted = permit.eviction_token();
+            // An error means that the client sent invalid data or disconnected, so it is ignored.
+            let _ended =
+                evicted.run_until_cancelled(handle_connection(stream, Arc::new(permit), tls, router, shutdown)).await;
         });
     }
     connections.close();
     connections.wait().await;
 }
 
-/// The next connection, with its place.
-async fn accept(listener: &TcpListener, places: &Places) -> (TcpStream, Place) {
-    let (stream, peer) = next(listener).await;
-    (stream, places.take(peer.ip().to_canonical()).await)
+/// Accepts the next connection and acquires a permit for it.
+async fn accept(listener: &TcpListener, limiter: &ConnectionLimiter) -> (TcpStream, ConnectionPermit) {
+    let (stream, peer) = accept_with_retry(listener).await;
+    (stream, limiter.acquire(peer.ip().to_canonical()).await)
 }
 
-async fn next(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+async fn accept_with_retry(listener: &TcpListener) -> (TcpStream, SocketAddr) {
     loop {
         match listener.accept().await {
             Ok(accepted) => return accepted,
-            Err(error) if is_of_the_peer(&error) => {}
+            Err(error) if is_client_disconnect(&error) => {}
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
-                sleep(BREATH).await;
+                sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
 }
 
-/// The peer was gone before we could speak: no fault of ours.
-fn is_of_the_peer(error: &io::Error) -> bool {
+/// Whether `accept` failed only because the client had disconnected, which is no problem of the listener.
+fn is_client_disconnect(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
 }
 
-async fn connection(
+/// Performs the TLS handshake if `tls` is set, and then serves the requests of the connection.
+async fn handle_connection(
     stream: TcpStream,
-    place: Arc<Place>,
+    permit: Arc<ConnectionPermit>,
     tls: Option<TlsAcceptor>,
     router: Router,
     shutdown: CancellationToken,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let Some(tls) = tls else { return Ok(answer(stream, false, router, shutdown).await?) };
-    let handshake = timeout(HANDSHAKE, tls.accept(stream));
-    let Some(greeted) = shutdown.run_until_cancelled(handshake).await else { return Ok(()) };
-    let stream = greeted??;
-    place.reached(Stage::Greeted);
-    let router = router.layer(middleware::from_fn(move |request, next| noted(place.clone(), request, next)));
+    let handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream));
+    let Some(handshake_result) = shutdown.run_until_cancelled(handshake).await else { return Ok(()) };
+    let stream = handshake_result??;
+    permit.reached(Stage::TlsEstablished);
+    let router = router.layer(middleware::from_fn(move |request, next| record_success(permit.clone(), request, next)));
     Ok(answer(stream, true, router, shutdown).await?)
 }
 
-/// Answers, and notes that whoever asked was given what it asked for.
-async fn noted(place: Arc<Place>, request: Request, next: Next) -> axum::response::Response {
-    let answer = next.run(request).await;
-    if answer.status().is_success() {
-        place.reached(Stage::Proven);
+/// Middleware that marks the connection as [`Stage::Served`] after a 2xx response, so that it is evicted last.
+async fn record_success(permit: Arc<ConnectionPermit>, request: Request, next: Next) -> axum::response::Response {
+    let response = next.run(request).await;
+    if response.status().is_success() {
+        permit.reached(Stage::Served);
     }
-    answer
+    response
 }
 
-/// Answers the requests of one connection, whatever carries it, until it ends; `secure` says whose patience it has.
+/// Serves the requests of one connection over any transport, until it ends. `secure` selects the timeouts and the
+/// keep-alive of a TLS connection instead of those of a plain one.
 ///
 /// # Errors
-/// Whoever asked spoke no HTTP, or went away.
+/// The client sent invalid HTTP or disconnected.
 pub async fn answer<S>(stream: S, secure: bool, router: Router, shutdown: CancellationToken) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let patience = if secure { &SECURE } else { &PLAIN };
+    let limits = if secure { &SECURE } else { &PLAIN };
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(patience.head).max_buf_size(HEAD_BYTES).keep_alive(patience.kept);
+    http.timer(TokioTimer::new())
+        .header_read_timeout(limits.header_timeout)
+        .max_buf_size(MAX_HEADER_BYTES)
+        .keep_alive(limits.keep_alive);
     let service = TowerToHyperService::new(router);
     let mut connection = std::pin::pin!(http.serve_connection(TokioIo::new(stream), service));
     tokio::select! {
         biased;
         ended = connection.as_mut() => return ended,
         () = shutdown.cancelled() => {}
-        () = sleep(patience.age) => {}
+        () = sleep(limits.max_age) => {}
     }
     connection.as_mut().graceful_shutdown();
-    timeout(GRACE, connection).await.unwrap_or(Ok(()))
+    timeout(SHUTDOWN_GRACE, connection).await.unwrap_or(Ok(()))
 }
 
 #[cfg(test)]
@@ -150,17 +158,17 @@ mod tests {
     use axum::routing::get;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    struct Served {
+    struct TestServer {
         address: std::net::SocketAddr,
         shutdown: CancellationToken,
         tasks: TaskTracker,
     }
 
-    async fn served() -> Served {
-        served_with(None).await
+    async fn start_server() -> TestServer {
+        start_server_with(None).await
     }
 
-    async fn served_with(tls: Option<TlsAcceptor>) -> Served {
+    async fn start_server_with(tls: Option<TlsAcceptor>) -> TestServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (shutdown, tasks) = (CancellationToken::new(), TaskTracker::new());
@@ -170,75 +178,79 @@ mod tests {
         });
         let router = Router::new().route("/", get(async || "here")).route("/slow", slow);
         tasks.spawn(serve(listener, tls, router, shutdown.clone()));
-        Served { address, shutdown, tasks }
+        TestServer { address, shutdown, tasks }
     }
 
-    /// Sends `text` and returns all that comes until the server closes.
-    async fn say(served: &Served, text: &str) -> String {
-        let mut stream = TcpStream::connect(served.address).await.unwrap();
+    /// Sends `text` on a new connection, and returns everything that the server sends until it closes the connection.
+    async fn send(server: &TestServer, text: &str) -> String {
+        let mut stream = TcpStream::connect(server.address).await.unwrap();
         stream.write_all(text.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        response
     }
 
     #[tokio::test]
-    async fn a_request_is_answered() {
-        let served = served().await;
-        let answer = say(&served, "GET / HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await;
-        assert!(answer.starts_with("HTTP/1.1 200 OK\r\n") && answer.ends_with("here"), "{answer}");
+    async fn a_request_is_served() {
+        let server = start_server().await;
+        let response = send(&server, "GET / HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await;
+        assert!(response.starts_with("HTTP/1.1 200 OK\r\n") && response.ends_with("here"), "{response}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_does_not_end_the_head_of_a_request_is_cut_off() {
-        let served = served().await;
-        let begun = Clock::system().mono();
-        say(&served, "GET / HTTP/1.1\r\nhost: ").await;
-        assert!(begun.elapsed() >= PLAIN.head && begun.elapsed() < PLAIN.age, "{:?}", begun.elapsed());
+    async fn a_client_that_never_finishes_its_headers_is_disconnected() {
+        let server = start_server().await;
+        let start = Clock::system().mono();
+        send(&server, "GET / HTTP/1.1\r\nhost: ").await;
+        assert!(start.elapsed() >= PLAIN.header_timeout && start.elapsed() < PLAIN.max_age, "{:?}", start.elapsed());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_does_not_shake_hands_is_cut_off() {
+    async fn a_client_that_never_starts_the_tls_handshake_is_disconnected() {
         let metrics = Registry::new().register(PortMetrics::register);
         let certificate = Certificate::load(CertificateSource::SelfSigned, metrics).unwrap();
-        let served = served_with(Some(certificate.acceptor().unwrap())).await;
-        let begun = Clock::system().mono();
-        assert_eq!(say(&served, "").await, "");
-        assert!(begun.elapsed() >= HANDSHAKE && begun.elapsed() < SECURE.head, "{:?}", begun.elapsed());
+        let server = start_server_with(Some(certificate.acceptor().unwrap())).await;
+        let start = Clock::system().mono();
+        assert_eq!(send(&server, "").await, "");
+        assert!(
+            start.elapsed() >= HANDSHAKE_TIMEOUT && start.elapsed() < SECURE.header_timeout,
+            "{:?}",
+            start.elapsed()
+        );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_comes_when_all_places_are_taken_does_not_wait() {
-        let served = served().await;
-        let mut silent = Vec::new();
-        for _ in 0..2 * MOST_CONNECTIONS {
-            silent.push(TcpStream::connect(served.address).await.unwrap());
+    async fn a_new_client_does_not_wait_at_the_connection_limit() {
+        let server = start_server().await;
+        let mut idle = Vec::new();
+        for _ in 0..2 * MAX_CONNECTIONS {
+            idle.push(TcpStream::connect(server.address).await.unwrap());
         }
-        let begun = Clock::system().mono();
-        let answer = say(&served, "GET / HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await;
-        assert!(answer.ends_with("here"), "{answer}");
-        assert!(begun.elapsed() < PLAIN.head, "{:?}", begun.elapsed());
+        let start = Clock::system().mono();
+        let response = send(&server, "GET / HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await;
+        assert!(response.ends_with("here"), "{response}");
+        assert!(start.elapsed() < PLAIN.header_timeout, "{:?}", start.elapsed());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_plain_connection_is_closed_after_its_answer() {
-        let served = served().await;
-        let begun = Clock::system().mono();
-        let answer = say(&served, "GET / HTTP/1.1\r\nhost: x\r\n\r\n").await;
-        assert!(answer.ends_with("here") && answer.contains("connection: close\r\n"), "{answer}");
-        assert!(begun.elapsed() < PLAIN.head, "{:?}", begun.elapsed());
+    async fn a_plain_connection_is_closed_after_one_response() {
+        let server = start_server().await;
+        let start = Clock::system().mono();
+        let response = send(&server, "GET / HTTP/1.1\r\nhost: x\r\n\r\n").await;
+        assert!(response.ends_with("here") && response.contains("connection: close\r\n"), "{response}");
+        assert!(start.elapsed() < PLAIN.header_timeout, "{:?}", start.elapsed());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_end_waits_for_requests_in_flight_and_not_for_ever() {
-        let served = served().await;
-        let mut stream = TcpStream::connect(served.address).await.unwrap();
+    async fn shutdown_waits_for_requests_in_flight_only_for_the_grace_period() {
+        let server = start_server().await;
+        let mut stream = TcpStream::connect(server.address).await.unwrap();
         stream.write_all(b"GET /slow HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
         sleep(Duration::from_secs(1)).await;
-        let begun = Clock::system().mono();
-        served.shutdown.cancel();
-        served.tasks.close();
-        served.tasks.wait().await;
-        assert_eq!(begun.elapsed().as_secs(), GRACE.as_secs());
+        let start = Clock::system().mono();
+        server.shutdown.cancel();
+        server.tasks.close();
+        server.tasks.wait().await;
+        assert_eq!(start.elapsed().as_secs(), SHUTDOWN_GRACE.as_secs());
     }
 }

@@ -1,4 +1,5 @@
-//! Logs: lines of text or JSON on standard error, filtered by level and target, stamped by our own clock.
+//! Sets up logging: one line of text or JSON for each record on standard error, filtered by level and target.
+//! Timestamps come from [`Clock`].
 
 use std::str::FromStr;
 use std::{fmt, io};
@@ -12,15 +13,15 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 
 use crate::clock::Clock;
-use crate::escape;
+use crate::util::escape;
 
-/// Form of a log line.
+/// The format of a log line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// One JSON object a line, fields at its top level.
+    /// One JSON object per line, with the fields of the record at its top level.
     Json,
 }
 
@@ -42,12 +43,12 @@ pub enum LogError {
     /// The filter does not parse.
     #[error("{filter:?} is not a log filter such as \"info\" or \"warn,cronjob_controller=debug\"")]
     Filter {
-        /// What was given.
+        /// The filter as the user wrote it.
         filter: String,
-        /// What is wrong with it.
+        /// The error of the parser.
         source: tracing_subscriber::filter::ParseError,
     },
-    /// Neither `text` nor `json`.
+    /// The format is neither `text` nor `json`.
     #[error("{0:?} is not a log format: text or json")]
     Format(String),
     /// This process has a subscriber already.
@@ -83,9 +84,9 @@ where
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parsed)
         .with_writer(Escaped(writer))
-        .with_timer(Stamp(clock))
+        .with_timer(ClockTimer(clock))
         .with_ansi(false)
-        // Where nobody reads the lines any more, saying so to the same nobody would panic.
+        // If standard error is closed, reporting the failed write to standard error would panic.
         .log_internal_errors(false);
     Ok(match format {
         LogFormat::Text => Box::new(builder.finish()),
@@ -93,7 +94,8 @@ where
     })
 }
 
-/// From now on a panic is a log line of level ERROR, in the form of all others, instead of Rust's own text.
+/// Installs a panic hook that logs each panic at level ERROR, in the configured format, instead of printing Rust's
+/// default message.
 pub fn log_panics() {
     std::panic::set_hook(Box::new(|panic| {
         let payload = panic.payload();
@@ -133,10 +135,10 @@ impl<W: io::Write> io::Write for Escaped<W> {
     }
 }
 
-/// Stamps lines with wall time in UTC, in milliseconds: in the sandbox that is the sandbox's time.
-struct Stamp(Clock);
+/// Formats the wall time of a [`Clock`] in UTC, with milliseconds. In the sandbox, logs thus show the sandbox's time.
+struct ClockTimer(Clock);
 
-impl FormatTime for Stamp {
+impl FormatTime for ClockTimer {
     fn format_time(&self, writer: &mut Writer<'_>) -> fmt::Result {
         writer.write_str(&self.0.wall().to_rfc3339_opts(SecondsFormat::Millis, true))
     }
@@ -149,10 +151,11 @@ mod tests {
     use std::io::Write;
     use std::sync::{Arc, Mutex};
 
+    /// A log writer that collects its output in memory.
     #[derive(Clone, Default)]
-    struct Page(Arc<Mutex<Vec<u8>>>);
+    struct Buffer(Arc<Mutex<Vec<u8>>>);
 
-    impl Write for Page {
+    impl Write for Buffer {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0.lock().unwrap().write(bytes)
         }
@@ -162,7 +165,8 @@ mod tests {
         }
     }
 
-    fn written(filter: &str, format: LogFormat) -> String {
+    /// Logs one record at level INFO and one at DEBUG, and returns the output.
+    fn sample_output(filter: &str, format: LogFormat) -> String {
         captured(filter, format, || {
             tracing::info!(namespace = "ml", name = "train", "created Job");
             tracing::debug!("a detail");
@@ -180,26 +184,27 @@ mod tests {
         assert_eq!(serde_json::from_str::<serde_json::Value>(&json).unwrap()["name"], name);
     }
 
+    /// Returns what `log` writes through a subscriber whose clock starts at 2026-03-08 12:00 UTC.
     fn captured(filter: &str, format: LogFormat, log: impl FnOnce()) -> String {
-        let page = Page::default();
-        let writer = page.clone();
+        let buffer = Buffer::default();
+        let writer = buffer.clone();
         let clock = Clock::starting_at(chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap());
         let subscriber = subscriber(filter, format, clock, move || writer.clone()).unwrap();
         tracing::subscriber::with_default(subscriber, log);
-        let bytes = page.0.lock().unwrap().clone();
+        let bytes = buffer.0.lock().unwrap().clone();
         String::from_utf8(bytes).unwrap()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn text_lines_carry_our_time_and_the_fields() {
-        let line = written("info", LogFormat::Text);
+    async fn text_lines_have_the_time_of_the_clock_and_the_fields() {
+        let line = sample_output("info", LogFormat::Text);
         assert!(line.starts_with("2026-03-08T12:00:00.000Z  INFO "), "{line}");
         assert!(line.ends_with("created Job namespace=\"ml\" name=\"train\"\n"), "{line}");
     }
 
     #[tokio::test(start_paused = true)]
     async fn json_lines_hold_the_fields_at_their_top_level() {
-        let line: serde_json::Value = serde_json::from_str(&written("info", LogFormat::Json)).unwrap();
+        let line: serde_json::Value = serde_json::from_str(&sample_output("info", LogFormat::Json)).unwrap();
         assert_eq!(line["timestamp"], "2026-03-08T12:00:00.000Z");
         assert_eq!(
             (&line["level"], &line["message"], &line["name"]),
@@ -209,8 +214,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_filter_decides_what_is_written() {
-        assert_eq!(written("debug", LogFormat::Text).lines().count(), 2);
-        assert_eq!(written("off", LogFormat::Text), "");
+        assert_eq!(sample_output("debug", LogFormat::Text).lines().count(), 2);
+        assert_eq!(sample_output("off", LogFormat::Text), "");
         let clock = Clock::system();
         let error = subscriber("in fo=loud", LogFormat::Text, clock, std::io::stderr).map(drop).unwrap_err();
         assert_eq!(

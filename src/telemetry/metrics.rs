@@ -1,29 +1,30 @@
-//! The registry of metrics and its two text forms.
+//! The metrics registry, and its encoding as OpenMetrics or as Prometheus text.
 
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use prometheus_client::encoding::{prometheus_text, text};
 use prometheus_client::metrics::info::Info;
-use prometheus_client::registry::Registry as Metrics;
+use prometheus_client::registry::Registry as PrometheusRegistry;
 
 use super::process::Process;
 use crate::clock::Clock;
+use crate::util::lock::RwLock;
 
-/// `Content-Type` of OpenMetrics 1.0; Prometheus 3 refuses an answer that does not name its form.
+/// The `Content-Type` of OpenMetrics 1.0. Prometheus 3 rejects a response that does not name its format.
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// A text form of the metrics.
+/// An exposition format for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exposition {
-    /// OpenMetrics 1.0: what Prometheus asks for first.
+    /// OpenMetrics 1.0, which Prometheus prefers.
     OpenMetrics,
-    /// Prometheus text 0.0.4: for people and for what does not ask.
+    /// Prometheus text 0.0.4, for people and for clients that do not request OpenMetrics.
     PrometheusText,
 }
 
 impl Exposition {
-    /// The form for a request with this `Accept` header.
+    /// Chooses the format for a request with this `Accept` header.
     pub fn for_accept(accept: Option<&str>) -> Self {
         match accept {
             Some(accept) if accept.contains("application/openmetrics-text") => Self::OpenMetrics,
@@ -31,7 +32,7 @@ impl Exposition {
         }
     }
 
-    /// The `Content-Type` to answer with.
+    /// The `Content-Type` of a response in this format.
     pub fn content_type(self) -> &'static str {
         match self {
             Self::OpenMetrics => OPENMETRICS,
@@ -43,18 +44,19 @@ impl Exposition {
 /// All metrics of one process. Cheap to clone; clones share the metrics.
 #[derive(Clone, Debug, Default)]
 pub struct Registry {
-    metrics: Arc<RwLock<Metrics>>,
+    metrics: Arc<RwLock<PrometheusRegistry>>,
 }
 
 impl Registry {
-    /// A registry without metrics.
+    /// Creates an empty registry.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Lets `register` add metrics. The counter suffix `_total` is appended when the metrics are written, not here.
-    pub fn register<T>(&self, register: impl FnOnce(&mut Metrics) -> T) -> T {
-        register(&mut self.metrics.write().unwrap_or_else(PoisonError::into_inner))
+    /// Calls `register` with the underlying registry, so that it can add metrics. Register counters without the suffix
+    /// `_total`, which the encoder appends.
+    pub fn register<T>(&self, register: impl FnOnce(&mut PrometheusRegistry) -> T) -> T {
+        register(&mut self.metrics.write())
     }
 
     /// Adds `cronjob_controller_build_info{version, tzdb}` and the `process_*` metrics; `clock` gives the start time.
@@ -66,12 +68,12 @@ impl Registry {
         });
     }
 
-    /// All metrics as text.
+    /// Encodes all metrics in the format `form`.
     ///
     /// # Errors
-    /// A metric of ours failed to write itself.
+    /// A metric failed to encode itself.
     pub fn encode(&self, form: Exposition) -> Result<String, fmt::Error> {
-        let metrics = self.metrics.read().unwrap_or_else(PoisonError::into_inner);
+        let metrics = self.metrics.read();
         let mut out = String::new();
         match form {
             Exposition::OpenMetrics => text::encode(&mut out, &metrics)?,
@@ -107,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_follows_what_the_scraper_accepts() {
+    fn the_format_follows_the_accept_header() {
         let prometheus_3 = "application/openmetrics-text;version=1.0.0;escaping=allow-utf-8;q=0.6,text/plain;version=0.0.4;q=0.3,*/*;q=0.1";
         assert_eq!(Exposition::for_accept(Some(prometheus_3)), Exposition::OpenMetrics);
         assert_eq!(Exposition::for_accept(Some("*/*")), Exposition::PrometheusText);
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_process_tells_its_version_and_its_age() {
+    async fn the_process_exports_its_version_and_start_time() {
         let registry = Registry::new();
         registry.register_process(&Clock::system(), "2025b");
         let text = registry.encode(Exposition::PrometheusText).unwrap();

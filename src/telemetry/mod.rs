@@ -1,15 +1,19 @@
-//! What operators see of a running process: metrics, health, status, logs, and the ports that show them.
+//! Observability of a running process: metrics, health probes, status pages and logs, and the HTTP servers for them.
+//!
+//! Begin with [`Registry`], which holds the metrics, and [`Health`], which holds the checks behind `/livez` and
+//! `/readyz`. [`metrics_router`], [`health_router`] and [`pages_router`] expose them and the status pages over HTTP,
+//! and [`serve`] runs a router on a listener. The secure metrics port adds TLS with a [`Certificate`], and
+//! authentication and authorization with [`Access`].
 //!
 //! Invariants
-//! - Nothing here is global but the log subscriber, which a process installs once in `main`; registry and health checks are
-//!   values that the composition root hands to whoever has something to say.
-//! - Other rooms own their metrics and register them through [`Registry::register`]; this room owns those about
-//!   CronJobs and Jobs and those about the process.
-//! - What needs a right is behind [`Access`], which asks the API server through a trait, so that this room knows no client.
+//! - Only the log subscriber is global, and a process installs it once at startup. The registry and the health checks
+//!   are ordinary values, which are passed to the components that report to them.
+//! - Other modules own their metrics and add them through [`Registry::register`]. This module owns the metrics about
+//!   CronJobs, Jobs and the process.
+//! - [`Access`] reaches the API server through the [`Reviewer`] trait, so this module depends on no Kubernetes client.
 //! - A scrape or a probe never waits for the controllers: it reads atomics and calls checks that do not block.
 
 mod access;
-mod answers;
 mod certificate;
 mod controller;
 mod health;
@@ -21,6 +25,7 @@ mod pages;
 mod pools;
 mod ports;
 mod process;
+mod review_cache;
 mod routes;
 mod runs;
 

@@ -1,8 +1,10 @@
-//! `/statusz` and `/flagz`: what this process is and does, and how it was set, as text for people, in the form of the pages
-//! of Kubernetes' components. Names and order of their lines may change; metrics are for machines.
+//! The debugging pages `/statusz` and `/flagz`, in the text format of Kubernetes' components.
+//!
+//! `/statusz` shows the version, the uptime and the state of the process, and `/flagz` shows its effective flags. Both
+//! are meant for people, so the names and the order of their lines may change. Programs should use the metrics.
 
 use std::fmt::{self, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -12,15 +14,16 @@ use tokio::time::Instant;
 
 use crate::clock::Clock;
 use crate::model::WallTime;
+use crate::util::lock::Mutex;
 
 const COMPONENT: &str = "cronjob-controller";
 
-/// The sentence by which Kubernetes' components keep scrapers away.
+/// The warning that Kubernetes' components put on these pages.
 const WARNING: &str = "Warning: This endpoint is not meant to be machine parseable, has no formatting compatibility guarantees and is for debugging purposes only.";
 
 type LineFn = Box<dyn Fn() -> String + Send + Sync>;
 
-/// What `/statusz` tells. Cheap to clone; clones share the lines.
+/// The contents of `/statusz`. Cheap to clone; clones share the lines.
 #[derive(Clone)]
 pub struct Status {
     clock: Clock,
@@ -31,26 +34,26 @@ pub struct Status {
 
 impl fmt::Debug for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let lines = self.lines.lock();
         f.debug_list().entries(lines.iter().map(|(name, _)| name)).finish()
     }
 }
 
 impl Status {
-    /// The status of a process that starts now.
+    /// Creates the page, with the current time as the start time of the process.
     pub fn new(clock: &Clock) -> Self {
         Self { clock: clock.clone(), start: clock.wall(), start_mono: clock.mono(), lines: Arc::default() }
     }
 
-    /// Adds a line `NAME: VALUE`, told in order of addition; of two with one name the later replaces the earlier. `value` must
-    /// not block.
+    /// Adds a line `NAME: VALUE`, replacing any that has the same name. Lines appear in the order in which they were
+    /// added. `value` is called for each request and must not block.
     pub fn line(&self, name: &str, value: impl Fn() -> String + Send + Sync + 'static) {
-        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.lines.lock();
         lines.retain(|(known, _)| known != name);
         lines.push((name.to_owned(), Box::new(value)));
     }
 
-    fn page(&self) -> String {
+    fn render(&self) -> String {
         let up_s = self.clock.mono().saturating_duration_since(self.start_mono).as_secs();
         let started = self.start.format("%a %b %e %H:%M:%S UTC %Y");
         let (hours, minutes, seconds) = (up_s / 3600, up_s / 60 % 60, up_s % 60);
@@ -58,7 +61,7 @@ impl Status {
             "\n{COMPONENT} statusz\n{WARNING}\n\nStarted: {started}\nUp: {hours} hr {minutes:02} min {seconds:02} sec\nBinary version: {}\n",
             env!("CARGO_PKG_VERSION"),
         );
-        for (name, value) in self.lines.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for (name, value) in self.lines.lock().iter() {
             // Writing to a String does not fail.
             let _written = writeln!(page, "{name}: {}", value());
         }
@@ -66,14 +69,14 @@ impl Status {
     }
 }
 
-/// A flag as it counts.
+/// A flag with its effective value, for `/flagz`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flag {
-    /// Without the dashes.
+    /// The name, without the leading dashes.
     pub name: String,
-    /// As it could be written on the command line; empty when nothing is set.
+    /// The value in command-line syntax; empty if the flag is not set.
     pub value: String,
-    /// Where the value comes from, in words.
+    /// Where the value comes from, such as `flag` or `default`.
     pub source: String,
 }
 
@@ -81,11 +84,11 @@ pub struct Flag {
 pub fn pages_router(status: Status, flags: &[Flag]) -> Router {
     let flags: Arc<str> = flagz(flags).into();
     Router::new()
-        .route("/statusz", get(async move |headers: HeaderMap| page(&headers, || status.page())))
-        .route("/flagz", get(async move |headers: HeaderMap| page(&headers, || flags.to_string())))
+        .route("/statusz", get(async move |headers: HeaderMap| text_response(&headers, || status.render())))
+        .route("/flagz", get(async move |headers: HeaderMap| text_response(&headers, || flags.to_string())))
 }
 
-/// In order of name, as the peers do.
+/// Renders `/flagz`, sorted by name as in Kubernetes' components.
 fn flagz(flags: &[Flag]) -> String {
     let mut lines: Vec<String> =
         flags.iter().map(|Flag { name, value, source }| format!("{name}={value} ({source})\n")).collect();
@@ -93,21 +96,22 @@ fn flagz(flags: &[Flag]) -> String {
     format!("\n{COMPONENT} flagz\n{WARNING}\n\n{}", lines.concat())
 }
 
-fn page(headers: &HeaderMap, text: impl FnOnce() -> String) -> Response {
+/// Responds with `text`, or with 406 if the client does not accept `text/plain`.
+fn text_response(headers: &HeaderMap, text: impl FnOnce() -> String) -> Response {
     let content_type = [(header::CONTENT_TYPE, "text/plain; charset=utf-8")];
     if accepts_text(headers) {
         (content_type, text()).into_response()
     } else {
-        let why = "media type not acceptable, must be: text/plain\n";
-        (StatusCode::NOT_ACCEPTABLE, content_type, why).into_response()
+        let message = "media type not acceptable, must be: text/plain\n";
+        (StatusCode::NOT_ACCEPTABLE, content_type, message).into_response()
     }
 }
 
 fn accepts_text(headers: &HeaderMap) -> bool {
     let Some(accept) = headers.get(header::ACCEPT) else { return true };
     let accept = accept.to_str().unwrap_or_default();
-    let kinds = accept.split(',').filter_map(|part| part.split(';').next()).map(str::trim);
-    kinds.into_iter().any(|kind| matches!(kind, "text/plain" | "text/*" | "*/*"))
+    let media_types = accept.split(',').filter_map(|part| part.split(';').next()).map(str::trim);
+    media_types.into_iter().any(|media_type| matches!(media_type, "text/plain" | "text/*" | "*/*"))
 }
 
 #[cfg(test)]
@@ -119,7 +123,8 @@ mod tests {
     use std::time::Duration;
     use tower::ServiceExt;
 
-    async fn ask(path: &str, accept: &str, status: &Status) -> (u16, String) {
+    /// Sends a GET request, and returns the status code and the body.
+    async fn send(path: &str, accept: &str, status: &Status) -> (u16, String) {
         let flag = |name: &str, value: &str, source: &str| Flag {
             name: name.to_owned(),
             value: value.to_owned(),
@@ -134,13 +139,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn statusz_tells_the_age_and_what_was_added() {
+    async fn statusz_shows_the_uptime_and_the_added_lines() {
         let status = Status::new(&Clock::starting_at(chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap()));
-        status.line("Leader", || "nobody".to_owned());
+        status.line("Leader", || "none".to_owned());
         status.line("Queue", || "7".to_owned());
         status.line("Leader", || "this replica".to_owned());
         tokio::time::advance(Duration::from_secs(3 * 3600 + 62)).await;
-        let (code, page) = ask("/statusz", "*/*", &status).await;
+        let (code, page) = send("/statusz", "*/*", &status).await;
         let version = env!("CARGO_PKG_VERSION");
         let expected = format!(
             "\ncronjob-controller statusz\n{WARNING}\n\nStarted: Sun Mar  8 12:00:00 UTC 2026\nUp: 3 hr 01 min 02 sec\n\
@@ -150,17 +155,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn flagz_tells_each_flag_and_where_it_is_set() {
-        let (code, page) = ask("/flagz", "text/plain", &Status::new(&Clock::system())).await;
+    async fn flagz_shows_each_flag_and_its_source() {
+        let (code, page) = send("/flagz", "text/plain", &Status::new(&Clock::system())).await;
         assert_eq!(code, 200);
         assert!(page.starts_with("\ncronjob-controller flagz\nWarning: This endpoint"), "{page}");
         assert!(page.ends_with("\n\ncontrollers=* (file)\nmaster= (default)\n"), "{page}");
     }
 
     #[tokio::test]
-    async fn who_takes_no_text_gets_none() {
+    async fn a_client_that_does_not_accept_text_gets_406() {
         for path in ["/statusz", "/flagz"] {
-            let (code, page) = ask(path, "application/json", &Status::new(&Clock::system())).await;
+            let (code, page) = send(path, "application/json", &Status::new(&Clock::system())).await;
             assert_eq!((code, page.as_str()), (406, "media type not acceptable, must be: text/plain\n"));
         }
     }

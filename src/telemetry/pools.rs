@@ -1,4 +1,5 @@
-//! The gauges of pools.
+//! The gauges `cron_pool_*`. A pool limits how many Jobs the CronJobs that name it in their `pool` annotation run at
+//! once.
 
 use std::fmt;
 
@@ -10,6 +11,7 @@ use prometheus_client::registry::Registry;
 
 use crate::model::ObjectKey;
 
+/// The name and the help text of each gauge.
 const GAUGES: [(&str, &str); 3] = [
     ("cron_pool_limit", "Jobs that a pool allows at once"),
     ("cron_pool_holders", "Jobs that hold a slot of a pool"),
@@ -19,13 +21,14 @@ const GAUGES: [(&str, &str); 3] = [
 /// The values of [`GAUGES`] for each pool.
 type Usage = Vec<(ObjectKey, [usize; 3])>;
 
+/// A collector that reads the usage of the pools at each scrape.
 pub(crate) struct PoolMetrics {
     usage: Box<dyn Fn() -> Usage + Send + Sync>,
     limit: usize,
 }
 
 impl PoolMetrics {
-    /// At most `limit` pools are exported, those with the most waiters first.
+    /// Registers the collector. It exports at most `limit` pools, and prefers those with the most waiters.
     pub(crate) fn register(registry: &mut Registry, limit: usize, usage: impl Fn() -> Usage + Send + Sync + 'static) {
         registry.register_collector(Box::new(Self { usage: Box::new(usage), limit }));
     }

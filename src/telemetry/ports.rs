@@ -1,4 +1,6 @@
-//! The metrics of the secure port. They exist at zero also where it is off, so that what is exported does not depend on flags.
+//! The metrics about the secure metrics port: access reviews and the TLS certificate.
+//!
+//! They are exported as zero even if that port is disabled, so that the set of metrics does not depend on flags.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -9,7 +11,7 @@ use crate::model::WallTime;
 
 type Label = (&'static str, &'static str);
 
-/// Counts of the secure port. Cheap to clone; clones count together.
+/// The metrics about the secure port. Cheap to clone; clones share the metrics.
 #[derive(Clone, Debug)]
 pub struct PortMetrics {
     reviews: Family<[Label; 2], Counter>,
@@ -39,17 +41,17 @@ impl PortMetrics {
         metrics
     }
 
-    /// Counts a question about a token or an access.
+    /// Counts a TokenReview (`review` is `token`) or a SubjectAccessReview (`access`).
     pub(super) fn on_review(&self, review: &'static str, result: &'static str) {
         self.reviews.get_or_create(&[("review", review), ("result", result)]).inc();
     }
 
-    /// Counts a changed certificate.
+    /// Counts an attempt to load the certificate files. A successful load at startup is not counted.
     pub(super) fn on_load(&self, usable: bool) {
         self.loads.get_or_create(&[("result", if usable { "loaded" } else { "broken" })]).inc();
     }
 
-    /// Tells when the certificate in use ends.
+    /// Sets the expiry time of the certificate in use.
     pub(super) fn on_expiry(&self, at: Option<WallTime>) {
         self.expiry_s.set(at.map_or(0, |at| at.timestamp()));
     }

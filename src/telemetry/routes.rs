@@ -1,4 +1,4 @@
-//! The routes of telemetry: `/metrics` and the probes.
+//! The HTTP routes for `/metrics` and the health probes.
 
 use std::collections::BTreeSet;
 
@@ -10,21 +10,22 @@ use axum::routing::get;
 
 use super::{Exposition, Health, Registry, Scope};
 
-/// Routes `/metrics`: OpenMetrics for those who accept it, Prometheus text for others.
+/// Routes `/metrics`. It serves OpenMetrics if the `Accept` header names it, and otherwise Prometheus text.
 pub fn metrics_router(registry: Registry) -> Router {
     Router::new().route("/metrics", get(metrics)).with_state(registry)
 }
 
-/// Routes `/healthz`, `/livez`, `/readyz` (with `?verbose` and `?exclude=NAME`) and one path for each check, as `/livez/ping`.
+/// Routes `/healthz`, `/livez` and `/readyz`, which accept `?verbose` and `?exclude=NAME`. Each check also has a path
+/// of its own, such as `/livez/ping`.
 pub fn health_router(health: Health) -> Router {
     [("healthz", Scope::Live), ("livez", Scope::Live), ("readyz", Scope::Ready)]
         .into_iter()
         .fold(Router::new(), |router, (probe, scope)| {
             let all = move |State(health): State<Health>, RawQuery(query): RawQuery| async move {
-                whole(&health, probe, scope, query.as_deref().unwrap_or_default())
+                probe_response(&health, probe, scope, query.as_deref().unwrap_or_default())
             };
             let one = move |State(health): State<Health>, Path(name): Path<String>| async move {
-                single(&health, scope, &name)
+                check_response(&health, scope, &name)
             };
             router.route(&format!("/{probe}"), get(all)).route(&format!("/{probe}/{{name}}"), get(one))
         })
@@ -33,14 +34,15 @@ pub fn health_router(health: Health) -> Router {
 
 async fn metrics(State(registry): State<Registry>, headers: HeaderMap) -> Response {
     let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
-    let form = Exposition::for_accept(accept);
-    match registry.encode(form) {
-        Ok(text) => ([(header::CONTENT_TYPE, form.content_type())], text).into_response(),
-        Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "a metric could not be written\n".to_owned()),
+    let format = Exposition::for_accept(accept);
+    match registry.encode(format) {
+        Ok(text) => ([(header::CONTENT_TYPE, format.content_type())], text).into_response(),
+        Err(_) => text_response(StatusCode::INTERNAL_SERVER_ERROR, "a metric could not be written\n".to_owned()),
     }
 }
 
-fn whole(health: &Health, probe: &str, scope: Scope, query: &str) -> Response {
+/// Runs all checks of a probe. The body lists them if one has failed or the query has `verbose`.
+fn probe_response(health: &Health, probe: &str, scope: Scope, query: &str) -> Response {
     let mut verbose = false;
     let mut exclude = BTreeSet::new();
     for part in query.split('&') {
@@ -54,21 +56,23 @@ fn whole(health: &Health, probe: &str, scope: Scope, query: &str) -> Response {
     }
     let report = health.probe(probe, scope, &exclude);
     match (report.ok, verbose) {
-        (true, false) => plain(StatusCode::OK, "ok".to_owned()),
-        (true, true) => plain(StatusCode::OK, report.verbose),
-        (false, _) => plain(StatusCode::INTERNAL_SERVER_ERROR, report.verbose),
+        (true, false) => text_response(StatusCode::OK, "ok".to_owned()),
+        (true, true) => text_response(StatusCode::OK, report.verbose),
+        (false, _) => text_response(StatusCode::INTERNAL_SERVER_ERROR, report.verbose),
     }
 }
 
-fn single(health: &Health, scope: Scope, name: &str) -> Response {
-    match health.one(scope, name) {
-        Some(Ok(())) => plain(StatusCode::OK, "ok".to_owned()),
-        Some(Err(reason)) => plain(StatusCode::INTERNAL_SERVER_ERROR, format!("internal server error: {reason}\n")),
-        None => plain(StatusCode::NOT_FOUND, "404 page not found\n".to_owned()),
+fn check_response(health: &Health, scope: Scope, name: &str) -> Response {
+    match health.run_check(scope, name) {
+        Some(Ok(())) => text_response(StatusCode::OK, "ok".to_owned()),
+        Some(Err(reason)) => {
+            text_response(StatusCode::INTERNAL_SERVER_ERROR, format!("internal server error: {reason}\n"))
+        }
+        None => text_response(StatusCode::NOT_FOUND, "404 page not found\n".to_owned()),
     }
 }
 
-fn plain(status: StatusCode, text: String) -> Response {
+fn text_response(status: StatusCode, text: String) -> Response {
     let headers = [(header::CONTENT_TYPE, "text/plain; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
     (status, headers, text).into_response()
 }
@@ -80,7 +84,8 @@ mod tests {
     use axum::http::Request;
     use tower::ServiceExt;
 
-    async fn ask(router: Router, path: &str, accept: &str) -> (u16, String, String) {
+    /// Sends a GET request, and returns the status code, the content type and the body.
+    async fn send(router: Router, path: &str, accept: &str) -> (u16, String, String) {
         let request = Request::get(path).header(header::ACCEPT, accept).body(Body::empty()).unwrap();
         let response = router.oneshot(request).await.unwrap();
         let status = response.status().as_u16();
@@ -90,41 +95,42 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn metrics_answer_in_the_form_that_was_asked_for() {
+    async fn metrics_are_served_in_the_requested_format() {
         let router = metrics_router(Registry::new());
-        let (status, form, body) = ask(router.clone(), "/metrics", "application/openmetrics-text;version=1.0.0").await;
+        let (status, format, body) =
+            send(router.clone(), "/metrics", "application/openmetrics-text;version=1.0.0").await;
         assert_eq!(
-            (status, form.as_str(), body.as_str()),
+            (status, format.as_str(), body.as_str()),
             (200, "application/openmetrics-text; version=1.0.0; charset=utf-8", "# EOF\n")
         );
-        let (status, form, body) = ask(router, "/metrics", "*/*").await;
-        assert_eq!((status, form.as_str(), body.as_str()), (200, "text/plain; version=0.0.4; charset=utf-8", ""));
+        let (status, format, body) = send(router, "/metrics", "*/*").await;
+        assert_eq!((status, format.as_str(), body.as_str()), (200, "text/plain; version=0.0.4; charset=utf-8", ""));
     }
 
     #[tokio::test]
-    async fn probes_say_ok_and_more_when_asked() {
+    async fn probes_return_ok_and_list_their_checks_if_verbose() {
         let router = health_router(Health::default());
         for probe in ["healthz", "livez", "readyz"] {
-            assert_eq!(ask(router.clone(), &format!("/{probe}"), "*/*").await.2, "ok");
-            let (_, _, verbose) = ask(router.clone(), &format!("/{probe}?verbose"), "*/*").await;
+            assert_eq!(send(router.clone(), &format!("/{probe}"), "*/*").await.2, "ok");
+            let (_, _, verbose) = send(router.clone(), &format!("/{probe}?verbose"), "*/*").await;
             assert_eq!(verbose, format!("[+]ping ok\n{probe} check passed\n"));
-            assert_eq!(ask(router.clone(), &format!("/{probe}/ping"), "*/*").await.2, "ok");
-            assert_eq!(ask(router.clone(), &format!("/{probe}/pong"), "*/*").await.0, 404);
+            assert_eq!(send(router.clone(), &format!("/{probe}/ping"), "*/*").await.2, "ok");
+            assert_eq!(send(router.clone(), &format!("/{probe}/pong"), "*/*").await.0, 404);
         }
     }
 
     #[tokio::test]
-    async fn a_failed_probe_answers_500_and_says_why_unasked() {
+    async fn a_failed_probe_returns_500_and_always_lists_its_checks() {
         let health = Health::default();
         health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
         let router = health_router(health);
-        let (status, _, body) = ask(router.clone(), "/readyz", "*/*").await;
+        let (status, _, body) = send(router.clone(), "/readyz", "*/*").await;
         assert_eq!(
             (status, body.as_str()),
             (500, "[+]ping ok\n[-]caches failed: not listed yet\nreadyz check failed\n")
         );
-        assert_eq!(ask(router.clone(), "/readyz/caches", "*/*").await.2, "internal server error: not listed yet\n");
-        assert_eq!(ask(router.clone(), "/readyz?exclude=caches", "*/*").await.2, "ok");
-        assert_eq!(ask(router, "/livez", "*/*").await.2, "ok");
+        assert_eq!(send(router.clone(), "/readyz/caches", "*/*").await.2, "internal server error: not listed yet\n");
+        assert_eq!(send(router.clone(), "/readyz?exclude=caches", "*/*").await.2, "ok");
+        assert_eq!(send(router, "/livez", "*/*").await.2, "ok");
     }
 }

@@ -1,8 +1,10 @@
-//! The counter of final run outcomes, and the per-CronJob metrics.
+//! The counters of final run outcomes and failure causes, and the gauges that have a series for each CronJob.
+//!
+//! The number of per-CronJob series is bounded by `--per-cronjob-metrics-limit`.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -14,49 +16,56 @@ use prometheus_client::registry::Registry;
 
 use crate::clock::Clock;
 use crate::model::{CronJobGauges, FailureKind, JobResult, ObjectKey, Reason, RunRecord};
+use crate::util::lock::Mutex;
 
+/// The name of a CronJob controller, which is the value of the label `controller`.
 type Controller = &'static str;
-type Healths = BTreeMap<(Controller, ObjectKey), CronJobGauges>;
-type Value = fn(&CronJobGauges) -> Option<i64>;
+type GaugesByCronJob = BTreeMap<(Controller, ObjectKey), CronJobGauges>;
+/// Returns the value of one gauge for a CronJob, or `None` if the CronJob has no series in that gauge.
+type GaugeValue = fn(&CronJobGauges) -> Option<i64>;
 
 const UNHEALTHY: &str = "cron_unhealthy";
 const BLOCKED_SINCE: &str = "cron_blocked_since_timestamp_seconds";
-const GAUGES: [(&str, &str, Value); 8] = [
-    (UNHEALTHY, "1 for a CronJob that is unhealthy, with its health", |it| it.unhealthy.map(|_| 1)),
-    ("cron_has_policy", "1 for a CronJob with a policy annotation", |it| it.has_policy.then_some(1)),
-    ("cron_invalid_annotations", "1 for a CronJob that an invalid annotation or a missing calendar holds", |it| {
-        it.invalid_annotations.then_some(1)
+/// The name, the help text and the value of each per-CronJob gauge.
+const GAUGES: [(&str, &str, GaugeValue); 8] = [
+    (UNHEALTHY, "1 for a CronJob that is unhealthy, with its health", |gauges| gauges.unhealthy.map(|_| 1)),
+    ("cron_has_policy", "1 for a CronJob with a policy annotation", |gauges| gauges.has_policy.then_some(1)),
+    ("cron_invalid_annotations", "1 for a CronJob that an invalid annotation or a missing calendar holds", |gauges| {
+        gauges.invalid_annotations.then_some(1)
     }),
-    ("cron_next_run_timestamp_seconds", "Next scheduled time of a CronJob", |it| Some(it.next_run?.timestamp())),
-    ("cron_last_success_timestamp_seconds", "When a Job of a CronJob last succeeded", |it| {
-        Some(it.last_success?.timestamp())
+    ("cron_next_run_timestamp_seconds", "Next scheduled time of a CronJob", |gauges| {
+        Some(gauges.next_run?.timestamp())
     }),
-    ("cron_success_expected_timestamp_seconds", "When succeed-within or the schedule expects a success", |it| {
-        Some(it.success_expected?.timestamp())
+    ("cron_last_success_timestamp_seconds", "When a Job of a CronJob last succeeded", |gauges| {
+        Some(gauges.last_success?.timestamp())
     }),
-    ("cron_consecutive_failures", "Failed scheduled runs of a CronJob since the last successful one", |it| {
-        Some(it.consecutive_failures.into())
+    ("cron_success_expected_timestamp_seconds", "When succeed-within or the schedule expects a success", |gauges| {
+        Some(gauges.success_expected?.timestamp())
     }),
-    (BLOCKED_SINCE, "First scheduled time that a blocked CronJob could not start", |it| {
-        Some(it.blocked.as_ref()?.0.timestamp())
+    ("cron_consecutive_failures", "Failed scheduled runs of a CronJob since the last successful one", |gauges| {
+        Some(gauges.consecutive_failures.into())
+    }),
+    (BLOCKED_SINCE, "First scheduled time that a blocked CronJob could not start", |gauges| {
+        Some(gauges.blocked.as_ref()?.0.timestamp())
     }),
 ];
 
-/// Clones share the metrics.
+/// The run metrics of all CronJob controllers. Cheap to clone; clones share the metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct RunMetrics {
     outcomes: Family<[(&'static str, &'static str); 3], Counter>,
     failures: Family<[(&'static str, &'static str); 2], Counter>,
-    healths: Arc<Mutex<Healths>>,
+    gauges: Arc<Mutex<GaugesByCronJob>>,
     limit: usize,
     clock: Clock,
 }
 
 impl RunMetrics {
-    /// At most `limit` CronJobs are exported, unhealthy ones first.
+    /// Registers the metrics. At most `limit` CronJobs get gauges, and those that are unhealthy or overdue for a
+    /// success come first.
     pub(crate) fn register(registry: &mut Registry, clock: Clock, limit: usize) -> Self {
         let metrics =
-            Self { outcomes: Family::default(), failures: Family::default(), healths: Arc::default(), limit, clock };
+            Self { outcomes: Family::default(), failures: Family::default(), gauges: Arc::default(), limit, clock };
         registry.register("cron_run_outcomes", "Runs by final outcome; each counts once", metrics.outcomes.clone());
         registry.register(
             "cron_run_failures",
@@ -70,20 +79,21 @@ impl RunMetrics {
     /// Creates the counters at zero, so that `increase()` sees the first outcome.
     pub(crate) fn add_controller(&self, controller: Controller) {
         FailureKind::ALL.iter().for_each(|kind| self.add_failure(controller, *kind, 0));
-        JobResult::ALL.iter().for_each(|result| self.add(controller, result.as_str(), "", 0));
-        Reason::ALL.iter().for_each(|reason| self.add(controller, "skipped", reason.as_str(), 0));
+        JobResult::ALL.iter().for_each(|result| self.add_outcome(controller, result.as_str(), "", 0));
+        Reason::ALL.iter().for_each(|reason| self.add_outcome(controller, "skipped", reason.as_str(), 0));
     }
 
+    /// Counts the outcome of a finished run or of skipped runs, and the cause if the run failed.
     pub(crate) fn count(&self, controller: Controller, record: &RunRecord) {
         if let RunRecord::Finished(run) = record
             && !matches!(run.result, JobResult::Succeeded | JobResult::Unknown)
         {
-            // A Job that was deleted with nothing wrong had only taken too long.
+            // A run without a diagnosed cause was deleted only because it took too long.
             self.add_failure(controller, run.cause.as_ref().map_or(FailureKind::Deadline, |cause| cause.kind), 1);
         }
         match record {
-            RunRecord::Finished(run) => self.add(controller, run.result.as_str(), "", 1),
-            RunRecord::Skipped(runs) => self.add(controller, "skipped", runs.cause.reason.as_str(), runs.count),
+            RunRecord::Finished(run) => self.add_outcome(controller, run.result.as_str(), "", 1),
+            RunRecord::Skipped(runs) => self.add_outcome(controller, "skipped", runs.cause.reason.as_str(), runs.count),
         }
     }
 
@@ -91,11 +101,12 @@ impl RunMetrics {
         self.failures.get_or_create(&[("controller", controller), ("cause", kind.as_str())]).inc_by(count);
     }
 
-    fn add(&self, controller: Controller, outcome: &'static str, reason: &'static str, count: u32) {
+    fn add_outcome(&self, controller: Controller, outcome: &'static str, reason: &'static str, count: u32) {
         let labels = [("controller", controller), ("outcome", outcome), ("reason", reason)];
         self.outcomes.get_or_create(&labels).inc_by(count.into());
     }
 
+    /// Sets the gauges of a CronJob, or removes them if `health` is `None`.
     pub(crate) fn set_health(&self, controller: Controller, key: &ObjectKey, health: Option<CronJobGauges>) {
         match health {
             Some(health) => self.lock().insert((controller, key.clone()), health),
@@ -103,19 +114,20 @@ impl RunMetrics {
         };
     }
 
+    /// Removes the gauges of all CronJobs of `controller`.
     pub(crate) fn clear_health(&self, controller: Controller) {
         self.lock().retain(|(owner, _), _| *owner != controller);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Healths> {
-        self.healths.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, GaugesByCronJob> {
+        self.gauges.lock()
     }
 
-    /// The CronJobs within the limit, and the number of the others.
-    fn exported(&self) -> (Healths, usize) {
+    /// Returns the CronJobs to export, and the number of those that exceed the limit.
+    fn exported(&self) -> (GaugesByCronJob, usize) {
         let (all, now) = (self.lock(), self.clock.wall());
-        let with = |urgent: bool| all.iter().filter(move |(_, gauges)| gauges.are_urgent(now) == urgent);
-        let chosen = with(true).chain(with(false)).take(self.limit);
+        let with_urgency = |urgent: bool| all.iter().filter(move |(_, gauges)| gauges.are_urgent(now) == urgent);
+        let chosen = with_urgency(true).chain(with_urgency(false)).take(self.limit);
         (chosen.map(|(key, health)| (key.clone(), health.clone())).collect(), all.len().saturating_sub(self.limit))
     }
 }
@@ -130,7 +142,7 @@ impl Collector for RunMetrics {
                 // Prometheus uses `namespace` for the namespace of the scraped Pod.
                 let mut labels =
                     vec![("controller", *controller), ("cronjob_namespace", &key.namespace), ("cronjob", &key.name)];
-                labels.extend(health.unhealthy.filter(|_| name == UNHEALTHY).map(|it| ("health", it.as_str())));
+                labels.extend(health.unhealthy.filter(|_| name == UNHEALTHY).map(|state| ("health", state.as_str())));
                 let blocked = health.blocked.as_ref().filter(|_| name == BLOCKED_SINCE);
                 labels.extend(blocked.map(|(_, reason)| ("reason", reason.as_str())));
                 labels.extend(blocked.and(health.waits_for.as_deref()).map(|name| ("waits_for", name)));

@@ -1,8 +1,8 @@
-//! Keys that wait for an instant.
+//! The delayed keys of a work queue, ordered by deadline.
 //!
-//! Invariants: `deadlines` is canonical; `order` holds the same entries, sorted. Equal deadlines come out in the order in
-//! which they were asked for. Instants are nanoseconds since the queue was made and saturate after 584 years, so there is
-//! no horizon and no overflow.
+//! `deadlines` and `order` always hold the same entries. Keys with equal deadlines come out in the order in which they
+//! were inserted. Times are nanoseconds since the queue was created. They saturate after 584 years, so no delay
+//! overflows.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -12,7 +12,7 @@ use rustc_hash::FxBuildHasher;
 
 /// One delayed entry per key, the earliest deadline first.
 pub(super) struct Delays<K> {
-    /// Each key's deadline (ns) and the number that breaks ties.
+    /// Each key's deadline, and the sequence number that breaks ties.
     deadlines: HashMap<K, (u64, u64), FxBuildHasher>,
     order: BTreeMap<(u64, u64), K>,
     next_seq: u64,
@@ -27,34 +27,34 @@ impl<K: Clone + Eq + Hash> Delays<K> {
         self.order.len()
     }
 
-    /// Deadline of the first entry (ns).
+    /// The earliest deadline.
     pub(super) fn first_ns(&self) -> Option<u64> {
         self.order.first_key_value().map(|((at_ns, _), _)| *at_ns)
     }
 
-    /// Delays `key` until `at_ns`, unless an entry exists that is not later. Whether the first deadline of all became
-    /// earlier by it.
+    /// Delays `key` until `at_ns`, unless it already has that deadline or an earlier one. Returns true if this is
+    /// earlier than all deadlines so far, in which case the timer must be reset.
     pub(super) fn insert(&mut self, key: K, at_ns: u64) -> bool {
-        let place = (at_ns, self.next_seq);
+        let position = (at_ns, self.next_seq);
         let became_first = self.first_ns().is_none_or(|first_ns| at_ns < first_ns);
         match self.deadlines.entry(key) {
             Entry::Occupied(slot) if slot.get().0 <= at_ns => return false,
             Entry::Occupied(mut slot) => {
                 if let Some(key) = self.order.remove(slot.get()) {
-                    self.order.insert(place, key);
+                    self.order.insert(position, key);
                 }
-                slot.insert(place);
+                slot.insert(position);
             }
             Entry::Vacant(slot) => {
-                self.order.insert(place, slot.key().clone());
-                slot.insert(place);
+                self.order.insert(position, slot.key().clone());
+                slot.insert(position);
             }
         }
         self.next_seq += 1;
         became_first
     }
 
-    /// The first entry, if its deadline has come: its key and its deadline (ns).
+    /// Removes the entry with the earliest deadline if that has passed, and returns its key and deadline.
     pub(super) fn pop_due(&mut self, now_ns: u64) -> Option<(K, u64)> {
         let first = self.order.first_entry()?;
         let at_ns = first.key().0;
@@ -63,19 +63,17 @@ impl<K: Clone + Eq + Hash> Delays<K> {
         }
         let key = first.remove();
         self.deadlines.remove(&key);
-        super::state::shrink(&mut self.deadlines);
+        super::state::shrink_if_sparse(&mut self.deadlines);
         Some((key, at_ns))
     }
 
-    /// Drops the entry of `key`.
     pub(super) fn remove(&mut self, key: &K) {
-        if let Some(place) = self.deadlines.remove(key) {
-            self.order.remove(&place);
-            super::state::shrink(&mut self.deadlines);
+        if let Some(position) = self.deadlines.remove(key) {
+            self.order.remove(&position);
+            super::state::shrink_if_sparse(&mut self.deadlines);
         }
     }
 
-    /// Drops all entries.
     pub(super) fn clear(&mut self) {
         self.deadlines = HashMap::default();
         self.order = BTreeMap::new();
@@ -87,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_earliest_wish_wins_and_only_a_new_first_needs_the_timer_set_anew() {
+    fn the_earliest_deadline_of_a_key_wins_and_insert_reports_a_new_first_deadline() {
         let mut delays = Delays::new();
         assert!(delays.insert("a", 50));
         assert!(!delays.insert("a", 70));
@@ -101,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_entry_never_comes() {
+    fn a_removed_key_never_becomes_due() {
         let mut delays = Delays::new();
         delays.insert("a", 1);
         delays.remove(&"a");

@@ -1,7 +1,8 @@
-//! How long a key that failed waits for its next attempt.
+//! Rate limiters, which decide how long a failed key waits for its next attempt. They follow those of client-go's
+//! `util/workqueue`.
 //!
-//! Invariant: a limiter reads no clock and draws no random number of its own; time and seed come from outside, so that
-//! the same calls give the same waits. Waits follow client-go's `util/workqueue` rate limiters.
+//! A limiter reads no clock and has no entropy of its own. The caller supplies the time and the seed, so that the same
+//! calls give the same delays.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -12,9 +13,9 @@ use rustc_hash::FxBuildHasher;
 
 use super::QueueKey;
 
-/// Decides waits and remembers failures.
+/// Decides the delay before a retry, and counts the failures of each key.
 pub trait RateLimiter<K>: Send {
-    /// How long `key` waits; counts one failure. `now` is the time since some fixed start.
+    /// Counts one failure of `key` and returns its delay. `now` is the time since any fixed starting point.
     fn when(&mut self, key: &K, now: Duration) -> Duration;
 
     /// Forgets the failures of `key`.
@@ -23,20 +24,19 @@ pub trait RateLimiter<K>: Send {
     /// Failures of `key` since it was last forgotten.
     fn num_requeues(&self, key: &K) -> u32;
 
-    /// Of how many keys failures are remembered; what must be zero when all objects are gone.
+    /// The number of keys with recorded failures. It must be zero once all objects are deleted.
     fn records(&self) -> usize;
 }
 
-/// Doubles the wait with each failure of a key: `base * 2^failures`, at most `max`.
+/// Exponential backoff for each key: `base * 2^failures`, up to `max`.
 pub struct ItemExponential<K> {
     base: Duration,
     max: Duration,
-    /// Of each key that has any.
     failures: HashMap<K, u32, FxBuildHasher>,
 }
 
 impl<K: QueueKey> ItemExponential<K> {
-    /// Waits from `base` up to `max`.
+    /// A limiter whose delays start at `base` and double up to `max`.
     pub fn new(base: Duration, max: Duration) -> Self {
         Self { base, max, failures: HashMap::default() }
     }
@@ -52,7 +52,7 @@ impl<K: QueueKey + Send> RateLimiter<K> for ItemExponential<K> {
 
     fn forget(&mut self, key: &K) {
         if self.failures.remove(key).is_some() {
-            super::state::shrink(&mut self.failures);
+            super::state::shrink_if_sparse(&mut self.failures);
         }
     }
 
@@ -65,19 +65,21 @@ impl<K: QueueKey + Send> RateLimiter<K> for ItemExponential<K> {
     }
 }
 
-/// One token bucket for all keys. It reserves: each call takes a token, earned or not, and waits until it is earned, so
-/// the waits of a crowd grow one by one.
+/// One token bucket for all keys, like client-go's `BucketRateLimiter`. Each call reserves a token, even from an empty
+/// bucket, and returns the time until that token is available. In a burst, each delay is therefore longer than the
+/// previous one.
 pub struct ReservingBucket {
-    /// Time to earn one token.
+    /// The time to refill one token.
     per_token: Duration,
-    /// Time to earn all of them.
+    /// The time to refill an empty bucket.
     per_burst: Duration,
-    /// When the bucket is full again if nobody takes from it; later than that much from now means debt.
+    /// When the bucket will be full if no more tokens are taken. If that is more than `per_burst` away, tokens are
+    /// reserved ahead.
     full_at: Duration,
 }
 
 impl ReservingBucket {
-    /// `per_second` tokens a second (0 counts as 1), up to `burst` saved; full at first.
+    /// A full bucket of `burst` tokens that refills at `per_second` tokens a second. A rate of 0 counts as 1.
     pub fn new(per_second: u32, burst: u32) -> Self {
         let per_token = Duration::from_secs(1) / per_second.max(1);
         Self { per_token, per_burst: per_token.saturating_mul(burst), full_at: Duration::ZERO }
@@ -101,13 +103,13 @@ impl<K> RateLimiter<K> for ReservingBucket {
     }
 }
 
-/// Asks all its members each time and takes the longest wait.
+/// Calls all its member limiters for each failure, and returns the longest delay.
 pub struct MaxOf<K> {
     members: Vec<Box<dyn RateLimiter<K>>>,
 }
 
 impl<K> MaxOf<K> {
-    /// The longest wait of `members`; without members no wait.
+    /// Combines `members`. Without members, the delay is zero.
     pub fn new(members: Vec<Box<dyn RateLimiter<K>>>) -> Self {
         Self { members }
     }
@@ -131,14 +133,15 @@ impl<K> RateLimiter<K> for MaxOf<K> {
     }
 }
 
-/// Spreads the waits of another limiter over their second half, so that keys which failed together do not return together.
+/// Shortens each delay of another limiter by a random amount of up to half, so that keys that failed together are not
+/// retried together.
 pub struct Jittered<L> {
     inner: L,
     rng: StdRng,
 }
 
 impl<L> Jittered<L> {
-    /// Waits between the half and the whole of what `inner` says, drawn from `seed`.
+    /// Adds jitter to `inner`, with random numbers from `seed`.
     pub fn new(inner: L, seed: u64) -> Self {
         Self { inner, rng: StdRng::seed_from_u64(seed) }
     }
@@ -163,22 +166,23 @@ impl<K, L: RateLimiter<K>> RateLimiter<K> for Jittered<L> {
     }
 }
 
-/// Which limiter a controller's queues run with.
+/// Selects the rate limiter of a controller's queues.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RateLimiterConfig {
-    /// Each key on its own, 5 ms doubling to 30 s, with jitter. No shared bucket, since with one 20,000 keys
-    /// that fail together wait half an hour a round.
+    /// Exponential backoff for each key from 5 ms to 30 s, with jitter. There is no shared token bucket, because with
+    /// client-go's, 20,000 keys that fail together would need half an hour for one retry each.
     #[default]
     PerKey,
-    /// client-go's default, which the CronJob controller of Kubernetes runs with: the longer of 5 ms doubling to
-    /// 1000 s per key and a bucket of 10 a second, 100 saved, for all keys of the queue.
+    /// client-go's default, which the upstream CronJob controller uses. The delay is the longer of an exponential
+    /// backoff for each key from 5 ms to 1000 s, and that of a token bucket for all keys with 10 tokens a second and a
+    /// burst of 100.
     Peers,
-    /// What the Job controller of Kubernetes runs with: each key on its own, 1 s doubling to 60 s.
+    /// The limiter of the upstream Job controller: exponential backoff for each key from 1 s to 60 s.
     Job,
 }
 
 impl RateLimiterConfig {
-    /// A fresh limiter; `seed` is for the jitter.
+    /// Creates the limiter. `seed` is used for the jitter.
     pub fn build<K: QueueKey + Send + 'static>(self, seed: u64) -> Box<dyn RateLimiter<K>> {
         const BASE: Duration = Duration::from_millis(5);
         match self {

@@ -1,11 +1,14 @@
-//! The `workqueue_*` metrics of Kubernetes' component-base: same names, same label `name`, same meanings.
+//! The `workqueue_*` metrics, with the same names, `name` label and meaning as in Kubernetes' component-base.
 //!
-//! Invariant: several queues (the shards of one controller) may count under one name. Counters, histograms and the depth
-//! then add up; `unfinished_work_seconds` is the sum and `longest_running_processor_seconds` the maximum over all of them.
+//! Several queues, such as the shards of one controller, may share a name. Their counters, histograms and depths then
+//! add up. `unfinished_work_seconds` is the sum over all of them, and `longest_running_processor_seconds` is the
+//! maximum.
+//!
+//! The *age* of a key is the time since a worker took it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use prometheus_client::encoding::EncodeLabelSet;
@@ -15,6 +18,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+use crate::util::lock::Mutex;
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Labels {
     name: String,
@@ -23,7 +28,7 @@ struct Labels {
 type Seconds = Gauge<f64, AtomicU64>;
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
 
-/// The families of all queues of a process.
+/// The metric families that all queues of a process share.
 #[derive(Clone, Debug)]
 pub struct Metrics {
     depth: Family<Labels, Gauge>,
@@ -33,17 +38,17 @@ pub struct Metrics {
     work_duration: Histograms,
     unfinished: Family<Labels, Seconds>,
     longest: Family<Labels, Seconds>,
-    /// What the queues of each name last said about what they have in flight.
+    /// For each queue name, the ages that its queues last reported.
     ages: Arc<Mutex<BTreeMap<String, Ages>>>,
 }
 
-/// Sum and maximum of the ages of what each queue has in flight, by its number.
+/// For each queue id, the sum and the maximum of the ages of its keys in flight.
 type ByQueue = BTreeMap<u64, (Duration, Duration)>;
 
-/// The queues of one name.
+/// The ages reported by the queues that share one name.
 #[derive(Debug, Default)]
 struct Ages {
-    next_queue: u64,
+    last_id: u64,
     by_queue: ByQueue,
 }
 
@@ -96,12 +101,12 @@ impl Metrics {
         metrics
     }
 
-    /// The metrics of one more queue called `name`.
+    /// Creates the metrics for a new queue. Other queues may have the same `name`.
     pub fn queue(&self, name: &str) -> QueueMetrics {
         let labels = Labels { name: name.to_owned() };
-        let number = self.with_ages(name, |ages| {
-            ages.next_queue += 1;
-            ages.next_queue
+        let id = self.with_ages(name, |ages| {
+            ages.last_id += 1;
+            ages.last_id
         });
         QueueMetrics {
             depth: self.depth.get_or_create_owned(&labels),
@@ -112,13 +117,13 @@ impl Metrics {
             unfinished: self.unfinished.get_or_create_owned(&labels),
             longest: self.longest.get_or_create_owned(&labels),
             name: labels.name,
-            number,
+            id,
             families: self.clone(),
         }
     }
 
     fn with_ages<R>(&self, name: &str, change: impl FnOnce(&mut Ages) -> R) -> R {
-        let mut ages = self.ages.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ages = self.ages.lock();
         change(ages.entry(name.to_owned()).or_default())
     }
 }
@@ -134,46 +139,46 @@ pub struct QueueMetrics {
     unfinished: Seconds,
     longest: Seconds,
     name: String,
-    /// Tells the queues of one name apart.
-    number: u64,
+    /// Distinguishes the queues that share a name.
+    id: u64,
     families: Metrics,
 }
 
 impl QueueMetrics {
-    /// A key became dirty.
+    /// Records that a key was added that was not queued yet.
     pub(super) fn on_add(&self) {
         self.adds.inc();
         self.depth.inc();
     }
 
-    /// A key was handed out that had been dirty for `waited`.
+    /// Records that a worker took a key that was added `waited` ago.
     pub(super) fn on_get(&self, waited: Duration) {
         self.depth.dec();
         self.queue_duration.observe(waited.as_secs_f64());
     }
 
-    /// A key came back that a worker had for `worked`.
+    /// Records that a worker finished a key after `worked`.
     pub(super) fn on_done(&self, worked: Duration) {
         self.work_duration.observe(worked.as_secs_f64());
     }
 
-    /// A key was added with a delay, however long.
+    /// Records an add with a delay, even a zero one.
     pub(super) fn on_add_after(&self) {
         self.retries.inc();
     }
 
-    /// The sum and the maximum of the ages of what this queue has in flight.
+    /// Reports the sum and the maximum of the ages of this queue's keys in flight.
     pub(super) fn set_ages(&self, sum: Duration, longest: Duration) {
-        self.change_ages(|by_queue| by_queue.insert(self.number, (sum, longest)));
+        self.change_ages(|by_queue| by_queue.insert(self.id, (sum, longest)));
     }
 
-    /// The queue goes, with `left` keys still dirty and whatever it had in flight.
+    /// Removes the share of a dropped queue from the gauges. `left` is the number of keys that it still had to process.
     pub(super) fn on_drop(&self, left: usize) {
         self.depth.dec_by(i64::try_from(left).unwrap_or(i64::MAX));
-        self.change_ages(|by_queue| by_queue.remove(&self.number));
+        self.change_ages(|by_queue| by_queue.remove(&self.id));
     }
 
-    /// Changes the ages of one queue, and shows those of all of this name.
+    /// Applies `change`, and recomputes the gauges over all queues with this name.
     fn change_ages<R>(&self, change: impl FnOnce(&mut ByQueue) -> R) {
         self.families.with_ages(&self.name, |ages| {
             change(&mut ages.by_queue);

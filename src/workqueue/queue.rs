@@ -1,10 +1,12 @@
-//! The queue that workers and producers share: the lock, the waiting and the guard.
+//! `Queue`, the handle that producers and workers share, and `Guard`, which marks a key as done when it is dropped.
+//!
+//! This file has the locking and the waiting. The logic of the queue is in `state.rs`.
 
 use std::fmt;
 use std::hash::Hash;
 use std::ops::{Add, Deref};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -16,47 +18,49 @@ use super::limiter::{RateLimiter, RateLimiterConfig};
 use super::metrics::QueueMetrics;
 use super::state::{Signals, State};
 use crate::clock::Clock;
+use crate::util::lock::Mutex;
 
-/// How often the gauges of running work are written, as in component-base.
-const GAUGE_PERIOD: Duration = Duration::from_millis(500);
+/// How often the gauges of unfinished work are updated, as in Kubernetes' component-base.
+const GAUGE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The longest sleep at a stretch: tokio's timer wheel is exact to the millisecond over two years, delays may be longer.
-const LONGEST_SLEEP: Duration = Duration::from_secs(24 * 3600);
+/// The limit for a single sleep. Delays can be longer than the two years that tokio's timer wheel covers exactly.
+const MAX_SLEEP: Duration = Duration::from_secs(24 * 3600);
 
-/// What a key of a queue must be able to do.
+/// The traits that the key of a queue needs.
 pub trait QueueKey: Clone + Eq + Hash {}
 
 impl<K: Clone + Eq + Hash> QueueKey for K {}
 
-/// What a queue is made of; start from [`Options::new`].
+/// The settings of a queue. Start from [`Options::new`].
 pub struct Options<K> {
-    /// Its monotonic half is the queue's time. The limiter's is as fast as the wall clock.
+    /// Delays run on its monotonic time. The rate limiter's delays are wall time, so a scaled clock shortens them.
     pub clock: Clock,
-    /// Decides the waits of [`Queue::add_rate_limited`].
+    /// Decides the delays of [`Queue::add_rate_limited`].
     pub limiter: Box<dyn RateLimiter<K>>,
-    /// The tenant of a key, for instance a hash of its namespace: tenants take turns. Must be a pure function.
+    /// Returns the tenant of a key, for example a hash of its namespace. Tenants are served round-robin. It must be a
+    /// pure function.
     pub tenant_of: fn(&K) -> u64,
-    /// Where to count; several queues (shards) may share one name.
+    /// The metrics to update. Several queues, such as the shards of one controller, may share one name.
     pub metrics: Option<QueueMetrics>,
 }
 
 impl<K: QueueKey + Send + 'static> Options<K> {
-    /// One tenant, the default limiter without seed, no metrics.
+    /// A single tenant, the default rate limiter with seed 0, and no metrics.
     pub fn new(clock: Clock) -> Self {
         Self { clock, limiter: RateLimiterConfig::default().build(0), tenant_of: |_| 0, metrics: None }
     }
 }
 
-/// How much of everything a queue holds.
+/// How many keys a queue holds in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Keys that wait for a worker.
     pub queued: usize,
     /// Keys that a worker has.
     pub in_flight: usize,
-    /// Keys that wait for an instant.
+    /// Keys whose delay has not expired yet.
     pub delayed: usize,
-    /// Keys of which the limiter remembers failures.
+    /// Keys for which the rate limiter has recorded failures.
     pub limiter_records: usize,
 }
 
@@ -81,18 +85,19 @@ pub struct Queue<K: QueueKey> {
 struct Shared<K: QueueKey> {
     state: Mutex<State<K>>,
     clock: Clock,
-    /// Zero of the state's nanoseconds.
+    /// When the queue was created. `State` measures time in nanoseconds since then.
     origin: Instant,
-    /// Wakes one getter per key that became ready, all on shutdown.
+    /// Notifies one waiting `get` for each key that becomes ready, and all of them on shutdown.
     ready: Notify,
-    /// Wakes the timekeeper when the earliest delay became earlier.
-    earlier: Notify,
-    /// Wakes whoever waits for the shutdown or for the end of a drain.
-    phase: Notify,
-    /// Wakes the keeper of the gauges when a key is handed out.
-    busy: Notify,
-    /// Held by the one waiting getter that sleeps until the earliest delay. Fair, and released when that getter is dropped.
-    timekeeper: AsyncMutex<()>,
+    /// Notifies the holder of `timer_lock` when the earliest deadline has become earlier.
+    earlier_deadline: Notify,
+    /// Notified on shutdown, and when a drain is complete.
+    phase_changed: Notify,
+    /// Notifies `keep_gauges` when a worker takes a key.
+    work_started: Notify,
+    /// Held by the one waiting `get` that sleeps until the earliest deadline. The lock is fair, and dropping that `get`
+    /// releases it.
+    timer_lock: AsyncMutex<()>,
 }
 
 impl<K: QueueKey> Clone for Queue<K> {
@@ -108,7 +113,7 @@ impl<K: QueueKey> fmt::Debug for Queue<K> {
 }
 
 impl<K: QueueKey> Queue<K> {
-    /// An empty queue. It starts no task; see [`Queue::keep_gauges`] for the one that metrics want.
+    /// Creates an empty queue. It spawns no task; a queue with metrics needs one for [`Queue::keep_gauges`].
     pub fn new(options: Options<K>) -> Self {
         let clock = options.clock.clone();
         Self {
@@ -117,33 +122,33 @@ impl<K: QueueKey> Queue<K> {
                 clock,
                 state: Mutex::new(State::new(options)),
                 ready: Notify::new(),
-                earlier: Notify::new(),
-                phase: Notify::new(),
-                busy: Notify::new(),
-                timekeeper: AsyncMutex::new(()),
+                earlier_deadline: Notify::new(),
+                phase_changed: Notify::new(),
+                work_started: Notify::new(),
+                timer_lock: AsyncMutex::new(()),
             }),
         }
     }
 
-    /// Asks for one hand-out of `key` as due; see [`Queue::add_in`].
+    /// Adds `key` with the priority [`Class::Due`]; see [`Queue::add_in`].
     pub fn add(&self, key: K) {
         self.add_in(key, Class::Due);
     }
 
-    /// Asks for one hand-out of `key`. A key that already waits keeps its place, unless `class` is more urgent: then it
-    /// goes behind what waits there. A key in flight is handed out again after its guard has been dropped. Ignored after
-    /// shutdown.
+    /// Adds `key` with the priority `class`. A key that is already queued keeps its position, unless `class` is higher:
+    /// then it moves to the back of that class. A key in flight is queued again when its guard is dropped. Ignored
+    /// after shutdown.
     pub fn add_in(&self, key: K, class: Class) {
         self.with(|state, now_ns| state.add(key, class, now_ns));
     }
 
-    /// Adds `key` once `delay` has passed; zero is [`Queue::add`]. The earliest wish per key wins, equal deadlines are first
-    /// come first served, and there is no longest delay. Ignored after shutdown.
+    /// Adds `key` after `delay`, or at once if that is zero. The earliest deadline of a key wins, keys with equal
+    /// deadlines keep their order, and there is no maximum delay. Ignored after shutdown.
     pub fn add_after(&self, key: K, delay: Duration) {
         self.with(|state, now_ns| state.add_after(key, delay, now_ns));
     }
 
-    /// [`Queue::add_after`] the wait that the limiter asks for; counts one failure of `key`.
+    /// Counts one failure of `key`, and adds it after the delay that the rate limiter returns.
     pub fn add_rate_limited(&self, key: K) {
         self.with(|state, now_ns| state.add_rate_limited(key, now_ns));
     }
@@ -158,8 +163,8 @@ impl<K: QueueKey> Queue<K> {
         self.with(|state, _| state.num_requeues(key))
     }
 
-    /// Drops the delay and the failures of `key`: its object is gone, or is another replica's now. Neither a waiting key
-    /// nor one in flight is touched.
+    /// Removes the delay and the failures of `key`, for example because its object was deleted. A key that is queued or
+    /// in flight stays so.
     pub fn cancel(&self, key: &K) {
         self.with(|state, _| state.cancel(key));
     }
@@ -174,33 +179,35 @@ impl<K: QueueKey> Queue<K> {
         self.len() == 0
     }
 
-    /// How much of everything the queue holds.
+    /// How many keys the queue holds in each state.
     pub fn counts(&self) -> Counts {
         self.with(|state, _| state.counts())
     }
 
-    /// The next key, when there is one; `None` once the queue is shut down and no key waits. May be dropped at any point
-    /// without losing a key or a wake-up.
+    /// Waits for the next key. Returns `None` once the queue is shut down and no key is queued. This is cancel safe:
+    /// dropping the future loses neither a key nor a notification.
     pub async fn get(&self) -> Option<Guard<K>> {
         self.get_of(|_| true).await
     }
 
-    /// The same among the keys of the tenants that `admit` lets pass; asked under the queue's lock. For a queue with one getter: a key
-    /// that becomes ready wakes one, who may have to leave it. When other tenants may pass than before, ask anew.
+    /// Like [`Queue::get`], but only for keys whose tenant `admit` accepts. `admit` is called under the queue's lock.
+    ///
+    /// Use it only on a queue with a single consumer, because a new key notifies one consumer, which may not accept it.
+    /// Call it again when `admit` would accept other tenants than before.
     pub async fn get_of(&self, admit: impl Fn(u64) -> bool) -> Option<Guard<K>> {
         loop {
-            if let Poll::Ready(answer) = self.try_get(&admit) {
-                return answer;
+            if let Poll::Ready(result) = self.try_get(&admit) {
+                return result;
             }
-            // Registered before the second look, so that a key added in between wakes us.
-            let mut woken = pin!(self.shared.ready.notified());
-            woken.as_mut().enable();
-            if let Poll::Ready(answer) = self.try_get(&admit) {
-                return answer;
+            // Register before the second check, so that a key that is added in between is not missed.
+            let mut notified = pin!(self.shared.ready.notified());
+            notified.as_mut().enable();
+            if let Poll::Ready(result) = self.try_get(&admit) {
+                return result;
             }
             tokio::select! {
                 biased;
-                () = woken => {}
+                () = notified => {}
                 () = self.next_due() => {}
             }
         }
@@ -210,7 +217,7 @@ impl<K: QueueKey> Queue<K> {
         let (key, closed) = self.with(|state, now_ns| (state.take(now_ns, admit), state.is_shut_down()));
         match key {
             Some(key) => {
-                self.shared.busy.notify_one();
+                self.shared.work_started.notify_one();
                 Poll::Ready(Some(Guard { key, queue: self.clone() }))
             }
             None if closed => Poll::Ready(None),
@@ -218,13 +225,14 @@ impl<K: QueueKey> Queue<K> {
         }
     }
 
-    /// Returns when the earliest delay has run out. Of all who wait here one sleeps, the others wait for its part.
+    /// Returns when the earliest delay has expired. Only one caller sleeps on the timer; the others wait for
+    /// `timer_lock`.
     async fn next_due(&self) {
-        let _part = self.shared.timekeeper.lock().await;
+        let _timer_guard = self.shared.timer_lock.lock().await;
         loop {
-            let earlier = self.shared.earlier.notified();
+            let earlier_deadline = self.shared.earlier_deadline.notified();
             let Some(due_ns) = self.with(|state, _| state.first_due_ns()) else {
-                earlier.await;
+                earlier_deadline.await;
                 continue;
             };
             let wait = Duration::from_nanos(due_ns.saturating_sub(self.shared.now_ns()));
@@ -233,54 +241,56 @@ impl<K: QueueKey> Queue<K> {
             }
             tokio::select! {
                 biased;
-                () = earlier => {}
-                () = sleep(wait.min(LONGEST_SLEEP)) => {}
+                () = earlier_deadline => {}
+                () = sleep(wait.min(MAX_SLEEP)) => {}
             }
         }
     }
 
-    /// Takes nothing in from now on and drops what is delayed. What waits is still handed out; whoever drains is released.
+    /// Ignores all further adds and discards the delayed keys. Workers still get the keys that are queued. A pending
+    /// [`Queue::shut_down_with_drain`] returns.
     pub fn shut_down(&self) {
         self.with(|state, _| state.shut_down(false));
     }
 
-    /// [`Queue::shut_down`], then waits until nothing waits and nothing is in flight. A later `shut_down` releases it.
+    /// Shuts the queue down, and waits until no key is queued or in flight. A later [`Queue::shut_down`] ends the wait.
     pub async fn shut_down_with_drain(&self) {
         self.with(|state, _| state.shut_down(true));
         loop {
-            let phase = self.shared.phase.notified();
+            let phase_changed = self.shared.phase_changed.notified();
             if self.with(|state, _| state.is_drained()) {
                 return;
             }
-            phase.await;
+            phase_changed.await;
         }
     }
 
-    /// Writes the gauges of running work every 500 ms while there is any, until shutdown; returns at once if the queue has no
-    /// metrics. For a queue with metrics, drive this in a task.
+    /// Updates the gauges of unfinished work every 500 ms while a key is in flight, until shutdown. Run it in a task if
+    /// the queue has metrics. Otherwise it returns at once.
     pub async fn keep_gauges(&self) {
         loop {
-            let phase = self.shared.phase.notified();
+            let phase_changed = self.shared.phase_changed.notified();
             let Some(is_busy) = self.with(|state, now_ns| state.refresh_gauges(now_ns)) else { return };
             tokio::select! {
                 biased;
-                () = phase => {}
-                () = self.shared.busy.notified(), if !is_busy => {}
-                () = sleep(GAUGE_PERIOD), if is_busy => {}
+                () = phase_changed => {}
+                () = self.shared.work_started.notified(), if !is_busy => {}
+                () = sleep(GAUGE_INTERVAL), if is_busy => {}
             }
         }
     }
 
-    /// Runs `operation` under the lock, with what has fallen due already in its place; then wakes whom it concerns.
+    /// Takes the lock, queues the keys whose delay has expired, and runs `operation`. Waiting tasks are notified after
+    /// the lock is released.
     fn with<R>(&self, operation: impl FnOnce(&mut State<K>, u64) -> R) -> R {
         let shared = &*self.shared;
-        let mut state = shared.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = shared.state.lock();
         let now_ns = shared.now_ns();
-        state.promote(now_ns);
+        state.enqueue_expired_delays(now_ns);
         let result = operation(&mut state, now_ns);
         let signals = state.take_signals();
         drop(state);
-        shared.send(&signals);
+        shared.notify(&signals);
         result
     }
 }
@@ -291,21 +301,22 @@ impl<K: QueueKey> Shared<K> {
         u64::try_from(age.as_nanos()).unwrap_or(u64::MAX)
     }
 
-    fn send(&self, signals: &Signals) {
+    fn notify(&self, signals: &Signals) {
         for _ in 0..signals.ready {
             self.ready.notify_one();
         }
-        if signals.earlier {
-            self.earlier.notify_one();
+        if signals.earlier_deadline {
+            self.earlier_deadline.notify_one();
         }
-        if signals.phase {
+        if signals.phase_changed {
             self.ready.notify_waiters();
-            self.phase.notify_waiters();
+            self.phase_changed.notify_waiters();
         }
     }
 }
 
-/// A key that a worker has; dropping it is `done`, in a panic and in a cancelled task as well.
+/// A key in flight. Dropping the guard is client-go's `Done`, so that also happens on a panic or when the task is
+/// cancelled.
 pub struct Guard<K: QueueKey> {
     key: K,
     queue: Queue<K>,

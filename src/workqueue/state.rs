@@ -1,9 +1,12 @@
-//! The queue's state as plain code: no lock, no clock, no waiting; every operation is told the time.
+//! The logic of the work queue, without locking or waiting. The caller passes in the time.
 //!
-//! Invariants
-//! - `dirty` holds what needs a hand-out; `running` what is handed out. A key waits in `turns` if and only if it is dirty
-//!   and not running, under the class and number of its dirty record.
-//! - Nothing enters once `phase` is not `Open`; what is dirty by then is still handed out.
+//! # Invariants
+//!
+//! - As in client-go, `dirty` holds the keys that need processing. `running` holds those that a worker has (*in
+//!   flight*).
+//! - A key is in `ready` if and only if it is dirty and not running. Its `Dirty` record has its class and sequence
+//!   number there.
+//! - No key is added after shutdown, but workers still get the keys that were dirty by then.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -15,58 +18,58 @@ use rustc_hash::FxBuildHasher;
 use super::delays::Delays;
 use super::limiter::RateLimiter;
 use super::metrics::QueueMetrics;
-use super::turns::Turns;
+use super::ready::ReadyKeys;
 use super::{Class, Counts, Options, QueueKey};
 
-/// The queue but for its lock and its waiters. Instants are nanoseconds since the queue was made.
+/// The content of a queue. Times are nanoseconds since the queue was created.
 pub(super) struct State<K: QueueKey> {
-    turns: Turns<K>,
+    ready: ReadyKeys<K>,
     dirty: HashMap<K, Dirty, FxBuildHasher>,
-    /// When each key in flight was handed out (ns).
+    /// The keys in flight, each with the time at which a worker took it.
     running: HashMap<K, u64, FxBuildHasher>,
     delays: Delays<K>,
     limiter: Box<dyn RateLimiter<K>>,
-    /// How many times faster than the queue's time the limiter's runs.
+    /// The speed of the wall clock, on which the rate limiter runs, relative to the queue's monotonic time.
     limiter_speed: u32,
     metrics: Option<QueueMetrics>,
     phase: Phase,
     signals: Signals,
 }
 
-/// A key that needs a hand-out.
+/// The record of a key that needs processing.
 struct Dirty {
     class: Class,
-    /// Its number in the turns; meaningless while `in_flight`.
+    /// The key's sequence number in `ready`. It has no meaning while `in_flight` is set.
     seq: u64,
     in_flight: bool,
-    /// When the first counted add came (ns).
+    /// When the key became dirty.
     since_ns: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Open,
-    /// Shut down: hands out what waits, takes nothing in.
+    /// Shut down: adds are ignored, and workers still get the queued keys.
     Closed,
-    /// Shut down, and somebody waits until nothing is left.
+    /// Like `Closed`, and `shut_down_with_drain` is waiting for the queue to become empty.
     Draining,
 }
 
-/// Whom to wake once the lock is released.
+/// The notifications to send once the lock is released.
 #[derive(Default)]
 pub(super) struct Signals {
     /// How many keys became ready.
     pub(super) ready: usize,
-    /// The earliest delay became earlier.
-    pub(super) earlier: bool,
-    /// The phase changed, or the last key went while somebody drains.
-    pub(super) phase: bool,
+    /// The earliest deadline has become earlier.
+    pub(super) earlier_deadline: bool,
+    /// The queue was shut down, or a drain is complete.
+    pub(super) phase_changed: bool,
 }
 
 impl<K: QueueKey> State<K> {
     pub(super) fn new(options: Options<K>) -> Self {
         Self {
-            turns: Turns::new(options.tenant_of),
+            ready: ReadyKeys::new(options.tenant_of),
             dirty: HashMap::default(),
             running: HashMap::default(),
             delays: Delays::new(),
@@ -78,33 +81,34 @@ impl<K: QueueKey> State<K> {
         }
     }
 
-    /// Moves every delay that has run out to the turns, in the order of deadlines.
-    pub(super) fn promote(&mut self, now_ns: u64) {
+    /// Adds the keys whose delay has expired, in the order of their deadlines.
+    pub(super) fn enqueue_expired_delays(&mut self, now_ns: u64) {
         while let Some((key, at_ns)) = self.delays.pop_due(now_ns) {
-            // Its wait is counted from its deadline, even when nobody looked at the queue in between.
-            self.enter(key, Class::Due, at_ns);
+            // The key's time in the queue counts from its deadline, even if the queue was not used since then.
+            self.mark_dirty(key, Class::Due, at_ns);
         }
     }
 
     pub(super) fn add(&mut self, key: K, class: Class, now_ns: u64) {
         if self.phase == Phase::Open {
-            self.enter(key, class, now_ns);
+            self.mark_dirty(key, class, now_ns);
         }
     }
 
-    fn enter(&mut self, key: K, class: Class, now_ns: u64) {
+    /// Marks `key` as dirty, or raises its class if it is dirty already.
+    fn mark_dirty(&mut self, key: K, class: Class, now_ns: u64) {
         match self.dirty.entry(key) {
             Entry::Occupied(mut slot) if class < slot.get().class => {
                 let Dirty { class: old, seq, in_flight, .. } = *slot.get();
                 slot.get_mut().class = class;
-                if !in_flight && let Some(key) = self.turns.remove(slot.key(), old, seq) {
-                    slot.get_mut().seq = self.turns.push(key, class);
+                if !in_flight && let Some(key) = self.ready.remove(slot.key(), old, seq) {
+                    slot.get_mut().seq = self.ready.push(key, class);
                 }
             }
             Entry::Occupied(_) => {}
             Entry::Vacant(slot) => {
                 let in_flight = self.running.contains_key(slot.key());
-                let seq = if in_flight { 0 } else { self.turns.push(slot.key().clone(), class) };
+                let seq = if in_flight { 0 } else { self.ready.push(slot.key().clone(), class) };
                 self.signals.ready += usize::from(!in_flight);
                 slot.insert(Dirty { class, seq, in_flight, since_ns: now_ns });
                 self.observe(QueueMetrics::on_add);
@@ -112,28 +116,28 @@ impl<K: QueueKey> State<K> {
         }
     }
 
-    /// Hands out the key whose turn it is among those of the tenants that `admit` lets pass.
+    /// Takes the next key whose tenant `admit` accepts, and marks it as in flight.
     pub(super) fn take(&mut self, now_ns: u64, admit: impl Fn(u64) -> bool) -> Option<K> {
-        let key = self.turns.pop(admit)?;
-        if let Some((own, dirty)) = self.dirty.remove_entry(&key) {
-            shrink(&mut self.dirty);
-            self.running.insert(own, now_ns);
+        let key = self.ready.pop(admit)?;
+        if let Some((owned_key, dirty)) = self.dirty.remove_entry(&key) {
+            shrink_if_sparse(&mut self.dirty);
+            self.running.insert(owned_key, now_ns);
             self.observe(|metrics| metrics.on_get(elapsed(dirty.since_ns, now_ns)));
         }
         Some(key)
     }
 
-    /// The worker is done with `key`.
+    /// Marks `key` as done, and queues it again if it was added while in flight.
     pub(super) fn done(&mut self, key: &K, now_ns: u64) {
         if let Some(since_ns) = self.running.remove(key) {
             self.observe(|metrics| metrics.on_done(elapsed(since_ns, now_ns)));
         }
         if let Some(dirty) = self.dirty.get_mut(key) {
-            dirty.seq = self.turns.push(key.clone(), dirty.class);
+            dirty.seq = self.ready.push(key.clone(), dirty.class);
             dirty.in_flight = false;
             self.signals.ready += 1;
         }
-        self.signals.phase |= self.phase == Phase::Draining && self.is_empty();
+        self.signals.phase_changed |= self.phase == Phase::Draining && self.is_empty();
     }
 
     pub(super) fn add_after(&mut self, key: K, delay: Duration, now_ns: u64) {
@@ -142,10 +146,10 @@ impl<K: QueueKey> State<K> {
         }
         self.observe(QueueMetrics::on_add_after);
         if delay.is_zero() {
-            return self.enter(key, Class::Due, now_ns);
+            return self.mark_dirty(key, Class::Due, now_ns);
         }
         let at_ns = now_ns.saturating_add(u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX));
-        self.signals.earlier |= self.delays.insert(key, at_ns);
+        self.signals.earlier_deadline |= self.delays.insert(key, at_ns);
     }
 
     pub(super) fn add_rate_limited(&mut self, key: K, now_ns: u64) {
@@ -169,18 +173,19 @@ impl<K: QueueKey> State<K> {
         self.limiter.forget(key);
     }
 
-    /// Takes nothing in any more and drops what is delayed; `drain` says whether somebody waits for the end.
+    /// Ignores all further adds and discards the delayed keys. `drain` is set if the caller waits until the queue is
+    /// empty.
     pub(super) fn shut_down(&mut self, drain: bool) {
         self.phase = if drain { Phase::Draining } else { Phase::Closed };
         self.delays.clear();
-        self.signals.phase = true;
+        self.signals.phase_changed = true;
     }
 
     pub(super) fn is_shut_down(&self) -> bool {
         self.phase != Phase::Open
     }
 
-    /// Whether whoever drains may go: nothing waits and nothing is in flight, or a plain shutdown released him.
+    /// Whether a drain is over: no key is queued or in flight, or a plain shutdown has ended it.
     pub(super) fn is_drained(&self) -> bool {
         self.phase == Phase::Closed || self.is_empty()
     }
@@ -189,26 +194,26 @@ impl<K: QueueKey> State<K> {
         self.dirty.is_empty() && self.running.is_empty()
     }
 
-    /// Deadline of the earliest delay (ns).
+    /// The deadline of the earliest delay.
     pub(super) fn first_due_ns(&self) -> Option<u64> {
         self.delays.first_ns()
     }
 
     pub(super) fn len(&self) -> usize {
-        self.turns.len()
+        self.ready.len()
     }
 
     pub(super) fn counts(&self) -> Counts {
         Counts {
-            queued: self.turns.len(),
+            queued: self.ready.len(),
             in_flight: self.running.len(),
             delayed: self.delays.len(),
             limiter_records: self.limiter.records(),
         }
     }
 
-    /// Writes the gauges of the ages of what is in flight, and says whether anything is; `None` if there is nothing to write any more,
-    /// after shutdown or without metrics.
+    /// Updates the gauges of unfinished work, and returns whether any key is in flight. Returns `None` after shutdown
+    /// or if the queue has no metrics.
     pub(super) fn refresh_gauges(&self, now_ns: u64) -> Option<bool> {
         let metrics = self.metrics.as_ref().filter(|_| !self.is_shut_down())?;
         let ages = self.running.values().map(|since_ns| now_ns.saturating_sub(*since_ns));
@@ -239,10 +244,11 @@ fn elapsed(since_ns: u64, now_ns: u64) -> Duration {
     Duration::from_nanos(now_ns.saturating_sub(since_ns))
 }
 
-/// Gives memory back after a herd: a table that is mostly empty shrinks, at a cost that the removals before it have paid.
-pub(super) fn shrink<K: Eq + Hash, V, S: BuildHasher>(map: &mut HashMap<K, V, S>) {
-    const WORTH_IT: usize = 1024;
-    if map.capacity() > WORTH_IT && map.len() < map.capacity() / 8 {
+/// Frees memory after a burst by shrinking a map that is mostly empty. The cost is amortized over the removals before
+/// it.
+pub(super) fn shrink_if_sparse<K: Eq + Hash, V, S: BuildHasher>(map: &mut HashMap<K, V, S>) {
+    const MIN_CAPACITY: usize = 1024;
+    if map.capacity() > MIN_CAPACITY && map.len() < map.capacity() / 8 {
         map.shrink_to(map.len() * 2);
     }
 }

@@ -13,16 +13,16 @@ fn measure(arguments: &[&str]) -> Value {
 }
 
 #[test]
-fn a_herd_is_counted_by_the_server_and_beside_the_floor() {
+fn a_herd_is_counted_by_the_server() {
     let report = measure(&["herd", "--cronjobs=12", "--namespaces=3", "--history=2", "--pairs=1", "--every=6"]);
     let requests = &report["tables"]["requests, counted by the server"];
     // As each is due every six seconds, some may be due twice before all is quiet.
     for request in ["POST jobs 201", "PATCH cronjobs/status 200"] {
         assert!(requests[request]["ours"].as_f64().unwrap() >= 12.0, "{report:#}");
     }
-    let arrivals = &report["tables"]["Job seen after instant + 100 ms"];
-    assert_eq!(arrivals.as_object().unwrap().len(), 4, "{report:#}");
-    assert!(arrivals["ours"]["p99 ms"].as_f64().unwrap() > 0.0, "{report:#}");
+    let arrivals = &report["tables"]["Job seen after scheduled time + 100 ms"];
+    assert_eq!(arrivals.as_object().unwrap().len(), 1, "{report:#}");
+    assert!(arrivals["ours"]["p99 s"].as_f64().unwrap() > 0.0, "{report:#}");
 }
 
 #[test]
@@ -32,29 +32,6 @@ fn the_controller_and_the_bare_client_create_the_same_jobs_and_pods() {
         assert_eq!(report["tables"]["requests until the last Pod"][name]["POST jobs"], 12.0, "{report:#}");
         assert!(report["tables"]["time to Pod"][name]["p50 s"].as_f64().unwrap() > 0.0, "{report:#}");
     }
-}
-
-#[test]
-fn what_is_due_alone_is_compared_with_plain_posts() {
-    let report = measure(&["alone", "--cronjobs=6", "--every=6", "--length=6"]);
-    // Six of them, and what else was due in the last second. Not counted is what was due before the controller was ready, which on a
-    // busy machine may be most.
-    let seen = report["tables"]["Job seen after instant + 100 ms"]["alone"]["Jobs"].as_f64().unwrap();
-    assert!((1.0..=9.0).contains(&seen), "{report:#}");
-}
-
-#[test]
-fn a_start_is_compared_with_a_bare_read() {
-    let report = measure(&["cold-start", "--cronjobs=20", "--history=1", "--pairs=2"]);
-    let first = &report["tables"]["cold start"]["process start to first Job seen, s"]["median"];
-    assert!(first.as_f64().unwrap() > 0.0, "{report:#}");
-}
-
-#[test]
-fn a_list_is_compared_with_kubectl_and_pages_are_fetched() {
-    let Some(_kubectl) = bench::support::binaries::find("query benchmark", "kubectl") else { return };
-    let report = measure(&["query", "--cronjobs=20", "--history=1", "--pairs=1"]);
-    assert_eq!(report["tables"]["query"].as_object().unwrap().len(), 5, "{report:#}");
 }
 
 #[test]
@@ -76,28 +53,6 @@ fn the_cpu_for_a_wide_job_is_compared_with_that_for_a_narrow_one() {
     let report = measure(&["wide-job", "--length=5"]);
     for job in ["a Job of a CronJob", "a Job without an owner"] {
         assert!(report["tables"]["CPU s"][job]["ratio"].as_f64().unwrap() > 0.0, "{report:#}");
-    }
-}
-
-#[test]
-fn each_hour_of_virtual_time_starts_every_cronjob_once() {
-    let report = measure(&["steady", "--cronjobs=30", "--length=2"]);
-    for hour in ["hour 1", "hour 2"] {
-        assert_eq!(report["tables"]["steady"][hour]["started"], 30.0, "{report:#}");
-    }
-    let held = report["targets"].as_array().unwrap().iter().all(|target| target["holds"] == true);
-    assert!(held, "{report:#}");
-}
-
-#[test]
-fn jobs_are_run_to_their_end() {
-    let report = measure(&["jobs", "--jobs=3", "--pods=2", "--completions=6", "--parallelism=4", "--pairs=1"]);
-    let requests = &report["tables"]["requests for each Pod, counted by the server"];
-    for load in ["3 Jobs of 2, ours", "1 Job of 6, ours"] {
-        assert_eq!(requests["POST pods 201"][load], 1.0, "{report:#}");
-        // Once more where the watch shows a Pod later than the end of its Job: then it looks like one that nobody counts.
-        let patches = requests["PATCH pods 200"][load].as_f64().unwrap();
-        assert!((1.0..=2.0).contains(&patches), "{report:#}");
     }
 }
 
@@ -166,18 +121,18 @@ fn what_was_not_measured_does_not_hold() {
 #[test]
 fn options_without_effect_are_refused() {
     for wrong in [
-        ["idle", "--pairs=2"],
-        ["steady", "--server=real"],
-        ["alone", "--cronjobs=0"],
-        ["alone", "--cronjobs=61"],
+        ["memory", "--pairs=2"],
+        ["wide-job", "--server=real"],
+        ["herd", "--cronjobs=0"],
+        ["memory", "--history=0"],
         ["herd", "--binary=/no"],
         ["pods", "--marked"],
-        ["pods", "--jitter=5"],
+        ["pods", "--every=5"],
         ["pods", "--rates=5"],
         ["sustained", "--cronjobs=5"],
         ["sustained", "--minutes=0"],
     ] {
         assert!(bench::args::Args::read(["herd"].iter().chain(&wrong)).is_err(), "{wrong:?}");
     }
-    assert!(bench::args::Args::read(["herd", "idle", "--length=30"]).is_ok());
+    assert!(bench::args::Args::read(["herd", "memory", "--length=30"]).is_ok());
 }

@@ -6,7 +6,11 @@ mod job_controller;
 mod job_simulation;
 #[path = "../support/request.rs"]
 mod request;
+#[path = "../support/setup.rs"]
+mod setup;
 mod shadow;
+#[path = "../support/transport.rs"]
+mod transport;
 
 /// With the system allocator, these tests spend much of their time allocating.
 #[global_allocator]

@@ -6,6 +6,8 @@ mod actors;
 mod caches;
 mod manager;
 mod schedule;
+#[path = "../support/setup.rs"]
+mod setup;
 mod wide_job;
 
 use std::alloc::System;

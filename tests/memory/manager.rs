@@ -1,27 +1,13 @@
 //! The default controllers, as the tests of this binary run them.
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
-use cronjob_controller::telemetry::{Health, Registry};
+use cronjob_controller::controllers::{Manager, Options, Registration};
+
+use crate::setup::default_setup;
 
 pub(crate) const START: &str = "2026-03-01T10:00:30Z";
 
 pub(crate) fn manager(client: kube::Client, clock: Clock) -> Manager {
-    let setup = Setup {
-        clients: Clients {
-            requests: client.clone(),
-            watches: client.clone(),
-            leases: client,
-            host: "in-process".into(),
-        },
-        client_options: ApiClientOptions::default(),
-        clock,
-        seed: 11,
-        registry: Registry::new(),
-        health: Health::default(),
-        observer: None,
-        election: None,
-    };
+    let setup = default_setup(client, clock, 11);
     Manager::new(setup, Options::default(), &Registration::by_default())
 }

@@ -1,60 +1,89 @@
-//! The rooms' walls, read from the sources: imports run one way, each room keeps to its crates, no file grows without bound.
-//! `docs/ARCHITECTURE.md` draws the same picture for people.
+//! Checks the architecture by scanning the source files: each module imports only the modules that `MODULES` allows and
+//! avoids the crates that it forbids, every `select!` is `biased`, all output is escaped, and no file is too long.
+//!
+//! `docs/ARCHITECTURE.md` describes the same layers in prose.
+
+mod scanner;
 
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// What one room (a top-level module) may know.
-struct Room {
+use self::scanner::{tokens, uses};
+
+/// The allowed dependencies of one top-level module, or of one file of `util`.
+struct Module {
     name: &'static str,
-    /// Rooms it may import, or single items of a room (`model::WallTime`).
+    /// The modules that it may import, or single items of them such as `model::WallTime`.
     may_use: &'static [&'static str],
-    /// External crates that it must never name.
-    never: &'static [&'static str],
+    /// The external crates that it must not use.
+    forbidden_crates: &'static [&'static str],
 }
 
+/// Every module may use these.
+const EVERYWHERE: [&str; 2] = ["util::lock", "util::percent"];
 const KUBERNETES: [&str; 2] = ["kube", "k8s_openapi"];
 const RUNTIMES: [&str; 4] = ["kube", "k8s_openapi", "tokio", "dashmap"];
 
-/// From the ground up. A room absent from this table fails the test, so that a new one gets its row.
-const ROOMS: &[Room] = &[
-    Room {
+/// From the lowest layer to the highest. A module without a row fails the test, so that every new one gets a row.
+const MODULES: &[Module] = &[
+    Module {
         name: "model",
         may_use: &[],
-        never: &["kube", "k8s_openapi", "tokio", "dashmap", "serde", "serde_json", "axum"],
+        forbidden_crates: &["kube", "k8s_openapi", "tokio", "dashmap", "serde", "serde_json", "axum"],
     },
-    Room { name: "latest", may_use: &[], never: &KUBERNETES },
-    Room { name: "lru", may_use: &[], never: &RUNTIMES },
-    Room { name: "clock", may_use: &["model", "latest"], never: &KUBERNETES },
-    Room { name: "bucket", may_use: &["clock"], never: &KUBERNETES },
-    Room { name: "file", may_use: &[], never: &RUNTIMES },
-    Room { name: "escape", may_use: &[], never: &RUNTIMES },
-    Room { name: "schema", may_use: &[], never: &RUNTIMES },
-    Room { name: "links", may_use: &["model", "schema::names"], never: &RUNTIMES },
-    Room { name: "schedule", may_use: &["model::WallTime"], never: &RUNTIMES },
-    Room { name: "plan", may_use: &["model", "schedule"], never: &RUNTIMES },
-    Room { name: "workqueue", may_use: &["clock"], never: &KUBERNETES },
-    Room { name: "telemetry", may_use: &["model", "clock", "bucket", "file", "escape"], never: &KUBERNETES },
-    Room {
+    Module { name: "util", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "util::lock", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "util::percent", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "latest", may_use: &[], forbidden_crates: &KUBERNETES },
+    Module { name: "util::lru", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "clock", may_use: &["model", "latest"], forbidden_crates: &KUBERNETES },
+    Module { name: "util::bucket", may_use: &["clock"], forbidden_crates: &KUBERNETES },
+    Module { name: "file", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "util::escape", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "schema", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "links", may_use: &["model", "schema::names"], forbidden_crates: &RUNTIMES },
+    Module { name: "schedule", may_use: &["model::WallTime"], forbidden_crates: &RUNTIMES },
+    Module { name: "plan", may_use: &["model", "schedule"], forbidden_crates: &RUNTIMES },
+    Module { name: "workqueue", may_use: &["clock"], forbidden_crates: &KUBERNETES },
+    Module {
+        name: "telemetry",
+        may_use: &["model", "clock", "util::bucket", "file", "util::escape"],
+        forbidden_crates: &KUBERNETES,
+    },
+    Module {
         name: "notify",
-        may_use: &["model", "lru", "clock", "bucket", "file", "escape", "schema::names", "links", "telemetry"],
-        never: &KUBERNETES,
+        may_use: &[
+            "model",
+            "util::lru",
+            "clock",
+            "util::bucket",
+            "file",
+            "util::escape",
+            "schema::names",
+            "links",
+            "telemetry",
+        ],
+        forbidden_crates: &KUBERNETES,
     },
-    Room { name: "api", may_use: &["model", "plan"], never: &["tokio", "dashmap"] },
-    Room {
+    Module { name: "api", may_use: &["model", "plan"], forbidden_crates: &["tokio", "dashmap"] },
+    Module {
         name: "diagnosis",
         may_use: &["model", "api"],
-        never: &["kube", "k8s_openapi", "tokio", "dashmap", "serde"],
+        forbidden_crates: &["kube", "k8s_openapi", "tokio", "dashmap", "serde"],
     },
-    Room { name: "manifest", may_use: &["model", "schema", "plan", "api"], never: &["kube", "tokio", "clap"] },
-    Room {
+    Module {
+        name: "manifest",
+        may_use: &["model", "schema", "plan", "api"],
+        forbidden_crates: &["kube", "tokio", "clap"],
+    },
+    Module {
         name: "health",
         may_use: &["model", "schedule", "plan", "diagnosis", "api::WireDiagnosis", "api::decode_cronjob_object"],
-        never: &RUNTIMES,
+        forbidden_crates: &RUNTIMES,
     },
-    Room { name: "reconcile", may_use: &["model", "schedule", "plan"], never: &RUNTIMES },
-    Room {
+    Module { name: "reconcile", may_use: &["model", "schedule", "plan"], forbidden_crates: &RUNTIMES },
+    Module {
         name: "lint",
         may_use: &[
             "model",
@@ -67,40 +96,54 @@ const ROOMS: &[Room] = &[
             "notify::Directory",
             "notify::NotificationConfig",
         ],
-        never: &["kube", "tokio", "clap"],
+        forbidden_crates: &["kube", "tokio", "clap"],
     },
-    Room { name: "jobs", may_use: &["model"], never: &RUNTIMES },
-    Room { name: "engine", may_use: &["workqueue", "clock", "latest", "model::WallTime"], never: &KUBERNETES },
-    Room {
+    Module { name: "jobs", may_use: &["model"], forbidden_crates: &RUNTIMES },
+    Module {
+        name: "engine",
+        may_use: &["workqueue", "clock", "latest", "model::WallTime"],
+        forbidden_crates: &KUBERNETES,
+    },
+    Module {
         name: "cluster",
-        may_use: &["model", "latest", "lru", "clock", "bucket", "file", "telemetry", "plan::CronJobObject", "api"],
-        never: &[],
+        may_use: &[
+            "model",
+            "latest",
+            "util::lru",
+            "clock",
+            "util::bucket",
+            "file",
+            "telemetry",
+            "plan::CronJobObject",
+            "api",
+        ],
+        forbidden_crates: &[],
     },
-    Room { name: "sandbox", may_use: &["model", "latest", "clock", "schema", "schedule"], never: &[] },
-    Room { name: "client", may_use: &["model", "plan", "api", "cluster"], never: &["axum", "clap"] },
-    Room {
+    Module { name: "sandbox", may_use: &["model", "latest", "clock", "schema", "schedule"], forbidden_crates: &[] },
+    Module { name: "client", may_use: &["model", "plan", "api", "cluster"], forbidden_crates: &["axum", "clap"] },
+    Module {
         name: "query",
         may_use: &["model", "links", "schedule", "plan", "api", "health", "reconcile", "diagnosis", "client"],
-        never: &["axum", "clap"],
+        forbidden_crates: &["axum", "clap"],
     },
-    Room {
+    Module {
         name: "monitor",
         may_use: &["model", "plan", "diagnosis", "health", "reconcile", "query"],
-        never: &RUNTIMES,
+        forbidden_crates: &RUNTIMES,
     },
-    Room {
+    Module {
         name: "cache",
         may_use: &["model", "latest", "clock", "plan", "api", "diagnosis", "jobs", "cluster"],
-        never: &["axum", "clap"],
+        forbidden_crates: &["axum", "clap"],
     },
-    Room {
+    Module {
         name: "controllers",
         may_use: &[
             "cache",
             "model",
-            "lru",
+            "util::lru",
             "clock",
-            "bucket",
+            "util::bucket",
             "schedule",
             "plan",
             "workqueue",
@@ -116,19 +159,19 @@ const ROOMS: &[Room] = &[
             "monitor",
             "notify",
         ],
-        never: &["axum", "clap"],
+        forbidden_crates: &["axum", "clap"],
     },
-    Room {
+    Module {
         name: "actions",
         may_use: &["model", "schedule", "plan", "api", "client", "query"],
-        never: &["axum", "clap"],
+        forbidden_crates: &["axum", "clap"],
     },
-    Room {
+    Module {
         name: "dashboard",
-        may_use: &["model", "latest", "clock", "escape", "schedule", "plan", "api", "cluster", "client", "query"],
-        never: &["clap"],
+        may_use: &["model", "latest", "clock", "util::escape", "schedule", "plan", "api", "cluster", "client", "query"],
+        forbidden_crates: &["clap"],
     },
-    Room {
+    Module {
         name: "migration",
         may_use: &[
             "client",
@@ -146,15 +189,15 @@ const ROOMS: &[Room] = &[
             "controllers::managed_by",
             "notify::Directory",
         ],
-        never: &["axum", "clap"],
+        forbidden_crates: &["axum", "clap"],
     },
-    Room {
+    Module {
         name: "cli",
         may_use: &[
             "model",
             "clock",
             "file",
-            "escape",
+            "util::escape",
             "schema::names",
             "manifest",
             "lint",
@@ -176,26 +219,27 @@ const ROOMS: &[Room] = &[
             "migration",
             "notify",
         ],
-        never: &[],
+        forbidden_crates: &[],
     },
-    Room {
+    Module {
         name: "harness",
         may_use: &["model", "schedule", "plan", "api", "diagnosis", "reconcile", "query", "monitor"],
-        never: &RUNTIMES,
+        forbidden_crates: &RUNTIMES,
     },
-    Room { name: "bin", may_use: &["cli"], never: &RUNTIMES },
+    Module { name: "bin", may_use: &["cli"], forbidden_crates: &RUNTIMES },
 ];
 
-/// Every src file stays below this many lines; long before it, ask whether two rooms share the file.
-const LINE_CEILING: usize = 600;
+/// The maximum length of a file in `src`. A file that comes close to it probably has more than one topic.
+const MAX_LINES: usize = 600;
 
 #[test]
-fn imports_run_one_way_and_rooms_keep_to_their_crates() {
+fn modules_use_only_the_allowed_modules_and_crates() {
     let violations: Vec<Violation> = sources().iter().flat_map(|source| check(&source.path, &source.text)).collect();
     assert!(violations.is_empty(), "{}", list(&violations));
 }
 
-/// Where a run must repeat from its seed: everything that the simulator drives, and itself; and the tests that are like it.
+/// The code whose execution must be reproducible from a seed: the product, the simulator and the tests that resemble
+/// it.
 const REPEATABLE: [&str; 4] =
     ["src", "tests/simulation", "tests/controllers/job_simulation", "tests/controllers/controller"];
 
@@ -229,31 +273,31 @@ fn output_goes_through_the_modules_that_escape_it() {
 }
 
 #[test]
-fn no_source_file_exceeds_the_ceiling() {
+fn no_source_file_is_too_long() {
     let long: Vec<String> = sources()
         .iter()
         .map(|source| (source.text.lines().count(), &source.path))
-        .filter(|(lines, _)| *lines > LINE_CEILING)
-        .map(|(lines, path)| format!("{}: {lines} lines, at most {LINE_CEILING}", path.display()))
+        .filter(|(lines, _)| *lines > MAX_LINES)
+        .map(|(lines, path)| format!("{}: {lines} lines, at most {MAX_LINES}", path.display()))
         .collect();
     assert!(long.is_empty(), "{}", long.join("\n"));
 }
 
 #[test]
-fn every_room_has_its_row_and_the_table_runs_downwards() {
+fn every_module_has_a_row_that_allows_only_lower_modules() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     for entry in fs::read_dir(root).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
-        assert!(name == "lib" || name == "main" || room(&name).is_some(), "src/{name} has no row in ROOMS");
+        assert!(name == "lib" || name == "main" || module_row(&name).is_some(), "src/{name} has no row in MODULES");
     }
-    for (at, room) in ROOMS.iter().enumerate() {
-        for used in room.may_use {
-            let used = used.split("::").next().unwrap();
+    for (at, module) in MODULES.iter().enumerate() {
+        for used in module.may_use {
+            let used = row_name(&Vec::from_iter(used.split("::").map(str::to_owned)));
             assert!(
-                ROOMS[..at].iter().any(|lower| lower.name == used),
+                MODULES[..at].iter().any(|lower| lower.name == used),
                 "{} may use {used}, which is not below it",
-                room.name
+                module.name
             );
         }
     }
@@ -285,6 +329,7 @@ fn a_bad_sample_is_detected() {
             "sandbox must not use controllers",
         ),
         ("src/cluster/client.rs", "use crate::nowhere::Thing;", "cluster must not use nowhere"),
+        ("src/util/lru.rs", "use crate::clock::Clock;", "util::lru must not use clock"),
         ("src/main.rs", "use cronjob_controller::{cli, cluster};", "main must not use cluster"),
     ];
     for (path, text, expected) in cases {
@@ -342,7 +387,7 @@ fn sources() -> Vec<Source> {
     sources_in("src")
 }
 
-/// Every `.rs` file below a folder, with its path from the crate's root, in order of path.
+/// Every `.rs` file below `folder`, with its path relative to the crate's root, sorted by path.
 fn sources_in(folder: &str) -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut found = Vec::new();
@@ -362,56 +407,73 @@ fn sources_in(folder: &str) -> Vec<Source> {
     found
 }
 
-fn room(name: &str) -> Option<&'static Room> {
-    ROOMS.iter().find(|room| room.name == name)
+/// The name of the row in `MODULES` for a module path. Each file of `util` has its own, because they are in different
+/// layers.
+fn row_name(modules: &[String]) -> String {
+    match modules {
+        [] => "main".to_owned(),
+        [folder, file, ..] if folder == "util" => format!("util::{file}"),
+        [first, ..] => first.clone(),
+    }
 }
 
-/// What the source at `path` (from the crate's root) names and must not.
+fn module_row(name: &str) -> Option<&'static Module> {
+    MODULES.iter().find(|module| module.name == name)
+}
+
+/// Returns the forbidden imports and crates in `text`, the source of the file at `path` (relative to the crate's root).
 fn check(path: &Path, text: &str) -> Vec<Violation> {
     let modules = module_path(path);
-    let name = modules.first().map_or("main", String::as_str);
+    let name = &*row_name(&modules);
     let tokens = tokens(text);
     let mut violations = Vec::new();
     let mut report = |line: usize, what: String| violations.push(Violation { path: path.to_owned(), line, what });
     for used in uses(&tokens, modules.len()) {
         if !allowed(name, &used.items) {
-            report(used.line, format!("{name} must not use {}", told(name, &used.items)));
+            report(used.line, format!("{name} must not use {}", import_name(name, &used.items)));
         }
     }
     for (at, token) in tokens.iter().enumerate() {
         let starts_a_path =
             tokens.get(at + 1).is_some_and(|next| next.text == "::") && (at == 0 || tokens[at - 1].text != "::");
-        // Inside the braces of `use a::{b::c}` b is not a crate, but no brace of ours hides a crate that is forbidden elsewhere.
-        if starts_a_path && room(name).is_some_and(|room| room.never.contains(&token.text.as_str())) {
+        // In `use a::{b::c}`, `b` is mistaken for a crate. That is harmless unless `b` has the name of a forbidden one.
+        if starts_a_path
+            && module_row(name).is_some_and(|module| module.forbidden_crates.contains(&token.text.as_str()))
+        {
             report(token.line, format!("{name} must not name the crate {}", token.text));
         }
     }
     violations
 }
 
-/// Every `select! { … }` that does not say `biased;` first: it would poll its branches in an order that no seed decides.
+/// Finds each `select!` that does not begin with `biased;`. It would poll its branches in a random order that no seed
+/// controls.
 fn unbiased_selects(path: &Path, text: &str) -> Vec<Violation> {
     let tokens = tokens(text);
     let is = |at: usize, text: &str| tokens.get(at).is_some_and(|token| token.text == text);
     let opens = |at: usize| is(at, "select") && is(at + 1, "!") && (is(at + 2, "{") || is(at + 2, "("));
-    let what = || "select! must say `biased;` first, else it chooses at random and a seed does not repeat".to_owned();
+    let what = || "select! must begin with `biased;`, or it polls in an order that no seed reproduces".to_owned();
     (0..tokens.len())
         .filter(|at| opens(*at) && !(is(at + 3, "biased") && is(at + 4, ";")))
         .map(|at| Violation { path: path.to_owned(), line: tokens[at].line, what: what() })
         .collect()
 }
 
-/// `main` and `lib` speak to the command line only; a room to itself and to what its row names.
+/// Whether the module `name` may import the path `items`. It may import itself and what its row lists. `main` and `lib`
+/// have no row, and may import only `cli`.
 fn allowed(name: &str, items: &[String]) -> bool {
-    let Some(room) = room(name) else { return items[0] == "cli" };
+    let Some(module) = module_row(name) else { return items[0] == "cli" };
     let item = items.join("::");
-    items[0] == name || room.may_use.iter().any(|may| *may == items[0] || *may == item)
+    items[0] == name
+        || EVERYWHERE.contains(&&*item)
+        || module.may_use.iter().any(|may| *may == items[0] || *may == item)
 }
 
-/// The room, or its item where a row tells items of that room apart.
-fn told(name: &str, items: &[String]) -> String {
-    let by_item =
-        room(name).is_some_and(|room| room.may_use.iter().any(|may| may.starts_with(&format!("{}::", items[0]))));
+/// Names a forbidden import in a message: the item if the row of `name` allows other items of that module, and
+/// otherwise the module.
+fn import_name(name: &str, items: &[String]) -> String {
+    let by_item = module_row(name)
+        .is_some_and(|module| module.may_use.iter().any(|may| may.starts_with(&format!("{}::", items[0]))));
     if by_item { items.join("::") } else { items[0].clone() }
 }
 
@@ -424,159 +486,4 @@ fn module_path(path: &Path) -> Vec<String> {
         parts.pop();
     }
     parts
-}
-
-/// A path that starts at the crate's root: `[room]` or `[room, item]`.
-struct Use {
-    line: usize,
-    items: Vec<String>,
-}
-
-/// All paths from the crate's root in a file whose module lies `depth` below it.
-fn uses(tokens: &[Token], depth: usize) -> Vec<Use> {
-    let inline = inline_depths(tokens);
-    let mut found = Vec::new();
-    for at in 0..tokens.len() {
-        let from_root = match tokens[at].text.as_str() {
-            "crate" | "cronjob_controller" => Some(at + 1),
-            "super" if at < 2 || tokens[at - 2].text != "super" => {
-                let supers = tokens[at..].iter().step_by(2).take_while(|token| token.text == "super").count();
-                (supers == depth + inline[at]).then_some(at + 2 * supers - 1)
-            }
-            _ => None,
-        };
-        if let Some(next) = from_root.filter(|next| tokens.get(*next).is_some_and(|token| token.text == "::")) {
-            tree(tokens, next + 1, &[], &mut found);
-        }
-    }
-    found
-}
-
-/// For each token, how many `mod name { … }` of the file it stands in.
-fn inline_depths(tokens: &[Token]) -> Vec<usize> {
-    let mut open: Vec<bool> = Vec::new();
-    let mut depths = Vec::with_capacity(tokens.len());
-    for (at, token) in tokens.iter().enumerate() {
-        match token.text.as_str() {
-            "{" => open.push(at >= 2 && tokens[at - 2].text == "mod"),
-            "}" => {
-                open.pop();
-            }
-            _ => {}
-        }
-        depths.push(open.iter().filter(|is_module| **is_module).count());
-    }
-    depths
-}
-
-/// Reads one use-tree at `at` and returns the place behind it.
-fn tree(tokens: &[Token], mut at: usize, parents: &[String], found: &mut Vec<Use>) -> usize {
-    let Some(token) = tokens.get(at) else { return at };
-    if token.text == "{" {
-        at += 1;
-        while tokens.get(at).is_some_and(|token| token.text != "}") {
-            at = if tokens[at].text == "," { at + 1 } else { tree(tokens, at, parents, found).max(at + 1) };
-        }
-        return at + 1;
-    }
-    let mut items = parents.to_vec();
-    if token.text != "self" {
-        items.push(token.text.clone());
-    }
-    let goes_on = tokens.get(at + 1).is_some_and(|next| next.text == "::");
-    if goes_on && items.len() < 2 {
-        return tree(tokens, at + 2, &items, found);
-    }
-    found.push(Use { line: token.line, items });
-    // Deeper parts do not matter any more: skip to the end of this branch.
-    let mut open = 0_usize;
-    while let Some(token) = tokens.get(at) {
-        match token.text.as_str() {
-            "{" => open += 1,
-            "}" if open == 0 => break,
-            "}" => open -= 1,
-            "," | ";" if open == 0 => break,
-            _ => {}
-        }
-        at += 1;
-    }
-    at
-}
-
-struct Token {
-    line: usize,
-    text: String,
-}
-
-/// Identifiers, `::` and single signs of a Rust source, without comments, texts and characters.
-fn tokens(source: &str) -> Vec<Token> {
-    let chars: Vec<char> = source.chars().collect();
-    let mut tokens = Vec::new();
-    let (mut at, mut line) = (0, 1);
-    while at < chars.len() {
-        let start = at;
-        at = match (chars[at], chars.get(at + 1)) {
-            ('/', Some('/')) => find(&chars, at, |rest| rest[0] == '\n'),
-            ('/', Some('*')) => end_of_block_comment(&chars, at),
-            ('"', _) => end_of_text(&chars, at + 1),
-            ('r', Some('"' | '#')) if raw_text(&chars, at).is_some() => raw_text(&chars, at).unwrap(),
-            ('\'', Some('\\')) => find(&chars, at + 3, |rest| rest[0] == '\'') + 1,
-            ('\'', Some(_)) if chars.get(at + 2) == Some(&'\'') => at + 3,
-            (':', Some(':')) => {
-                tokens.push(Token { line, text: "::".to_owned() });
-                at + 2
-            }
-            (c, _) if c.is_alphanumeric() || c == '_' => {
-                let end = find(&chars, at, |rest| !(rest[0].is_alphanumeric() || rest[0] == '_'));
-                tokens.push(Token { line, text: chars[at..end].iter().collect() });
-                end
-            }
-            (c, _) => {
-                if !c.is_whitespace() {
-                    tokens.push(Token { line, text: c.to_string() });
-                }
-                at + 1
-            }
-        };
-        line += chars[start..at.min(chars.len())].iter().filter(|c| **c == '\n').count();
-    }
-    tokens
-}
-
-fn find(chars: &[char], from: usize, stop: impl Fn(&[char]) -> bool) -> usize {
-    (from..chars.len()).find(|at| stop(&chars[*at..])).unwrap_or(chars.len())
-}
-
-fn end_of_text(chars: &[char], from: usize) -> usize {
-    let mut at = from;
-    while at < chars.len() && chars[at] != '"' {
-        at += if chars[at] == '\\' { 2 } else { 1 };
-    }
-    at + 1
-}
-
-fn end_of_block_comment(chars: &[char], from: usize) -> usize {
-    let (mut at, mut open) = (from, 0_usize);
-    while at < chars.len() {
-        match (chars[at], chars.get(at + 1)) {
-            ('/', Some('*')) => (at, open) = (at + 2, open + 1),
-            ('*', Some('/')) => (at, open) = (at + 2, open - 1),
-            _ => at += 1,
-        }
-        if open == 0 {
-            break;
-        }
-    }
-    at
-}
-
-/// The end of a raw text (`r"…"`, `r#"…"#`) that starts at `at`; none for a raw identifier.
-fn raw_text(chars: &[char], at: usize) -> Option<usize> {
-    let hashes = chars[at + 1..].iter().take_while(|c| **c == '#').count();
-    (chars.get(at + 1 + hashes) == Some(&'"')).then(|| {
-        let end = find(chars, at + 2 + hashes, |rest| {
-            rest[0] == '"' && rest[1..].iter().take_while(|c| **c == '#').count() >= hashes
-        });
-        end + 1 + hashes
-    })
 }

@@ -15,6 +15,10 @@ mod notifications;
 mod oracle;
 mod people;
 mod policies;
+#[path = "../support/setup.rs"]
+mod setup;
+#[path = "../support/transport.rs"]
+mod transport;
 
 use std::fmt::Write;
 use std::time::Duration;

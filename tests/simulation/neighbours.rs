@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients, Concurrency, RateLimit};
-use cronjob_controller::controllers::{Manager, Options, REGISTRY, Registration, Serves, Setup};
+use cronjob_controller::cluster::{ApiClientOptions, Concurrency, RateLimit};
+use cronjob_controller::controllers::{Manager, Options, REGISTRY, Registration, Serves};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Exposition, Health, Registry};
+use cronjob_controller::telemetry::{Exposition, Registry};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::engine::Dice;
+use crate::setup::default_setup;
 
 const START: &str = "2026-03-01T01:59:30Z";
 /// Six full minutes fall into it.
@@ -138,10 +139,9 @@ fn manager(
     client_options: ApiClientOptions,
     registry: Registry,
 ) -> Manager {
-    let client = sandbox.client();
-    let clients = Clients { requests: client.clone(), watches: client.clone(), leases: client, host: "sandbox".into() };
-    let health = Health::default();
-    let setup = Setup { clients, client_options, clock, seed, registry, health, observer: None, election: None };
+    let mut setup = default_setup(sandbox.client(), clock, seed);
+    setup.client_options = client_options;
+    setup.registry = registry;
     let mut controllers = Registration::by_default();
     controllers.extend(REGISTRY.iter().filter(|controller| controller.serves == Serves::Jobs));
     Manager::new(setup, Options { mandate: Mandate::all("acme.io/ours"), ..Options::default() }, &controllers)

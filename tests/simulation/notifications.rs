@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
+use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response};
 use cronjob_controller::sandbox::store::Change;
-use futures::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::engine::{Dice, Entry, MINUTE, Ms, Recorder, Violation, What};
+use crate::transport::{Reply, mock_transport};
 
 /// The receiver is down for the first minutes of each period.
 const PERIOD: Ms = 47 * MINUTE;
@@ -45,7 +45,9 @@ pub(crate) fn notifier(seed: u64, chaos: Ms, clock: Clock, recorder: Recorder) -
         {"name": "all", "type": "cloudevents", "urlFile": "unused", "default": true, "allOutcomes": exports_all(seed)},
     ]});
     let receiver = Receiver { dice: Mutex::new(Dice::new(seed ^ recorder.now(), "receiver")), chaos, recorder };
-    Notifier::with_transport(&serde_json::from_value(config).unwrap(), clock, seed, Arc::new(receiver))
+    let receiver = Arc::new(receiver);
+    let transport = mock_transport(move |request| Arc::clone(&receiver).respond(request));
+    Notifier::with_transport(&serde_json::from_value(config).unwrap(), clock, seed, transport)
 }
 
 struct Receiver {
@@ -54,11 +56,12 @@ struct Receiver {
     recorder: Recorder,
 }
 
-impl Transport for Receiver {
-    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+impl Receiver {
+    /// Draws the fault when the request is sent, and responds after a delay.
+    fn respond(self: Arc<Self>, request: Request) -> impl Future<Output = Reply> {
         let now = self.recorder.now();
         let fault = if now < self.chaos { self.dice.lock().unwrap().between(0, 39) } else { u64::MAX };
-        Box::pin(async move {
+        async move {
             tokio::time::sleep(Duration::from_millis(30)).await;
             match fault {
                 _ if now < self.chaos && now % PERIOD < OUTAGE => return Ok(Response::new(503, "")),
@@ -70,7 +73,7 @@ impl Transport for Receiver {
             self.recorder.note(What::Notified(event["id"].as_str().unwrap().to_owned()));
             // It was accepted, and the response is lost.
             if fault == 2 { Err(DeliveryError::Connection("reset".into())) } else { Ok(Response::new(202, "")) }
-        })
+        }
     }
 }
 

@@ -14,8 +14,8 @@ use tokio_util::task::TaskTracker;
 
 use super::super::counts::Counts;
 use super::super::figures::{quantile, sorted};
+use super::super::support::kubelet::Kubelet;
 use super::super::watch::{METADATA, WHOLE, watch};
-use super::kubelet::Kubelet;
 use super::record::{Minute, Starts, Stored};
 
 /// The beginning of the names of the CronJobs that are never adopted.
@@ -33,7 +33,7 @@ pub(super) struct Observer {
 
 struct Shared {
     ledger: Mutex<Ledger>,
-    kubelet: Arc<Kubelet>,
+    kubelet: Kubelet,
     scheduler: bool,
     clock: Clock,
     stop: CancellationToken,
@@ -133,7 +133,7 @@ impl Observer {
     }
 
     pub(super) fn kubelet_requests(&self) -> Counts {
-        self.shared.kubelet.sent()
+        Counts(self.shared.kubelet.sent())
     }
 
     /// The stored objects and the warnings since the last call. Fails if a watch or the kubelet did.
@@ -246,10 +246,7 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
 }
 
 async fn tend(shared: Arc<Shared>, path: String, deleted: CancellationToken) {
-    let life = async {
-        shared.kubelet.run(&path, deleted.clone()).await?;
-        if deleted.is_cancelled() { shared.kubelet.remove(&path).await } else { Ok(()) }
-    };
+    let life = shared.kubelet.run_timed(&path, deleted);
     if let Some(Err(error)) = shared.stop.run_until_cancelled(life).await {
         shared.ledger().error.get_or_insert(error.context("the fake kubelet"));
     }

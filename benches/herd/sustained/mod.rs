@@ -4,7 +4,6 @@
 pub(crate) mod burst;
 mod cluster;
 pub(crate) mod completion;
-mod kubelet;
 mod ledger;
 pub(crate) mod record;
 mod report;

@@ -1,6 +1,9 @@
+//! Tests of the run history annotation: the formats of all releases survive a round trip, the size stays within its
+//! limit, and dropping old entries loses nothing that the controller still needs.
+
 use super::*;
 
-/// Users have records like this stored. Add to it, but never change it.
+/// A history as users have it stored in their clusters. Fields may be added to it, but existing ones must never change.
 const VERSION_1: &str = concat!(
     r#"{"v":1,"uid":"u","next":"2026-03-01T15:00:00Z","#,
     r#""cutoff":{"at":"2026-03-01T09:10:11Z","pending":"2026-03-01T09:00:00Z","schedule":7},"#,
@@ -24,7 +27,7 @@ fn version_1_is_read_and_written_without_loss() {
 }
 
 #[test]
-fn an_outage_is_one_more_field_of_a_skip() {
+fn no_leader_since_of_a_skip_is_read_and_written_without_loss() {
     let text = concat!(
         r#"{"v":1,"uid":"u","runs":[{"at":"2026-03-01T11:00:00Z","result":"skipped","reason":"Superseded","#,
         r#""noLeaderSince":"2026-03-01T10:30:07Z"}]}"#,
@@ -32,7 +35,8 @@ fn an_outage_is_one_more_field_of_a_skip() {
     assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
 }
 
-const WITH_FINDINGS: &str = concat!(
+/// A history with two failed runs, a stuck run, their causes and an undelivered notification.
+const WITH_CAUSES: &str = concat!(
     r#"{"v":1,"uid":"u","failures":2,"observed":"2026-03-01T07:00:00Z","#,
     r#""stuck":{"at":"2026-03-01T10:00:00Z","job":"c-2","cause":1},"alarm":["stuck","2026-03-01T10:00:00Z",2],"#,
     r#""unsent":[["failed","2026-03-01T09:00:00Z",2,"r"]],"#,
@@ -44,7 +48,7 @@ const WITH_FINDINGS: &str = concat!(
 
 #[test]
 fn causes_and_notifications_are_read_and_written_without_loss() {
-    assert_eq!(encode_history(decode_history(WITH_FINDINGS, &"u".into()).get(), &"u".into()), WITH_FINDINGS);
+    assert_eq!(encode_history(decode_history(WITH_CAUSES, &"u".into()).get(), &"u".into()), WITH_CAUSES);
 }
 
 #[test]
@@ -62,9 +66,9 @@ fn an_incident_is_read_and_written_without_loss_beside_the_fields_of_release_0_3
 }
 
 #[test]
-fn different_long_causes_and_a_full_outbox_fit_into_two_kibibytes() {
+fn distinct_long_causes_and_ten_unsent_notifications_fit_into_two_kibibytes() {
     let uid = "8f0c6d5e-52ad-4b0c-9a77-0d3d5e000001".into();
-    let mut history = decode_history(WITH_FINDINGS, &"u".into()).get().clone();
+    let mut history = decode_history(WITH_CAUSES, &"u".into()).get().clone();
     let first = history.finished().next().unwrap().clone();
     for index in 2..30 {
         let text = || Some(format!("{index}{}", "x".repeat(198)).into());
@@ -78,7 +82,7 @@ fn different_long_causes_and_a_full_outbox_fit_into_two_kibibytes() {
     }
     let newest = history.last_failure.clone();
     history.trim(History::KEPT);
-    history.fit(|it| history_size(it, &uid));
+    history.fit(|candidate| history_size(candidate, &uid));
     history.days = crate::model::Days::NONE;
     assert!(history_size(&history, &uid) <= 2048, "{}", encode_history(&history, &uid));
     assert_eq!((history.finished().next_back(), history.unsent.len()), (newest.as_ref(), 10));
@@ -100,7 +104,7 @@ fn a_skip_for_a_pool_or_an_upstream_has_a_reason_that_older_releases_know() {
 }
 
 #[test]
-fn the_last_miss_outlasts_its_entry() {
+fn the_last_miss_is_kept_after_its_entry_is_dropped() {
     let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
     let missed = history.skipped().next().unwrap().clone();
     history.add_skipped(SkippedRuns::one(history.next.unwrap(), Reason::Paused.into()), None);
@@ -109,7 +113,7 @@ fn the_last_miss_outlasts_its_entry() {
 }
 
 #[test]
-fn copied_newer_and_corrupt_records_are_told_apart() {
+fn copied_newer_and_corrupt_histories_are_distinguished() {
     let decode = |text: &str| decode_history(text, &"other".into());
     assert_eq!(decode(VERSION_1), StoredHistory::Copied);
     assert_eq!(decode(r#"{"v":2,"uid":"other","runs":"anything"}"#), StoredHistory::Newer);
@@ -119,7 +123,7 @@ fn copied_newer_and_corrupt_records_are_told_apart() {
 }
 
 #[test]
-fn an_entry_is_counted_as_it_leaves_and_the_days_are_read_and_written_without_loss() {
+fn dropped_entries_are_counted_in_days_which_are_read_and_written_without_loss() {
     let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
     let failed = history.last_failure.clone().unwrap();
     let later = FinishedRun { at: failed.at + chrono::TimeDelta::days(2), result: JobResult::Succeeded, ..failed };
@@ -131,21 +135,22 @@ fn an_entry_is_counted_as_it_leaves_and_the_days_are_read_and_written_without_lo
 }
 
 #[test]
-fn the_output_of_the_last_failure_and_the_days_take_no_room_from_other_entries() {
+fn the_output_of_the_last_failure_and_the_days_do_not_count_toward_the_size_limit() {
     let (uid, mut history) = (Uid::from("u"), History::default());
-    let first = decode_history(WITH_FINDINGS, &uid).get().finished().next().unwrap().clone();
+    let first = decode_history(WITH_CAUSES, &uid).get().finished().next().unwrap().clone();
     for index in 0..40 {
         let termination_message = Some(format!("{} run {index}", "\"".repeat(1000)).into());
         let cause = Diagnosis { termination_message, ..(*first.cause.clone().unwrap()).clone() };
         let at = first.at + chrono::TimeDelta::days(index);
         history.add_finished(FinishedRun { at, cause: Some(cause.into()), ..first.clone() });
     }
+    // Returns how many bytes of container output each run keeps.
     let stored = |keeps_output, stores_all| {
         let keep_output = if keeps_output { crate::model::KeepOutput::Yes } else { crate::model::KeepOutput::Unset };
         let limits = crate::model::OutputLimits::new(keep_output, stores_all);
         let mut history = history.with_output_within(limits).unwrap();
         history.trim(History::KEPT);
-        history.fit(|it| history_size(it, &uid));
+        history.fit(|candidate| history_size(candidate, &uid));
         assert_eq!((history.with_output_within(limits), history.days.iter().count()), (None, 30));
         Vec::from_iter(history.finished().map(|run| run.cause.as_ref().unwrap().output_bytes()))
     };

@@ -1,8 +1,11 @@
-//! Environment variables as a layer of configuration: `CRONJOB_CONTROLLER_` and the flag in capitals, `_` for each dash.
+//! Reads the settings of `run` from environment variables.
 //!
-//! An empty variable is not set. Kubernetes writes variables of its own for each Service of the namespace, and ours is called
-//! cronjob-controller-metrics, so some carry our prefix: they are told apart by their group and passed over. No flag can be
-//! called as they are (a test).
+//! The variable for a flag is `CRONJOB_CONTROLLER_` followed by the flag's name in upper case, with `_` for each dash.
+//! An empty variable counts as unset.
+//!
+//! The kubelet adds variables for each Service in the Pod's namespace. The controller's own Service is named
+//! `cronjob-controller-metrics`, so its variables have the same prefix. They are recognized by their suffixes and cause
+//! no warning. A test ensures that no flag's variable has such a suffix.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -11,67 +14,67 @@ use clap::{Arg, Command};
 
 use super::{Origin, Setting};
 
-/// Begins the name of each variable of ours.
+/// The prefix of every variable that sets a flag.
 const PREFIX: &str = "CRONJOB_CONTROLLER_";
 
-/// A variable that others share, and the flag that it sets when ours does not.
-const SHARED: (&str, &str) = ("RUST_LOG", "log-level");
+/// A conventional variable without the prefix, and the flag that it sets unless the flag's own variable is set.
+const FALLBACK: (&str, &str) = ("RUST_LOG", "log-level");
 
-/// The variables of a process.
+/// A set of environment variables.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment(BTreeMap<String, OsString>);
 
 impl Environment {
-    /// Those of this process.
+    /// The variables of this process.
     pub(crate) fn of_process() -> Self {
-        // No variable of ours has a name that is not Unicode.
+        // A name that is not valid Unicode cannot match a flag, so it is skipped.
         Self(std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value))).collect())
     }
 
-    /// These.
+    /// An environment with exactly these variables.
     #[cfg(test)]
     pub(super) fn of(variables: &[(&str, &str)]) -> Self {
         Self(variables.iter().map(|(name, value)| ((*name).to_owned(), value.into())).collect())
     }
 
-    /// What is set for flags of `run`.
+    /// The values that the variables set for the flags of `run`.
     pub(super) fn settings(&self, run: &Command) -> Vec<Setting> {
         let flags = run.get_arguments().filter_map(Arg::get_long);
         let setting = |flag: &str| {
-            let shared = Some(SHARED.0.to_owned()).filter(|_| flag == SHARED.1);
-            let mut names = [variable(flag)].into_iter().chain(shared);
-            let (name, value) = names.find_map(|name| self.set(&name).cloned().map(|value| (name, value)))?;
+            let fallback = Some(FALLBACK.0.to_owned()).filter(|_| flag == FALLBACK.1);
+            let mut names = [variable(flag)].into_iter().chain(fallback);
+            let (name, value) = names.find_map(|name| self.non_empty(&name).cloned().map(|value| (name, value)))?;
             Some(Setting { flag: flag.to_owned(), value, origin: Origin::Environment(name) })
         };
         flags.filter_map(setting).collect()
     }
 
-    /// Variables with our prefix that mean nothing to `run`.
+    /// The variables that have the prefix but match no flag of `run`.
     pub(super) fn unknown(&self, run: &Command) -> Vec<String> {
         let known: Vec<String> = run.get_arguments().filter_map(Arg::get_long).map(variable).collect();
         let ours = self.0.keys().filter(|name| name.starts_with(PREFIX));
-        ours.filter(|name| !known.contains(name) && !self.is_of_a_service(name)).cloned().collect()
+        ours.filter(|name| !known.contains(name) && !self.is_service_variable(name)).cloned().collect()
     }
 
-    fn set(&self, name: &str) -> Option<&OsString> {
+    fn non_empty(&self, name: &str) -> Option<&OsString> {
         self.0.get(name).filter(|value| !value.is_empty())
     }
 
-    /// Whether Kubernetes wrote it: for a Service `a-b` there is `A_B_SERVICE_HOST`, and beside it `A_B_SERVICE_PORT…` and
-    /// `A_B_PORT…`.
-    fn is_of_a_service(&self, name: &str) -> bool {
+    /// Whether the kubelet set this variable for a Service. For a Service `a-b`, it sets `A_B_SERVICE_HOST`,
+    /// `A_B_SERVICE_PORT…` and `A_B_PORT…`.
+    fn is_service_variable(&self, name: &str) -> bool {
         let services = self.0.keys().filter_map(|name| name.strip_suffix("_SERVICE_HOST"));
-        services.filter_map(|service| name.strip_prefix(service)).any(is_of_the_group)
+        services.filter_map(|service| name.strip_prefix(service)).any(is_service_suffix)
     }
 }
 
-fn is_of_the_group(end: &str) -> bool {
+fn is_service_suffix(suffix: &str) -> bool {
     ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT"]
         .iter()
-        .any(|part| end.strip_prefix(part).is_some_and(|behind| behind.is_empty() || behind.starts_with('_')))
+        .any(|part| suffix.strip_prefix(part).is_some_and(|rest| rest.is_empty() || rest.starts_with('_')))
 }
 
-/// The variable of a flag.
+/// The name of the variable that sets `flag`.
 pub(super) fn variable(flag: &str) -> String {
     format!("{PREFIX}{}", flag.to_uppercase().replace('-', "_"))
 }
@@ -95,10 +98,10 @@ mod tests {
             ("HOME", "/root"),
         ]);
         let settings = environment.settings(&run());
-        let told: Vec<_> =
+        let actual: Vec<_> =
             settings.iter().map(|s| (s.flag.as_str(), s.value.to_str().unwrap(), s.origin.to_string())).collect();
         assert_eq!(
-            told,
+            actual,
             [
                 ("kube-api-qps", "7", "environment variable CRONJOB_CONTROLLER_KUBE_API_QPS".to_owned()),
                 ("log-level", "debug", "environment variable RUST_LOG".to_owned())
@@ -107,14 +110,14 @@ mod tests {
     }
 
     #[test]
-    fn our_variable_goes_before_the_shared_one() {
+    fn the_prefixed_variable_takes_precedence_over_rust_log() {
         let environment = Environment::of(&[("CRONJOB_CONTROLLER_LOG_LEVEL", "warn"), ("RUST_LOG", "debug")]);
         assert_eq!(environment.settings(&run())[0].value, "warn");
         assert_eq!(environment.settings(&run()).len(), 1);
     }
 
     #[test]
-    fn unknown_variables_are_told_and_those_of_services_are_not() {
+    fn unknown_variables_are_reported_except_those_of_services() {
         let environment = Environment::of(&[
             ("CRONJOB_CONTROLLER_METRICS_SERVICE_HOST", "10.0.0.7"),
             ("CRONJOB_CONTROLLER_METRICS_SERVICE_PORT", "8443"),
@@ -131,12 +134,12 @@ mod tests {
     }
 
     #[test]
-    fn no_flag_is_called_as_kubernetes_calls_the_variables_of_services() {
+    fn no_flag_has_a_variable_that_looks_like_a_service_variable() {
         let run = run();
         for flag in run.get_arguments().filter_map(Arg::get_long) {
             let name = variable(flag);
             for (at, _) in name.match_indices('_') {
-                assert!(!is_of_the_group(&name[at..]), "--{flag}");
+                assert!(!is_service_suffix(&name[at..]), "--{flag}");
             }
         }
     }

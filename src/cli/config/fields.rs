@@ -1,4 +1,7 @@
-//! The fields of the configuration file, read from the schema of its shape, and joined with what the flags say of themselves.
+//! Maps the fields of the configuration file to the flags of `run`.
+//!
+//! The mapping is read from the JSON Schema of the types in `shape.rs`. This file also builds the published schema, by
+//! adding each flag's help text, default value and environment variable to its field.
 
 use clap::{Arg, Command};
 use schemars::generate::SchemaSettings;
@@ -7,23 +10,23 @@ use serde_json::{Value, json};
 use super::environment::variable;
 use super::shape::ControllerConfiguration;
 
-/// Part of the schema that names a field's flag.
+/// The schema keyword that names a field's flag.
 const FLAG: &str = "x-flag";
-/// Part of the schema that names a field's environment variable.
+/// The schema keyword that names a field's environment variable.
 const VARIABLE: &str = "x-environment";
-/// Part of the schema that marks [`Place::Notifications`].
+/// The schema keyword that marks [`SchemaNode::Notifications`].
 const NOTIFICATIONS: &str = "x-notifications";
 
-/// A place in the file.
+/// What the schema expects at one path in the file.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Place {
-    /// A text that must stand there.
+pub(super) enum SchemaNode {
+    /// A required constant, such as the value of `apiVersion` or `kind`.
     Fixed(String),
-    /// A value of a flag.
+    /// A field that sets a flag.
     Field(Field),
-    /// Places by name, in order of name.
-    Group(Vec<(String, Place)>),
-    /// The section that sets no flags.
+    /// A map with these fields, sorted by name.
+    Group(Vec<(String, SchemaNode)>),
+    /// The section `notifications`, which sets no flags.
     Notifications,
 }
 
@@ -32,36 +35,36 @@ pub(super) enum Place {
 pub(super) struct Field {
     /// The flag, without the dashes.
     pub(super) flag: String,
-    /// What stands in the field.
-    pub(super) form: Form,
+    /// The YAML type of the field.
+    pub(super) value_type: ValueType,
 }
 
-/// How the text of a flag is written in the file.
+/// The YAML type that represents a flag's value in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum ValueType {
     /// `true` or `false`.
-    Switch,
+    Bool,
     /// A whole number.
-    Whole,
+    Integer,
     /// A number.
     Number,
-    /// A text.
+    /// A string.
     Text,
-    /// A list of texts, for a flag that takes them comma-separated.
+    /// A list of strings, for a flag that takes a comma-separated list.
     List,
-    /// A map from names to switches, for a flag that takes `NAME=true|false`, comma-separated.
-    Switches,
+    /// A map from names to booleans, for a flag that takes comma-separated `NAME=true|false` pairs.
+    BoolMap,
 }
 
-impl Form {
-    /// The value of a flag, `text`, as it is written in the file.
+impl ValueType {
+    /// Converts the command line value `text` to its representation in the file.
     pub(super) fn write(self, text: &str) -> Value {
         let parts = || text.split(',').filter(|part| !part.is_empty());
         match self {
-            Self::Switch | Self::Whole | Self::Number => text.parse().unwrap_or_else(|_no_json| text.into()),
+            Self::Bool | Self::Integer | Self::Number => text.parse().unwrap_or_else(|_no_json| text.into()),
             Self::Text => text.into(),
             Self::List => parts().collect(),
-            Self::Switches => Value::Object(
+            Self::BoolMap => Value::Object(
                 parts()
                     .filter_map(|part| part.split_once('='))
                     .map(|(name, on)| (name.to_owned(), json!(on == "true")))
@@ -71,76 +74,78 @@ impl Form {
     }
 }
 
-/// All places, as a tree. Its root is a group.
-pub(super) fn places() -> Place {
-    place(&bare_schema())
+/// The structure of the whole file. Its root is a [`SchemaNode::Group`].
+pub(super) fn schema_tree() -> SchemaNode {
+    node_of(&bare_schema())
 }
 
-/// The schema of the file: the shape, and for each field what its flag in `run` says of itself.
+/// The published JSON Schema of the file, in which each field is documented by its flag in `run`.
 pub(super) fn schema(run: &Command) -> Value {
     let mut schema = bare_schema();
-    explain(&mut schema, run);
+    add_flag_details(&mut schema, run);
     schema
 }
 
-/// The default of a flag, as clap knows it.
+/// The default value of a flag.
 pub(super) fn default_of(arg: &Arg) -> Option<&str> {
     arg.get_default_values().first()?.to_str()
 }
 
-/// The flag `long` of a command.
+/// Finds a flag of `command` by its long name.
 pub(super) fn find<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
     command.get_arguments().find(|arg| arg.get_long() == Some(long))
 }
 
+/// The schema of the types in `shape.rs`, without any information from the flags.
 fn bare_schema() -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
     settings.into_generator().into_root_schema_for::<ControllerConfiguration>().to_value()
 }
 
-fn place(schema: &Value) -> Place {
+fn node_of(schema: &Value) -> SchemaNode {
     if let Some(flag) = schema[FLAG].as_str() {
-        return Place::Field(Field { flag: flag.to_owned(), form: form(schema) });
+        return SchemaNode::Field(Field { flag: flag.to_owned(), value_type: value_type(schema) });
     }
     if schema[NOTIFICATIONS] == true {
-        return Place::Notifications;
+        return SchemaNode::Notifications;
     }
     if let Some(groups) = schema["properties"].as_object() {
-        return Place::Group(groups.iter().map(|(name, schema)| (name.clone(), place(schema))).collect());
+        return SchemaNode::Group(groups.iter().map(|(name, schema)| (name.clone(), node_of(schema))).collect());
     }
     let fixed = schema.get("const").unwrap_or(&schema["enum"][0]);
-    Place::Fixed(fixed.as_str().unwrap_or_default().to_owned())
+    SchemaNode::Fixed(fixed.as_str().unwrap_or_default().to_owned())
 }
 
-fn form(schema: &Value) -> Form {
+fn value_type(schema: &Value) -> ValueType {
     let is = |name: &str| schema["type"].as_array().into_iter().flatten().any(|found| found == name);
     let forms = [
-        ("boolean", Form::Switch),
-        ("integer", Form::Whole),
-        ("number", Form::Number),
-        ("array", Form::List),
-        ("object", Form::Switches),
+        ("boolean", ValueType::Bool),
+        ("integer", ValueType::Integer),
+        ("number", ValueType::Number),
+        ("array", ValueType::List),
+        ("object", ValueType::BoolMap),
     ];
-    forms.into_iter().find(|(name, _)| is(name)).map_or(Form::Text, |(_, form)| form)
+    forms.into_iter().find(|(name, _)| is(name)).map_or(ValueType::Text, |(_, value_type)| value_type)
 }
 
-fn explain(schema: &mut Value, run: &Command) {
+/// Adds to each field of `schema` the help text, environment variable and default value of its flag.
+fn add_flag_details(schema: &mut Value, run: &Command) {
     let Some(fields) = schema.as_object_mut() else { return };
     if let Some(flag) = fields.get(FLAG).and_then(Value::as_str).map(str::to_owned) {
-        let form = form(&Value::Object(fields.clone()));
+        let value_type = value_type(&Value::Object(fields.clone()));
         let Some(arg) = find(run, &flag) else { return };
         let help = arg.get_long_help().or(arg.get_help()).map(ToString::to_string);
         fields.insert("description".to_owned(), help.into());
         fields.insert(VARIABLE.to_owned(), variable(&flag).into());
         if let Some(default) = default_of(arg) {
-            fields.insert("default".to_owned(), form.write(default));
+            fields.insert("default".to_owned(), value_type.write(default));
         }
-        // Of whole numbers the schema knows the size in memory, which is no limit of ours.
+        // For numbers, schemars adds a `format` such as `int64`. That describes the Rust type, not a limit of the flag.
         fields.remove("format");
         return;
     }
-    for (_, below) in fields.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten() {
-        explain(below, run);
+    for (_, child) in fields.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten() {
+        add_flag_details(child, run);
     }
 }
 
@@ -151,21 +156,21 @@ mod tests {
     use clap::CommandFactory;
     use std::collections::BTreeSet;
 
-    fn flags(place: &Place, into: &mut Vec<String>) {
-        match place {
-            Place::Fixed(_) | Place::Notifications => {}
-            Place::Field(field) => into.push(field.flag.clone()),
-            Place::Group(places) => places.iter().for_each(|(_, place)| flags(place, into)),
+    fn flags(node: &SchemaNode, into: &mut Vec<String>) {
+        match node {
+            SchemaNode::Fixed(_) | SchemaNode::Notifications => {}
+            SchemaNode::Field(field) => into.push(field.flag.clone()),
+            SchemaNode::Group(children) => children.iter().for_each(|(_, node)| flags(node, into)),
         }
     }
 
     #[test]
     fn each_flag_of_run_has_one_field() {
         let mut fields = Vec::new();
-        flags(&places(), &mut fields);
+        flags(&schema_tree(), &mut fields);
         let command = Args::command();
         let run = command.find_subcommand("run").unwrap();
-        // The file does not say where the file is.
+        // `--config` names the file, so it has no field in the file.
         let all: BTreeSet<&str> =
             run.get_arguments().filter_map(Arg::get_long).filter(|flag| *flag != "config").collect();
         fields.sort();
@@ -173,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_field_of_the_schema_says_what_its_flag_says() {
+    fn a_schema_field_has_the_help_and_the_default_of_its_flag() {
         let command = Args::command();
         let schema = schema(command.find_subcommand("run").unwrap());
         let syncs = &schema["properties"]["controllers"]["properties"]["concurrentCronJobSyncs"];
@@ -186,12 +191,12 @@ mod tests {
     }
 
     #[test]
-    fn texts_of_flags_are_written_in_the_form_of_their_field() {
-        assert_eq!(Form::Switch.write("true"), json!(true));
-        assert_eq!(Form::Number.write("0.5"), json!(0.5));
-        assert_eq!(Form::Text.write("15s"), json!("15s"));
-        assert_eq!(Form::List.write("*,-volcano-cronjob"), json!(["*", "-volcano-cronjob"]));
-        assert_eq!(Form::Switches.write("A=true,B=false"), json!({"A": true, "B": false}));
-        assert_eq!(Form::Switches.write(""), json!({}));
+    fn flag_values_are_converted_to_the_type_of_their_field() {
+        assert_eq!(ValueType::Bool.write("true"), json!(true));
+        assert_eq!(ValueType::Number.write("0.5"), json!(0.5));
+        assert_eq!(ValueType::Text.write("15s"), json!("15s"));
+        assert_eq!(ValueType::List.write("*,-volcano-cronjob"), json!(["*", "-volcano-cronjob"]));
+        assert_eq!(ValueType::BoolMap.write("A=true,B=false"), json!({"A": true, "B": false}));
+        assert_eq!(ValueType::BoolMap.write(""), json!({}));
     }
 }

@@ -1,6 +1,8 @@
-//! The layers: flag, environment, file, default, the first that says something counts.
+//! Combines the layers of the configuration of `run`. In order of precedence they are the flags, the environment
+//! variables, the configuration file and the defaults.
 //!
-//! The lower layers become the defaults of the flags before clap reads the command line, so there is no merging of ours.
+//! The values from the file and the environment become the default values of the flags before clap parses the command
+//! line. So clap applies the precedence, and there is no code that merges the layers.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -13,32 +15,32 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 use super::environment::Environment;
 use super::fields::find;
 use super::notifications::Notifications;
-use super::{Fault, Origin, Setting, bytes_of, read_file};
+use super::{ConfigIssue, Origin, Setting, read_bytes, read_file};
 use crate::cli::run_flags::RunFlags;
 use crate::cli::values::Contradiction;
-use crate::cli::{Args, Command as Chosen};
+use crate::cli::{Args, Command as CliCommand};
 use crate::notify::NotificationConfig;
 use crate::telemetry::Flag;
 
-/// The command that has layers.
+/// The only command that reads the configuration file and the environment in this way.
 const RUN: &str = "run";
 
-/// A command line with what lies below it.
+/// A parsed command line. For `run`, it includes the values from the file and the environment.
 #[derive(Debug)]
 pub(crate) struct Loaded {
-    /// What to do.
+    /// The command and its arguments.
     pub(crate) args: Args,
     /// The values of the flags of `run`; empty for other commands.
     pub(crate) run: ArgMatches,
-    /// The flags of `run` as they count, with their sources; empty for other commands.
+    /// The effective value and the source of each flag of `run`, for `/flagz`; empty for other commands.
     pub(crate) flags: Vec<Flag>,
-    /// What is odd but no fault.
+    /// Warnings about environment variables that match no flag.
     pub(crate) warnings: Vec<String>,
-    /// From the file of `run`.
+    /// The section `notifications` of the configuration file.
     pub(crate) notifications: NotificationConfig,
 }
 
-/// Why there is nothing to do.
+/// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
     /// The command line is not valid, or asks for help only.
@@ -47,22 +49,22 @@ pub(crate) enum LoadError {
     /// The file cannot be read.
     #[error(transparent)]
     Unreadable(anyhow::Error),
-    /// What is wrong, all of it.
+    /// The configuration is invalid. These are all of its errors.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
-    Faults(Vec<Fault>),
+    Invalid(Vec<ConfigIssue>),
 }
 
 impl LoadError {
-    /// Tells the user; the exit code.
-    pub(crate) fn tell(&self) -> ExitCode {
+    /// Prints the error and returns the exit code.
+    pub(crate) fn report(&self) -> ExitCode {
         match self {
             Self::CommandLine(error) => {
-                // Whoever reads no output reads no error about that either.
-                let _unread = error.print();
+                // If the output cannot be written, that cannot be reported either.
+                let _unwritten = error.print();
                 u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from)
             }
             Self::Unreadable(error) => crate::cli::failed(error),
-            Self::Faults(faults) => crate::cli::invalid(faults),
+            Self::Invalid(issues) => crate::cli::invalid(issues),
         }
     }
 }
@@ -73,7 +75,8 @@ impl From<clap::Error> for LoadError {
     }
 }
 
-/// Reads a command line (the name of the program first), and for `run` what lies below it.
+/// Parses a command line, which starts with the program's name. For `run`, it also reads the configuration file and the
+/// environment.
 ///
 /// # Errors
 /// See [`LoadError`].
@@ -83,10 +86,10 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     let Some((RUN, given)) = first.subcommand() else {
         let args = Args::from_arg_matches(&first)?;
         #[cfg(feature = "sandbox")]
-        if let Chosen::Sandbox(sandbox) = &args.command {
-            let faults = faults_in(sandbox.controller.contradictions_in_sandbox(), &BTreeMap::new());
-            if !faults.is_empty() {
-                return Err(LoadError::Faults(faults));
+        if let CliCommand::Sandbox(sandbox) = &args.command {
+            let issues = conflict_issues(sandbox.controller.contradictions_in_sandbox(), &BTreeMap::new());
+            if !issues.is_empty() {
+                return Err(LoadError::Invalid(issues));
             }
         }
         let (run, flags, warnings, notifications) = Default::default();
@@ -94,12 +97,12 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     };
     let mut layers = Layers::new(&command);
     let environment_settings = environment.settings(&layers.run);
-    let told =
+    let file_from_environment =
         environment_settings.iter().find(|setting| setting.flag == "config").map(|setting| setting.value.clone());
-    if let Some(file) = given.get_one::<PathBuf>("config").cloned().or(told.map(PathBuf::from)) {
-        layers.lay_file(&file, &bytes_of(&file).map_err(LoadError::Unreadable)?);
+    if let Some(file) = given.get_one::<PathBuf>("config").cloned().or(file_from_environment.map(PathBuf::from)) {
+        layers.add_file(&file, &read_bytes(&file).map_err(LoadError::Unreadable)?);
     }
-    layers.lay(environment_settings);
+    layers.add(environment_settings);
     let (args, matches) = layers.read(command, line)?;
     let flags = match matches.subcommand() {
         Some((RUN, run)) => layers.effective(run),
@@ -111,43 +114,44 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     Ok(Loaded { args, run, flags, warnings, notifications: layers.notifications.config })
 }
 
-/// Checks the bytes of the file at `path`, taken by itself, and returns what it has besides flags.
+/// Validates the contents of the file at `path` as if `run` had no flags and no environment variables. Returns the
+/// section `notifications`.
 pub(super) fn validate(path: &Path, bytes: &[u8]) -> Result<Notifications, LoadError> {
     let command = Args::command();
     let mut layers = Layers::new(&command);
-    layers.lay_file(path, bytes);
+    layers.add_file(path, bytes);
     layers.read(command, &["cronjob-controller".into(), RUN.into()])?;
     Ok(layers.notifications)
 }
 
-/// What lies below the command line of `run`.
+/// The settings from the file and the environment, and the errors found so far.
 struct Layers {
     run: Command,
-    /// By flag: of two layers the upper one.
+    /// The settings by flag name. A setting that is added later replaces an earlier one.
     settings: BTreeMap<String, Setting>,
     notifications: Notifications,
-    faults: Vec<Fault>,
+    issues: Vec<ConfigIssue>,
 }
 
 impl Layers {
     fn new(command: &Command) -> Self {
         let run = command.find_subcommand(RUN).cloned().unwrap_or_default();
-        Self { run, settings: BTreeMap::new(), notifications: Notifications::default(), faults: Vec::new() }
+        Self { run, settings: BTreeMap::new(), notifications: Notifications::default(), issues: Vec::new() }
     }
 
-    fn lay_file(&mut self, path: &Path, bytes: &[u8]) {
-        let (settings, notifications, faults) = read_file(path, bytes);
+    fn add_file(&mut self, path: &Path, bytes: &[u8]) {
+        let (settings, notifications, issues) = read_file(path, bytes);
         self.notifications = notifications;
-        self.faults.extend(faults);
-        self.lay(settings);
+        self.issues.extend(issues);
+        self.add(settings);
     }
 
-    /// Lays settings on top of those that are there; one that its flag refuses becomes a fault, also if another layer is to
-    /// cover it.
-    fn lay(&mut self, settings: Vec<Setting>) {
+    /// Adds `settings`, which override the existing ones. A value that its flag rejects is recorded as an error, even
+    /// if a higher layer overrides it.
+    fn add(&mut self, settings: Vec<Setting>) {
         for setting in settings {
-            match refusal(&self.run, &setting.flag, &setting.value) {
-                Some(message) => self.faults.push(Fault { origin: setting.origin, message }),
+            match value_error(&self.run, &setting.flag, &setting.value) {
+                Some(message) => self.issues.push(ConfigIssue { origin: setting.origin, message }),
                 None => {
                     self.settings.insert(setting.flag.clone(), setting);
                 }
@@ -155,33 +159,33 @@ impl Layers {
         }
     }
 
-    /// Reads the command line on top of all layers.
+    /// Parses the command line with the settings as defaults, and checks for conflicts between flags.
     fn read(&mut self, command: Command, line: &[OsString]) -> Result<(Args, ArgMatches), LoadError> {
         let settings = &self.settings;
-        let command = command.mut_subcommand(RUN, |run| run.mut_args(|arg| over(arg, settings)));
+        let command = command.mut_subcommand(RUN, |run| run.mut_args(|arg| with_setting_as_default(arg, settings)));
         let matches = command.try_get_matches_from(line)?;
         let args = Args::from_arg_matches(&matches)?;
-        if let (Chosen::Run(run), Some(given)) = (&args.command, matches.subcommand_matches(RUN)) {
-            self.drop_covered(given);
+        if let (CliCommand::Run(run), Some(given)) = (&args.command, matches.subcommand_matches(RUN)) {
+            self.drop_overridden(given);
             let contradictions = [run.contradictions(), RunFlags::from_arg_matches(given)?.contradictions(run)];
-            self.faults.extend(faults_in(contradictions.concat(), &self.settings));
+            self.issues.extend(conflict_issues(contradictions.concat(), &self.settings));
         }
-        // What a file has wrong in the order of its lines.
-        self.faults.sort_by_key(|fault| fault.origin.line());
-        if self.faults.is_empty() { Ok((args, matches)) } else { Err(LoadError::Faults(self.faults.clone())) }
+        // Report the file's errors in the order of their lines.
+        self.issues.sort_by_key(|issue| issue.origin.line());
+        if self.issues.is_empty() { Ok((args, matches)) } else { Err(LoadError::Invalid(self.issues.clone())) }
     }
 
-    /// Drops the settings that do not count, since the command line has their flags: no contradiction is theirs.
-    fn drop_covered(&mut self, given: &ArgMatches) {
+    /// Drops the settings that the command line overrides, so that a conflict is not attributed to them.
+    fn drop_overridden(&mut self, given: &ArgMatches) {
         let run = &self.run;
         let source = |flag: &str| given.value_source(find(run, flag)?.get_id().as_str());
         self.settings.retain(|flag, _| source(flag) != Some(ValueSource::CommandLine));
     }
 
-    /// Each flag with its value and where that comes from.
+    /// The effective value of each flag, and its source.
     fn effective(&self, run: &ArgMatches) -> Vec<Flag> {
-        let of_process = ["help", "version"];
-        let args = self.run.get_arguments().filter(|arg| !of_process.contains(&arg.get_id().as_str()));
+        let not_settings = ["help", "version"];
+        let args = self.run.get_arguments().filter(|arg| !not_settings.contains(&arg.get_id().as_str()));
         let flag = |arg: &Arg| {
             let (id, name) = (arg.get_id().as_str(), arg.get_long()?.to_owned());
             let values = run.try_get_raw(id).ok().flatten().into_iter().flatten();
@@ -197,25 +201,26 @@ impl Layers {
     }
 }
 
-/// The contradictions, each where one of its flags is set below the command line, or else at its flags.
-fn faults_in(contradictions: Vec<Contradiction>, settings: &BTreeMap<String, Setting>) -> Vec<Fault> {
-    let fault = |Contradiction { flags, message }| {
+/// Turns conflicts between flags into errors. The origin of each is the first of its flags that is set in the file or
+/// the environment, or else the flags themselves.
+fn conflict_issues(contradictions: Vec<Contradiction>, settings: &BTreeMap<String, Setting>) -> Vec<ConfigIssue> {
+    let issue = |Contradiction { flags, message }| {
         let origin = flags.iter().find_map(|flag| Some(settings.get(*flag)?.origin.clone()));
-        Fault { origin: origin.unwrap_or_else(|| Origin::Flag(flags.join(", --"))), message }
+        ConfigIssue { origin: origin.unwrap_or_else(|| Origin::Flag(flags.join(", --"))), message }
     };
-    contradictions.into_iter().map(fault).collect()
+    contradictions.into_iter().map(issue).collect()
 }
 
-/// The flag, with the setting of a lower layer as its default.
-fn over(arg: Arg, settings: &BTreeMap<String, Setting>) -> Arg {
+/// Makes the flag's setting, if it has one, the flag's default value.
+fn with_setting_as_default(arg: Arg, settings: &BTreeMap<String, Setting>) -> Arg {
     match arg.get_long().and_then(|long| settings.get(long)) {
         Some(setting) => arg.default_value(clap::builder::OsStr::from(setting.value.clone())),
         None => arg,
     }
 }
 
-/// Why the flag refuses the value, in the flag's own words.
-pub(super) fn refusal(run: &Command, flag: &str, value: &OsStr) -> Option<String> {
+/// The flag's own error message for `value`, or `None` if the flag accepts the value.
+pub(super) fn value_error(run: &Command, flag: &str, value: &OsStr) -> Option<String> {
     find(run, flag)?;
     let mut given = OsString::from(format!("--{flag}="));
     given.push(value);

@@ -1,10 +1,15 @@
-//! How `run` is configured: a file below environment variables below flags, and the command `config` about the file.
+//! The configuration of `run`, and the `config` command, which prints and validates the configuration file.
 //!
-//! Invariants
-//! - A setting is parsed, defaulted and judged in one place: by its flag. File and environment give texts for flags, which
-//!   take the place of the flag's default; so what is on the command line goes first without a rule of its own.
-//! - A fault names where its text stands: file, line and field; variable; or flag.
-//! - All faults are told, not only the first.
+//! A setting can come from a flag, an environment variable or the file, in that order of precedence. Begin with `load`
+//! in `layers.rs`, which combines the three. `shape.rs` declares the fields of the file, `fields.rs` maps them to
+//! flags, and `read.rs` parses the file. Each value from the file or the environment becomes a `Setting`, and each
+//! error a `ConfigIssue`.
+//!
+//! Invariants:
+//! - Only the flag parses, defaults and validates a setting. The file and the environment supply text that replaces the
+//!   flag's default value, so the command line takes precedence without any extra logic.
+//! - An error names the origin of the value: the file, line and field, or the variable, or the flag.
+//! - All errors are reported, not only the first.
 
 mod environment;
 mod fields;
@@ -23,14 +28,14 @@ use anyhow::Context;
 use clap::{Args, Command, CommandFactory, Subcommand};
 
 pub(crate) use self::environment::Environment;
-use self::fields::{Place, default_of, find, places};
+use self::fields::{SchemaNode, default_of, find, schema_tree};
 pub(crate) use self::layers::{LoadError, Loaded, load};
 use self::notifications::Notifications;
-use self::read::Wrong;
+use self::read::FileError;
 use crate::file::read_regular;
 use crate::notify::NotificationConfig;
 
-/// Where the chart mounts the file.
+/// The path at which the Helm chart mounts the configuration file.
 pub(super) const IN_POD: &str = "/etc/cronjob-controller/config.yaml";
 
 /// Arguments of `config`.
@@ -62,7 +67,7 @@ pub enum ConfigCommand {
     },
 }
 
-/// A text for a flag, and where it stands.
+/// A value for a flag that comes from the file or from an environment variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Setting {
     flag: String,
@@ -70,19 +75,20 @@ struct Setting {
     origin: Origin,
 }
 
-/// Where a setting stands.
+/// Where a value was set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Origin {
-    /// In the file.
+    /// A field of the configuration file. `line` is 0 if it is unknown, and `field` is empty if the origin is the file
+    /// as a whole.
     File { path: PathBuf, line: u64, field: String },
-    /// In a variable.
+    /// The environment variable with this name.
     Environment(String),
-    /// On the command line, or nowhere.
+    /// The flag with this name, which was given on the command line or has its default value.
     Flag(String),
 }
 
 impl Origin {
-    /// The line in the file; what is in none comes last.
+    /// The line in the file, for sorting. Origins outside the file sort last.
     fn line(&self) -> u64 {
         if let Self::File { line, .. } = self { *line } else { u64::MAX }
     }
@@ -104,22 +110,22 @@ impl fmt::Display for Origin {
     }
 }
 
-/// Something wrong with the configuration.
+/// An error in the configuration, and where it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub(crate) struct ConfigIssue {
     origin: Origin,
     message: String,
 }
 
-impl Fault {
-    fn in_file(path: &Path, Wrong { line, field, message }: Wrong) -> Self {
+impl ConfigIssue {
+    fn in_file(path: &Path, FileError { line, field, message }: FileError) -> Self {
         Self { origin: Origin::File { path: path.to_owned(), line, field }, message }
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for ConfigIssue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // What stands in a file must not reach a terminal as an order to it.
+        // Escape control characters, so that text from the file cannot act as a terminal escape sequence.
         for c in format!("{}: {}", self.origin, self.message).chars() {
             if c.is_control() { c.escape_default().fmt(f)? } else { f.write_char(c)? }
         }
@@ -127,38 +133,40 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Does what the command says.
+/// Runs the `config` command.
 pub fn execute(args: &ConfigArgs) -> ExitCode {
     match &args.command {
         ConfigCommand::PrintDefaults => print(&defaults(&run_command())),
         ConfigCommand::PrintSchema => print(&format!("{:#}\n", fields::schema(&run_command()))),
-        ConfigCommand::Validate { file } => validate(file).unwrap_or_else(|error| error.tell()),
+        ConfigCommand::Validate { file } => validate(file).unwrap_or_else(|error| error.report()),
     }
 }
 
 fn validate(path: &Path) -> Result<ExitCode, LoadError> {
-    let bytes = bytes_of(path).map_err(LoadError::Unreadable)?;
+    let bytes = read_bytes(path).map_err(LoadError::Unreadable)?;
     let notifications = layers::validate(path, &bytes)?;
     let unusable = notifications.locate(notifications.config.check_files());
     if unusable.is_empty() {
         return Ok(print(&format!("{} is valid\n", path.display())));
     }
-    unusable.into_iter().for_each(|wrong| super::terminal::error(Fault::in_file(path, wrong)));
+    unusable.into_iter().for_each(|error| super::terminal::error(ConfigIssue::in_file(path, error)));
     Ok(ExitCode::FAILURE)
 }
 
-/// The section `notifications` of a valid file.
+/// Reads the section `notifications` from the configuration file at `path`.
 pub(super) fn notifications(path: &Path) -> Result<NotificationConfig, LoadError> {
-    notifications_in(path, &bytes_of(path).map_err(LoadError::Unreadable)?)
+    notifications_in(path, &read_bytes(path).map_err(LoadError::Unreadable)?)
 }
 
-/// As [`notifications()`]; `path` only names the bytes. Flags may complete the file, so only its fields are checked.
+/// Like [`notifications()`], for the contents of a file; `path` is only used in errors.
+///
+/// Only the structure of the file is checked. Conflicts between its settings are not, because flags may resolve them.
 pub(super) fn notifications_in(path: &Path, bytes: &[u8]) -> Result<NotificationConfig, LoadError> {
-    let (_, notifications, faults) = read_file(path, bytes);
-    if faults.is_empty() { Ok(notifications.config) } else { Err(LoadError::Faults(faults)) }
+    let (_, notifications, issues) = read_file(path, bytes);
+    if issues.is_empty() { Ok(notifications.config) } else { Err(LoadError::Invalid(issues)) }
 }
 
-/// The command `run` as clap knows it.
+/// clap's definition of the command `run`.
 fn run_command() -> Command {
     super::Args::command().find_subcommand("run").cloned().unwrap_or_default()
 }
@@ -170,67 +178,69 @@ fn print(text: &str) -> ExitCode {
     }
 }
 
-/// All that is wrong with a configuration file of these bytes, a line each; `path` is what it is called.
+/// Validates the contents of a configuration file, and returns one line for each error. `path` is only used in those
+/// lines.
 ///
 /// # Errors
-/// The flags of this program contradict each other.
+/// clap rejects the resulting command line, which means that this program's flag definitions are inconsistent.
 pub fn check(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<String>> {
     match layers::validate(path, bytes) {
         Ok(_) => Ok(Vec::new()),
-        Err(LoadError::Faults(faults)) => Ok(faults.iter().map(ToString::to_string).collect()),
+        Err(LoadError::Invalid(issues)) => Ok(issues.iter().map(ToString::to_string).collect()),
         Err(error) => Err(error.into()),
     }
 }
 
-fn bytes_of(path: &Path) -> anyhow::Result<Vec<u8>> {
+fn read_bytes(path: &Path) -> anyhow::Result<Vec<u8>> {
     read_regular(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// What the file at `path` sets, and what is wrong with its shape.
-fn read_file(path: &Path, bytes: &[u8]) -> (Vec<Setting>, Notifications, Vec<Fault>) {
+/// Parses a configuration file. Returns its settings, its section `notifications`, and the errors in its structure.
+fn read_file(path: &Path, bytes: &[u8]) -> (Vec<Setting>, Notifications, Vec<ConfigIssue>) {
     let run = run_command();
-    let (found, notifications, wrong) =
-        read::read(bytes, &|flag, value| layers::refusal(&run, flag, value.as_ref()).is_none());
+    let (found, notifications, errors) =
+        read::read(bytes, &|flag, value| layers::value_error(&run, flag, value.as_ref()).is_none());
     let origin = |line, field| Origin::File { path: path.to_owned(), line, field };
     let settings = found.into_iter().map(|found| Setting {
         flag: found.flag,
         value: found.value.into(),
         origin: origin(found.line, found.field),
     });
-    (settings.collect(), notifications, wrong.into_iter().map(|wrong| Fault::in_file(path, wrong)).collect())
+    (settings.collect(), notifications, errors.into_iter().map(|error| ConfigIssue::in_file(path, error)).collect())
 }
 
-/// A file that sets every flag that has a default to it, and names the others.
+/// The output of `config print-defaults`: a file that sets each flag's default value, and lists the flags without one
+/// as comments.
 fn defaults(run: &Command) -> String {
     let mut out = String::from("# The default configuration of `cronjob-controller run`.\n");
-    write_defaults(&mut out, run, 0, &places());
+    write_defaults(&mut out, run, 0, &schema_tree());
     out
 }
 
-fn write_defaults(out: &mut String, run: &Command, depth: usize, place: &Place) {
-    let Place::Group(places) = place else { return };
+fn write_defaults(out: &mut String, run: &Command, depth: usize, node: &SchemaNode) {
+    let SchemaNode::Group(children) = node else { return };
     let indent = "  ".repeat(depth);
-    // Version and kind first, as in every object.
-    let (fixed, others): (Vec<_>, Vec<_>) = places.iter().partition(|(_, place)| matches!(place, Place::Fixed(_)));
-    for (name, place) in fixed.into_iter().chain(others) {
+    // `apiVersion` and `kind` come first, as in any Kubernetes object.
+    let (fixed, others): (Vec<_>, Vec<_>) = children.iter().partition(|(_, node)| matches!(node, SchemaNode::Fixed(_)));
+    for (name, node) in fixed.into_iter().chain(others) {
         // Writing to a String does not fail.
-        let _written = match place {
-            Place::Fixed(text) => writeln!(out, "{indent}{name}: {text}"),
-            Place::Group(_) => writeln!(out, "{indent}{name}:"),
-            Place::Notifications => {
+        let _written = match node {
+            SchemaNode::Fixed(text) => writeln!(out, "{indent}{name}: {text}"),
+            SchemaNode::Group(_) => writeln!(out, "{indent}{name}:"),
+            SchemaNode::Notifications => {
                 writeln!(out, "# Receivers and the heartbeat; see docs/guides/notifications.md\n# {name}:")
             }
-            Place::Field(field) => {
+            SchemaNode::Field(field) => {
                 let arg = find(run, &field.flag);
                 let help = arg.and_then(clap::Arg::get_help).map(ToString::to_string).unwrap_or_default();
-                let value = arg.and_then(default_of).map(|default| field.form.write(default));
+                let value = arg.and_then(default_of).map(|default| field.value_type.write(default));
                 match value {
                     Some(value) => writeln!(out, "{indent}# {help}\n{indent}{name}: {value}"),
                     None => writeln!(out, "{indent}# {help}\n{indent}# {name}:"),
                 }
             }
         };
-        write_defaults(out, run, depth + 1, place);
+        write_defaults(out, run, depth + 1, node);
     }
 }
 
@@ -243,8 +253,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("config.yaml");
         std::fs::write(&file, defaults(&run_command())).unwrap();
-        assert_eq!(check(&file, &bytes_of(&file).unwrap()).unwrap(), [""; 0]);
-        let (settings, ..) = read_file(&file, &bytes_of(&file).unwrap());
+        assert_eq!(check(&file, &read_bytes(&file).unwrap()).unwrap(), [""; 0]);
+        let (settings, ..) = read_file(&file, &read_bytes(&file).unwrap());
         let run = run_command();
         for setting in &settings {
             assert_eq!(default_of(find(&run, &setting.flag).unwrap()), setting.value.to_str(), "{}", setting.flag);
@@ -254,9 +264,9 @@ mod tests {
     }
 
     #[test]
-    fn what_a_fault_quotes_gives_no_orders_to_a_terminal() {
+    fn control_characters_in_an_error_are_escaped() {
         let origin = Origin::File { path: "a.yaml".into(), line: 1, field: "b\u{1b}[31m\n".to_owned() };
-        let fault = Fault { origin, message: "unrecognized: é\u{7}".to_owned() };
-        assert_eq!(fault.to_string(), "a.yaml:1: b\\u{1b}[31m\\n: unrecognized: é\\u{7}");
+        let issue = ConfigIssue { origin, message: "unrecognized: é\u{7}".to_owned() };
+        assert_eq!(issue.to_string(), "a.yaml:1: b\\u{1b}[31m\\n: unrecognized: é\\u{7}");
     }
 }

@@ -1,7 +1,7 @@
-//! The configuration file as a list of settings, each with its line, or as the list of all that is wrong with it.
+//! Parses the configuration file into the values for flags and the errors in its structure, each with its line.
 //!
-//! Invariant: this knows shapes (a field's name, whether it holds a text or a number) and never what a value means; that is
-//! the flag's to say.
+//! This file checks only the structure: the names of the fields and the YAML types of their values. Whether a value is
+//! valid is decided by the flag that the field sets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,46 +10,51 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::options::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 use serde_saphyr::{Spanned, UserMessageFormatter};
 
-use super::fields::{Field, Form, Place, places};
+use super::fields::{Field, SchemaNode, ValueType, schema_tree};
 use super::notifications::Notifications;
 
-/// Something wrong, at a line (from 1; 0 if it is the whole file) and a field (empty if it is none).
+/// An error in the file. `line` counts from 1, and is 0 if the error has no line. `field` is the path of the field, and
+/// is empty if the error concerns no field.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wrong {
+pub(super) struct FileError {
     pub(super) line: u64,
     pub(super) field: String,
     pub(super) message: String,
 }
 
-/// The value of a field, as its flag would be given.
+/// The value of a field, converted to the text that its flag would get on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct FieldValue {
     pub(super) line: u64,
     pub(super) field: String,
     pub(super) flag: String,
     pub(super) value: String,
 }
 
-/// Reads what a file holds. What it says is returned also when something else in it is wrong.
-/// `accepts` says whether a flag takes a value, for hints.
-pub(super) fn read(bytes: &[u8], accepts: &dyn Fn(&str, &str) -> bool) -> (Vec<Found>, Notifications, Vec<Wrong>) {
-    let mut reading =
-        Reading { found: Vec::new(), notifications: Notifications::default(), wrong: Vec::new(), accepts };
+/// Parses the contents of a file. The valid fields are returned even if other fields have errors.
+///
+/// `accepts(flag, value)` returns whether a flag accepts a value. It is used only for the hints in error messages.
+pub(super) fn read(
+    bytes: &[u8],
+    accepts: &dyn Fn(&str, &str) -> bool,
+) -> (Vec<FieldValue>, Notifications, Vec<FileError>) {
+    let mut reader =
+        FileReader { found: Vec::new(), notifications: Notifications::default(), errors: Vec::new(), accepts };
     match str::from_utf8(bytes) {
-        Ok(text) => reading.document(text),
+        Ok(text) => reader.document(text),
         Err(error) => {
             let before = bytes.iter().take(error.valid_up_to()).filter(|byte| **byte == b'\n').count();
-            reading.wrong(before as u64 + 1, "", "not valid UTF-8".to_owned());
+            reader.add_error(before as u64 + 1, "", "not valid UTF-8".to_owned());
         }
     }
-    (reading.found, reading.notifications, reading.wrong)
+    (reader.found, reader.notifications, reader.errors)
 }
 
-/// Any YAML; scalars as text.
+/// Any YAML value. Numbers are kept as text.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Node {
     Null,
-    Switch(bool),
+    Bool(bool),
     Number(String),
     Text(String),
     List(Vec<Spanned<Node>>),
@@ -59,19 +64,20 @@ pub(super) enum Node {
 type Entries = Vec<(Spanned<Node>, Spanned<Node>)>;
 
 impl Node {
-    /// The name that this is, as a key.
+    /// The field name that this node stands for as a map key, or `None` if it cannot be a key.
     pub(super) fn name(&self) -> Option<String> {
         match self {
-            Self::Switch(on) => Some(on.to_string()),
+            Self::Bool(on) => Some(on.to_string()),
             Self::Number(text) | Self::Text(text) => Some(text.clone()),
             Self::Null | Self::List(_) | Self::Map(_) => None,
         }
     }
 
-    fn told(&self) -> &'static str {
+    /// The node's type, as error messages name it.
+    fn type_name(&self) -> &'static str {
         match self {
             Self::Null => "nothing",
-            Self::Switch(_) => "true or false",
+            Self::Bool(_) => "true or false",
             Self::Number(_) => "a number",
             Self::Text(_) => "a string",
             Self::List(_) => "a list",
@@ -80,140 +86,144 @@ impl Node {
     }
 }
 
-struct Reading<'a> {
-    found: Vec<Found>,
+/// Walks the YAML tree along with the schema, and collects the results.
+struct FileReader<'a> {
+    found: Vec<FieldValue>,
     notifications: Notifications,
-    wrong: Vec<Wrong>,
+    errors: Vec<FileError>,
     accepts: &'a dyn Fn(&str, &str) -> bool,
 }
 
-impl Reading<'_> {
-    fn wrong(&mut self, line: u64, field: &str, message: String) {
-        self.wrong.push(Wrong { line, field: field.to_owned(), message });
+impl FileReader<'_> {
+    fn add_error(&mut self, line: u64, field: &str, message: String) {
+        self.errors.push(FileError { line, field: field.to_owned(), message });
     }
 
     fn document(&mut self, text: &str) {
-        // As in YAML 1.2, `no` and `on` are texts: a namespace may be called so. What stands twice and what is no finite
-        // number comes through, since the field is known here only.
+        // As in YAML 1.2, `no` and `on` are strings, because a namespace may have such a name. Duplicate keys and
+        // non-finite numbers are passed through, so that their errors can name the field.
         let options = serde_saphyr::options! {
             strict_booleans: true,
             duplicate_keys: DuplicateKeyPolicy::PassThrough,
             non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
         };
         match serde_saphyr::from_str_with_options::<Spanned<Node>>(text, options) {
-            Ok(root) => self.visit("", &root, &places()),
+            Ok(root) => self.visit("", &root, &schema_tree()),
             Err(error) => {
                 let line = error.location().map_or(0, |location| location.line());
-                self.wrong(line, "", told(error.without_snippet()));
+                self.add_error(line, "", parse_error_message(error.without_snippet()));
             }
         }
     }
 
-    fn visit(&mut self, path: &str, node: &Spanned<Node>, place: &Place) {
-        match (place, &node.value) {
-            (Place::Fixed(text), Node::Text(found)) if found == text => {}
-            (Place::Fixed(text), _) => self.wrong(node.referenced.line(), path, format!("must be {text}")),
+    fn visit(&mut self, path: &str, node: &Spanned<Node>, schema: &SchemaNode) {
+        match (schema, &node.value) {
+            (SchemaNode::Fixed(text), Node::Text(found)) if found == text => {}
+            (SchemaNode::Fixed(text), _) => self.add_error(node.referenced.line(), path, format!("must be {text}")),
             (_, Node::Null) if !path.is_empty() => {}
-            (Place::Notifications, _) => self.notifications = Notifications::read(path, node, &mut self.wrong),
-            (Place::Field(field), _) => self.field(path, node, field),
-            (Place::Group(places), Node::Map(entries)) => self.group(path, entries, places),
-            (Place::Group(places), other) => {
-                let expected = names(places);
-                self.wrong(
+            (SchemaNode::Notifications, _) => self.notifications = Notifications::read(path, node, &mut self.errors),
+            (SchemaNode::Field(field), _) => self.field(path, node, field),
+            (SchemaNode::Group(children), Node::Map(entries)) => self.group(path, entries, children),
+            (SchemaNode::Group(children), other) => {
+                let expected = names(children);
+                self.add_error(
                     node.referenced.line(),
                     path,
-                    format!("expected the fields {expected}, found {}", other.told()),
+                    format!("expected the fields {expected}, found {}", other.type_name()),
                 );
             }
         }
     }
 
-    fn group(&mut self, path: &str, entries: &[(Spanned<Node>, Spanned<Node>)], places: &[(String, Place)]) {
+    fn group(&mut self, path: &str, entries: &[(Spanned<Node>, Spanned<Node>)], children: &[(String, SchemaNode)]) {
         let mut lines = BTreeMap::new();
         for (key, node) in entries {
             let line = key.referenced.line();
             let Some(name) = key.value.name() else {
-                self.wrong(line, path, format!("a field name must be a string, found {}", key.value.told()));
+                self.add_error(line, path, format!("a field name must be a string, found {}", key.value.type_name()));
                 continue;
             };
-            let path = below(path, &name);
-            let known = places.iter().find(|(known, _)| *known == name);
+            let path = child_path(path, &name);
+            let known = children.iter().find(|(known, _)| *known == name);
             match (lines.get(&name), known) {
-                (Some(first), _) => self.wrong(line, &path, format!("duplicate field, first set in line {first}")),
-                (None, Some((_, place))) => self.visit(&path, node, place),
+                (Some(first), _) => self.add_error(line, &path, format!("duplicate field, first set in line {first}")),
+                (None, Some((_, schema))) => self.visit(&path, node, schema),
                 (None, None) => {
-                    self.wrong(line, &path, format!("unknown field; the fields here are {}", names(places)));
+                    self.add_error(line, &path, format!("unknown field; the fields here are {}", names(children)));
                 }
             }
             lines.entry(name).or_insert(line);
         }
-        for (name, place) in places {
-            if let (Place::Fixed(text), false) = (place, lines.contains_key(name)) {
-                self.wrong(0, &below(path, name), format!("missing: must be {text}"));
+        for (name, schema) in children {
+            if let (SchemaNode::Fixed(text), false) = (schema, lines.contains_key(name)) {
+                self.add_error(0, &child_path(path, name), format!("missing: must be {text}"));
             }
         }
     }
 
     fn field(&mut self, path: &str, node: &Spanned<Node>, field: &Field) {
         let line = node.referenced.line();
-        match text(&node.value, field.form) {
+        match text(&node.value, field.value_type) {
             Ok(value) => {
                 let (field, flag) = (path.to_owned(), field.flag.clone());
-                self.found.push(Found { line, field, flag, value });
+                self.found.push(FieldValue { line, field, flag, value });
             }
             Err(message) => {
                 let hint = self.hint(&node.value, field).unwrap_or_default();
-                self.wrong(line, path, message + &hint);
+                self.add_error(line, path, message + &hint);
             }
         }
     }
 
-    /// How to write a number where a text is expected: in quotes, with a unit if it needs one; only what the flag then takes.
+    /// For a number in a string field, suggests how to write it: in quotes, and with the unit `s` if it needs one. It
+    /// suggests only a value that the flag accepts.
     fn hint(&self, node: &Node, field: &Field) -> Option<String> {
-        let (Form::Text, Node::Number(number)) = (field.form, node) else { return None };
-        let taken =
+        let (ValueType::Text, Node::Number(number)) = (field.value_type, node) else { return None };
+        let accepted =
             [number.clone(), format!("{number}s")].into_iter().find(|text| (self.accepts)(&field.flag, text))?;
-        Some(format!("; write \"{taken}\""))
+        Some(format!("; write \"{accepted}\""))
     }
 }
 
-/// The text of the flag that a value stands for.
-fn text(node: &Node, form: Form) -> Result<String, String> {
-    match (form, node) {
-        (Form::Switch, Node::Switch(on)) => Ok(on.to_string()),
-        (Form::Number | Form::Whole, Node::Number(text)) if !is_finite(text) => {
+/// Converts the value of a field to the text of its flag, or returns an error if it has the wrong type.
+fn text(node: &Node, value_type: ValueType) -> Result<String, String> {
+    match (value_type, node) {
+        (ValueType::Bool, Node::Bool(value)) => Ok(value.to_string()),
+        (ValueType::Number | ValueType::Integer, Node::Number(text)) if !is_finite(text) => {
             Err(format!("expected a finite number, found {text}"))
         }
-        (Form::Whole, Node::Number(text)) if text.contains('.') => {
+        (ValueType::Integer, Node::Number(text)) if text.contains('.') => {
             Err(format!("expected a whole number, found {text}"))
         }
-        (Form::Number | Form::Whole, Node::Number(text)) | (Form::Text, Node::Text(text)) => Ok(text.clone()),
-        (Form::List, Node::List(items)) => {
-            let texts: Result<Vec<_>, _> = items.iter().map(|item| text(&item.value, Form::Text)).collect();
+        (ValueType::Number | ValueType::Integer, Node::Number(text)) | (ValueType::Text, Node::Text(text)) => {
+            Ok(text.clone())
+        }
+        (ValueType::List, Node::List(items)) => {
+            let texts: Result<Vec<_>, _> = items.iter().map(|item| text(&item.value, ValueType::Text)).collect();
             Ok(texts.map_err(|error| format!("in the list, {error}"))?.join(","))
         }
-        (Form::Switches, Node::Map(entries)) => {
-            let mut switches = BTreeMap::new();
+        (ValueType::BoolMap, Node::Map(entries)) => {
+            let mut pairs = BTreeMap::new();
             for (key, node) in entries {
-                let told = || format!("a name must be a string, found {}", key.value.told());
-                let name = key.value.name().ok_or_else(told)?;
-                let on = text(&node.value, Form::Switch).map_err(|error| format!("{name}: {error}"))?;
-                if switches.insert(name.clone(), on).is_some() {
+                let invalid_name = || format!("a name must be a string, found {}", key.value.type_name());
+                let name = key.value.name().ok_or_else(invalid_name)?;
+                let value = text(&node.value, ValueType::Bool).map_err(|error| format!("{name}: {error}"))?;
+                if pairs.insert(name.clone(), value).is_some() {
                     return Err(format!("{name}: duplicate key"));
                 }
             }
-            Ok(switches.iter().map(|(name, on)| format!("{name}={on}")).collect::<Vec<_>>().join(","))
+            Ok(pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(","))
         }
-        (form, node) => {
-            let expected = match form {
-                Form::Switch => "true or false",
-                Form::Whole => "a whole number",
-                Form::Number => "a number",
-                Form::Text => "a string",
-                Form::List => "a list of strings",
-                Form::Switches => "a map of names to true or false",
+        (value_type, node) => {
+            let expected = match value_type {
+                ValueType::Bool => "true or false",
+                ValueType::Integer => "a whole number",
+                ValueType::Number => "a number",
+                ValueType::Text => "a string",
+                ValueType::List => "a list of strings",
+                ValueType::BoolMap => "a map of names to true or false",
             };
-            Err(format!("expected {expected}, found {}", node.told()))
+            Err(format!("expected {expected}, found {}", node.type_name()))
         }
     }
 }
@@ -222,8 +232,8 @@ fn is_finite(number: &str) -> bool {
     number.parse::<f64>().is_ok_and(f64::is_finite)
 }
 
-/// An error of the reader without what it says to programmers.
-fn told(error: &serde_saphyr::Error) -> String {
+/// The message for a YAML parse error, without the parser's advice for programmers.
+fn parse_error_message(error: &serde_saphyr::Error) -> String {
     match error {
         serde_saphyr::Error::MultipleDocuments { .. } => "expected one document, found a second".to_owned(),
         serde_saphyr::Error::InvalidScalar { .. } => "not YAML: a value does not match its tag".to_owned(),
@@ -231,12 +241,12 @@ fn told(error: &serde_saphyr::Error) -> String {
     }
 }
 
-fn below(path: &str, name: &str) -> String {
+fn child_path(path: &str, name: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }
 
-fn names(places: &[(String, Place)]) -> String {
-    places.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+fn names(children: &[(String, SchemaNode)]) -> String {
+    children.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 impl<'de> Deserialize<'de> for Node {
@@ -255,7 +265,7 @@ impl<'de> Visitor<'de> for AnyNode {
     }
 
     fn visit_bool<E>(self, on: bool) -> Result<Node, E> {
-        Ok(Node::Switch(on))
+        Ok(Node::Bool(on))
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Node, E> {
@@ -309,7 +319,8 @@ mod tests {
 
     const HEAD: &str = "apiVersion: cronjob-controller.config/v1alpha1\nkind: ControllerConfiguration\n";
 
-    /// As the flags: a level is a word, a duration has a unit, a name may be a number.
+    /// Imitates the real flags: the lease duration needs a unit, the Lease's name may be any text, and all other flags
+    /// reject numbers.
     fn accepts(flag: &str, value: &str) -> bool {
         match flag {
             "leader-elect-lease-duration" => value.ends_with('s'),
@@ -318,15 +329,17 @@ mod tests {
         }
     }
 
+    /// The line, `flag=value` and field path of each value in a valid file with this body.
     fn found(body: &str) -> Vec<(u64, String, String)> {
-        let (found, _, wrong) = read(format!("{HEAD}{body}").as_bytes(), &accepts);
-        assert_eq!(wrong, []);
+        let (found, _, errors) = read(format!("{HEAD}{body}").as_bytes(), &accepts);
+        assert_eq!(errors, []);
         found.into_iter().map(|found| (found.line, format!("{}={}", found.flag, found.value), found.field)).collect()
     }
 
-    fn wrong(text: &str) -> Vec<String> {
-        let (.., wrong) = read(text.as_bytes(), &accepts);
-        wrong.iter().map(|Wrong { line, field, message }| format!("{line} {field}: {message}")).collect()
+    /// The errors in a file with this text, as `LINE FIELD: MESSAGE`.
+    fn errors_in(text: &str) -> Vec<String> {
+        let (.., errors) = read(text.as_bytes(), &accepts);
+        errors.iter().map(|FileError { line, field, message }| format!("{line} {field}: {message}")).collect()
     }
 
     #[test]
@@ -345,26 +358,26 @@ mod tests {
     }
 
     #[test]
-    fn a_word_is_a_text_also_where_older_yaml_took_it_for_a_switch() {
+    fn yaml_1_1_booleans_such_as_on_and_yes_are_strings() {
         let set = found("leaderElection: {resourceNamespace: on}\n");
         assert_eq!(set[0].1, "leader-elect-resource-namespace=on");
-        let told = wrong(&format!("{HEAD}metrics: {{secure: yes}}\n"));
-        assert_eq!(told, ["3 metrics.secure: expected true or false, found a string"]);
+        let errors = errors_in(&format!("{HEAD}metrics: {{secure: yes}}\n"));
+        assert_eq!(errors, ["3 metrics.secure: expected true or false, found a string"]);
     }
 
     #[test]
-    fn what_is_null_is_not_set() {
+    fn a_null_field_is_not_set() {
         assert_eq!(found("metrics:\nlogging:\n  level:\n  format: ~\n"), []);
     }
 
     #[test]
-    fn every_fault_of_the_shape_is_told_with_its_line_and_field() {
+    fn every_structural_error_is_reported_with_its_line_and_field() {
         let text = format!(
             "{HEAD}metrics:\n  bindAdress: x\n  secure: maybe\nhealth: 5\nlogging:\n  level: 3\ncontrollers:\n  enabled: \"*\"\n\
              featureGates:\n  A: 1\nleader: {{}}\n"
         );
         assert_eq!(
-            wrong(&text),
+            errors_in(&text),
             [
                 "4 metrics.bindAdress: unknown field; the fields here are bindAddress, perCronJob, perCronJobLimit, secure, tlsCertFile, tlsPrivateKeyFile",
                 "5 metrics.secure: expected true or false, found a string",
@@ -376,18 +389,18 @@ mod tests {
             .into_iter()
             .map(str::to_owned)
             .chain([format!("13 leader: unknown field; the fields here are {}", {
-                let Place::Group(places) = places() else { panic!() };
-                names(&places)
+                let SchemaNode::Group(children) = schema_tree() else { panic!() };
+                names(&children)
             })])
             .collect::<Vec<_>>()
         );
     }
 
     #[test]
-    fn a_number_where_a_text_is_expected_is_told_how_to_be_written_so_that_it_is_taken() {
-        let told = wrong(&format!("{HEAD}leaderElection: {{leaseDuration: 15, resourceName: 7}}\n"));
+    fn a_number_in_a_string_field_gets_a_hint_that_the_flag_accepts() {
+        let errors = errors_in(&format!("{HEAD}leaderElection: {{leaseDuration: 15, resourceName: 7}}\n"));
         assert_eq!(
-            told,
+            errors,
             [
                 "3 leaderElection.leaseDuration: expected a string, found a number; write \"15s\"",
                 "3 leaderElection.resourceName: expected a string, found a number; write \"7\"",
@@ -396,56 +409,56 @@ mod tests {
     }
 
     #[test]
-    fn the_version_and_the_kind_must_be_ours() {
+    fn api_version_and_kind_must_match() {
         assert_eq!(
-            wrong("apiVersion: cronjob-controller.config/v9\n"),
+            errors_in("apiVersion: cronjob-controller.config/v9\n"),
             [
                 "1 apiVersion: must be cronjob-controller.config/v1alpha1",
                 "0 kind: missing: must be ControllerConfiguration"
             ]
         );
-        assert_eq!(wrong("").len(), 1);
-        assert_eq!(wrong("- a\n").len(), 1);
+        assert_eq!(errors_in("").len(), 1);
+        assert_eq!(errors_in("- a\n").len(), 1);
     }
 
     #[test]
-    fn what_is_no_yaml_or_says_a_thing_twice_is_told_with_its_line() {
-        let broken = wrong(&format!("{HEAD}metrics: [\n"));
+    fn invalid_yaml_and_duplicates_are_reported_with_their_line() {
+        let broken = errors_in(&format!("{HEAD}metrics: [\n"));
         assert!(broken.len() == 1 && broken[0].contains(": not YAML: "), "{broken:?}");
-        let twice = wrong(&format!("{HEAD}metrics:\n  secure: true\n  secure: false\n"));
+        let twice = errors_in(&format!("{HEAD}metrics:\n  secure: true\n  secure: false\n"));
         assert_eq!(twice, ["5 metrics.secure: duplicate field, first set in line 4"]);
-        let twice = wrong(&format!("{HEAD}featureGates: {{A: true, A: true}}\n"));
+        let twice = errors_in(&format!("{HEAD}featureGates: {{A: true, A: true}}\n"));
         assert_eq!(twice, ["3 featureGates: A: duplicate key"]);
-        let two = wrong(&format!("{HEAD}---\n{HEAD}"));
+        let two = errors_in(&format!("{HEAD}---\n{HEAD}"));
         assert_eq!(two, ["4 : expected one document, found a second"]);
     }
 
     #[test]
-    fn what_is_no_number_of_the_kind_is_told_with_its_field() {
-        for (text, told) in [("1e400", "inf"), (".inf", "inf"), ("-.inf", "-inf"), (".nan", "NaN")] {
-            let found = wrong(&format!("{HEAD}clientConnection: {{qps: {text}}}\n"));
-            assert_eq!(found, [format!("3 clientConnection.qps: expected a finite number, found {told}")]);
+    fn an_invalid_number_is_reported_with_its_field() {
+        for (text, shown) in [("1e400", "inf"), (".inf", "inf"), ("-.inf", "-inf"), (".nan", "NaN")] {
+            let errors = errors_in(&format!("{HEAD}clientConnection: {{qps: {text}}}\n"));
+            assert_eq!(errors, [format!("3 clientConnection.qps: expected a finite number, found {shown}")]);
         }
-        let found = wrong(&format!("{HEAD}clientConnection: {{burst: 1.5}}\n"));
-        assert_eq!(found, ["3 clientConnection.burst: expected a whole number, found 1.5"]);
+        let errors = errors_in(&format!("{HEAD}clientConnection: {{burst: 1.5}}\n"));
+        assert_eq!(errors, ["3 clientConnection.burst: expected a whole number, found 1.5"]);
     }
 
     #[test]
-    fn nothing_is_told_in_the_words_of_the_reader() {
+    fn errors_do_not_expose_the_internals_of_the_yaml_parser() {
         for body in
             ["~: b\n", "? [a]\n: b\n", "featureGates: {~: true}\n", "health: {bindAddress: !!int xx}\n", "a: *b\n"]
         {
-            let found = wrong(&format!("{HEAD}{body}"));
-            assert!(found.len() == 1 && found[0].starts_with('3'), "{found:?}");
+            let errors = errors_in(&format!("{HEAD}{body}"));
+            assert!(errors.len() == 1 && errors[0].starts_with('3'), "{errors:?}");
             for word in ["Option", "Policy", "from_str", "u64", "deserialize"] {
-                assert!(!found[0].contains(word), "{found:?}");
+                assert!(!errors[0].contains(word), "{errors:?}");
             }
         }
     }
 
     #[test]
-    fn bytes_that_are_no_text_are_told_with_their_line() {
-        let (.., wrong) = read(&[HEAD.as_bytes(), b"metrics: \xff\n"].concat(), &accepts);
-        assert_eq!(wrong, [Wrong { line: 3, field: String::new(), message: "not valid UTF-8".to_owned() }]);
+    fn invalid_utf8_is_reported_with_its_line() {
+        let (.., errors) = read(&[HEAD.as_bytes(), b"metrics: \xff\n"].concat(), &accepts);
+        assert_eq!(errors, [FileError { line: 3, field: String::new(), message: "not valid UTF-8".to_owned() }]);
     }
 }

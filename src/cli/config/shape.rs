@@ -1,10 +1,12 @@
-//! The shape of the configuration file: which fields there are, of which type, and which flag each one sets (`x-flag`).
+//! The structure of the configuration file of `run`: its fields, their types, and the flag that each one sets
+//! (`x-flag`). These types are never instantiated; only their JSON Schema is used.
 //!
-//! Invariants
-//! - Nothing here has a default, a range or an explanation: those are the flag's, and the schema takes them from there.
-//! - Each flag of `run` but `--config` has one field; a test compares them.
-//! - `notifications` has no flags, and is read into its type.
-//! - What is absent or null is not set.
+//! Invariants:
+//! - No field has a default value, a range or a description here. Those belong to the flag, and `fields.rs` adds the
+//!   default and the description to the schema.
+//! - Each flag of `run` except `--config` has exactly one field. A test checks this.
+//! - `notifications` has no flags, and is deserialized directly into its type.
+//! - A field that is absent or null is not set.
 
 #![expect(dead_code, reason = "these types are read as a schema; values go from the file straight to the flags")]
 

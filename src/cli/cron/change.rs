@@ -1,4 +1,5 @@
-//! `trigger`, `backfill`, `pause` and `resume`.
+//! The commands that change CronJobs: `trigger`, `backfill`, `pause` and `resume`. This file has their flags and
+//! applies them to each selected CronJob. Their logic is in the `actions` module.
 
 use std::time::Duration;
 
@@ -12,17 +13,17 @@ use tokio::sync::OnceCell;
 use super::logs::Printer;
 use super::session::{CommonArgs, Session};
 use super::when::{Direction, When};
-use crate::actions::{self, Requested, Target};
+use crate::actions::{self, RunParameters, Target};
 use crate::cli::connection::{Targets, WriteArgs};
-use crate::cli::process::any_seed;
+use crate::cli::process::random_seed;
 use crate::cli::values::parse_positive_duration;
 use crate::cli::{terminal, with_causes};
-use crate::client::{Report, Selection};
+use crate::client::{CommandReporter, Selection};
 use crate::model::JobObject;
 use crate::query::follow::Reader;
 use crate::query::logs::Containers;
 
-/// The CronJobs that are changed at once.
+/// The number of CronJobs that are changed concurrently.
 const CONCURRENCY: usize = 32;
 
 #[derive(Debug, Args)]
@@ -113,10 +114,11 @@ impl RequestArgs {
         Selection::Names(vec![self.name.clone()])
     }
 
-    fn requested(&self) -> Requested {
-        Requested { force: self.force, env: self.env.iter().cloned().collect() }
+    fn parameters(&self) -> RunParameters {
+        RunParameters { force: self.force, env: self.env.iter().cloned().collect() }
     }
 
+    /// With `--wait`, awaits `end` for at most `--timeout`. Otherwise it returns at once.
     async fn wait(&self, end: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
         if !self.wait {
             return Ok(());
@@ -127,7 +129,8 @@ impl RequestArgs {
 }
 
 impl ChangeArgs {
-    /// A failure on one CronJob does not stop the others.
+    /// Connects to the cluster and runs `action` on each selected CronJob. A failure on one CronJob does not stop the
+    /// others.
     async fn apply(
         self,
         selection: Selection,
@@ -135,12 +138,13 @@ impl ChangeArgs {
     ) -> anyhow::Result<()> {
         let session = &self.common.connect(Some(&self.write)).await?;
         let Session { client, report, as_of, .. } = session;
-        let (subjects, token) = (session.subjects(&selection).await?, &format!("{:010x}", any_seed() & 0xff_ffff_ffff));
-        ensure!(!subjects.is_empty(), "no CronJob in {} matches", session.scope);
-        let (is_single, has_no_lease) = (subjects.len() == 1, &OnceCell::new());
-        let results = stream::iter(subjects).map(async |subject| {
-            let mut target = Target { client, report, subject, as_of: *as_of, token, has_no_lease };
-            action(session, &mut target).await.with_context(|| target.subject.cronjob.to_string())
+        let (snapshots, token) =
+            (session.snapshots(&selection).await?, &format!("{:010x}", random_seed() & 0xff_ffff_ffff));
+        ensure!(!snapshots.is_empty(), "no CronJob in {} matches", session.scope);
+        let (is_single, has_no_lease) = (snapshots.len() == 1, &OnceCell::new());
+        let results = stream::iter(snapshots).map(async |snapshot| {
+            let mut target = Target { client, report, snapshot, as_of: *as_of, token, has_no_lease };
+            action(session, &mut target).await.with_context(|| target.snapshot.cronjob.to_string())
         });
         let mut results = results.buffer_unordered(CONCURRENCY);
         while let Some(result) = results.next().await {
@@ -155,7 +159,7 @@ impl ChangeArgs {
 
 pub(super) async fn trigger(TriggerArgs { request, direct, logs, change }: TriggerArgs) -> anyhow::Result<()> {
     let action = async |_: &Session, target: &mut Target<'_>| {
-        let job = actions::trigger(target, &request.requested(), direct).await?;
+        let job = actions::trigger(target, &request.parameters(), direct).await?;
         let end = async {
             if target.is_dry_run() {
                 return Ok(());
@@ -170,9 +174,10 @@ pub(super) async fn trigger(TriggerArgs { request, direct, logs, change }: Trigg
     change.apply(request.selection(), action).await
 }
 
-/// Only the run decides the exit code, so a log that cannot be read is a warning.
+/// Streams the logs of the Job for `trigger --logs`. Only the run's outcome decides the exit code, so a log that cannot
+/// be read is a warning.
 async fn stream_logs(target: &Target<'_>, job: &str) {
-    let (client, cronjob, warn) = (target.client, &*target.subject.cronjob, |text| target.report.warning(text));
+    let (client, cronjob, warn) = (target.client, &*target.snapshot.cronjob, |text| target.report.warning(text));
     let (options, sink) =
         (LogParams { follow: true, ..LogParams::default() }, &Printer { is_raw: false, on_error: &warn });
     let follow = async {
@@ -186,10 +191,10 @@ async fn stream_logs(target: &Target<'_>, job: &str) {
 
 pub(super) async fn backfill(BackfillArgs { from, to, request, change }: BackfillArgs) -> anyhow::Result<()> {
     let action = async |session: &Session, target: &mut Target<'_>| {
-        let zone = session.zone(&target.subject);
+        let zone = session.zone(&target.snapshot);
         let [(from, _), (_, to)] = [from, to].map(|when| when.period(session.as_of.now, zone, Direction::Past));
         ensure!(from <= to.min(session.as_of.now), "--from must be in the past, and not after --to");
-        actions::backfill(target, (from, to), &request.requested()).await?;
+        actions::backfill(target, (from, to), &request.parameters()).await?;
         request.wait(actions::wait(target, None, None)).await
     };
     change.apply(request.selection(), action).await
@@ -199,7 +204,7 @@ pub(super) async fn pause(PauseArgs { targets, until, change }: PauseArgs) -> an
     let selection = targets.selection();
     let is_named = matches!(selection, Selection::Names(_));
     let action = async |session: &Session, target: &mut Target<'_>| match until
-        .map(|until| until.period(session.as_of.now, session.zone(&target.subject), Direction::Future))
+        .map(|until| until.period(session.as_of.now, session.zone(&target.snapshot), Direction::Future))
     {
         Some((until, _)) => actions::pause_until(target, until, is_named).await,
         None => actions::suspend(target).await,

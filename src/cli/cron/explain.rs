@@ -1,4 +1,5 @@
-//! `explain`.
+//! `explain`: prints the health of one CronJob, what happened to one of its runs and why, and what to do about it. The
+//! `query` module builds the [`Explanation`]; this file formats it.
 
 use clap::Args;
 
@@ -7,7 +8,7 @@ use super::session::CommonArgs;
 use super::when::{Direction, When};
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal::{self, TableCell};
-use crate::query::{Advice, Evidence, Explanation, Outcome, Run, Source, text};
+use crate::query::{Advice, Evidence, Explanation, Run, RunOutcome, RunSource, text};
 
 #[derive(Debug, Args)]
 #[command(
@@ -31,19 +32,20 @@ pub(in crate::cli) struct ExplainArgs {
 
 pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let session = args.common.connect(None).await?;
-    let mut subject = session.subject(args.name).await?;
-    session.check_leader(&args.lease, std::slice::from_mut(&mut subject)).await?;
-    let (client, zone, now) = (&session.client, session.zone(&subject), session.as_of.now);
+    let mut snapshot = session.snapshot(args.name).await?;
+    session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
+    let (client, zone, now) = (&session.client, session.zone(&snapshot), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
-    let mut evidence = Evidence::read(client, &subject).await;
-    evidence.find_outdated_jobs(client, &subject, now).await;
-    // The first explanation shows which logs are needed.
-    let first = subject.explain_within(session.as_of, period, &evidence);
+    let mut evidence = Evidence::read(client, &snapshot).await;
+    evidence.find_outdated_jobs(client, &snapshot, now).await;
+    // Explain twice: the first explanation determines the runs whose logs are needed, and the second includes those
+    // logs.
+    let first = snapshot.explain_within(session.as_of, period, &evidence);
     let runs: Vec<&Run> = [&first.run, &first.active, &first.last_problem].into_iter().flatten().collect();
-    evidence.read_logs(client, &subject, &runs, now).await;
-    let mut explanation = subject.explain_within(session.as_of, period, &evidence).with_invocation(&client.invocation);
-    let linked = explanation.active.as_ref().or(explanation.subject());
-    explanation.links = session.links(&args.lease, &subject, linked).await;
+    evidence.read_logs(client, &snapshot, &runs, now).await;
+    let mut explanation = snapshot.explain_within(session.as_of, period, &evidence).with_invocation(&client.invocation);
+    let linked = explanation.active.as_ref().or(explanation.advised_run());
+    explanation.links = session.links(&args.lease, &snapshot, linked).await;
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }
@@ -57,11 +59,13 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
         None => time(run.scheduled_time),
     };
     let mut fields = Fields::default();
-    fields.add("CronJob", [format!("{} ({})", subject.cronjob.key, summary.api_version)]);
+    fields.add("CronJob", [format!("{} ({})", snapshot.cronjob.key, summary.api_version)]);
     fields.add("Schedule", [format!("{} ({})", summary.schedule, summary.time_zone)]);
     fields.add_cell("Health", output::health(summary.health));
-    fields
-        .add("", summary.message.as_ref().filter(|it| run.as_ref().is_none_or(|run| run.message.as_ref() != Some(it))));
+    fields.add(
+        "",
+        summary.message.as_ref().filter(|message| run.as_ref().is_none_or(|run| run.message.as_ref() != Some(message))),
+    );
     fields.add("Last success", summary.last_successful_time.map(time));
     fields.add("Next run", [summary.next_run.map_or_else(|| "none".to_owned(), time)]);
     fields.add("", [""]);
@@ -85,6 +89,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     Ok(terminal::table(fields.0)?)
 }
 
+/// The rows of the output, each with a label and a value.
 #[derive(Default)]
 struct Fields(Vec<Vec<TableCell>>);
 
@@ -93,7 +98,7 @@ impl Fields {
         self.0.push(vec![plain(if label.is_empty() { String::new() } else { format!("{label}:") }), cell]);
     }
 
-    /// Only the first line gets the label.
+    /// Adds a row for each of `lines`. Only the first row gets the label.
     fn add(&mut self, mut label: &str, lines: impl IntoIterator<Item = impl ToString>) {
         lines.into_iter().for_each(|line| self.add_cell(std::mem::take(&mut label), plain(line)));
     }
@@ -105,10 +110,10 @@ impl Fields {
     fn add_run(&mut self, run: &Run) {
         let (outcome, color) = output::outcome(run);
         let detail = match (run.outcome, run.duration_seconds.map(|seconds| text::duration(seconds.into()))) {
-            (Outcome::Running, Some(duration)) => format!(" for {duration}"),
+            (RunOutcome::Running, Some(duration)) => format!(" for {duration}"),
             (_, Some(duration)) => format!(" after {duration}"),
-            (Outcome::Waiting, _) => "; it has not started, but still can".to_owned(),
-            (Outcome::Upcoming, _) if run.reason.is_some() => "; as things stand, it will not start".to_owned(),
+            (RunOutcome::Waiting, _) => "; it has not started, but still can".to_owned(),
+            (RunOutcome::Upcoming, _) if run.reason.is_some() => "; as things stand, it will not start".to_owned(),
             _ => String::new(),
         };
         self.add_cell("Outcome", (outcome + &detail, color));
@@ -117,10 +122,10 @@ impl Fields {
         self.add("Job", &run.job);
         self.add("Request", &run.request);
         let source = match run.source {
-            Source::History => "the controller's run history",
-            Source::Job => "the Job",
-            Source::Event => "an event",
-            Source::Inferred => "inferred from the current spec, the status and other runs",
+            RunSource::History => "the controller's run history",
+            RunSource::Job => "the Job",
+            RunSource::Event => "an event",
+            RunSource::Inferred => "inferred from the current spec, the status and other runs",
         };
         self.add("Source", [source]);
     }

@@ -1,4 +1,4 @@
-//! `history`.
+//! `history`: prints the recent runs of one CronJob as a table, followed by a summary of the past 30 days.
 
 use clap::Args;
 use serde::Serialize;
@@ -36,16 +36,16 @@ struct History<'a> {
 
 pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     let session = args.common.connect(None).await?;
-    let mut subject = session.subject(args.name).await?;
-    session.check_leader(&args.lease, std::slice::from_mut(&mut subject)).await?;
-    let evidence = Evidence::read(&session.client, &subject).await;
-    let (runs, notes) = (subject.runs(session.as_of, &evidence), subject.notes(session.as_of, &evidence));
-    let past = subject.summary(session.as_of, &evidence).last_30_days;
+    let mut snapshot = session.snapshot(args.name).await?;
+    session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
+    let evidence = Evidence::read(&session.client, &snapshot).await;
+    let (runs, notes) = (snapshot.runs(session.as_of, &evidence), snapshot.notes(session.as_of, &evidence));
+    let past = snapshot.summary(session.as_of, &evidence).last_30_days;
     let days = past.as_ref().map(|past| &past.days[..]);
     if output::print_data(args.output, &History { items: &runs, days, notes: &notes })? {
         return Ok(());
     }
-    let (wide, zone) = (args.output == Some(Format::Wide), session.zone(&subject));
+    let (wide, zone) = (args.output == Some(Format::Wide), session.zone(&snapshot));
     let has_ranges = runs.iter().any(|run| run.through.is_some());
     let columns: [Column<'_, Run>; _] = [
         ("SCHEDULED", true, &|run| plain(text::time(run.scheduled_time, zone))),
@@ -63,7 +63,7 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         ("MESSAGE", wide, &|run| optional(run.message.as_ref())),
     ];
     if runs.is_empty() {
-        terminal::note(format!("No runs found for {}.", subject.cronjob));
+        terminal::note(format!("No runs found for {}.", snapshot.cronjob));
     } else {
         output::print_table(&columns, &runs, !args.no_headers)?;
         output::print_legend(runs.iter());
@@ -73,7 +73,8 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// On standard error, like the legend, so that only the table is piped.
+/// Prints the success rate of the past 30 days and one character for each day. This goes to standard error, so that
+/// only the table is piped.
 fn print_days(PastDays { total, days }: &PastDays) {
     let Some(percent) = total.percent() else { return };
     let mark = |day: &DayResults| match day.results {
@@ -89,7 +90,7 @@ fn print_days(PastDays { total, days }: &PastDays) {
     ));
 }
 
-/// As in `clean > ... > extract (OOMKilled)`.
+/// The chain of CronJobs that the run is waiting for, with the root cause, as in `clean > ... > extract (OOMKilled)`.
 fn chain(run: &Run) -> Option<String> {
     let chain = match &run.waits_for[..] {
         [] => return None,

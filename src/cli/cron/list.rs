@@ -1,4 +1,4 @@
-//! `list`.
+//! `list`: prints one row for each CronJob, with its health, last result and next run.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
-use crate::query::{Controller, CronJobRecord, Evidence, Results, Run, Subject, Summary, text};
+use crate::query::{Controller, CronJobRecord, CronJobSnapshot, CronJobSummary, Evidence, Results, Run, text};
 use crate::schedule::Zone;
 
-/// Where the count of `--within` stops: more than a day has minutes.
-const MOST_RUNS: usize = 1500;
+/// The number of runs at which `--within` stops counting. It is a little more than the minutes of a day.
+const MAX_RUNS: usize = 1500;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  cronjob-controller list -A --unhealthy\n  cronjob-controller list -A --within 1h")]
@@ -65,7 +65,7 @@ struct List<'a> {
 #[serde(rename_all = "camelCase")]
 struct Row {
     #[serde(flatten)]
-    summary: Summary,
+    summary: CronJobSummary,
     #[serde(skip_serializing_if = "Option::is_none")]
     runs_within: Option<usize>,
     #[serde(skip)]
@@ -75,12 +75,12 @@ struct Row {
 }
 
 impl Row {
-    /// Those of the past 30 days, if any run counts.
+    /// The totals of the past 30 days, or `None` if they include no run.
     fn results(&self) -> Option<Results> {
-        self.summary.last_30_days.as_ref().map(|past| past.total).filter(|it| it.runs() > 0)
+        self.summary.last_30_days.as_ref().map(|past| past.total).filter(|results| results.runs() > 0)
     }
 
-    /// Whether only its message can say what it waits for.
+    /// Whether the last run is waiting for a pool or another CronJob. Only the column MESSAGE can show which.
     fn waits(&self) -> bool {
         self.summary.last_run.as_ref().is_some_and(Run::is_waiting_for_others)
     }
@@ -93,26 +93,26 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         None if args.names.is_empty() => Selection::All,
         None => Selection::Names(args.names),
     };
-    let (mut subjects, as_of) = (session.subjects(&selection).await?, session.as_of);
-    session.check_leader(&args.lease, &mut subjects).await?;
-    let evidence = Evidence::read_many(&session.client, &subjects, as_of).await;
+    let (mut snapshots, as_of) = (session.snapshots(&selection).await?, session.as_of);
+    session.check_leader(&args.lease, &mut snapshots).await?;
+    let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
     let within = args.within.map(|within| TimeDelta::from_std(within).unwrap_or(TimeDelta::MAX));
-    let rows = subjects.iter().map(|subject| Row {
-        summary: subject.summary(as_of, &evidence),
+    let rows = snapshots.iter().map(|snapshot| Row {
+        summary: snapshot.summary(as_of, &evidence),
         runs_within: within
-            .map(|within| subject.starts(as_of).take(MOST_RUNS).take_while(|at| *at - as_of.now <= within).count()),
-        zone: session.zone(subject),
-        flavor: subject.cronjob.flavor,
+            .map(|within| snapshot.starts(as_of).take(MAX_RUNS).take_while(|at| *at - as_of.now <= within).count()),
+        zone: session.zone(snapshot),
+        flavor: snapshot.cronjob.flavor,
     });
     let mut rows: Vec<_> = rows
         .filter(|row| row.runs_within != Some(0) && (!args.unhealthy || row.summary.health.is_unhealthy()))
         .collect();
     rows.sort_by_key(|Row { summary, .. }| (within.and(summary.next_run), args.unhealthy.then_some(summary.health)));
     if let Some(Order::SuccessRate) = args.sort_by {
-        rows.sort_by_key(|row| row.results().and_then(|it| it.success_rate()).unwrap_or(u64::MAX));
+        rows.sort_by_key(|row| row.results().and_then(|results| results.success_rate()).unwrap_or(u64::MAX));
     }
     if !output::print_data(args.output, &List { items: &rows })? {
-        match (subjects.len(), rows.len()) {
+        match (snapshots.len(), rows.len()) {
             (0, _) => terminal::note(format!("No CronJobs found in {}.", session.scope)),
             (count, 0) => terminal::note(format!("No CronJob in {} matches ({count} checked).", session.scope)),
             _ if args.output == Some(Format::Name) => terminal::table(
@@ -121,41 +121,42 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
             _ => print(&session, &rows, args.output == Some(Format::Wide), args.unhealthy, !args.no_headers)?,
         }
     }
-    note_uncertain_forecasts(&subjects);
+    note_uncertain_forecasts(&snapshots);
     session.report.finish()
 }
 
-fn note_uncertain_forecasts(subjects: &[Subject]) {
+/// Prints a note about the CronJobs whose next runs may differ from what the table shows.
+fn note_uncertain_forecasts(snapshots: &[CronJobSnapshot]) {
     let note = |what: &str, applies: fn(&CronJobRecord) -> bool| {
-        let mut cronjobs = subjects.iter().map(|subject| &subject.cronjob).filter(|cronjob| applies(cronjob));
+        let mut cronjobs = snapshots.iter().map(|snapshot| &snapshot.cronjob).filter(|cronjob| applies(cronjob));
         match (cronjobs.next(), cronjobs.count()) {
             (None, _) => {}
             (Some(first), 0) => terminal::note(format!("{}: {what}", first.key)),
             (Some(first), others) => terminal::note(format!("{} and {others} more: {what}", first.key)),
         }
     };
-    note("policy annotations are assumed to apply, which needs cronjob-controller", |it| {
-        it.policy().is_set && it.controller == Controller::Unknown
+    note("policy annotations are assumed to apply, which needs cronjob-controller", |cronjob| {
+        cronjob.policy().is_set && cronjob.controller == Controller::Unknown
     });
-    note("policy annotations change no run, because another controller is in charge", |it| {
-        it.policy().is_set && it.controller == Controller::Other
+    note("policy annotations change no run, because another controller is in charge", |cronjob| {
+        cronjob.policy().is_set && cronjob.controller == Controller::Other
     });
-    note("a backfill or manual run is open, and starts runs besides the schedule", |it| {
-        it.controller != Controller::Other && it.open_requests().next().is_some()
+    note("a backfill or manual run is open, and starts runs besides the schedule", |cronjob| {
+        cronjob.controller != Controller::Other && cronjob.open_requests().next().is_some()
     });
 }
 
 fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: bool) -> std::io::Result<()> {
     let relative = |at: Option<_>| optional(at.map(|at| text::relative(at, session.as_of.now)));
     let within = rows.iter().any(|row| row.runs_within.is_some());
-    let runs = |count| format!("{count}{}", if count == MOST_RUNS { "+" } else { "" });
+    let runs = |count| format!("{count}{}", if count == MAX_RUNS { "+" } else { "" });
     // A suspension or a pause hides the cause of the last failure from the summary.
     let cause = |Row { summary, .. }: &Row| {
         let failed = summary.last_run.as_ref().filter(|run| run.outcome.is_failure());
         summary.cause.clone().or_else(|| Some(failed?.cause_kind()?.to_owned()))
     };
     let has_days = rows.iter().any(|row| row.results().is_some());
-    let rate = |it: Results| Some(format!("{} of {}", it.percent()?, it.runs()));
+    let rate = |results: Results| Some(format!("{} of {}", results.percent()?, results.runs()));
     let columns: [Column<'_, Row>; _] = [
         ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
         ("NAME", true, &|row| plain(&row.summary.name)),
@@ -176,8 +177,8 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
             plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
         }),
         ("30 DAYS", has_days, &|row| optional(row.results().and_then(rate))),
-        ("FAILED", has_days && wide, &|row| optional(row.results().map(|it| it.failed))),
-        ("MISSED", has_days && wide, &|row| optional(row.results().map(|it| it.missed))),
+        ("FAILED", has_days && wide, &|row| optional(row.results().map(|results| results.failed))),
+        ("MISSED", has_days && wide, &|row| optional(row.results().map(|results| results.missed))),
         ("CAUSE", rows.iter().any(|row| cause(row).is_some()), &|row| optional(cause(row))),
         ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
     ];

@@ -1,4 +1,5 @@
-//! `logs`.
+//! `logs`: prints the container logs of one run of a CronJob. If the run's Pods are deleted, it prints the output that
+//! the run history has kept instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +13,11 @@ use super::when::{Direction, When};
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
-use crate::client::Report;
+use crate::client::CommandReporter;
 use crate::model::Member;
-use crate::query::follow::{Reader, Sink};
-use crate::query::logs::{Containers, Gone, Log, ReadError};
-use crate::query::{Evidence, Run, Subject, text};
+use crate::query::follow::{LogSink, Reader};
+use crate::query::logs::{ContainerLog, Containers, Gone, ReadError};
+use crate::query::{CronJobSnapshot, Evidence, Run, text};
 
 #[derive(Debug, Args)]
 #[command(
@@ -72,14 +73,14 @@ struct Choice {
 
 pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyhow::Result<()> {
     let session = &common.connect(None).await?;
-    let subject = session.subject(args.name.clone()).await?;
-    let runs = subject.runs(session.as_of, &Evidence::default());
-    let name = select(session, &subject, &runs, &args).with_context(|| subject.cronjob.to_string())?;
-    let Err(error) = print(session, &subject, &name, &args).await else { return session.report.finish() };
+    let snapshot = session.snapshot(args.name.clone()).await?;
+    let runs = snapshot.runs(session.as_of, &Evidence::default());
+    let name = select(session, &snapshot, &runs, &args).with_context(|| snapshot.cronjob.to_string())?;
+    let Err(error) = print(session, &snapshot, &name, &args).await else { return session.report.finish() };
     let Some(run) = runs.iter().find(|run| error.is::<Gone>() && run.job.as_ref() == Some(&name)) else {
         return Err(error);
     };
-    for link in session.links(&args.lease, &subject, Some(run)).await {
+    for link in session.links(&args.lease, &snapshot, Some(run)).await {
         terminal::note(format!("{}: {}", link.name, link.url));
     }
     let container = run.cause.as_ref().and_then(|cause| cause.container.as_deref());
@@ -92,7 +93,7 @@ pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyh
     };
     let is_older = runs.iter().any(|other| other.job.is_some() && other.created() > run.created());
     if is_older && args.job.is_none() && args.at.is_none() {
-        let time = text::time(run.scheduled_time, session.zone(&subject));
+        let time = text::time(run.scheduled_time, session.zone(&snapshot));
         terminal::note(format!("The newest run has left no log. This is the failure of {time}."));
     }
     let lines = Vec::from_iter(output.lines());
@@ -103,8 +104,10 @@ pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyh
     )?)
 }
 
-async fn print(session: &Session, subject: &Subject, name: &Arc<str>, args: &Choice) -> anyhow::Result<()> {
-    let job = subject.job(name).ok_or_else(|| Gone::Job(name.clone())).with_context(|| subject.cronjob.to_string())?;
+/// Prints or follows the logs of the Job `name`. Fails with [`Gone`] if the Job or its Pods are deleted.
+async fn print(session: &Session, snapshot: &CronJobSnapshot, name: &Arc<str>, args: &Choice) -> anyhow::Result<()> {
+    let job =
+        snapshot.job(name).ok_or_else(|| Gone::Job(name.clone())).with_context(|| snapshot.cronjob.to_string())?;
     let containers = match args.container.clone() {
         Some(name) => Containers::Named(name),
         None if args.all_containers => Containers::All,
@@ -118,11 +121,11 @@ async fn print(session: &Session, subject: &Subject, name: &Arc<str>, args: &Cho
         since_seconds: args.since.map(|since| since.as_secs().max(1).try_into().unwrap_or(i64::MAX)),
         ..LogParams::default()
     };
-    let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(subject))));
+    let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(snapshot))));
     terminal::note(format!("Job {}{}", job.key.name, created.unwrap_or_default()));
     let sink = &Printer { is_raw: args.raw, on_error: &|text| session.report.error(text) };
     let is_following = options.follow;
-    let reader = Reader { client: &session.client, cronjob: &subject.cronjob, containers, options, sink };
+    let reader = Reader { client: &session.client, cronjob: &snapshot.cronjob, containers, options, sink };
     match is_following {
         true => reader.follow(job, args.pod_running_timeout).await,
         false => reader.read(job).await,
@@ -135,43 +138,44 @@ pub(super) struct Printer<'a> {
     pub(super) on_error: &'a dyn Fn(String),
 }
 
-impl Sink for Printer<'_> {
+impl LogSink for Printer<'_> {
     fn on_narrowed(&self, member: &Member) {
         terminal::note(format!("The first to fail: {member}. --all-containers prints the other Pods too"));
     }
 
-    fn on_start(&self, log: &Log) {
+    fn on_start(&self, log: &ContainerLog) {
         if log.restart > 0 {
             terminal::note(format!("{}: restart {}", log.source(), log.restart));
         }
     }
 
-    fn on_line(&self, log: &Log, is_one_of_many: bool, line: &[u8]) -> bool {
+    fn on_line(&self, log: &ContainerLog, is_one_of_many: bool, line: &[u8]) -> bool {
         let prefix = if is_one_of_many { format!("[{}] ", log.source()) } else { String::new() };
         terminal::log_line(&[prefix.as_bytes(), line].concat(), self.is_raw).is_ok()
     }
 
-    fn on_error(&self, log: &Log, error: ReadError) {
+    fn on_error(&self, log: &ContainerLog, error: ReadError) {
         (self.on_error)(format!("{}: {error}", log.source()));
     }
 }
 
-/// The name of the Job, which may be deleted.
-fn select(session: &Session, subject: &Subject, runs: &[Run], args: &Choice) -> anyhow::Result<Arc<str>> {
-    let (jobs, zone) = (subject.jobs.as_ref().context("its Jobs cannot be listed")?, session.zone(subject));
+/// The name of the Job that `--job` or `--at` selects, or else of the newest Job. The Job may no longer exist.
+fn select(session: &Session, snapshot: &CronJobSnapshot, runs: &[Run], args: &Choice) -> anyhow::Result<Arc<str>> {
+    let (jobs, zone) = (snapshot.jobs.as_ref().context("its Jobs cannot be listed")?, session.zone(snapshot));
     match (&args.job, args.at.as_ref().map(|at| at.period(session.as_of.now, zone, Direction::Past))) {
         (Some(name), _) => Ok(name.as_str().into()),
         (None, None) => {
             let kept = runs.iter().filter(|run| run.output().is_some());
             let kept = kept.filter_map(|run| Some((Some(run.created()), run.job.clone()?)));
-            let newest =
-                kept.chain(jobs.iter().map(|job| (job.creation_time, job.key.name.clone()))).max_by_key(|it| it.0);
+            let newest = kept
+                .chain(jobs.iter().map(|job| (job.creation_time, job.key.name.clone())))
+                .max_by_key(|candidate| candidate.0);
             let deleted = || runs.iter().find_map(|run| run.job.clone());
             newest.map(|(_, name)| name).or_else(deleted).context("it has no Jobs; `explain` says why")
         }
         (None, period) => {
             let run =
-                subject.explain_within(session.as_of, period, &Evidence::default()).run.context("it has no runs")?;
+                snapshot.explain_within(session.as_of, period, &Evidence::default()).run.context("it has no runs")?;
             let Some(name) = run.job else {
                 let why = run.message.as_deref().unwrap_or("It is not due yet");
                 bail!("the run scheduled for {} has no Job. {why}", text::time(run.scheduled_time, zone));

@@ -1,5 +1,8 @@
-//! The commands that `cronjob-controller` and `kubectl cron` share. They are not variants of
-//! [`Command`](super::Command), which programs can match exhaustively.
+//! The commands for inspecting and operating CronJobs, which `cronjob-controller` and `kubectl cron` share.
+//!
+//! Begin with [`CronCommand`], which lists them, and `Session` in `session.rs`, which connects to the cluster. They are
+//! not variants of the public enum [`Command`](super::Command), because new variants would break programs that match it
+//! exhaustively.
 
 mod change;
 mod explain;

@@ -1,4 +1,4 @@
-//! Output formats, and the cells that several commands show.
+//! The output formats (`-o`) of `list`, `history` and `explain`, and the table cells that they share.
 
 use anstyle::AnsiColor;
 use clap::ValueEnum;
@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use serde::Serialize;
 
 use crate::cli::terminal::{self, TableCell};
-use crate::query::{Health, Outcome, Run, Source, text};
+use crate::query::{Health, Run, RunOutcome, RunSource, text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Format {
@@ -18,14 +18,14 @@ pub(super) enum Format {
 }
 
 impl Format {
-    /// For a command that lists objects.
+    /// A parser that also accepts `name`, for a command that lists objects.
     pub(super) fn or_name() -> impl TypedValueParser<Value = Self> {
         PossibleValuesParser::new(["wide", "json", "yaml", "name"])
             .map(|text| Self::from_str(&text, false).unwrap_or(Self::Name))
     }
 }
 
-/// Prints `data` and returns true if the format is JSON or YAML.
+/// If the format is JSON or YAML, prints `data` and returns true. Otherwise it prints nothing.
 pub(super) fn print_data(format: Option<Format>, data: &impl Serialize) -> anyhow::Result<bool> {
     let text = match format {
         Some(Format::Json) => serde_json::to_string_pretty(data)? + "\n",
@@ -36,7 +36,7 @@ pub(super) fn print_data(format: Option<Format>, data: &impl Serialize) -> anyho
     Ok(true)
 }
 
-/// Its header, whether it is shown, and its cell for a row.
+/// A table column: its header, whether it is shown, and the function that makes its cell for a row.
 pub(super) type Column<'a, T> = (&'static str, bool, &'a dyn Fn(&T) -> TableCell);
 
 pub(super) fn print_table<T>(columns: &[Column<'_, T>], rows: &[T], headers: bool) -> std::io::Result<()> {
@@ -68,26 +68,28 @@ pub(super) fn health(health: Health) -> TableCell {
 
 pub(super) fn outcome(run: &Run) -> TableCell {
     let color = match run.outcome {
-        Outcome::Succeeded => AnsiColor::Green,
-        Outcome::Running | Outcome::Upcoming => AnsiColor::Cyan,
+        RunOutcome::Succeeded => AnsiColor::Green,
+        RunOutcome::Running | RunOutcome::Upcoming => AnsiColor::Cyan,
         outcome if outcome.is_failure() => AnsiColor::Red,
         _ => AnsiColor::Yellow,
     };
     (run.outcome_text(), Some(color))
 }
 
-/// With a mark if it is inferred; see [`print_legend`].
+/// Like [`outcome`], with a `*` if the outcome is inferred rather than recorded; see [`print_legend`].
 pub(super) fn marked_outcome(run: &Run) -> TableCell {
     let (text, color) = outcome(run);
-    (text + if run.source == Source::Inferred { "*" } else { "" }, color)
+    (text + if run.source == RunSource::Inferred { "*" } else { "" }, color)
 }
 
+/// Explains the `*` on standard error, if any of `runs` has one.
 pub(super) fn print_legend<'a>(mut runs: impl Iterator<Item = &'a Run>) {
-    if runs.any(|run| run.source == Source::Inferred) {
+    if runs.any(|run| run.source == RunSource::Inferred) {
         terminal::note("* inferred from the current spec and status");
     }
 }
 
+/// The number of scheduled times that `run` covers, with a `+` if it is a lower bound.
 pub(super) fn count(run: &Run) -> String {
     format!("{}{}", run.count, if run.count_is_lower_bound { "+" } else { "" })
 }

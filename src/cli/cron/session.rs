@@ -1,4 +1,5 @@
-//! The flags of all these commands, and the connection that they lead to.
+//! The flags that the commands in this directory share, and the [`Session`] that they set up: a connection to the
+//! cluster, the selected namespaces and the current time.
 
 use anyhow::Context;
 use clap::Args;
@@ -6,9 +7,9 @@ use clap::Args;
 use crate::cli::connection::{Connection, LeaseArg, WriteArgs};
 use crate::cli::terminal::Terminal;
 use crate::cli::values::parse_zone;
-use crate::client::{Client, Report, Scope, Selection};
+use crate::client::{Client, CommandReporter, CommandScope, Selection};
 use crate::clock::Clock;
-use crate::query::{self, AsOf, Link, Run, Subject, text};
+use crate::query::{self, AsOf, CronJobSnapshot, Link, Run, text};
 use crate::schedule::Zone;
 
 #[derive(Debug, Args)]
@@ -25,10 +26,12 @@ pub(super) struct CommonArgs {
 
 pub(super) struct Session {
     pub(super) client: Client,
-    pub(super) scope: Scope,
+    pub(super) scope: CommandScope,
     pub(super) report: Terminal,
-    /// Taken before any object is read, so that a slow list makes no run look overdue.
+    /// The current time and the default time zone. The time is taken before any object is read, so that a slow list
+    /// does not make a run look overdue.
     pub(super) as_of: AsOf,
+    /// The value of `--time-zone`.
     time_zone: Option<Zone>,
 }
 
@@ -42,35 +45,40 @@ impl CommonArgs {
 }
 
 impl Session {
-    pub(super) async fn subjects(&self, selection: &Selection) -> anyhow::Result<Vec<Subject>> {
-        query::read_subjects(&self.client, &self.scope, selection, &self.report).await
+    /// Reads the selected CronJobs and their Jobs.
+    pub(super) async fn snapshots(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
+        query::read_snapshots(&self.client, &self.scope, selection, &self.report).await
     }
 
-    pub(super) async fn subject(&self, name: String) -> anyhow::Result<Subject> {
-        self.subjects(&Selection::Names(vec![name])).await?.pop().context("CronJob not found")
+    pub(super) async fn snapshot(&self, name: String) -> anyhow::Result<CronJobSnapshot> {
+        self.snapshots(&Selection::Names(vec![name])).await?.pop().context("CronJob not found")
     }
 
-    /// Looks up the controller's leader. An outage is reported ahead of any other output.
-    pub(super) async fn check_leader(&self, lease: &LeaseArg, subjects: &mut [Subject]) -> anyhow::Result<()> {
+    /// Reads the controller's Lease and adds its state to `snapshots`. Warns of an outage or a missing installation,
+    /// ahead of any other output.
+    pub(super) async fn check_leader(&self, lease: &LeaseArg, snapshots: &mut [CronJobSnapshot]) -> anyhow::Result<()> {
         let now = self.as_of.now;
-        query::add_leader(&self.client, &self.scope, lease.lease.as_ref(), now, subjects).await?;
-        if let Some((since, subject)) = subjects.iter().find_map(|it| Some((it.no_leader_since()?, it))) {
-            self.report.warning(text::no_leader(since, now, self.zone(subject)));
-        } else if subjects.iter().any(Subject::lacks_installation) {
+        query::add_leader(&self.client, &self.scope, lease.lease.as_ref(), now, snapshots).await?;
+        if let Some((since, snapshot)) =
+            snapshots.iter().find_map(|snapshot| Some((snapshot.no_leader_since()?, snapshot)))
+        {
+            self.report.warning(text::no_leader(since, now, self.zone(snapshot)));
+        } else if snapshots.iter().any(CronJobSnapshot::lacks_installation) {
             self.report.warning(text::NO_LEASE.to_owned());
         }
         Ok(())
     }
 
-    /// The links of `run`. Templates that cannot be used are only a warning.
-    pub(super) async fn links(&self, lease: &LeaseArg, subject: &Subject, run: Option<&Run>) -> Vec<Link> {
+    /// The configured links for `run`, such as those to a log store or a runbook. URL templates that cannot be read
+    /// cause only a warning.
+    pub(super) async fn links(&self, lease: &LeaseArg, snapshot: &CronJobSnapshot, run: Option<&Run>) -> Vec<Link> {
         let links = query::read_links(&self.client, lease.lease.as_ref()).await;
         let links = links.inspect_err(|error| self.report.warning(format!("{error:#}"))).unwrap_or_default();
-        subject.links(&links, run, self.as_of.now)
+        snapshot.links(&links, run, self.as_of.now)
     }
 
-    /// The zone of the times that the user types and reads.
-    pub(super) fn zone(&self, subject: &Subject) -> Zone {
-        self.time_zone.unwrap_or_else(|| subject.zone(self.as_of))
+    /// The time zone in which times are parsed and printed: `--time-zone`, or else the CronJob's own.
+    pub(super) fn zone(&self, snapshot: &CronJobSnapshot) -> Zone {
+        self.time_zone.unwrap_or_else(|| snapshot.zone(self.as_of))
     }
 }

@@ -1,35 +1,42 @@
-//! Times as users type them: `monday`, `yesterday 02:00`, `3h`, `2026-12-24 18:00`.
+//! Parses the times that users type for `--at`, `--from`, `--to` and `--until`, such as `monday`, `yesterday 02:00`,
+//! `3h` or `2026-12-24 18:00`.
+//!
+//! Parsing yields a [`When`]. [`When::period`] resolves it later, once the current time and the CronJob's time zone are
+//! known.
 
 use std::str::FromStr;
 
 use chrono::{Datelike, NaiveDate, NaiveTime, SubsecRound, TimeDelta, Weekday};
 
 use crate::model::WallTime;
-use crate::plan::moment::{time_of_day, unquoted};
-use crate::plan::{Moment, duration};
+use crate::plan::user_time::{time_of_day, unquoted};
+use crate::plan::{UserTime, duration};
 use crate::schedule::Zone;
 
 const FORMS: &str = "write a day (2026-12-24, monday, yesterday), a time (02:00, 2am), both, a duration (3h, 2d) or \
 RFC 3339";
 
+/// A parsed time that is not yet resolved against the current time and a time zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum When {
-    /// The first and the last second.
+    /// An absolute period, given by its first and its last second.
     Exact(WallTime, WallTime),
-    /// The direction, if the text has `ago` or `in`.
-    Away(TimeDelta, Option<Direction>),
+    /// A duration from now. It has a direction of its own if the text has `ago` or `in`.
+    Relative(TimeDelta, Option<Direction>),
+    /// A time of day in the time zone, or without one the whole day.
     Local(Day, Option<NaiveTime>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Day {
     Date(NaiveDate),
+    /// This many days after today: -1 is yesterday.
     FromToday(i64),
-    /// The nearest day that fits, on this weekday if there is one.
+    /// The nearest day in the command's [`Direction`], restricted to this weekday if one is given.
     Nearest(Option<Weekday>),
 }
 
-/// Where a time without a date is looked for.
+/// Whether a time without a date, such as `monday` or `3h`, refers to the past or the future.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
     Past = -1,
@@ -40,44 +47,50 @@ impl FromStr for When {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let mistake = match Moment::parse(text).and_then(|first| Ok((first, Moment::parse_end(text)?))) {
-            Ok((first, last)) => return dated(first, last).ok_or_else(|| "write a year from 1971 to 9000".to_owned()),
-            Err(mistake) => mistake,
+        let date_error = match UserTime::parse(text).and_then(|first| Ok((first, UserTime::parse_end(text)?))) {
+            Ok((first, last)) => {
+                return with_date(first, last).ok_or_else(|| "write a year from 1971 to 9000".to_owned());
+            }
+            Err(date_error) => date_error,
         };
         let words = unquoted(text).to_ascii_lowercase();
-        near(&words).or_else(|| away(&words)).ok_or_else(|| {
+        parse_day_and_time(&words).or_else(|| parse_relative(&words)).ok_or_else(|| {
             let has_year = words.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() == 4);
             let fix = duration::parse(&words).err().and_then(|error| error.fix()).filter(|_| !words.contains(':'));
-            fix.or(has_year.then(|| mistake.to_string())).unwrap_or_else(|| FORMS.to_owned())
+            fix.or(has_year.then(|| date_error.to_string())).unwrap_or_else(|| FORMS.to_owned())
         })
     }
 }
 
-fn dated(first: Moment, last: Moment) -> Option<When> {
+/// Converts a time with an explicit date, given by its first and last moment. Returns `None` if the year is out of
+/// range.
+fn with_date(first: UserTime, last: UserTime) -> Option<When> {
     let when = match (first, last) {
-        (Moment::Local(at), _) => When::Local(Day::Date(at.date()), (first == last).then_some(at.time())),
-        (Moment::Exact(at), _) => When::Exact(at, last.resolve(Zone::UTC)),
+        (UserTime::Local(at), _) => When::Local(Day::Date(at.date()), (first == last).then_some(at.time())),
+        (UserTime::Exact(at), _) => When::Exact(at, last.resolve(Zone::UTC)),
     };
-    // The commands write times into annotations in other zones, so the year must stay valid there.
+    // A command may write the time into an annotation with another UTC offset, so the year is checked with a margin of
+    // one day.
     let year = |at: WallTime, days| (at + TimeDelta::days(days)).year();
     let at = first.resolve(Zone::UTC);
     (year(at, 1) >= 1971 && year(at, -1) <= 9000).then_some(when)
 }
 
-fn away(text: &str) -> Option<When> {
+/// Parses `now` or a duration, such as `3h`, `2d ago` or `in 90m`.
+fn parse_relative(text: &str) -> Option<When> {
     let (span, direction) = match (text.strip_suffix(" ago"), text.strip_prefix("in ")) {
         (Some(span), _) => (span, Some(Direction::Past)),
         (_, Some(span)) => (span, Some(Direction::Future)),
-        // Alone, this is a mistyped time of day.
+        // Without `ago` or `in`, a text with a colon is a mistyped time of day, not a duration.
         _ if text.contains(':') => return None,
         _ => (if text == "now" { "0" } else { text }, None),
     };
     let span = TimeDelta::from_std(duration::parse(span).ok()?).ok().filter(|span| span.num_days() < 50 * 365)?;
-    Some(When::Away(span, direction))
+    Some(When::Relative(span, direction))
 }
 
-/// A time of day, a day named by a word, or both.
-fn near(text: &str) -> Option<When> {
+/// Parses a time of day, a day that is named by a word such as `monday` or `yesterday`, or both.
+fn parse_day_and_time(text: &str) -> Option<When> {
     if let Some(time) = time_of_day(text) {
         return Some(When::Local(Day::Nearest(None), Some(time)));
     }
@@ -92,15 +105,16 @@ fn near(text: &str) -> Option<When> {
 }
 
 impl When {
-    /// Its first and its last second. They differ for a whole day.
+    /// Resolves the time to its first and its last second. They are equal unless it denotes a longer period, such as a
+    /// whole day.
     pub(super) fn period(self, now: WallTime, zone: Zone, direction: Direction) -> (WallTime, WallTime) {
-        let instant = |at: WallTime| (at.trunc_subsecs(0), at.trunc_subsecs(0));
+        let single_second = |at: WallTime| (at.trunc_subsecs(0), at.trunc_subsecs(0));
         let (day, time) = match self {
             Self::Exact(first, last) => return (first.trunc_subsecs(0), last.trunc_subsecs(0)),
-            Self::Away(span, own) => return instant(now + span * own.unwrap_or(direction) as i32),
+            Self::Relative(span, own) => return single_second(now + span * own.unwrap_or(direction) as i32),
             Self::Local(day, time) => (day, time),
         };
-        let start = |date: NaiveDate| Moment::Local(date.and_time(time.unwrap_or(NaiveTime::MIN))).resolve(zone);
+        let start = |date: NaiveDate| UserTime::Local(date.and_time(time.unwrap_or(NaiveTime::MIN))).resolve(zone);
         let today = (now + TimeDelta::seconds(zone.offset_s(now).into())).date_naive();
         let date = match day {
             Day::Date(date) => date,
@@ -112,7 +126,7 @@ impl When {
                 .unwrap_or(today),
         };
         match time {
-            Some(_) => instant(start(date)),
+            Some(_) => single_second(start(date)),
             None => (start(date), start(date + TimeDelta::days(1)) - TimeDelta::seconds(1)),
         }
     }
@@ -124,7 +138,7 @@ mod tests {
     use super::*;
     use crate::query::text;
 
-    /// As of a Friday in Berlin, two days before the clocks go forward.
+    /// Resolves `text` in Berlin on a Friday, two days before the clocks go forward.
     fn period(text: &str, direction: Direction) -> [String; 2] {
         let (now, zone) = ("2026-03-27T09:00:00Z".parse().unwrap(), Zone::load("Europe/Berlin", Zone::UTC).unwrap());
         let period = text.parse::<When>().expect(text).period(now, zone, direction);
@@ -157,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_and_impossible_times_are_refused() {
+    fn ambiguous_and_impossible_times_are_rejected() {
         for text in ["", "26-03-01", "25:00", "25:00:00", "next monday", "9999999d"] {
             assert_eq!(text.parse::<When>().unwrap_err(), FORMS, "{text}");
         }

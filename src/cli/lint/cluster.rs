@@ -1,4 +1,4 @@
-//! Reads the CronJobs of a cluster, and the calendars that they name.
+//! Reads the input of `lint` from a cluster: the CronJobs, and the calendar ConfigMaps that they name.
 
 use futures::StreamExt;
 use serde_json::Value;
@@ -9,10 +9,11 @@ use crate::cli::connection::Connection;
 use crate::cli::with_causes;
 use crate::client::{Client, read_config_maps};
 use crate::lint::{Input, Unavailable, calendar_of};
-use crate::manifest::Object;
+use crate::manifest::ManifestObject;
 use crate::model::Flavor;
 
-/// A failed request is part of the result, and does not stop the others.
+/// Returns a description of what was read, and the objects. A failed request is recorded in the [`Input`], and does not
+/// stop the others.
 pub(super) async fn read(connection: Connection, selector: Option<String>) -> (Source, Input) {
     let (mut checked, mut input) = (ClusterScope { selector, ..ClusterScope::default() }, Input::default());
     match read_cronjobs(connection, &mut checked, &mut input).await {
@@ -38,10 +39,11 @@ async fn read_cronjobs(
     Ok(client)
 }
 
-/// Adds the type, which list items lack, and drops the large parts that no rule reads.
-fn cronjob(flavor: Flavor, item: &Value) -> Object {
+/// Converts a list item to a manifest. It adds `apiVersion` and `kind`, which list items lack, and drops `status` and
+/// `managedFields`, which are large and which no rule reads.
+fn cronjob(flavor: Flavor, item: &Value) -> ManifestObject {
     let metadata = item["metadata"].as_object().into_iter().flatten().filter(|(name, _)| *name != "managedFields");
-    Object::stored(Value::from_iter([
+    ManifestObject::stored(Value::from_iter([
         ("apiVersion", wire(flavor).api_version.into()),
         ("kind", "CronJob".into()),
         ("metadata", metadata.map(|(name, value)| (name, value.clone())).collect()),
@@ -54,7 +56,7 @@ async fn read_calendars(client: &Client, input: &mut Input) {
     while let Some((response, key)) = responses.next().await {
         let found = response.map_err(|failure| Unavailable::Failed(failure.to_string()));
         match found.and_then(|found| found.ok_or(Unavailable::NotFound)) {
-            Ok(config_map) => input.found.add_config_map(Object::stored(config_map)),
+            Ok(config_map) => input.found.add_config_map(ManifestObject::stored(config_map)),
             Err(why) => drop(input.unavailable_calendars.insert(key, why)),
         }
     }

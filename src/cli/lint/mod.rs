@@ -1,4 +1,8 @@
-//! `lint`: checks the CronJobs of files or of a cluster.
+//! The command `lint`, which checks the CronJobs in files or in a cluster. The rules are in the crate's top-level
+//! `lint` module.
+//!
+//! Begin with [`LintArgs`] and [`execute`]. `cluster.rs` reads the input from a cluster, and `output.rs` formats the
+//! result.
 
 mod cluster;
 mod output;
@@ -13,9 +17,9 @@ use self::output::{Format, Outcome, Source};
 use super::connection::Connection;
 use super::{INVALID_INPUT, config, failed, on_runtime, terminal};
 use crate::clock::Clock;
-use crate::lint::{Input, Options, Receivers, Report, Rule, Severity};
+use crate::lint::{Input, LintOptions, LintReport, LintRule, Receivers, Severity};
 use crate::manifest::Search;
-use crate::plan::Moment;
+use crate::plan::UserTime;
 use crate::schedule::Zone;
 
 const EXAMPLES: &str = "\
@@ -44,8 +48,8 @@ pub(super) struct LintArgs {
     #[arg(short = 'l', long, value_parser = NonEmptyStringValueParser::new())]
     selector: Option<String>,
     /// Rules to silence, separated by commas. For one CronJob, use the annotation cronjob-controller.dev/lint-ignore.
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Rule::to_ignore)]
-    ignore: Vec<Rule>,
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = LintRule::to_ignore)]
+    ignore: Vec<LintRule>,
     /// The lowest severity that gives exit code 1.
     #[arg(long, value_name = "SEVERITY", default_value = "warning")]
     fail_on: FailOn,
@@ -53,8 +57,8 @@ pub(super) struct LintArgs {
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Format,
     /// Look ahead from this time: 2026-03-07 or 2026-03-07T18:00 in --default-time-zone, or RFC 3339. Default: now.
-    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
-    from: Option<Moment>,
+    #[arg(long, value_name = "TIME", value_parser = UserTime::parse)]
+    from: Option<UserTime>,
     /// The controller's time zone, for CronJobs without spec.timeZone.
     #[arg(short = 'z', long, alias = "time-zone", value_name = "ZONE", default_value = "UTC")]
     #[arg(value_parser = |name: &str| Zone::load(name, Zone::UTC))]
@@ -89,8 +93,8 @@ impl FailOn {
 }
 
 fn long_help() -> String {
-    let row = |rule: &Rule| format!("  {:23}{:9}{}\n", rule.id(), rule.severity().as_str(), rule.summary());
-    format!("Rules:\n{}\n{EXAMPLES}", Rule::ALL.iter().map(row).collect::<String>())
+    let row = |rule: &LintRule| format!("  {:23}{:9}{}\n", rule.id(), rule.severity().as_str(), rule.summary());
+    format!("Rules:\n{}\n{EXAMPLES}", LintRule::ALL.iter().map(row).collect::<String>())
 }
 
 pub(super) fn execute(args: LintArgs) -> ExitCode {
@@ -100,13 +104,13 @@ pub(super) fn execute(args: LintArgs) -> ExitCode {
     let receivers = match args.config.as_deref().map(config::notifications).transpose() {
         Ok(config) => config.map(Receivers::of),
         Err(error) => {
-            error.tell();
+            error.report();
             return ExitCode::from(INVALID_INPUT);
         }
     };
-    let options = Options { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize, receivers };
+    let options = LintOptions { now, zone, ignored: args.ignore, crowd_size: args.crowd_size as usize, receivers };
     let check = |(source, input)| {
-        let report = Report::of(&input, &options);
+        let report = LintReport::of(&input, &options);
         terminal::print(Outcome { source, report: &report }.render(args.output)?.as_bytes())?;
         let fails = report.findings.iter().any(|finding| args.fail_on.includes(finding.severity));
         Ok(ExitCode::from(if report.is_complete() { u8::from(fails) } else { INVALID_INPUT }))
@@ -114,7 +118,7 @@ pub(super) fn execute(args: LintArgs) -> ExitCode {
     if paths.is_empty() {
         return on_runtime(async { check(cluster::read(args.connection, args.selector).await) });
     }
-    // Files need no runtime, whose threads would each reserve memory.
+    // Checking files needs no tokio runtime, whose worker threads would each reserve memory.
     let found = Search::run(&paths);
     let source = Source::Files { files: found.files, stdin: paths.iter().any(|path| path == Path::new("-")) };
     check((source, Input { found, ..Input::default() })).unwrap_or_else(|error| failed(&error))

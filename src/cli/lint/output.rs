@@ -1,4 +1,4 @@
-//! Formats the result of `lint`.
+//! Formats the result of `lint` as text, JSON, YAML or annotations for GitHub Actions.
 
 use std::fmt;
 
@@ -6,12 +6,12 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use crate::api::wire;
-use crate::escape;
-use crate::lint::{Finding, Report, Rule, Severity};
+use crate::lint::{LintFinding, LintReport, LintRule, Severity};
 use crate::model::Flavor;
+use crate::util::escape;
 
-/// A repository may have hundreds of templates.
-const MOST_NOTES: usize = 5;
+/// The maximum number of notes in the text output. A repository with hundreds of templates could cause as many notes.
+const MAX_NOTES: usize = 5;
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(super) enum Format {
@@ -58,11 +58,12 @@ impl fmt::Display for Source {
     }
 }
 
+/// The complete result, in the structure of the JSON and YAML output.
 #[derive(Serialize)]
 pub(super) struct Outcome<'a> {
     pub(super) source: Source,
     #[serde(flatten)]
-    pub(super) report: &'a Report,
+    pub(super) report: &'a LintReport,
 }
 
 impl Outcome<'_> {
@@ -77,12 +78,12 @@ impl Outcome<'_> {
         Ok(lines.iter().map(|line| escape::line(line) + "\n").collect())
     }
 
-    /// Notes come first, so that errors and warnings stay on the screen.
+    /// The lines of the text format. Notes come first, so that errors and warnings stay on the screen.
     fn text(&self) -> Vec<String> {
         let (notes, others): (Vec<_>, Vec<_>) =
             self.report.findings.iter().partition(|finding| finding.severity == Severity::Note);
-        let mut lines: Vec<String> = notes.iter().copied().take(MOST_NOTES).flat_map(paragraph).collect();
-        if let more @ 1.. = notes.len().saturating_sub(MOST_NOTES) {
+        let mut lines: Vec<String> = notes.iter().copied().take(MAX_NOTES).flat_map(paragraph).collect();
+        if let more @ 1.. = notes.len().saturating_sub(MAX_NOTES) {
             lines.extend([format!("{}; `-o yaml` lists all.", count(more, "more note", "s")), String::new()]);
         }
         lines.extend(others.into_iter().flat_map(paragraph));
@@ -93,7 +94,7 @@ impl Outcome<'_> {
         let (summary, source) = (&self.report.summary, &self.source);
         let mut checked = vec![count(summary.cronjobs, "CronJob", "s")];
         checked.extend(nonzero([(summary.patches, "Kustomize patch", "es"), (summary.calendars, "calendar", "s")]));
-        let unchecked = self.report.findings.iter().filter(|finding| finding.id == Rule::NotChecked).count();
+        let unchecked = self.report.findings.iter().filter(|finding| finding.id == LintRule::NotChecked).count();
         let mut found = nonzero([
             (summary.errors, "error", "s"),
             (summary.warnings, "warning", "s"),
@@ -121,29 +122,30 @@ fn nonzero<const N: usize>(counts: [(usize, &str, &str); N]) -> Vec<String> {
         .collect()
 }
 
-/// `file:line: `, as far as it is known.
-fn position(finding: &Finding) -> String {
+/// The prefix `file:line: ` of a finding, with as much of it as is known.
+fn position(finding: &LintFinding) -> String {
     let Some(file) = finding.file.as_deref() else { return String::new() };
     let line = finding.line.map(|line| format!(":{line}")).unwrap_or_default();
     format!("{}{line}: ", if file == "-" { "<stdin>" } else { file })
 }
 
-/// The object, the field and the fix.
-fn details(finding: &Finding) -> impl Iterator<Item = String> {
-    let subject = finding.object.as_ref().zip(finding.field.as_ref()).map(|(object, field)| {
+/// The lines below a finding's message: the object and field, if it has them, and the fix.
+fn details(finding: &LintFinding) -> impl Iterator<Item = String> {
+    let location = finding.object.as_ref().zip(finding.field.as_ref()).map(|(object, field)| {
         let api = if object.api_version == wire(Flavor::Volcano).api_version { "Volcano " } else { "" };
         format!("{api}{} {object}, {field}", object.kind)
     });
-    subject.into_iter().chain([format!("fix: {}", finding.fix)])
+    location.into_iter().chain([format!("fix: {}", finding.fix)])
 }
 
-fn paragraph(finding: &Finding) -> impl Iterator<Item = String> {
+fn paragraph(finding: &LintFinding) -> impl Iterator<Item = String> {
     let head = format!("{}{}: {} [{}]", position(finding), finding.severity.as_str(), finding.message, finding.id.id());
     [head].into_iter().chain(details(finding).map(|line| format!("  {line}"))).chain([String::new()])
 }
 
-/// A workflow command of GitHub Actions. The log shows only its message, so that repeats the position.
-fn annotation(finding: &Finding) -> String {
+/// Formats a finding as a workflow command of GitHub Actions. The job's log shows only the command's message, so the
+/// message repeats the position.
+fn annotation(finding: &LintFinding) -> String {
     let level = if finding.severity == Severity::Note { "notice" } else { finding.severity.as_str() };
     let mut properties = Vec::new();
     if let Some(file) = finding.file.as_deref().filter(|file| *file != "-") {

@@ -1,4 +1,5 @@
-//! What the controllers will make of one schedule: a pure computation.
+//! Computes the [`Forecast`] that `next` prints for one schedule: its next start times, a description and notes. It
+//! does no I/O.
 
 use std::sync::Arc;
 
@@ -6,14 +7,14 @@ use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde::Serialize;
 
 use crate::model::{CronJob, CronJobSpec, Flavor, ObjectKey, Policy, Reason, WallTime};
-use crate::plan::{Agenda, Budget, CronJobObject, Dst, InvalidSchedule, PREFIX, Plan, Times, schedule_fix};
-use crate::schedule::clock_change::{self, ClockChange, Place};
+use crate::plan::{Budget, CronJobObject, Dst, InvalidSchedule, PREFIX, PendingRuns, Plan, Times, schedule_fix};
+use crate::schedule::clock_change::{self, ChangeRelation, ClockChange};
 use crate::schedule::{Zone, describe};
 
-/// A change may lie this far from a start and still be told with it.
+/// Clock changes are searched this far beyond the listed times, because a start on the day of a change gets a note.
 const A_DAY: TimeDelta = TimeDelta::days(1);
 
-/// The CronJob that a schedule stands in.
+/// The CronJob that a schedule belongs to.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Object {
@@ -25,16 +26,16 @@ pub(super) struct Object {
     pub(super) name: String,
 }
 
-/// What the controllers will make of one schedule.
+/// When the controllers will start the runs of one schedule. Its fields are those of the JSON and YAML output.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Forecast {
-    /// Where the schedule stands.
+    /// The CronJob, or `None` for a schedule from the command line.
     #[serde(flatten)]
     pub(super) object: Option<Object>,
     /// The schedule as written.
     pub(super) schedule: String,
-    /// The zone that it is read in.
+    /// The time zone in which the schedule is evaluated.
     pub(super) time_zone: &'static str,
     /// The schedule in English.
     pub(super) description: String,
@@ -47,30 +48,30 @@ pub(super) struct Forecast {
     pub(super) excluded_days: Option<ExcludedDays>,
     /// The starts, in order.
     pub(super) starts: Vec<Start>,
-    /// What the user should know.
+    /// Remarks about the schedule or the CronJob, such as an active Job that blocks its runs.
     pub(super) notes: Vec<String>,
 }
 
-/// Of the next 365 days.
+/// How many of the next 365 days are excluded entirely, and how many in part.
 #[derive(Debug, Serialize)]
 pub(super) struct ExcludedDays {
     pub(super) whole: u32,
     pub(super) partly: u32,
 }
 
-/// One start.
+/// The start time of one run.
 #[derive(Debug, Serialize)]
 pub(super) struct Start {
-    /// In the zone of the schedule.
+    /// The time in the schedule's time zone.
     pub(super) local: DateTime<FixedOffset>,
-    /// The same instant in UTC.
+    /// The same time in UTC.
     pub(super) utc: WallTime,
-    /// What is odd about it.
+    /// Set if jitter or a clock change affects this start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) note: Option<String>,
 }
 
-/// The error with its cause and, for a common mistake, how to correct it.
+/// Formats the error with its cause and, for a common mistake, with a hint on how to correct it.
 pub(super) fn explain(invalid: &InvalidSchedule) -> String {
     match invalid {
         InvalidSchedule::Schedule { source, .. } => {
@@ -80,7 +81,7 @@ pub(super) fn explain(invalid: &InvalidSchedule) -> String {
     }
 }
 
-/// A CronJob with nothing but a schedule from the command line.
+/// Wraps a schedule from the command line in a CronJob that has no other fields set.
 pub(super) fn bare(schedule: &str, time_zone: Option<&str>) -> CronJobObject {
     let spec = CronJobSpec {
         schedule: schedule.into(),
@@ -97,7 +98,8 @@ pub(super) fn bare(schedule: &str, time_zone: Option<&str>) -> CronJobObject {
     CronJobObject::plain(Arc::new(CronJob { key, uid, resource_version, creation_time, deleting, spec, status }))
 }
 
-/// From where `@every` counts, if the object has it.
+/// The time from which `@every` counts: the last scheduled run, or else the creation of the CronJob. A manifest may
+/// have neither.
 fn anchor(cronjob: &CronJob) -> Option<WallTime> {
     cronjob.status.last_schedule_time.or(cronjob.creation_time)
 }
@@ -105,15 +107,16 @@ fn anchor(cronjob: &CronJob) -> Option<WallTime> {
 impl Forecast {
     /// The next `count` starts after `from`. `flavor` is `None` for a schedule from the command line.
     pub(super) fn of(plan: &Plan, flavor: Option<Flavor>, from: WallTime, count: usize) -> Result<Self, String> {
-        let (cronjob, agenda) = (plan.cronjob(), plan.timetable().map_err(explain)?);
-        let (zone, key) = (agenda.zone(), &cronjob.key);
+        let (cronjob, pending_runs) = (plan.cronjob(), plan.pending_runs().map_err(explain)?);
+        let (zone, key) = (pending_runs.zone(), &cronjob.key);
         // An `@every` has no runs before its anchor.
-        let first = agenda.times().interval_s().map(|_| anchor(cronjob).unwrap_or(from));
-        let base = first.into_iter().fold(agenda.scheduled_by(from), WallTime::max);
-        let instants: Vec<WallTime> = agenda.runs_after(base).take(count).collect();
-        let until = instants.last().copied().unwrap_or(from) + A_DAY;
+        let first = pending_runs.times().interval_s().map(|_| anchor(cronjob).unwrap_or(from));
+        let base = first.into_iter().fold(pending_runs.scheduled_by(from), WallTime::max);
+        let scheduled_times: Vec<WallTime> = pending_runs.runs_after(base).take(count).collect();
+        let until = scheduled_times.last().copied().unwrap_or(from) + A_DAY;
         let changes = clock_change::between(zone, from - A_DAY, until);
-        let starts: Vec<Start> = instants.iter().map(|at| start(*at, agenda.start_time(*at), zone, &changes)).collect();
+        let starts: Vec<Start> =
+            scheduled_times.iter().map(|at| start(*at, pending_runs.start_time(*at), zone, &changes)).collect();
         Ok(Self {
             object: flavor.map(|flavor| Object {
                 api_version: crate::api::wire(flavor).api_version,
@@ -122,15 +125,15 @@ impl Forecast {
             }),
             schedule: cronjob.schedule_text().to_owned(),
             time_zone: zone.name(),
-            description: description(agenda.times(), zone, from),
+            description: description(pending_runs.times(), zone, from),
             suspended: cronjob.spec.suspend,
             never: starts.is_empty(),
             excluded_days: plan.excluded_days().map(|days| ExcludedDays { whole: days.whole, partly: days.partly }),
             starts,
-            notes: blocked(plan, agenda, from)
+            notes: blocked(plan, pending_runs, from)
                 .into_iter()
-                .chain(policy_notes(cronjob, agenda))
-                .chain(remarks(cronjob, flavor.is_some(), agenda))
+                .chain(policy_notes(cronjob, pending_runs))
+                .chain(schedule_notes(cronjob, flavor.is_some(), pending_runs))
                 .collect(),
         })
     }
@@ -151,11 +154,12 @@ fn description(times: &Times, zone: Zone, from: WallTime) -> String {
     }
 }
 
+/// Describes the run that is scheduled for `scheduled` and that, with jitter, starts at `at`.
 fn start(scheduled: WallTime, at: WallTime, zone: Zone, changes: &[ClockChange]) -> Start {
-    let note = changes.iter().find_map(|change| match change.place_of(at)? {
-        Place::First => Some("this local time comes twice; first".to_owned()),
-        Place::Second => Some("this local time comes twice; second".to_owned()),
-        Place::SameDay => Some(format!("clocks change this day: {change}")),
+    let note = changes.iter().find_map(|change| match change.relation_of(at)? {
+        ChangeRelation::First => Some("this local time comes twice; first".to_owned()),
+        ChangeRelation::Second => Some("this local time comes twice; second".to_owned()),
+        ChangeRelation::SameDay => Some(format!("clocks change this day: {change}")),
     });
     let jittered = (at != scheduled).then(|| {
         format!(
@@ -168,13 +172,14 @@ fn start(scheduled: WallTime, at: WallTime, zone: Zone, changes: &[ClockChange])
 }
 
 /// A note if active Jobs have kept a run from starting by `from`.
-fn blocked(plan: &Plan, agenda: &Agenda, from: WallTime) -> Option<String> {
+fn blocked(plan: &Plan, pending_runs: &PendingRuns, from: WallTime) -> Option<String> {
     let active: Vec<&str> = plan.cronjob().status.active.iter().map(|job| &*job.name).collect();
     let cause = plan.blocker(active.iter().copied()).filter(|_| plan.hold().is_none())?;
     let limit = if cause.reason == Reason::Forbid { "concurrencyPolicy: Forbid" } else { "max-active" };
     let since = anchor(plan.cronjob())?;
-    let first = agenda.runs_between(since, from).next()?;
-    let local = |at: WallTime| at.with_timezone(&clock_change::offset(agenda.zone(), at)).format("%Y-%m-%d %H:%M %:z");
+    let first = pending_runs.runs_between(since, from).next()?;
+    let local =
+        |at: WallTime| at.with_timezone(&clock_change::offset(pending_runs.zone(), at)).format("%Y-%m-%d %H:%M %:z");
     let (jobs, since, first) = (active.join(", "), local(since), local(first));
     Some(format!(
         "active Job {jobs} has blocked all runs since {since} ({limit}; the first was scheduled for {first}); nothing \
@@ -183,23 +188,27 @@ fn blocked(plan: &Plan, agenda: &Agenda, from: WallTime) -> Option<String> {
 }
 
 /// Notes for a pause after failures and for each backfill that the controller would reject.
-fn policy_notes(cronjob: &CronJobObject, agenda: &Agenda) -> Vec<String> {
+fn policy_notes(cronjob: &CronJobObject, pending_runs: &PendingRuns) -> Vec<String> {
     let paused = format!("paused after failures; no scheduled run starts until {PREFIX}resume gets a new value");
     let rejected = cronjob.open_requests().filter_map(|request| {
         let through = cronjob.history.get().progress(&request.id).and_then(|progress| progress.through);
-        let why = agenda.backfill_times(request.range?, through, &mut Budget::full()).err()?;
+        let why = pending_runs.backfill_times(request.range?, through, &mut Budget::full()).err()?;
         Some(format!("{PREFIX}run.{} will be rejected: {why}", request.id))
     });
     cronjob.is_paused_after_failures().then_some(paused).into_iter().chain(rejected).collect()
 }
 
-/// What there is to know of a schedule apart from clock changes.
-fn remarks(cronjob: &CronJob, is_object: bool, agenda: &Agenda) -> Vec<String> {
-    let (interval_s, mut notes) = (agenda.times().interval_s(), Vec::new());
+/// Notes about the schedule itself: a `TZ=` prefix, a missing `spec.timeZone`, and the peculiarities of
+/// `@every`. `is_object` is false for a schedule from the command line.
+fn schedule_notes(cronjob: &CronJob, is_object: bool, pending_runs: &PendingRuns) -> Vec<String> {
+    let (interval_s, mut notes) = (pending_runs.times().interval_s(), Vec::new());
     if cronjob.spec.schedule.contains("TZ") {
         notes.push("the API server rejects TZ= and CRON_TZ= in new CronJobs; use spec.timeZone".to_owned());
     } else if is_object && cronjob.spec.time_zone.is_none() && interval_s.is_none() {
-        notes.push(format!("spec.timeZone is not set: read in the controller's zone, here {}", agenda.zone().name()));
+        notes.push(format!(
+            "spec.timeZone is not set: read in the controller's zone, here {}",
+            pending_runs.zone().name()
+        ));
     }
     if interval_s.is_some() && anchor(cronjob).is_none() {
         notes.push(

@@ -1,4 +1,8 @@
-//! `next`: when a schedule, or CronJobs in files or in a cluster, start next. It asks the same code as the controllers do.
+//! `next`: lists the next start times of a schedule, of the CronJobs in manifests, or of a CronJob in a cluster. It
+//! computes them with the same code as the controllers.
+//!
+//! Begin with [`NextArgs`] and [`execute`]. `forecast.rs` computes the `Forecast` for one schedule, `table.rs` formats
+//! it as text, and `cluster.rs` reads a CronJob from a cluster.
 
 mod cluster;
 mod forecast;
@@ -15,11 +19,11 @@ use super::terminal;
 use crate::clock::Clock;
 use crate::manifest::Manifests;
 use crate::model::WallTime;
-use crate::plan::{Moment, Plan, load_zone};
+use crate::plan::{Plan, UserTime, load_zone};
 use crate::schedule::Zone;
 use forecast::Forecast;
 
-const MOST_TIMES: i64 = 1000;
+const MAX_TIMES: i64 = 1000;
 
 /// Arguments of `next`.
 #[derive(Debug, Args)]
@@ -65,11 +69,11 @@ pub struct NextArgs {
 
     /// List times after this one: 2026-03-07 or 2026-03-07T18:00 in --time-zone, or 2026-03-07T18:00:00-05:00.
     /// Default: now.
-    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
-    from: Option<Moment>,
+    #[arg(long, value_name = "TIME", value_parser = UserTime::parse)]
+    from: Option<UserTime>,
 
     /// Number of scheduled times to list.
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=MOST_TIMES))]
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=MAX_TIMES))]
     count: u16,
 
     /// With NAME, short for --namespace. Otherwise short for --count.
@@ -96,14 +100,14 @@ enum Form {
 }
 
 impl NextArgs {
-    /// How many times to list.
+    /// The number of times to list, from `--count` or, without NAME, from `-n`.
     fn count(&self) -> Result<usize, String> {
         let Some(text) = self.namespace_or_count.as_ref().filter(|_| self.name.is_none()) else {
             return Ok(self.count.into());
         };
         match text.parse::<u16>() {
-            Ok(count) if (1..=MOST_TIMES).contains(&count.into()) => Ok(count.into()),
-            _ => Err(format!("-n: without NAME, it is a number of times from 1 to {MOST_TIMES}, not {text:?}")),
+            Ok(count) if (1..=MAX_TIMES).contains(&count.into()) => Ok(count.into()),
+            _ => Err(format!("-n: without NAME, it is a number of times from 1 to {MAX_TIMES}, not {text:?}")),
         }
     }
 
@@ -113,22 +117,22 @@ impl NextArgs {
         Ok(zone.unwrap_or(Zone::UTC))
     }
 
-    /// What `--from` says.
+    /// The time that `--from` gives, resolved in `--time-zone`.
     fn after(&self) -> Option<WallTime> {
-        // What is wrong with the zone is told with the schedule.
+        // An invalid zone is ignored here. It is reported when the schedule is evaluated.
         let zone = self.time_zone.as_deref().and_then(|name| Zone::load(name, Zone::UTC).ok());
         Some(self.from?.resolve(zone.unwrap_or(Zone::UTC)))
     }
 }
 
-/// Prints the forecasts to standard output and what is not valid to standard error.
+/// Runs `next`. It prints the forecasts to standard output, and the errors and warnings to standard error.
 pub fn execute(args: &NextArgs) -> ExitCode {
     let from = args.after().unwrap_or_else(|| Clock::system().wall());
     match &args.name {
         Some(name) => {
             super::on_runtime(async { Ok(print(render(args, cluster::report(args, name, from).await?, from))) })
         }
-        None => print(answer(args, from)),
+        None => print(forecast_offline(args, from)),
     }
 }
 
@@ -148,8 +152,9 @@ struct Report {
     errors: Vec<String>,
 }
 
-/// The text for standard output, and the report that it was rendered from.
-fn answer(args: &NextArgs, from: WallTime) -> (String, Report) {
+/// Evaluates `--schedule` or `--filename`, which need no cluster. Returns the text for standard output, and the report
+/// that it was rendered from.
+fn forecast_offline(args: &NextArgs, from: WallTime) -> (String, Report) {
     let report = match &args.schedule {
         Some(schedule) => report_on_schedule(args, schedule, from),
         None => report_on_files(args, from),

@@ -1,19 +1,19 @@
-//! Forecasts as text for people.
+//! Formats the result of `next` as text, which is its default output.
 
 use std::fmt::Write;
 
 use chrono::{SecondsFormat, TimeDelta};
 
 use super::forecast::{ExcludedDays, Forecast, Start};
-use crate::escape;
 use crate::model::WallTime;
+use crate::util::escape;
 
-/// All forecasts, an empty line between two.
+/// Formats all forecasts, separated by empty lines. The column IN is the time from `from` to each start.
 pub(super) fn render(forecasts: &[Forecast], from: WallTime) -> String {
-    forecasts.iter().map(|forecast| one(forecast, from)).collect::<Vec<_>>().join("\n")
+    forecasts.iter().map(|forecast| render_one(forecast, from)).collect::<Vec<_>>().join("\n")
 }
 
-fn one(forecast: &Forecast, from: WallTime) -> String {
+fn render_one(forecast: &Forecast, from: WallTime) -> String {
     let mut out = String::new();
     if let Some(object) = &forecast.object {
         line(&mut out, "CronJob", &format!("{}/{} ({})", object.namespace, object.name, object.api_version));
@@ -50,11 +50,11 @@ fn starts(out: &mut String, forecast: &Forecast, from: WallTime) {
         .collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
     let (local, utc, wait) = (width(0), width(1), width(2));
-    for [a, b, c, note] in &rows {
-        // The same twice helps nobody.
-        let b = if forecast.time_zone == "UTC" { String::new() } else { format!("  {b:<utc$}") };
-        let text = format!("  {a:<local$}{b}  {c:<wait$}  {note}");
-        // A String takes whatever is written to it.
+    for [local_time, utc_time, time_until, note] in &rows {
+        // Omit the UTC column if it would repeat the local time.
+        let utc_time = if forecast.time_zone == "UTC" { String::new() } else { format!("  {utc_time:<utc$}") };
+        let text = format!("  {local_time:<local$}{utc_time}  {time_until:<wait$}  {note}");
+        // Writing to a String does not fail.
         let _ = writeln!(out, "{}", text.trim_end());
     }
 }
@@ -68,7 +68,7 @@ fn row(start: &Start, from: WallTime) -> [String; 4] {
     ]
 }
 
-/// A wait by its two largest units: `45s`, `3h20m`, `12d4h`.
+/// Formats a duration with its two largest units: `45s`, `3h20m`, `12d4h`.
 fn wait(wait: TimeDelta) -> String {
     let seconds = wait.num_seconds().max(0);
     let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);

@@ -1,4 +1,4 @@
-//! `next` from flags and files to text: what people see.
+//! Tests of the output of `next` for schedules on the command line and for manifest files.
 
 use super::*;
 use crate::cli::{Args as CommandLine, Command};
@@ -6,30 +6,30 @@ use chrono::{NaiveDate, TimeDelta};
 use clap::Parser;
 use serde_json::Value;
 
-/// What `next FLAGS` prints, and its complaints. Without `--from` it is noon UTC on 2026-03-06.
-fn ask(flags: &[&str]) -> (String, Vec<String>) {
+/// Runs `next FLAGS`, and returns its output and its errors. Without `--from`, the time is noon UTC on 2026-03-06.
+fn run_next(flags: &[&str]) -> (String, Vec<String>) {
     let line = ["cronjob-controller", "next"].iter().chain(flags);
     let Command::Next(args) = CommandLine::try_parse_from(line).unwrap().command else { panic!("another command") };
     let from = args.after().unwrap_or_else(|| "2026-03-06T12:00:00Z".parse().unwrap());
-    let (text, report) = answer(&args, from);
+    let (text, report) = forecast_offline(&args, from);
     (text, report.errors)
 }
 
-/// As [`ask`], of a file with this text.
-fn ask_of_file(text: &str, flags: &[&str]) -> (String, Vec<String>) {
+/// Like [`run_next`], with `-f` and a file that contains `text`.
+fn run_next_on_file(text: &str, flags: &[&str]) -> (String, Vec<String>) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("cronjobs.yaml");
     std::fs::write(&file, text).unwrap();
     let all: Vec<&str> = ["-f", file.to_str().unwrap()].into_iter().chain(flags.iter().copied()).collect();
-    let (text, complaints) = ask(&all);
-    let place = format!("{}/", folder.path().display());
-    (text, complaints.into_iter().map(|complaint| complaint.replace(&place, "")).collect())
+    let (text, errors) = run_next(&all);
+    let directory = format!("{}/", folder.path().display());
+    (text, errors.into_iter().map(|error| error.replace(&directory, "")).collect())
 }
 
 #[test]
-fn a_table_shows_zone_utc_and_the_start_that_the_clock_change_takes() {
-    let (text, complaints) = ask(&["--schedule", "30 2 * * *", "--time-zone", "America/New_York", "-n", "3"]);
-    assert_eq!(complaints, [""; 0]);
+fn the_table_shows_local_and_utc_times_and_omits_a_time_that_a_clock_change_skips() {
+    let (text, errors) = run_next(&["--schedule", "30 2 * * *", "--time-zone", "America/New_York", "-n", "3"]);
+    assert_eq!(errors, [""; 0]);
     insta::assert_snapshot!(text, @r"
     Schedule:  30 2 * * * in America/New_York
     Meaning:   At 02:30 every day (America/New_York). On 2026-03-08 the clock goes forward from 02:00 to 03:00: 02:30 doesn't exist and is skipped.
@@ -41,8 +41,8 @@ fn a_table_shows_zone_utc_and_the_start_that_the_clock_change_takes() {
 }
 
 #[test]
-fn of_several_instants_in_a_minute_the_first_one_is_shown() {
-    let (text, _) = ask(&["-s", "@every 20s", "-n", "3"]);
+fn only_the_first_scheduled_time_in_each_minute_is_shown() {
+    let (text, _) = run_next(&["-s", "@every 20s", "-n", "3"]);
     insta::assert_snapshot!(text, @r"
     Schedule:  @every 20s in UTC
     Meaning:   Every 20s of elapsed time, counted from the last run or the creation. Neither zone nor daylight saving time matters.
@@ -56,8 +56,9 @@ fn of_several_instants_in_a_minute_the_first_one_is_shown() {
 }
 
 #[test]
-fn a_doubled_hour_shows_both_of_its_starts() {
-    let (text, _) = ask(&["-s", "30 1 * * *", "-z", "America/New_York", "--from", "2026-10-31T12:00:00Z", "-n", "4"]);
+fn a_repeated_hour_shows_both_of_its_starts() {
+    let (text, _) =
+        run_next(&["-s", "30 1 * * *", "-z", "America/New_York", "--from", "2026-10-31T12:00:00Z", "-n", "4"]);
     insta::assert_snapshot!(text, @r"
     Schedule:  30 1 * * * in America/New_York
     Meaning:   At 01:30 every day (America/New_York). On 2026-11-01 the clock goes back from 02:00 to 01:00: 01:30 runs twice.
@@ -70,7 +71,7 @@ fn a_doubled_hour_shows_both_of_its_starts() {
 }
 
 #[test]
-fn a_file_of_both_apis_is_told_object_by_object() {
+fn each_cronjob_of_either_api_in_a_file_gets_a_forecast() {
     let text = "\
 apiVersion: batch/v1
 kind: CronJob
@@ -88,8 +89,8 @@ items:
   kind: ConfigMap
   metadata: {name: c}
 ";
-    let (text, complaints) = ask_of_file(text, &["-n", "1"]);
-    assert_eq!(complaints, [""; 0]);
+    let (text, errors) = run_next_on_file(text, &["-n", "1"]);
+    assert_eq!(errors, [""; 0]);
     insta::assert_snapshot!(text, @r"
     CronJob:   shop/a (batch/v1)
     Schedule:  0 * * * * in UTC
@@ -107,19 +108,19 @@ items:
 }
 
 #[test]
-fn json_holds_the_same_facts() {
-    let (text, _) = ask(&["-s", "0 12 * * *", "-z", "Europe/Berlin", "-n", "1", "-o", "json"]);
+fn json_and_yaml_output_hold_the_forecast() {
+    let (text, _) = run_next(&["-s", "0 12 * * *", "-z", "Europe/Berlin", "-n", "1", "-o", "json"]);
     let json: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json[0]["starts"][0]["local"], "2026-03-07T12:00:00+01:00");
     assert_eq!(json[0]["starts"][0]["utc"], "2026-03-07T11:00:00Z");
     assert_eq!((&json[0]["timeZone"], &json[0]["never"]), (&"Europe/Berlin".into(), &false.into()));
-    let (yaml, _) = ask(&["-s", "0 12 * * *", "-z", "Europe/Berlin", "-n", "1", "-o", "yaml"]);
+    let (yaml, _) = run_next(&["-s", "0 12 * * *", "-z", "Europe/Berlin", "-n", "1", "-o", "yaml"]);
     let from_yaml: Value = serde_saphyr::from_str(&yaml).unwrap();
     assert_eq!(from_yaml, json);
 }
 
 #[test]
-fn every_counts_from_the_last_run_where_the_file_tells_it() {
+fn an_every_schedule_counts_from_the_last_schedule_time_in_the_file() {
     let text = "\
 apiVersion: batch/v1
 kind: CronJob
@@ -127,14 +128,14 @@ metadata: {name: a, creationTimestamp: '2026-03-01T00:00:00Z'}
 spec: {schedule: '@every 7m'}
 status: {lastScheduleTime: '2026-03-06T11:58:00Z'}
 ";
-    let (text, _) = ask_of_file(text, &["-n", "2", "-o", "json"]);
+    let (text, _) = run_next_on_file(text, &["-n", "2", "-o", "json"]);
     let json: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json[0]["starts"][0]["utc"], "2026-03-06T12:05:00Z");
     assert_eq!(json[0]["starts"][1]["utc"], "2026-03-06T12:12:00Z");
 }
 
 #[test]
-fn every_counts_from_the_last_run_also_when_asked_at_one_of_its_instants() {
+fn an_every_schedule_counts_from_the_last_run_when_from_is_a_scheduled_time() {
     let text = "\
 apiVersion: batch/v1
 kind: CronJob
@@ -142,19 +143,19 @@ metadata: {name: a}
 spec: {schedule: '@every 7m'}
 status: {lastScheduleTime: '2026-03-06T11:58:00Z'}
 ";
-    let (text, _) = ask_of_file(text, &["--from", "2026-03-06T12:05:00Z", "-n", "1", "-o", "json"]);
+    let (text, _) = run_next_on_file(text, &["--from", "2026-03-06T12:05:00Z", "-n", "1", "-o", "json"]);
     let json: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json[0]["starts"][0]["utc"], "2026-03-06T12:12:00Z");
     assert_eq!(json[0]["notes"], serde_json::json!([]));
 }
 
 #[test]
-fn what_is_not_valid_is_told_in_the_peers_words() {
-    let (text, complaints) = ask(&["-s", "61 * * * *"]);
+fn an_invalid_schedule_or_zone_is_reported_with_the_upstream_message() {
+    let (text, errors) = run_next(&["-s", "61 * * * *"]);
     assert_eq!(text, "");
-    assert_eq!(complaints, ["schedule \"61 * * * *\" is not valid: end of range (61) above maximum (59): 61"]);
-    let (_, complaints) = ask(&["-s", "* * * * *", "-z", "Mars/Olympus"]);
-    assert_eq!(complaints, ["time zone \"Mars/Olympus\" is not valid: unknown time zone Mars/Olympus"]);
+    assert_eq!(errors, ["schedule \"61 * * * *\" is not valid: end of range (61) above maximum (59): 61"]);
+    let (_, errors) = run_next(&["-s", "* * * * *", "-z", "Mars/Olympus"]);
+    assert_eq!(errors, ["time zone \"Mars/Olympus\" is not valid: unknown time zone Mars/Olympus"]);
 }
 
 #[test]
@@ -175,10 +176,10 @@ kind: CronJob
 metadata: {name: odd}
 spec: {schedule: 5}
 ";
-    let (text, complaints) = ask_of_file(text, &["-o", "json"]);
+    let (text, errors) = run_next_on_file(text, &["-o", "json"]);
     let json: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json.as_array().unwrap().len(), 1);
-    insta::assert_snapshot!(complaints.join("\n"), @r#"
+    insta::assert_snapshot!(errors.join("\n"), @r#"
     cronjobs.yaml:1: CronJob shop/bad: schedule "hourly" is not valid: expected exactly 5 fields, found 1: [hourly]
     cronjobs.yaml:11: CronJob default/odd: field spec.schedule: invalid type: integer `5`, expected a string
     "#);
@@ -186,20 +187,20 @@ spec: {schedule: 5}
 
 #[test]
 fn a_file_without_cronjobs_or_without_yaml_is_invalid_input() {
-    let (_, complaints) = ask_of_file("{apiVersion: v1, kind: ConfigMap}", &[]);
-    assert_eq!(complaints, ["cronjobs.yaml holds no CronJob of batch/v1 or batch.volcano.sh/v1alpha1"]);
-    let (_, complaints) = ask(&["-f", "no/such/file.yaml"]);
-    assert_eq!(complaints, ["cannot read no/such/file.yaml: No such file or directory (os error 2)"]);
+    let (_, errors) = run_next_on_file("{apiVersion: v1, kind: ConfigMap}", &[]);
+    assert_eq!(errors, ["cronjobs.yaml holds no CronJob of batch/v1 or batch.volcano.sh/v1alpha1"]);
+    let (_, errors) = run_next(&["-f", "no/such/file.yaml"]);
+    assert_eq!(errors, ["cannot read no/such/file.yaml: No such file or directory (os error 2)"]);
 }
 
 #[test]
-fn the_samples_are_valid_but_for_the_one_that_is_not() {
+fn all_samples_are_valid_except_invalid_minute() {
     let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/config/samples");
-    let (text, complaints) = ask(&["-f", samples, "-o", "json"]);
+    let (text, errors) = run_next(&["-f", samples, "-o", "json"]);
     let json: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(json.as_array().unwrap().len(), 8);
     assert_eq!(
-        complaints,
+        errors,
         [format!(
             "{samples}/invalid-minute.yaml:3: CronJob shop/invalid-minute: schedule \"61 * * * *\" is not valid: \
              end of range (61) above maximum (59): 61"
@@ -208,8 +209,9 @@ fn the_samples_are_valid_but_for_the_one_that_is_not() {
 }
 
 #[test]
-fn a_date_begins_where_its_clocks_say_so_also_around_a_change() {
-    // The first minute after the midnight of the day of the change: some begin at one o'clock.
+fn a_date_in_from_means_the_start_of_the_local_day_around_a_clock_change() {
+    // The first start after the beginning of the day of the clock change. In some zones midnight is skipped, and the
+    // day begins at 01:00.
     for (zone, change, first) in [
         ("Europe/Berlin", "2026-03-29", "00:01"),
         ("Europe/Berlin", "2026-10-25", "00:01"),
@@ -223,7 +225,7 @@ fn a_date_begins_where_its_clocks_say_so_also_around_a_change() {
         let change: NaiveDate = change.parse().unwrap();
         for days in -1..=2 {
             let date = (change + TimeDelta::days(days)).to_string();
-            let (text, _) = ask(&["-s", "* * * * *", "-z", zone, "--from", &date, "-n", "1", "-o", "json"]);
+            let (text, _) = run_next(&["-s", "* * * * *", "-z", zone, "--from", &date, "-n", "1", "-o", "json"]);
             let json: Value = serde_json::from_str(&text).unwrap();
             let expected = format!("{date}T{}", if days == 0 { first } else { "00:01" });
             assert_eq!(json[0]["starts"][0]["local"].as_str().unwrap().get(..16), Some(&*expected), "{zone}");
@@ -232,15 +234,15 @@ fn a_date_begins_where_its_clocks_say_so_also_around_a_change() {
 }
 
 #[test]
-fn times_to_ask_from_are_instants_or_dates() {
+fn from_accepts_timestamps_and_dates() {
     let first = |flags: &[&str]| {
         let all: Vec<&str> = ["-s", "* * * * *", "-n", "1", "-o", "json"].iter().chain(flags).copied().collect();
-        serde_json::from_str::<Value>(&ask(&all).0).unwrap()[0]["starts"][0]["utc"].as_str().unwrap().to_owned()
+        serde_json::from_str::<Value>(&run_next(&all).0).unwrap()[0]["starts"][0]["utc"].as_str().unwrap().to_owned()
     };
     assert_eq!(first(&["--from", "2026-03-07"]), "2026-03-07T00:01:00Z");
     assert_eq!(first(&["--from", "2026-03-07T18:00:00-05:00"]), "2026-03-07T23:01:00Z");
     assert_eq!(first(&["--from", "2026-03-07T18:00", "-z", "America/New_York"]), "2026-03-07T23:01:00Z");
-    // Also where the clocks change that day.
+    // A date means midnight in the time zone, also on the day of a clock change.
     for (zone, date, expected) in [
         ("Asia/Shanghai", "2026-03-07", "2026-03-06T16:01:00Z"),
         ("America/New_York", "2026-03-08", "2026-03-08T05:01:00Z"),
@@ -248,8 +250,8 @@ fn times_to_ask_from_are_instants_or_dates() {
     ] {
         assert_eq!(first(&["--from", date, "-z", zone]), expected, "{zone}");
     }
-    assert!(Moment::parse("tomorrow").is_err());
-    assert!(Moment::parse("+262142-12-31").is_err());
-    let (_, complaints) = ask(&["-s", "* * * * *", "-z", "America/New_York", "--from", "9998-12-31", "-n", "1000"]);
-    assert_eq!(complaints, [""; 0]);
+    assert!(UserTime::parse("tomorrow").is_err());
+    assert!(UserTime::parse("+262142-12-31").is_err());
+    let (_, errors) = run_next(&["-s", "* * * * *", "-z", "America/New_York", "--from", "9998-12-31", "-n", "1000"]);
+    assert_eq!(errors, [""; 0]);
 }

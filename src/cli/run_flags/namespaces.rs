@@ -1,4 +1,5 @@
-//! The value of `--namespaces`, and the settings that follow from it.
+//! The value of `run --namespaces`, and the two settings that depend on it: the default name of the Lease and the HTTP
+//! version for watches.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,23 +10,27 @@ use ring::digest::{SHA256, digest};
 
 use crate::cluster::Protocol;
 
-/// The watches of this many namespaces stay below 100, a common limit on the streams of an HTTP/2 connection.
-/// Each namespace has up to 13: five for each CronJob controller, two for the Job controller and one for the TTL controller.
+/// The number of namespaces whose watches fit on one HTTP/2 connection, where 100 streams is a common limit. Each
+/// namespace has up to 13 watches: five for each CronJob controller, two for the Job controller and one for the TTL
+/// controller.
 const MAX_ON_ONE_CONNECTION: usize = 7;
 
-/// At least one namespace. An empty value is an error, so that an unset shell variable cannot select the whole cluster.
+/// A set of at least one namespace. An empty value is an error, so that an unset shell variable cannot select the whole
+/// cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Namespaces(pub(super) BTreeSet<Arc<str>>);
 
 impl Namespaces {
-    /// `base` with a hash of the namespaces. The result must never change: old and new releases share the Lease.
+    /// Appends a hash of the namespaces to `base`. The result must never change, because old and new releases have to
+    /// share the Lease.
     pub(crate) fn lease_name(&self, base: &str) -> String {
         let hash = digest(&SHA256, self.to_string().as_bytes());
         let prefix = hash.as_ref().iter().take(5).fold(0, |number, byte| number << 8 | u64::from(*byte));
         format!("{base}-{prefix:010x}")
     }
 
-    /// The client opens no second HTTP/2 connection, so watches above the server's stream limit would never start.
+    /// The HTTP version for watches: HTTP/1.1 if there are many namespaces. The client opens only one HTTP/2
+    /// connection, so watches above the server's stream limit would never start.
     pub(crate) fn watch_protocol(&self) -> Protocol {
         if self.0.len() > MAX_ON_ONE_CONNECTION { Protocol::Http1 } else { Protocol::Http2 }
     }

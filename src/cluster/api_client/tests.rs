@@ -1,3 +1,6 @@
+//! Tests of `ApiClient` against a scripted server: the leader's write gate, retries, deadlines, priorities and the rate
+//! limit.
+
 use std::sync::Mutex;
 
 use futures::FutureExt;
@@ -5,13 +8,15 @@ use futures::future::join_all;
 
 use super::*;
 use crate::cluster::lanes::Lane;
-use crate::cluster::testing::{Reply, Server, broken, channel_body, fixed_body, refusal, reply, settle, silence};
+use crate::cluster::testing::{
+    Reply, Server, channel_body, connection_reset, fixed_body, no_response, rejection, reply, settle,
+};
 
 fn client(server: &Server, options: ApiClientOptions) -> ApiClient {
     ApiClient::new(server.client(), Clock::system(), options, RequestMetrics::default())
 }
 
-/// An answer that takes so long.
+/// A 200 response that arrives after `takes`.
 fn slow(takes: Duration) -> Reply {
     async move {
         sleep(takes).await;
@@ -28,20 +33,20 @@ fn request(method: Method) -> ApiRequest {
     ApiRequest::new(method, "/x".into(), "application/json", b"{}".to_vec()).unwrap()
 }
 
-/// A client with a gate that stays open for `lasts`; `None`: shut.
+/// A client whose write gate stays open for `lasts`, or is closed if that is `None`.
 fn gated(server: &Server, lasts: Option<Duration>) -> (ApiClient, Validity) {
     let (clock, options) = (Clock::system(), ApiClientOptions::default());
     let gate = Validity::new(clock.clone());
     if let Some(lasts) = lasts {
-        gate.extend(gate.moment(), lasts);
+        gate.extend(gate.read_clocks(), lasts);
     }
     (ApiClient::gated(server.client(), clock, options, RequestMetrics::default(), Some(gate.clone())), gate)
 }
 
 #[tokio::test(start_paused = true)]
-async fn before_a_shut_gate_nothing_but_a_read_is_sent() {
+async fn only_reads_are_sent_while_the_gate_is_closed() {
     let server = Server::default();
-    server.answer_rest(|_| reply(200, fixed_body(&["{}"])));
+    server.respond_by_default(|_| reply(200, fixed_body(&["{}"])));
     let (client, gate) = gated(&server, None);
     for method in [Method::POST, Method::PATCH, Method::PUT, Method::DELETE] {
         let failure = client.send(urgency(Lane::Event), request(method)).await.unwrap_err();
@@ -49,50 +54,50 @@ async fn before_a_shut_gate_nothing_but_a_read_is_sent() {
     }
     assert!(client.send(urgency(Lane::Read), request(Method::GET)).await.is_ok());
     assert_eq!(server.uris(), ["GET /x"]);
-    gate.extend(gate.moment(), Duration::from_secs(1));
+    gate.extend(gate.read_clocks(), Duration::from_secs(1));
     assert!(client.send(urgency(Lane::Create), request(Method::POST)).await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_is_waited_for_as_long_as_the_gate_was_known_to_stay_open() {
+async fn a_write_is_abandoned_when_the_gate_closes() {
     let server = Server::default();
-    server.answer_rest(|_| silence());
+    server.respond_by_default(|_| no_response());
     let (client, _) = gated(&server, Some(Duration::from_secs(7)));
     let begun = Clock::system().mono();
     let failure = client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err();
     assert!(failure.is_ambiguous(), "{failure:?}");
     assert_eq!(Clock::system().mono() - begun, Duration::from_secs(7));
-    assert_eq!(client.inner.metrics.lanes.limit.get(), 64, "the server is not overloaded for that");
-    // The next one is not even sent.
+    assert_eq!(client.inner.metrics.lanes.limit.get(), 64, "a closing gate must not lower the limit");
+    // The gate has closed, so the next write is not sent.
     assert!(client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err().is_withheld());
-    assert_eq!(server.seen().len(), 1);
+    assert_eq!(server.requests().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_is_waited_for_while_the_gate_is_held_open() {
+async fn a_slow_write_completes_while_renewals_keep_the_gate_open() {
     let server = Server::default();
-    server.answer(|_| slow(Duration::from_secs(20)));
+    server.respond_once(|_| slow(Duration::from_secs(20)));
     let (client, gate) = gated(&server, Some(Duration::from_secs(7)));
     let renewals = async {
         loop {
             sleep(Duration::from_secs(2)).await;
-            gate.extend(gate.moment(), Duration::from_secs(7));
+            gate.extend(gate.read_clocks(), Duration::from_secs(7));
         }
     };
     tokio::select! {
         biased;
-        answer = client.send(urgency(Lane::Create), request(Method::POST)) => assert_eq!(answer.unwrap(), "slow"),
+        response = client.send(urgency(Lane::Create), request(Method::POST)) => assert_eq!(response.unwrap(), "slow"),
         () = renewals => {}
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repetition_passes_the_gate_again() {
+async fn a_retry_checks_the_gate_again() {
     let server = Server::default();
-    server.answer(|_| refusal(429, "TooManyRequests", 7));
+    server.respond_once(|_| rejection(429, "TooManyRequests", 7));
     let (client, _) = gated(&server, Some(Duration::from_secs(5)));
     assert!(client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err().is_withheld());
-    assert_eq!(server.seen().len(), 1);
+    assert_eq!(server.requests().len(), 1);
 }
 
 async fn send(server: &Server, method: Method) -> Result<Bytes, ApiFailure> {
@@ -100,57 +105,57 @@ async fn send(server: &Server, method: Method) -> Result<Bytes, ApiFailure> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_successful_answer_is_its_body() {
+async fn a_successful_response_returns_its_body() {
     let server = Server::default();
-    server.answer(|_| reply(201, fixed_body(&["{\"a\"", ":1}"])));
+    server.respond_once(|_| reply(201, fixed_body(&["{\"a\"", ":1}"])));
     assert_eq!(send(&server, Method::POST).await.unwrap(), r#"{"a":1}"#);
-    assert_eq!(server.seen()[0].body, "{}");
+    assert_eq!(server.requests()[0].body, "{}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_is_told_with_code_and_reason() {
+async fn an_error_response_returns_its_code_and_reason() {
     let server = Server::default();
-    server.answer(|_| refusal(409, "AlreadyExists", 0));
+    server.respond_once(|_| rejection(409, "AlreadyExists", 0));
     let failure = send(&server, Method::POST).await.unwrap_err();
     assert!(failure.is_already_exists() && !failure.is_ambiguous());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_refused_with_429_is_sent_again_after_the_wait_that_the_server_asks_for() {
+async fn a_write_rejected_with_429_is_retried_after_retry_after() {
     let server = Server::default();
-    server.answer(|_| refusal(429, "TooManyRequests", 7));
-    server.answer(|_| reply(201, fixed_body(&["done"])));
+    server.respond_once(|_| rejection(429, "TooManyRequests", 7));
+    server.respond_once(|_| reply(201, fixed_body(&["done"])));
     let begun = Clock::system().mono();
     assert_eq!(send(&server, Method::POST).await.unwrap(), "done");
     assert_eq!(Clock::system().mono() - begun, Duration::from_secs(7));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_whose_outcome_is_unknown_or_refused_otherwise_is_never_sent_twice() {
+async fn a_write_is_not_retried_after_a_connection_error_or_a_5xx() {
     for method in [Method::POST, Method::PATCH, Method::PUT, Method::DELETE] {
         for code in [0, 500, 502, 503, 504] {
             let server = Server::default();
-            server.answer(move |_| if code == 0 { broken() } else { refusal(code, "x", 1) });
+            server.respond_once(move |_| if code == 0 { connection_reset() } else { rejection(code, "x", 1) });
             let failure = send(&server, method.clone()).await.unwrap_err();
-            assert_eq!((failure.code, server.seen().len()), (code, 1), "{method} {code}");
+            assert_eq!((failure.code, server.requests().len()), (code, 1), "{method} {code}");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_get_is_sent_again_after_a_broken_connection_and_after_a_5xx_that_names_a_wait() {
+async fn a_get_is_retried_after_a_connection_error_and_after_a_5xx_with_retry_after() {
     let server = Server::default();
-    server.answer(|_| broken());
-    server.answer(|_| refusal(503, "ServiceUnavailable", 2));
-    server.answer(|_| refusal(500, "InternalError", 0));
+    server.respond_once(|_| connection_reset());
+    server.respond_once(|_| rejection(503, "ServiceUnavailable", 2));
+    server.respond_once(|_| rejection(500, "InternalError", 0));
     let failure = send(&server, Method::GET).await.unwrap_err();
-    assert_eq!((failure.code, server.seen().len()), (500, 3));
+    assert_eq!((failure.code, server.requests().len()), (500, 3));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_cut_off_in_its_body_is_ambiguous() {
+async fn a_response_with_a_truncated_body_is_ambiguous() {
     let server = Server::default();
-    server.answer(|_| {
+    server.respond_once(|_| {
         let (chunks, body) = channel_body();
         chunks.unbounded_send(Ok("{\"ha".into())).unwrap();
         chunks.unbounded_send(Err("reset".into())).unwrap();
@@ -162,10 +167,10 @@ async fn an_answer_cut_off_in_its_body_is_ambiguous() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_deadline_ends_a_request_without_answer_and_gives_its_slot_back() {
+async fn a_request_without_a_response_times_out_and_releases_its_slot() {
     let server = Server::default();
-    server.answer(|_| silence());
-    server.answer(|_| reply(200, fixed_body(&["next"])));
+    server.respond_once(|_| no_response());
+    server.respond_once(|_| reply(200, fixed_body(&["next"])));
     let options = ApiClientOptions { concurrency: Concurrency { start: 1, min: 1, max: 1 }, ..Default::default() };
     let client = client(&server, options);
     let begun = Clock::system().mono();
@@ -176,46 +181,46 @@ async fn the_deadline_ends_a_request_without_answer_and_gives_its_slot_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn repetitions_end_before_the_deadline_with_the_last_refusal() {
+async fn retries_stop_before_the_deadline_and_return_the_last_error() {
     let server = Server::default();
     for _ in 0..20 {
-        server.answer(|_| refusal(429, "TooManyRequests", 9));
+        server.respond_once(|_| rejection(429, "TooManyRequests", 9));
     }
     let failure = send(&server, Method::POST).await.unwrap_err();
     // At 0, 9, 18 and 27 s; the next would be at 36 s.
-    assert_eq!((failure.code, server.seen().len()), (429, 4));
+    assert_eq!((failure.code, server.requests().len()), (429, 4));
 }
 
 #[tokio::test(start_paused = true)]
-async fn repetitions_are_counted_and_bounded() {
+async fn retries_are_counted_and_bounded() {
     let server = Server::default();
     for _ in 0..20 {
-        server.answer(|_| refusal(429, "TooManyRequests", 1));
+        server.respond_once(|_| rejection(429, "TooManyRequests", 1));
     }
     let metrics = RequestMetrics::default();
     let client = ApiClient::new(server.client(), Clock::system(), ApiClientOptions::default(), metrics.clone());
     client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err();
-    assert_eq!((server.seen().len(), metrics.retries(429, &Method::POST)), (11, 10));
+    assert_eq!((server.requests().len(), metrics.retries(429, &Method::POST)), (11, 10));
 }
 
 #[tokio::test(start_paused = true)]
-async fn waits_that_nobody_asked_for_double() {
+async fn the_retry_delay_doubles_without_retry_after() {
     let server = Server::default();
     for _ in 0..20 {
-        server.answer(|_| refusal(429, "TooManyRequests", 0));
+        server.respond_once(|_| rejection(429, "TooManyRequests", 0));
     }
     send(&server, Method::POST).await.unwrap_err();
     // At 0, 1, 3, 7, 15 and 31 s; the next would be past the deadline.
-    assert_eq!(server.seen().len(), 6);
+    assert_eq!(server.requests().len(), 6);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_creation_overtakes_events_that_wait() {
     let server = Server::default();
     let (first, body) = channel_body();
-    server.answer(|_| reply(200, body));
+    server.respond_once(|_| reply(200, body));
     for _ in 0..3 {
-        server.answer(|_| reply(200, fixed_body(&[""])));
+        server.respond_once(|_| reply(200, fixed_body(&[""])));
     }
     let options = ApiClientOptions { concurrency: Concurrency { start: 1, min: 1, max: 1 }, ..Default::default() };
     let client = client(&server, options);
@@ -237,7 +242,7 @@ async fn a_creation_overtakes_events_that_wait() {
 #[tokio::test(start_paused = true)]
 async fn a_rate_limit_spaces_requests_and_still_lets_the_most_urgent_first() {
     let server = Server::default();
-    server.answer_rest(|_| slow(Duration::from_millis(1)));
+    server.respond_by_default(|_| slow(Duration::from_millis(1)));
     let options = ApiClientOptions {
         concurrency: Concurrency { start: 1, min: 1, max: 1 },
         rate: Some(RateLimit { qps: 2.0, burst: 1 }),
@@ -255,7 +260,7 @@ async fn a_rate_limit_spaces_requests_and_still_lets_the_most_urgent_first() {
     };
     tokio::join!(call(Lane::Read), call(Lane::Event), call(Lane::Status), call(Lane::Create));
     let done = done.lock().unwrap();
-    // The first one has the only slot; then priority decides.
+    // The first request takes the only slot. The others follow by priority.
     assert_eq!(
         done.iter().map(|(lane, _)| *lane).collect::<Vec<_>>(),
         [Lane::Read, Lane::Create, Lane::Status, Lane::Event]
@@ -264,38 +269,39 @@ async fn a_rate_limit_spaces_requests_and_still_lets_the_most_urgent_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn under_a_rate_limit_herds_of_two_namespaces_delay_no_request_of_another_by_more_than_seconds() {
+async fn under_a_rate_limit_bursts_in_two_namespaces_delay_a_third_by_less_than_two_seconds() {
     let server = Server::default();
-    server.answer_rest(|_| slow(Duration::from_millis(20)));
+    server.respond_by_default(|_| slow(Duration::from_millis(20)));
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 20.0, burst: 30 }), ..Default::default() };
     let client = client(&server, options);
-    let of = |tenant: &str, lane: Lane| Urgency { tenant: tenant.into(), ..urgency(lane) };
-    let herd =
-        join_all((0..2_000).map(|i| client.send(of(["herd", "other"][i % 2], Lane::Create), request(Method::POST))));
+    let urgency_in = |tenant: &str, lane: Lane| Urgency { tenant: tenant.into(), ..urgency(lane) };
+    let burst = join_all(
+        (0..2_000).map(|i| client.send(urgency_in(["burst", "other"][i % 2], Lane::Create), request(Method::POST))),
+    );
     let lone = async {
         for lane in [Lane::Create, Lane::Status, Lane::Create, Lane::Status, Lane::Event] {
             sleep(Duration::from_secs(10)).await;
-            assert!(client.inner.metrics.lanes.queued(Lane::Create).get() > 0, "who waits is seen");
+            assert!(client.inner.metrics.lanes.queued(Lane::Create).get() > 0, "throttled requests count as queued");
             let begun = Clock::system().mono();
-            client.send(of("lone", lane), request(Method::POST)).await.unwrap();
+            client.send(urgency_in("lone", lane), request(Method::POST)).await.unwrap();
             let took = Clock::system().mono() - begun;
             assert!(took < Duration::from_secs(2), "{lane:?}: {took:?}");
         }
     };
-    let (answers, ()) = tokio::join!(herd, lone);
-    assert!(answers.iter().all(Result::is_ok));
+    let (responses, ()) = tokio::join!(burst, lone);
+    assert!(responses.iter().all(Result::is_ok));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_takes_its_time_gets_as_many_requests_a_second_as_the_rate_limit_allows() {
+async fn a_slow_server_still_gets_the_full_request_rate() {
     let server = Server::default();
-    server.answer_rest(|_| slow(Duration::from_secs(3)));
+    server.respond_by_default(|_| slow(Duration::from_secs(3)));
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 20.0, burst: 30 }), ..Default::default() };
     let client = client(&server, options);
     let begun = Clock::system().mono();
-    let answers = join_all((0..400).map(|_| client.send(urgency(Lane::Create), request(Method::POST)))).await;
-    assert!(answers.iter().all(Result::is_ok));
+    let responses = join_all((0..400).map(|_| client.send(urgency(Lane::Create), request(Method::POST)))).await;
+    assert!(responses.iter().all(Result::is_ok));
     let took = Clock::system().mono() - begun;
-    // 30 at once, 370 at the allowed rate, and the last answer.
+    // 30 requests in the initial burst, 370 at 20 per second, and 3 s for the last response.
     assert!((21..25).contains(&took.as_secs()), "{took:?}");
 }

@@ -1,8 +1,10 @@
-//! What waits to be written: of each namespace in the order in which it was said, but what is alike waits as one.
+//! The event recorder's queue of events that wait to be written. It is FIFO within each namespace, and merges similar
+//! events into one [`Batch`].
 //!
 //! Invariants
-//! - Of each object, type and reason at most one batch waits; an event that is said once per due instant has a batch to itself.
-//! - Nothing that was said is left out of a batch's count, but a repetition of what is said once.
+//! - At most one batch waits for each object, type and reason. Events for different scheduled times (`due_minutes`) are
+//!   never merged.
+//! - A batch counts every event merged into it, except duplicates of an event for a scheduled time.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -14,86 +16,85 @@ use super::correlate::{RecordedEvent, hash};
 use super::messages::Messages;
 use crate::model::{EventType, WallTime};
 
-/// Recorded events that are written as one.
+/// Recorded events that are written as one Event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Batch {
-    /// The first of them, with the time of the last.
+    /// The first event, with the time of the last.
     pub(crate) recorded: RecordedEvent,
-    /// When the first of them was said.
+    /// When the first event was recorded.
     pub(crate) first: WallTime,
-    /// How many they are.
+    /// The number of events.
     pub(crate) times: u32,
-    /// Their messages, if they differ. Boxed, since most that wait have one.
-    pub(crate) various: Option<Box<Messages>>,
+    /// All messages, if they differ. Boxed, because most batches have only one.
+    pub(crate) distinct_messages: Option<Box<Messages>>,
 }
 
 impl From<RecordedEvent> for Batch {
     fn from(recorded: RecordedEvent) -> Self {
-        Self { first: recorded.at, times: 1, various: None, recorded }
+        Self { first: recorded.at, times: 1, distinct_messages: None, recorded }
     }
 }
 
 impl Batch {
     fn add(&mut self, later: RecordedEvent) {
         if later.event.due_minutes.is_some() {
-            // Said once; the first time counts.
+            // An event for a scheduled time is emitted once, so drop the duplicate.
             return;
         }
         self.times = self.times.saturating_add(1);
         self.recorded.at = later.at;
         let (first, message) = (&self.recorded.event.message, later.event.message);
-        if self.various.is_some() || *first != message {
-            self.various.get_or_insert_with(|| Box::new(first.clone().into())).add(message);
+        if self.distinct_messages.is_some() || *first != message {
+            self.distinct_messages.get_or_insert_with(|| Box::new(first.clone().into())).add(message);
         }
     }
 
-    /// The different messages, but for those without room.
+    /// The distinct messages, except those that do not fit into the Event's text.
     pub(super) fn messages(&self) -> impl Iterator<Item = &str> {
-        let others = self.various.iter().flat_map(|various| various.named().skip(1));
+        let others = self.distinct_messages.iter().flat_map(|distinct_messages| distinct_messages.listed().skip(1));
         std::iter::once(self.recorded.event.message.as_str()).chain(others)
     }
 }
 
-/// The batches that wait.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
-    /// By namespace and arrival. None is empty.
+    /// The batches by namespace and arrival number. No inner map is empty.
     waiting: BTreeMap<Arc<str>, BTreeMap<u64, Box<Batch>>>,
     len: usize,
-    /// Where the batch of a kind waits, by the kind's hash.
-    places: FxHashMap<u64, u64>,
+    /// The arrival number of each waiting batch, by the hash of its [`merge_key`].
+    arrival_by_key: FxHashMap<u64, u64>,
     arrivals: u64,
 }
 
 impl Backlog {
-    /// Batches that wait.
+    /// The number of waiting batches.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether something of `namespace` waits.
+    /// Whether `namespace` has a waiting batch.
     pub(crate) fn has(&self, namespace: &str) -> bool {
         self.waiting.contains_key(namespace)
     }
 
-    /// A namespace of which something waits.
-    pub(crate) fn a_namespace(&self) -> Option<Arc<str>> {
+    /// Any namespace that has a waiting batch.
+    pub(crate) fn any_namespace(&self) -> Option<Arc<str>> {
         self.waiting.keys().next().cloned()
     }
 
-    /// Takes a recorded event in; returns its namespace if nothing else of it waits.
+    /// Adds an event. Returns its namespace if that had no waiting batch before.
     pub(crate) fn push(&mut self, recorded: RecordedEvent) -> Option<Arc<str>> {
-        let place = hash(&kind(&recorded));
+        let key_hash = hash(&merge_key(&recorded));
         let mut of_namespace = self.waiting.get_mut(&*recorded.about.namespace);
-        let alike = of_namespace.as_mut().and_then(|waiting| waiting.get_mut(self.places.get(&place)?));
-        // Two kinds may have one hash; then the later one waits by itself.
-        if let Some(batch) = alike.filter(|batch| kind(&batch.recorded) == kind(&recorded)) {
+        let similar = of_namespace.as_mut().and_then(|waiting| waiting.get_mut(self.arrival_by_key.get(&key_hash)?));
+        // On a hash collision, the later event starts its own batch.
+        if let Some(batch) = similar.filter(|batch| merge_key(&batch.recorded) == merge_key(&recorded)) {
             batch.add(recorded);
             return None;
         }
         self.len += 1;
         self.arrivals += 1;
-        self.places.insert(place, self.arrivals);
+        self.arrival_by_key.insert(key_hash, self.arrivals);
         if let Some(waiting) = of_namespace {
             waiting.insert(self.arrivals, Box::new(recorded.into()));
             return None;
@@ -103,7 +104,7 @@ impl Backlog {
         Some(namespace)
     }
 
-    /// The batch of `namespace` that has waited longest.
+    /// Removes and returns the oldest batch of `namespace`.
     pub(crate) fn pop(&mut self, namespace: &str) -> Option<Batch> {
         let waiting = self.waiting.get_mut(namespace)?;
         let (arrival, batch) = waiting.pop_first()?;
@@ -111,16 +112,16 @@ impl Backlog {
             self.waiting.remove(namespace);
         }
         self.len -= 1;
-        let place = hash(&kind(&batch.recorded));
-        if self.places.get(&place) == Some(&arrival) {
-            self.places.remove(&place);
+        let key_hash = hash(&merge_key(&batch.recorded));
+        if self.arrival_by_key.get(&key_hash) == Some(&arrival) {
+            self.arrival_by_key.remove(&key_hash);
         }
         Some(*batch)
     }
 }
 
-/// What the recorded events of one batch have in common.
-fn kind(recorded: &RecordedEvent) -> impl Hash + Eq + '_ {
+/// Events are merged if this key is equal.
+fn merge_key(recorded: &RecordedEvent) -> impl Hash + Eq + '_ {
     let (about, event) = (&recorded.about, &recorded.event);
     let object = (&about.kind, &about.namespace, &about.name, about.uid.as_str(), &about.field_path);
     let event_type: EventType = event.event_type;
@@ -130,7 +131,7 @@ fn kind(recorded: &RecordedEvent) -> impl Hash + Eq + '_ {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::events::correlate::tests::{at_instant, recorded};
+    use crate::cluster::events::correlate::tests::{for_scheduled_time, recorded};
 
     fn waiting(all_recorded: impl IntoIterator<Item = RecordedEvent>) -> Backlog {
         let mut backlog = Backlog::default();
@@ -140,49 +141,59 @@ mod tests {
         backlog
     }
 
-    /// What the batches say, how often, and whether in different words.
+    /// The text and the count of each batch, and whether it has several distinct messages.
     fn messages(mut backlog: Backlog) -> Vec<(String, u32, bool)> {
-        let batches = std::iter::from_fn(|| backlog.pop(&backlog.a_namespace()?));
+        let batches = std::iter::from_fn(|| backlog.pop(&backlog.any_namespace()?));
         batches
-            .map(|batch| match batch.various {
-                Some(various) => (various.to_string(), batch.times, true),
+            .map(|batch| match batch.distinct_messages {
+                Some(distinct_messages) => (distinct_messages.to_string(), batch.times, true),
                 None => (batch.recorded.event.message, batch.times, false),
             })
             .collect()
     }
 
     #[test]
-    fn what_is_alike_waits_as_one_in_the_place_of_the_first() {
-        let said =
+    fn similar_events_are_merged_at_the_position_of_the_first() {
+        let inputs =
             [("a", "Made", "one"), ("b", "Made", "x"), ("a", "Made", "two"), ("a", "Lost", "y"), ("b", "Made", "x")];
-        let backlog = waiting(said.map(|(object, reason, message)| recorded(object, reason, message)));
+        let backlog = waiting(inputs.map(|(object, reason, message)| recorded(object, reason, message)));
         assert_eq!(backlog.len(), 3);
         let expected = [("one; two", 2, true), ("x", 2, false), ("y", 1, false)];
-        assert_eq!(messages(backlog), expected.map(|(message, times, various)| (message.to_owned(), times, various)));
+        assert_eq!(
+            messages(backlog),
+            expected.map(|(message, times, distinct_messages)| (message.to_owned(), times, distinct_messages))
+        );
     }
 
     #[test]
-    fn what_is_said_once_per_instant_is_not_merged_with_that_of_another() {
-        let backlog = waiting([at_instant(1, "missed"), at_instant(2, "missed"), at_instant(1, "missed, again")]);
+    fn events_for_different_scheduled_times_are_not_merged() {
+        let backlog = waiting([
+            for_scheduled_time(1, "missed"),
+            for_scheduled_time(2, "missed"),
+            for_scheduled_time(1, "missed, again"),
+        ]);
         let expected = [("missed", 1, false), ("missed", 1, false)];
-        assert_eq!(messages(backlog), expected.map(|(message, times, various)| (message.to_owned(), times, various)));
+        assert_eq!(
+            messages(backlog),
+            expected.map(|(message, times, distinct_messages)| (message.to_owned(), times, distinct_messages))
+        );
     }
 
     #[test]
-    fn a_batch_that_has_gone_is_followed_by_another() {
+    fn an_event_after_a_popped_batch_starts_a_new_one() {
         let mut backlog = waiting([recorded("a", "Made", "one")]);
         assert_eq!(backlog.pop("ns").unwrap().times, 1);
         backlog.push(recorded("a", "Made", "two"));
         assert_eq!(backlog.pop("ns").unwrap().recorded.event.message, "two");
-        assert!(backlog.a_namespace().is_none() && backlog.len() == 0 && backlog.places.is_empty());
+        assert!(backlog.any_namespace().is_none() && backlog.len() == 0 && backlog.arrival_by_key.is_empty());
     }
 
     #[test]
-    fn a_batch_names_whole_messages_once_and_counts_the_others() {
-        let said = || (0..5000).map(|i| format!("Created pod: run-{i:04}"));
-        let backlog = waiting(said().map(|message| recorded("a", "Made", &message)));
+    fn a_batch_lists_whole_messages_once_and_counts_the_rest() {
+        let inputs = || (0..5000).map(|i| format!("Created pod: run-{i:04}"));
+        let backlog = waiting(inputs().map(|message| recorded("a", "Made", &message)));
         let (text, times, _) = messages(backlog).remove(0);
-        let named = said().take(42).collect::<Vec<_>>().join("; ");
-        assert_eq!((text, times), (format!("{named}; and 4958 more"), 5000));
+        let listed = inputs().take(42).collect::<Vec<_>>().join("; ");
+        assert_eq!((text, times), (format!("{listed}; and 4958 more"), 5000));
     }
 }

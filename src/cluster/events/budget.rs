@@ -1,15 +1,19 @@
-//! Rule `event-budget`: limits Normal events, which are a quarter of the requests of a run.
+//! Limits the rate of Normal events, which are a quarter of the requests of a run. `docs/parity.md` lists this
+//! difference from upstream as rule `event-budget`.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::bucket::Bucket;
 use crate::clock::Clock;
-use crate::lru::Lru;
+use crate::util::bucket::Bucket;
+use crate::util::lock::Mutex;
+use crate::util::lru::Lru;
 
+/// The number of namespaces whose buckets are remembered.
 const NAMESPACES: usize = 4096;
 
-/// Each namespace has a small allowance of its own, so that a busy one does not silence the others.
+/// Token buckets for Normal events. Each namespace has a small one of its own besides the shared one, so that a busy
+/// namespace cannot use up the budget of the others.
 #[derive(Debug)]
 pub(super) struct Budget {
     clock: Clock,
@@ -23,8 +27,9 @@ impl Budget {
         Self { clock: clock.clone(), own: Mutex::new(Lru::new(NAMESPACES)), shared }
     }
 
+    /// Takes a token from the namespace's bucket or else from the shared one. Returns false if both are empty.
     pub(super) fn take(&self, namespace: &str) -> bool {
-        let mut own = self.own.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut own = self.own.lock();
         let own = own.get_or_put(namespace.into(), || Bucket::new(&self.clock, 60, Duration::from_secs(3)));
         own.take().is_ok() || self.shared.take().is_ok()
     }

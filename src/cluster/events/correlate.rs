@@ -1,17 +1,19 @@
-//! From what is said to what is written: similar events become one, repeated ones a count, floods are stopped.
+//! Decides which Event to write for a batch of recorded events, like client-go's `EventCorrelator`.
 //!
-//! The three steps of client-go's correlator, with its numbers, in its order:
-//! 1. From the tenth distinct message on, without a gap of ten minutes, events of one object, type and reason become one
-//!    event "(combined from similar events)".
-//! 2. The same event again is the old one with a higher count.
-//! 3. Each object has 25 events of each type, and one more every five minutes; the counts of 1 and 2 go on all the same.
+//! It has the same three stages, with the same numbers:
+//! 1. Aggregation. From the tenth distinct message without a gap of ten minutes, the events of one object, type and
+//!    reason become one Event, "(combined from similar events)".
+//! 2. Counting. A repeated event raises the `count` of the existing Event.
+//! 3. The spam filter. Each object may write 25 events of each type, and then one every five minutes. Filtered events
+//!    are still aggregated and counted.
 //!
-//! Three additions:
-//! - What waited for its turn together is one event, combined where the messages differ. Such an event *gathers*: what falls into
-//!   it later is added to its text, where client-go puts the newest message in the place of the one before.
-//! - An event that belongs to a due instant exists once: its name tells the instant, so that it counts as said whoever said it. What is
-//!   said again is written again, for the first time may never have reached the server.
-//! - For step 3 such events stand apart: why a run did not start must not drown in what is said of those that do.
+//! It differs from client-go in three ways:
+//! - Events that were merged in the backlog become one Event, which is a combined one if their messages differ. Such an
+//!   Event *accumulates*: later messages are appended to its text, whereas client-go replaces the text.
+//! - An event for a scheduled time has that time in its name, so it exists only once, whichever leader emits it. A
+//!   repetition is still sent, because the first write may never have reached the API server.
+//! - Events for a scheduled time have their own bucket in the spam filter, so that the events of runs that start cannot
+//!   crowd out the reason why one did not.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,25 +25,25 @@ use std::hash::{Hash, Hasher};
 
 use super::backlog::Batch;
 use super::messages::{COMBINED, Messages};
-use super::wire::{Event, MAX_MESSAGE_BYTES, name_of_instant, name_of_moment};
-use crate::bucket::Bucket;
+use super::wire::{MAX_MESSAGE_BYTES, OutgoingEvent, name_for_scheduled_time, name_for_timestamp};
 use crate::clock::Clock;
-use crate::lru::Lru;
 use crate::model::{EventContent, ObjectReference, WallTime, shortened};
+use crate::util::bucket::Bucket;
+use crate::util::lru::Lru;
 
-/// Objects, and events, remembered at most.
-const REMEMBERED: usize = 4096;
-/// From so many distinct messages on events are combined.
+/// The capacity of each of the correlator's LRU caches.
+const CACHE_CAPACITY: usize = 4096;
+/// Events are combined from this many distinct messages on.
 const DISTINCT_MESSAGES: usize = 10;
-/// Distinct messages further apart than this start a new count of them.
+/// After a gap longer than this, the count of distinct messages starts again.
 const SIMILARITY_GAP: TimeDelta = TimeDelta::seconds(600);
-/// An event gathers for so long from its first message on: where something is said every minute, the newest must not stay behind
-/// "and 900 more".
-const GATHERING: TimeDelta = SIMILARITY_GAP;
+/// How long an Event accumulates messages after its first one. Without a limit, the newest message of a frequent event
+/// would stay hidden in "and 900 more".
+const ACCUMULATION_PERIOD: TimeDelta = SIMILARITY_GAP;
 const SPAM_BURST: u32 = 25;
 const SPAM_REFILL: Duration = Duration::from_secs(300);
 
-/// Something said about an object.
+/// An event as a controller passed it to the recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RecordedEvent {
     pub(crate) component: &'static str,
@@ -50,39 +52,40 @@ pub(crate) struct RecordedEvent {
     pub(crate) at: WallTime,
 }
 
-/// The memory of what was said.
+/// Remembers recent events in order to aggregate, count and filter new ones.
 #[derive(Debug)]
 pub(crate) struct Correlator {
     similar: Lru<Arc<str>, Similar>,
     counts: Lru<Arc<str>, Counted>,
-    spam: Spam,
-    /// Nanoseconds in the last name made from a moment: names must differ where the clock stands still.
-    last_moment: i64,
+    spam: SpamFilter,
+    /// The nanoseconds in the last name that was built from a timestamp. It keeps names unique if the clock does not
+    /// advance.
+    last_timestamp: i64,
 }
 
-/// Distinct messages of one object, type and reason.
+/// The hashes of the recent distinct messages of one object, type and reason.
 #[derive(Debug)]
 struct Similar {
     messages: SmallVec<[u64; DISTINCT_MESSAGES]>,
     last: WallTime,
 }
 
-/// An event that was said.
+/// The state of one Event, which repetitions update.
 #[derive(Debug, Default)]
 struct Counted {
     name: String,
-    /// Zero before the first time.
+    /// The Event's `count`. Zero for a new entry.
     count: u32,
     first: WallTime,
-    /// All that it says, if it gathers.
-    gathered: Option<Box<Messages>>,
-    /// Whether step 3 stopped its last write, so that only the next one can tell what that would have told.
-    is_withheld: bool,
+    /// All its messages, if the Event accumulates them.
+    accumulated: Option<Box<Messages>>,
+    /// Whether the spam filter dropped the last write, so that the API server lacks the latest count and messages.
+    was_filtered: bool,
 }
 
-/// What each object may still say.
+/// The spam filter's token buckets, by object and event type.
 #[derive(Debug)]
-struct Spam {
+struct SpamFilter {
     buckets: Lru<Arc<str>, Bucket>,
     clock: Clock,
 }
@@ -90,20 +93,21 @@ struct Spam {
 impl Correlator {
     pub(crate) fn new(clock: Clock) -> Self {
         Self {
-            similar: Lru::new(REMEMBERED),
-            counts: Lru::new(REMEMBERED),
-            spam: Spam { buckets: Lru::new(REMEMBERED), clock },
-            last_moment: 0,
+            similar: Lru::new(CACHE_CAPACITY),
+            counts: Lru::new(CACHE_CAPACITY),
+            spam: SpamFilter { buckets: Lru::new(CACHE_CAPACITY), clock },
+            last_timestamp: 0,
         }
     }
 
-    /// The event to write for what is said; none if the object has said too much.
-    pub(crate) fn correlate(&mut self, batch: Batch) -> Option<Event> {
-        let combined = self.combine(&batch) || batch.various.is_some();
+    /// Returns the Event to write for `batch`, or `None` if the spam filter drops it.
+    pub(crate) fn correlate(&mut self, batch: Batch) -> Option<OutgoingEvent> {
+        let combined = self.combine(&batch) || batch.distinct_messages.is_some();
         self.count(batch, combined)
     }
 
-    /// Step 1: whether it is one of many similar ones. The messages of a batch count as if each had been said by itself.
+    /// Aggregation: returns whether there are enough similar events to combine them. Each message of a batch counts
+    /// separately.
     fn combine(&mut self, batch: &Batch) -> bool {
         let recorded = &batch.recorded;
         let similar = self.similar.get_or_put(key(recorded, &[recorded.event.reason]), || Similar {
@@ -114,103 +118,106 @@ impl Correlator {
             similar.messages.clear();
         }
         similar.last = recorded.at;
-        let mut many = false;
+        let mut has_many = false;
         for message in batch.messages().map(|message| hash(&message)) {
             if !similar.messages.contains(&message) {
                 similar.messages.push(message);
             }
             if similar.messages.len() >= DISTINCT_MESSAGES {
-                // The oldest: what is left are nine, so that each further message, old or new, is the tenth again.
+                // Drop the oldest and keep nine, so that the next distinct message is the tenth again.
                 similar.messages.remove(0);
-                many = true;
+                has_many = true;
             }
         }
-        many
+        has_many
     }
 
-    /// Step 2: the event, with its count. Step 3 may stop the write, but not the count.
-    fn count(&mut self, batch: Batch, combined: bool) -> Option<Event> {
-        let (identity, fresh) = self.identify(&batch.recorded, combined);
+    /// Counting: adds `batch` to its Event and returns that. The spam filter can drop the write, but the count is kept.
+    fn count(&mut self, batch: Batch, combined: bool) -> Option<OutgoingEvent> {
+        let (identity, new_name) = self.identify(&batch.recorded, combined);
         let counted = self.counts.get_or_put(identity, Counted::default);
-        let is_of_instant = batch.recorded.event.due_minutes.is_some() && !combined;
-        if is_of_instant || counted.ends_before(&batch) {
-            *counted = Counted { name: fresh, first: batch.first, ..Counted::default() };
+        let is_for_scheduled_time = batch.recorded.event.due_minutes.is_some() && !combined;
+        if is_for_scheduled_time || counted.ends_before(&batch) {
+            *counted = Counted { name: new_name, first: batch.first, ..Counted::default() };
         }
         let is_repeated = counted.count > 0;
         counted.count = counted.count.saturating_add(batch.times);
-        counted.is_withheld = !self.spam.lets_pass(&batch.recorded);
+        counted.was_filtered = !self.spam.allows(&batch.recorded);
         let RecordedEvent { component, about, event, at: last } = batch.recorded;
         let EventContent { event_type, reason, message, .. } = event;
-        let text = counted.say(message, batch.various);
-        if counted.is_withheld {
+        let text = counted.add_messages(message, batch.distinct_messages);
+        if counted.was_filtered {
             return None;
         }
         let message = if combined { shortened(format!("{COMBINED}{text}"), MAX_MESSAGE_BYTES) } else { text };
         let (name, count, first) = (counted.name.clone(), counted.count, counted.first);
-        Some(Event { name, component, about, event_type, reason, message, count, is_repeated, first, last })
+        Some(OutgoingEvent { name, component, about, event_type, reason, message, count, is_repeated, first, last })
     }
 
-    /// What makes it the same event as an earlier one, and its name if it is not.
+    /// Returns the key that repetitions of this event share, and the name to use if it is a new Event.
     fn identify(&mut self, recorded: &RecordedEvent, combined: bool) -> (Arc<str>, String) {
         let EventContent { reason, ref message, due_minutes, .. } = recorded.event;
         match due_minutes {
-            _ if combined => self.of_this_moment(recorded, key(recorded, &["combined", reason])),
+            _ if combined => self.with_timestamp_name(recorded, key(recorded, &["combined", reason])),
             Some(minutes) => {
-                let name = name_of_instant(&recorded.about, reason, minutes);
+                let name = name_for_scheduled_time(&recorded.about, reason, minutes);
                 (key(recorded, &["once", reason, &minutes.to_string()]), name)
             }
-            None => {
-                self.of_this_moment(recorded, key(recorded, &["single", &recorded.about.field_path, reason, message]))
-            }
+            None => self
+                .with_timestamp_name(recorded, key(recorded, &["single", &recorded.about.field_path, reason, message])),
         }
     }
 
-    /// The last digits tell apart what is said of two incarnations, or by two leaders, when their clocks show the same.
-    fn of_this_moment(&mut self, recorded: &RecordedEvent, identity: Arc<str>) -> (Arc<str>, String) {
+    /// Returns `identity` with a name that is built from the event's timestamp. A hash of `identity` is added to the
+    /// nanoseconds. It separates the events of two objects with the same name but different uids, even from two leaders
+    /// whose clocks agree.
+    fn with_timestamp_name(&mut self, recorded: &RecordedEvent, identity: Arc<str>) -> (Arc<str>, String) {
         let digits = i64::try_from(hash(&identity) % 1000).unwrap_or_default();
         let now = recorded.at.timestamp_nanos_opt().unwrap_or_default().saturating_add(digits);
-        self.last_moment = now.max(self.last_moment.saturating_add(1));
-        (identity, name_of_moment(&recorded.about.name, self.last_moment))
+        self.last_timestamp = now.max(self.last_timestamp.saturating_add(1));
+        (identity, name_for_timestamp(&recorded.about.name, self.last_timestamp))
     }
 }
 
 impl Counted {
-    /// Whether `batch` begins a new event, beside which this one stands as it was written. One of which something was withheld goes on.
+    /// Whether `batch` starts a new Event and leaves this one as it was last written. An Event whose last write was
+    /// filtered always continues, so that its count and messages are not lost.
     fn ends_before(&self, batch: &Batch) -> bool {
-        let is_over = match self.gathered {
-            Some(_) => batch.first.signed_duration_since(self.first) > GATHERING,
-            None => batch.various.is_some(),
+        let is_over = match self.accumulated {
+            Some(_) => batch.first.signed_duration_since(self.first) > ACCUMULATION_PERIOD,
+            None => batch.distinct_messages.is_some(),
         };
-        self.count == 0 || is_over && !self.is_withheld
+        self.count == 0 || is_over && !self.was_filtered
     }
 
-    /// The text with what is said now: `various`, or else `message`.
-    fn say(&mut self, message: String, various: Option<Box<Messages>>) -> String {
-        let Some(gathered) = &mut self.gathered else {
-            self.gathered = various;
-            return self.gathered.as_ref().map_or(message, ToString::to_string);
+    /// Adds the new messages (`distinct_messages` if set, otherwise `message`), and returns the Event's text.
+    fn add_messages(&mut self, message: String, distinct_messages: Option<Box<Messages>>) -> String {
+        let Some(accumulated) = &mut self.accumulated else {
+            self.accumulated = distinct_messages;
+            return self.accumulated.as_ref().map_or(message, ToString::to_string);
         };
-        match various {
-            Some(various) => gathered.append(*various),
-            None => gathered.add(message),
+        match distinct_messages {
+            Some(distinct_messages) => accumulated.append(*distinct_messages),
+            None => accumulated.add(message),
         }
-        gathered.to_string()
+        accumulated.to_string()
     }
 }
 
-impl Spam {
-    /// Step 3: whether the object may say that much.
-    fn lets_pass(&mut self, recorded: &RecordedEvent) -> bool {
-        // Wall time may run faster than the bucket's clock; what is a flood is judged in wall time.
+impl SpamFilter {
+    /// Takes a token for the event's object and type, and returns whether there was one.
+    fn allows(&mut self, recorded: &RecordedEvent) -> bool {
+        // The refill period is in wall time, which a simulated clock may run faster than the bucket's monotonic time.
         let refill = self.clock.lasting(SPAM_REFILL);
-        let of_instant: &[&str] = if recorded.event.due_minutes.is_some() { &["instant"] } else { &[] };
+        let bucket_suffix: &[&str] = if recorded.event.due_minutes.is_some() { &["instant"] } else { &[] };
         let bucket =
-            self.buckets.get_or_put(key(recorded, of_instant), || Bucket::new(&self.clock, SPAM_BURST, refill));
+            self.buckets.get_or_put(key(recorded, bucket_suffix), || Bucket::new(&self.clock, SPAM_BURST, refill));
         bucket.take().is_ok()
     }
 }
 
-/// Texts of source, object and type, and more, parted by a character that names cannot hold. Shared, since an [`Lru`] holds keys twice.
+/// A cache key: the component, the object, the event type and `more`, joined by newlines, which names cannot contain.
+/// It is an `Arc`, because an [`Lru`] stores each key twice.
 fn key(recorded: &RecordedEvent, more: &[&str]) -> Arc<str> {
     let about = &recorded.about;
     let object = [

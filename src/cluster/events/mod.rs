@@ -1,13 +1,22 @@
-//! The event recorder: says what happened to an object as core/v1 Events, and is never in the way of a run.
+//! The event recorder, which writes core/v1 Events in the background without ever delaying a reconcile.
+//!
+//! Controllers call [`EventRecorder::record`], and one [`EventTask`] does the rest; start reading at
+//! [`EventTask::run`]. An event passes through these stages:
+//!
+//! 1. `budget.rs` optionally limits the rate of Normal events.
+//! 2. `backlog.rs` queues the event, and merges it with similar ones that are still queued.
+//! 3. `correlate.rs` aggregates, counts and filters events as client-go does.
+//! 4. `write.rs` creates or patches the Event, with retries.
 //!
 //! Invariants
-//! - [`EventRecorder::record`] neither waits nor fails: a full queue drops the event and counts it.
-//! - One task correlates all events of a process, those of a namespace in the order in which they were recorded; only then are they written.
-//! - An event is written as it was said, unless so many wait that those about one object with one reason are written as one.
-//! - Events travel in the last lane of the API client.
-//! - Events of one namespace, however many and however slow, do not keep those of another from being written.
+//! - [`EventRecorder::record`] never blocks or fails. If the queue is full, the event is dropped and counted.
+//! - One task correlates all events of the process before they are written, those of each namespace in the order in
+//!   which they were recorded.
+//! - Events with the same object, type and reason are merged in the backlog only if they have to wait there.
+//! - Events use the lowest priority lane of the API client.
+//! - Many or slow events in one namespace do not block those of another.
 //!
-//! core/v1 rather than events.k8s.io, and not kube's recorder: `docs/adr/0021-own-event-recorder.md`.
+//! `docs/adr/0021-own-event-recorder.md` explains why this uses core/v1 instead of events.k8s.io and kube's recorder.
 
 mod backlog;
 mod budget;
@@ -31,7 +40,7 @@ use tokio_util::sync::CancellationToken;
 use self::backlog::Backlog;
 use self::budget::Budget;
 use self::correlate::{Correlator, RecordedEvent};
-use self::write::{WAIT, Writer};
+use self::write::{RETRY_DELAY, Writer};
 use super::api_client::ApiClient;
 use super::lanes::{Lane, Lanes, Slot, Urgency};
 use super::limit::Limit;
@@ -42,29 +51,30 @@ use crate::model::{EventContent, EventType, LONGEST_MESSAGE_BYTES, ObjectReferen
 /// Options of the recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventOptions {
-    /// Events that may wait: a herd's worth, since they are written when all its runs have started. What does not wait costs nothing.
+    /// The capacity of the queue. It must hold the events of a whole burst, because they are written only after all its
+    /// runs have started. Unused capacity takes no memory.
     pub queue: usize,
-    /// Events that may wait for their first try, an eighth of them only of namespaces that have few; behind them, what is alike waits as one
-    /// event.
+    /// How many events may have left the backlog and wait for their first attempt. An eighth of this is reserved for
+    /// namespaces with few events. Further events stay in the backlog, where similar ones are merged.
     pub ready: usize,
-    /// Events that may be under way at a time, those included that wait for another try.
+    /// How many events the writer may hold at a time, including those that wait for a retry.
     pub under_way: usize,
-    /// Writes in flight at most; beside them as many places are kept for namespaces that have few.
+    /// The limit on writes in flight. As many again are reserved for namespaces with few writes in flight.
     pub concurrency: usize,
-    /// Time for what is left to be written at shutdown.
+    /// How long the remaining events may take to be written at shutdown.
     pub flush: Duration,
-    /// Seed of the first waits between tries.
+    /// The seed for the random delay before an event's first retry.
     pub seed: u64,
 }
 
 impl EventOptions {
-    /// The usual options.
+    /// The default options.
     pub fn new(seed: u64) -> Self {
         Self { queue: 65_536, ready: 200, under_way: 1000, concurrency: 8, flush: Duration::from_secs(5), seed }
     }
 }
 
-/// Says what happened. Cheap to clone; clones feed the same task.
+/// Records Kubernetes Events. Cheap to clone; clones feed the same task.
 #[derive(Clone, Debug)]
 pub struct EventRecorder {
     queue: mpsc::Sender<RecordedEvent>,
@@ -74,33 +84,39 @@ pub struct EventRecorder {
 }
 
 impl EventRecorder {
-    /// Drops Normal events beyond a [`Budget`].
+    /// Makes the recorder drop the Normal events that exceed a [`Budget`].
     pub(crate) fn with_budget(self) -> Self {
         Self { budget: Some(Arc::new(Budget::new(&self.clock))), ..self }
     }
 
-    /// Says that `event` happened to `about` just now; `component` (`source.component`) is who noticed.
+    /// Queues `event`, with the current time, for the object `about`. `component` becomes `source.component`.
     pub fn record(&self, component: &'static str, about: ObjectReference, mut event: EventContent) {
         self.metrics.recorded.inc();
-        // An event about one scheduled time says why a run did not start.
+        // An event for one scheduled time explains why a run did not start, so it is exempt from the budget.
         let is_routine = event.event_type == EventType::Normal && event.due_minutes.is_none();
         if is_routine && self.budget.as_ref().is_some_and(|budget| !budget.take(&about.namespace)) {
             self.metrics.dropped_budget.inc();
             return;
         }
-        // A refusal may quote megabytes of what it refuses; more than this is never written, and thousands may wait.
+        // An API error can quote megabytes of the rejected object. Truncate before queueing, because thousands of
+        // events may wait and no more than this is ever written.
         event.message = shortened(event.message, LONGEST_MESSAGE_BYTES);
         let recorded = RecordedEvent { component, about, event, at: self.clock.wall() };
-        if let Err(refused) = self.queue.try_send(recorded) {
+        if let Err(error) = self.queue.try_send(recorded) {
             self.metrics.dropped_full.inc();
-            let recorded = refused.into_inner();
+            let recorded = error.into_inner();
             let EventContent { reason, ref message, .. } = recorded.event;
-            tracing::warn!(object = %recorded.about.name, reason, message, "event dropped: the queue is full or shut down");
+            tracing::warn!(
+                object = %recorded.about.name,
+                reason,
+                message,
+                "event dropped: the queue is full or shut down"
+            );
         }
     }
 }
 
-/// The task behind the recorders of a process.
+/// The background task that writes the events of all clones of an [`EventRecorder`].
 pub struct EventTask {
     queue: mpsc::Receiver<RecordedEvent>,
     backlog: Backlog,
@@ -111,7 +127,7 @@ pub struct EventTask {
     metrics: EventMetrics,
 }
 
-/// A recorder and the task that must run for it.
+/// Creates a recorder and its task, which the caller must run.
 pub fn event_recorder(
     client: ApiClient,
     clock: Clock,
@@ -133,29 +149,34 @@ pub fn event_recorder(
 }
 
 impl EventTask {
-    /// Writes events until `stop` is cancelled or all recorders are gone, then what is left, with one try each and within
-    /// the flush time.
+    /// Writes events until `stop` is cancelled or all recorders are dropped. Then tries each remaining event once,
+    /// within [`EventOptions::flush`].
     pub async fn run(mut self, stop: CancellationToken) {
         let mut writer = Writer::new(self.client.clone(), self.metrics.clone(), self.options.concurrency, stop.clone());
-        let turns = Lanes::new(Limit::fixed(self.options.ready), LaneMetrics::default());
-        // Of each namespace that has something waiting one question for a turn, so that none waits behind another's backlog.
-        let mut asking = FuturesUnordered::<BoxFuture<'static, (Arc<str>, Slot)>>::new();
+        let permits = Lanes::new(Limit::fixed(self.options.ready), LaneMetrics::default());
+        // An event needs a permit to leave the backlog. Each namespace with a backlog requests one permit at a time, so
+        // that no namespace waits behind the backlog of another.
+        let mut permit_requests = FuturesUnordered::<BoxFuture<'static, (Arc<str>, Slot)>>::new();
         loop {
             let may_write = writer.len() < self.options.under_way;
-            let has_room = self.backlog.len() < self.options.queue;
+            let has_capacity = self.backlog.len() < self.options.queue;
             tokio::select! {
-                // Writing comes before waiting: only where turns are short does anything wait together.
+                // Drain the backlog before receiving more, so that events are merged only when permits run out.
                 biased;
                 () = stop.cancelled() => break,
-                () = writer.step() => {}
-                Some((namespace, turn)) = asking.next(), if may_write => {
-                    self.write_next(&namespace, Some(turn), &mut writer);
+                () = writer.finish_one() => {}
+                Some((namespace, permit)) = permit_requests.next(), if may_write => {
+                    self.write_next(&namespace, Some(permit), &mut writer);
                     if self.backlog.has(&namespace) {
-                        asking.push(ask(turns.clone(), namespace));
+                        permit_requests.push(request_permit(permits.clone(), namespace));
                     }
                 }
-                recorded = self.queue.recv(), if has_room => match recorded {
-                    Some(recorded) => asking.extend(self.backlog.push(recorded).map(|first| ask(turns.clone(), first))),
+                recorded = self.queue.recv(), if has_capacity => match recorded {
+                    Some(recorded) => {
+                        if let Some(namespace) = self.backlog.push(recorded) {
+                            permit_requests.push(request_permit(permits.clone(), namespace));
+                        }
+                    }
                     None => break,
                 },
             }
@@ -178,20 +199,21 @@ impl EventTask {
             self.write_any(writer);
         }
         while writer.len() > 0 {
-            writer.step().await;
+            writer.finish_one().await;
         }
     }
 
     fn write_any(&mut self, writer: &mut Writer) {
-        if let Some(namespace) = self.backlog.a_namespace() {
+        if let Some(namespace) = self.backlog.any_namespace() {
             self.write_next(&namespace, None, writer);
         }
     }
 
-    fn write_next(&mut self, namespace: &str, turn: Option<Slot>, writer: &mut Writer) {
+    /// Correlates the oldest batch of `namespace` and passes it to the writer, unless the spam filter drops it.
+    fn write_next(&mut self, namespace: &str, permit: Option<Slot>, writer: &mut Writer) {
         let Some(batch) = self.backlog.pop(namespace) else { return };
         match self.correlator.correlate(batch) {
-            Some(event) => writer.submit(event, WAIT.mul_f64(self.rng.random::<f64>()), turn),
+            Some(event) => writer.submit(event, RETRY_DELAY.mul_f64(self.rng.random::<f64>()), permit),
             None => {
                 self.metrics.dropped_spam.inc();
             }
@@ -199,11 +221,11 @@ impl EventTask {
     }
 }
 
-/// Waits until one more event of `namespace` may be on its way to its first try.
-fn ask(turns: Arc<Lanes>, namespace: Arc<str>) -> BoxFuture<'static, (Arc<str>, Slot)> {
+/// Waits for the permit that lets one more event of `namespace` leave the backlog.
+fn request_permit(permits: Arc<Lanes>, namespace: Arc<str>) -> BoxFuture<'static, (Arc<str>, Slot)> {
     Box::pin(async move {
-        let turn = turns.enter(&Urgency { lane: Lane::Event, due: None, tenant: namespace.clone() }).await;
-        (namespace, turn)
+        let permit = permits.enter(&Urgency { lane: Lane::Event, due: None, tenant: namespace.clone() }).await;
+        (namespace, permit)
     })
 }
 

@@ -1,3 +1,6 @@
+//! Tests of the whole event recorder against a scripted API server: requests, retries, fairness between namespaces,
+//! merging and shutdown.
+
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
@@ -9,7 +12,7 @@ use super::messages::COMBINED;
 use super::*;
 use crate::cluster::api_client::ApiClientOptions;
 use crate::cluster::metrics::RequestMetrics;
-use crate::cluster::testing::{Server, broken, fixed_body, refusal, reply, settle, silence};
+use crate::cluster::testing::{Server, connection_reset, fixed_body, no_response, rejection, reply, settle};
 use crate::model::EventType;
 
 /// A recorder over a scripted server.
@@ -34,7 +37,8 @@ impl Rig {
         Self { server, recorder, metrics, stop, tasks }
     }
 
-    fn say(&self, object: &str, due_minutes: Option<i64>) {
+    /// Records a `MissSchedule` warning on the CronJob `object`.
+    fn record(&self, object: &str, due_minutes: Option<i64>) {
         let about = ObjectReference {
             api_version: "batch/v1".into(),
             kind: "CronJob".into(),
@@ -53,8 +57,8 @@ impl Rig {
         self.recorder.record("cronjob-controller", about, event);
     }
 
-    /// Says that a Job got these Pods, one message for each.
-    fn say_made(&self, pods: std::ops::Range<usize>) {
+    /// Records one `SuccessfulCreate` event on a Job for each of `pods`.
+    fn record_created_pods(&self, pods: std::ops::Range<usize>) {
         for i in pods {
             let about = ObjectReference { namespace: "ns".into(), name: "job".into(), ..Default::default() };
             let message = format!("Created pod: job-{i}");
@@ -64,8 +68,9 @@ impl Rig {
         }
     }
 
+    /// Makes the server respond to one request with 201.
     fn accept(&self) {
-        self.server.answer(|_| reply(201, fixed_body(&["{}"])));
+        self.server.respond_once(|_| reply(201, fixed_body(&["{}"])));
     }
 
     async fn requests(&self) -> Vec<String> {
@@ -81,16 +86,16 @@ impl Rig {
     }
 }
 
-fn usual() -> EventOptions {
+fn default_options() -> EventOptions {
     EventOptions::new(7)
 }
 
-/// What stands on the server after all writes: message and count of each event by its name.
+/// The final message and count of each Event on the server, by name.
 fn events_on(server: &Server) -> BTreeMap<String, (String, u64)> {
-    let events = server.seen().into_iter().map(|seen| {
-        let body: serde_json::Value = serde_json::from_str(&seen.body).unwrap();
-        let made = body["metadata"]["name"].as_str();
-        let name = made.or(seen.uri.rsplit('/').next()).unwrap().to_owned();
+    let events = server.requests().into_iter().map(|request| {
+        let body: serde_json::Value = serde_json::from_str(&request.body).unwrap();
+        let created = body["metadata"]["name"].as_str();
+        let name = created.or(request.uri.rsplit('/').next()).unwrap().to_owned();
         (name, (body["message"].as_str().unwrap().to_owned(), body["count"].as_u64().unwrap()))
     });
     events.collect()
@@ -99,12 +104,12 @@ fn events_on(server: &Server) -> BTreeMap<String, (String, u64)> {
 const EVENTS: &str = "/api/v1/namespaces/ns/events";
 
 #[tokio::test(start_paused = true)]
-async fn an_event_is_written_so_that_describe_finds_it() {
-    let rig = Rig::new(usual());
+async fn an_event_has_the_fields_that_kubectl_describe_needs() {
+    let rig = Rig::new(default_options());
     rig.accept();
-    rig.say("train", Some(29_548_080));
+    rig.record("train", Some(29_548_080));
     assert_eq!(rig.requests().await, [format!("POST {EVENTS}")]);
-    let body: serde_json::Value = serde_json::from_str(&rig.server.seen()[0].body).unwrap();
+    let body: serde_json::Value = serde_json::from_str(&rig.server.requests()[0].body).unwrap();
     let expected = serde_json::json!({
         "apiVersion": "v1", "kind": "Event",
         "metadata": {"name": "train.missschedule.29548080", "namespace": "ns"},
@@ -121,11 +126,11 @@ async fn an_event_is_written_so_that_describe_finds_it() {
 
 #[tokio::test(start_paused = true)]
 async fn event_budget() {
-    let mut rig = Rig::new(usual());
+    let mut rig = Rig::new(default_options());
     rig.recorder = rig.recorder.with_budget();
-    rig.server.answer_rest(|_| reply(201, fixed_body(&["{}"])));
-    rig.say_made(0..2100);
-    rig.say("train", None);
+    rig.server.respond_by_default(|_| reply(201, fixed_body(&["{}"])));
+    rig.record_created_pods(0..2100);
+    rig.record("train", None);
     let about = ObjectReference { namespace: "ns".into(), name: "backup".into(), ..Default::default() };
     let (event_type, message) = (EventType::Normal, "skipped".into());
     let skipped = EventContent { event_type, reason: "JobAlreadyActive", message, due_minutes: Some(1) };
@@ -133,12 +138,12 @@ async fn event_budget() {
     let server = rig.server.clone();
     assert_eq!(rig.finish().await.dropped_budget.get(), 40);
     let messages: Vec<_> = events_on(&server).into_values().map(|(message, _)| message).collect();
-    assert!(["missed", "skipped"].iter().all(|kept| messages.iter().any(|it| it == kept)), "{messages:?}");
+    assert!(["missed", "skipped"].iter().all(|kept| messages.iter().any(|message| message == kept)), "{messages:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_event_about_an_object_without_namespace_goes_to_default() {
-    let rig = Rig::new(usual());
+    let rig = Rig::new(default_options());
     let event = EventContent { event_type: EventType::Normal, reason: "R", message: String::new(), due_minutes: None };
     rig.recorder.record("c", ObjectReference { name: "node".into(), ..Default::default() }, event);
     assert_eq!(rig.requests().await, ["POST /api/v1/namespaces/default/events"]);
@@ -146,31 +151,31 @@ async fn an_event_about_an_object_without_namespace_goes_to_default() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repetition_patches_the_count_and_an_expired_event_is_made_anew() {
-    let rig = Rig::new(usual());
+async fn a_repetition_patches_the_count_and_an_expired_event_is_recreated() {
+    let rig = Rig::new(default_options());
     rig.accept();
-    rig.say("train", None);
+    rig.record("train", None);
     settle().await;
-    rig.server.answer(|_| reply(200, fixed_body(&["{}"])));
-    rig.say("train", None);
+    rig.server.respond_once(|_| reply(200, fixed_body(&["{}"])));
+    rig.record("train", None);
     settle().await;
-    rig.server.answer(|_| refusal(404, "NotFound", 0));
+    rig.server.respond_once(|_| rejection(404, "NotFound", 0));
     rig.accept();
-    rig.say("train", None);
+    rig.record("train", None);
     let requests = rig.requests().await;
     let patch = requests[1].clone();
     assert!(patch.starts_with(&format!("PATCH {EVENTS}/train.")), "{patch}");
     assert_eq!(requests, [format!("POST {EVENTS}"), patch.clone(), patch, format!("POST {EVENTS}")]);
-    let counts: Vec<_> = rig.server.seen().iter().map(|s| s.body.contains("\"count\":3")).collect();
+    let counts: Vec<_> = rig.server.requests().iter().map(|s| s.body.contains("\"count\":3")).collect();
     assert_eq!(counts, [false, false, true, true]);
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn already_exists_means_said_already() {
-    let rig = Rig::new(usual());
-    rig.server.answer(|_| refusal(409, "AlreadyExists", 0));
-    rig.say("train", Some(100));
+async fn already_exists_counts_as_success() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_once(|_| rejection(409, "AlreadyExists", 0));
+    rig.record("train", Some(100));
     settle().await;
     advance(Duration::from_secs(60)).await;
     assert_eq!(rig.requests().await.len(), 1);
@@ -178,10 +183,10 @@ async fn already_exists_means_said_already() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_is_final_after_one_try() {
-    let rig = Rig::new(usual());
-    rig.server.answer(|_| refusal(403, "Forbidden", 0));
-    rig.say("train", None);
+async fn a_403_is_not_retried() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_once(|_| rejection(403, "Forbidden", 0));
+    rig.record("train", None);
     settle().await;
     advance(Duration::from_secs(600)).await;
     assert_eq!(rig.requests().await.len(), 1);
@@ -189,12 +194,12 @@ async fn a_refusal_is_final_after_one_try() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_an_answer_it_is_tried_twelve_times() {
-    let rig = Rig::new(usual());
+async fn a_connection_error_is_tried_twelve_times() {
+    let rig = Rig::new(default_options());
     for _ in 0..20 {
-        rig.server.answer(|_| broken());
+        rig.server.respond_once(|_| connection_reset());
     }
-    rig.say("train", None);
+    rig.record("train", None);
     for _ in 0..30 {
         settle().await;
         advance(Duration::from_secs(10)).await;
@@ -205,10 +210,10 @@ async fn without_an_answer_it_is_tried_twelve_times() {
 
 #[tokio::test(start_paused = true)]
 async fn a_second_try_can_succeed() {
-    let rig = Rig::new(usual());
-    rig.server.answer(|_| broken());
+    let rig = Rig::new(default_options());
+    rig.server.respond_once(|_| connection_reset());
     rig.accept();
-    rig.say("train", None);
+    rig.record("train", None);
     settle().await;
     advance(Duration::from_secs(10)).await;
     assert_eq!(rig.requests().await.len(), 2);
@@ -216,11 +221,11 @@ async fn a_second_try_can_succeed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_says_when_to_come_again_gets_the_event_then() {
-    let rig = Rig::new(usual());
-    rig.server.answer(|_| refusal(503, "ServiceUnavailable", 5));
+async fn a_5xx_with_retry_after_is_retried_after_that_delay() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_once(|_| rejection(503, "ServiceUnavailable", 5));
     rig.accept();
-    rig.say("train", None);
+    rig.record("train", None);
     settle().await;
     advance(Duration::from_secs(4)).await;
     assert_eq!(rig.requests().await.len(), 1);
@@ -230,32 +235,32 @@ async fn a_server_that_says_when_to_come_again_gets_the_event_then() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_event_that_gets_no_answer_holds_no_other_up() {
-    let rig = Rig::new(usual());
-    rig.server.answer(|_| silence());
+async fn a_hanging_write_does_not_block_other_events() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_once(|_| no_response());
     rig.accept();
     rig.accept();
-    rig.say("stuck", None);
-    rig.say("a", None);
-    rig.say("b", None);
+    rig.record("stuck", None);
+    rig.record("a", None);
+    rig.record("b", None);
     assert_eq!(rig.requests().await.len(), 3);
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn events_that_wait_for_their_next_try_leave_their_place_to_others() {
-    let rig = Rig::new(EventOptions { concurrency: 1, ..usual() });
-    rig.server.answer(|_| broken());
+async fn an_event_releases_its_slot_while_it_waits_for_a_retry() {
+    let rig = Rig::new(EventOptions { concurrency: 1, ..default_options() });
+    rig.server.respond_once(|_| connection_reset());
     rig.accept();
-    rig.say("broken", None);
-    rig.say("whole", None);
+    rig.record("broken", None);
+    rig.record("whole", None);
     assert_eq!(rig.requests().await.len(), 2);
-    assert!(rig.server.seen()[1].body.contains("whole"));
+    assert!(rig.server.requests()[1].body.contains("whole"));
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_without_end_does_not_wait_in_full() {
+async fn a_very_long_message_is_truncated_before_it_is_queued() {
     let clock = Clock::starting_at(chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap());
     let client = ApiClient::new(
         Server::default().client(),
@@ -263,7 +268,7 @@ async fn a_message_without_end_does_not_wait_in_full() {
         ApiClientOptions::default(),
         RequestMetrics::default(),
     );
-    let (recorder, mut task) = event_recorder(client, clock, usual(), EventMetrics::default());
+    let (recorder, mut task) = event_recorder(client, clock, default_options(), EventMetrics::default());
     let message = "x".repeat(3 << 20);
     let event = EventContent { event_type: EventType::Warning, reason: "FailedCreate", message, due_minutes: None };
     recorder.record("c", ObjectReference::default(), event);
@@ -271,12 +276,12 @@ async fn a_message_without_end_does_not_wait_in_full() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn events_of_one_namespace_that_get_no_answer_leave_a_place_for_those_of_another() {
-    let rig = Rig::new(usual());
-    rig.server.answer_rest(|_| silence());
-    // More than may wait for their first try.
+async fn hanging_writes_in_one_namespace_do_not_block_another() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_by_default(|_| no_response());
+    // More than `EventOptions::ready`, so that some stay in the backlog.
     for i in 0..300 {
-        rig.say(&format!("stuck-{i}"), None);
+        rig.record(&format!("stuck-{i}"), None);
     }
     settle().await;
     let event = EventContent { event_type: EventType::Normal, reason: "R", message: String::new(), due_minutes: None };
@@ -287,16 +292,16 @@ async fn events_of_one_namespace_that_get_no_answer_leave_a_place_for_those_of_a
 
 #[tokio::test(start_paused = true)]
 async fn a_namespace_alone_has_eight_writes_in_flight() {
-    let rig = Rig::new(usual());
-    (0..20).for_each(|i| rig.say(&format!("train-{i}"), None));
+    let rig = Rig::new(default_options());
+    (0..20).for_each(|i| rig.record(&format!("train-{i}"), None));
     assert_eq!(rig.requests().await.len(), 8);
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn events_of_four_namespaces_that_get_no_answer_leave_a_place_for_those_of_a_fifth() {
-    let rig = Rig::new(usual());
-    rig.server.answer_rest(|_| silence());
+async fn hanging_writes_in_four_namespaces_do_not_block_a_fifth() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_by_default(|_| no_response());
     for (namespace, events) in [("one", 20), ("two", 20), ("three", 20), ("four", 20), ("other", 1)] {
         for i in 0..events {
             let name = format!("x-{i}").into();
@@ -312,99 +317,99 @@ async fn events_of_four_namespaces_that_get_no_answer_leave_a_place_for_those_of
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_one_event_only_one_write_is_in_flight_and_then_the_newest_count() {
-    let rig = Rig::new(usual());
+async fn an_event_has_one_write_in_flight_and_then_only_its_newest_count_is_written() {
+    let rig = Rig::new(default_options());
     let (open, body) = crate::cluster::testing::channel_body();
-    rig.server.answer(|_| reply(201, body));
+    rig.server.respond_once(|_| reply(201, body));
     for _ in 0..4 {
-        rig.say("train", None);
+        rig.record("train", None);
     }
     assert_eq!(rig.requests().await.len(), 1);
     drop(open);
     assert_eq!(rig.requests().await.len(), 2);
-    assert!(rig.server.seen()[1].body.contains("\"count\":4"));
+    assert!(rig.server.requests()[1].body.contains("\"count\":4"));
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_thousand_events_that_each_fail_four_times_are_all_written() {
-    let rig = Rig::new(usual());
+    let rig = Rig::new(default_options());
     let tries: Mutex<BTreeMap<String, u32>> = Mutex::default();
-    rig.server.answer_rest(move |seen| {
+    rig.server.respond_by_default(move |request| {
         let mut tries = tries.lock().unwrap();
-        let tries = tries.entry(seen.body.clone()).or_default();
+        let tries = tries.entry(request.body.clone()).or_default();
         *tries += 1;
-        if *tries < 5 { broken() } else { reply(201, fixed_body(&["{}"])) }
+        if *tries < 5 { connection_reset() } else { reply(201, fixed_body(&["{}"])) }
     });
     for i in 0..1000 {
-        rig.say(&format!("train-{i}"), None);
+        rig.record(&format!("train-{i}"), None);
     }
-    // Time runs by itself while nothing else does.
+    // Paused time advances automatically while all tasks are idle.
     sleep(Duration::from_secs(60)).await;
-    assert_eq!(rig.server.seen().len(), 5000);
+    assert_eq!(rig.server.requests().len(), 5000);
     let metrics = rig.finish().await;
     assert_eq!((metrics.recorded.get(), metrics.dropped_full.get(), metrics.failed.get()), (1000, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_waits_behind_a_slow_server_is_written_as_one_event_an_object_and_nothing_is_left_out() {
-    let rig = Rig::new(EventOptions { ready: 2, concurrency: 1, ..usual() });
+async fn a_backlog_is_merged_into_one_event_per_object_with_the_full_count() {
+    let rig = Rig::new(EventOptions { ready: 2, concurrency: 1, ..default_options() });
     let (open, body) = crate::cluster::testing::channel_body();
-    rig.server.answer(|_| reply(201, body));
-    rig.server.answer_rest(|_| reply(201, fixed_body(&["{}"])));
+    rig.server.respond_once(|_| reply(201, body));
+    rig.server.respond_by_default(|_| reply(201, fixed_body(&["{}"])));
     for _ in 0..3 {
-        (0..10).for_each(|i| rig.say(&format!("train-{i}"), None));
+        (0..10).for_each(|i| rig.record(&format!("train-{i}"), None));
     }
     assert_eq!(rig.requests().await.len(), 1);
     drop(open);
     settle().await;
-    let counts = rig.server.seen().into_iter().map(|seen| {
-        let body: serde_json::Value = serde_json::from_str(&seen.body).unwrap();
+    let counts = rig.server.requests().into_iter().map(|request| {
+        let body: serde_json::Value = serde_json::from_str(&request.body).unwrap();
         body["count"].as_u64().unwrap()
     });
-    // One is being written and two are ready when the rest is said.
+    // The first three leave the backlog unmerged: one is being written and two are ready.
     assert_eq!(counts.collect::<Vec<_>>(), [vec![1; 3], vec![3; 10]].concat());
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_many_batches_about_one_object_every_message_is_named_once_and_counted() {
-    let rig = Rig::new(EventOptions { ready: 2, concurrency: 1, ..usual() });
+async fn every_message_of_many_batches_is_listed_once_and_counted() {
+    let rig = Rig::new(EventOptions { ready: 2, concurrency: 1, ..default_options() });
     let mut under_way = None;
     for batch in 0..5 {
         let (open, body) = crate::cluster::testing::channel_body();
-        rig.server.answer(|_| reply(201, body));
-        rig.say_made(batch * 8..(batch + 1) * 8);
-        // The server answers the write before, and takes its time over the next one.
+        rig.server.respond_once(|_| reply(201, body));
+        rig.record_created_pods(batch * 8..(batch + 1) * 8);
+        // Complete the previous write, and leave the next one hanging.
         drop(under_way.replace(open));
         settle().await;
     }
-    rig.server.answer_rest(|_| reply(200, fixed_body(&["{}"])));
+    rig.server.respond_by_default(|_| reply(200, fixed_body(&["{}"])));
     drop(under_way);
     settle().await;
     let events = events_on(&rig.server);
     assert!(events.len() < 10, "{events:#?}");
-    let named = events.values().flat_map(|(message, _)| message.trim_start_matches(COMBINED).split("; "));
-    let mut named: Vec<_> = named.map(str::to_owned).collect();
-    let mut said: Vec<_> = (0..40).map(|i| format!("Created pod: job-{i}")).collect();
-    named.sort();
-    said.sort();
-    assert_eq!(named, said);
+    let listed = events.values().flat_map(|(message, _)| message.trim_start_matches(COMBINED).split("; "));
+    let mut listed: Vec<_> = listed.map(str::to_owned).collect();
+    let mut expected: Vec<_> = (0..40).map(|i| format!("Created pod: job-{i}")).collect();
+    listed.sort();
+    expected.sort();
+    assert_eq!(listed, expected);
     assert_eq!(events.values().map(|(_, count)| count).sum::<u64>(), 40);
     rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_expired_event_is_made_anew_with_all_that_it_gathered() {
-    let rig = Rig::new(EventOptions { ready: 1, concurrency: 1, ..usual() });
-    rig.server.answer_rest(|seen| {
-        if seen.method == "PATCH" { refusal(404, "NotFound", 0) } else { reply(201, fixed_body(&["{}"])) }
+async fn an_expired_event_is_recreated_with_all_its_accumulated_messages() {
+    let rig = Rig::new(EventOptions { ready: 1, concurrency: 1, ..default_options() });
+    rig.server.respond_by_default(|request| {
+        if request.method == "PATCH" { rejection(404, "NotFound", 0) } else { reply(201, fixed_body(&["{}"])) }
     });
-    rig.say_made(0..12);
+    rig.record_created_pods(0..12);
     settle().await;
-    rig.say_made(12..24);
+    rig.record_created_pods(12..24);
     settle().await;
-    let last = rig.server.seen().pop().unwrap();
+    let last = rig.server.requests().pop().unwrap();
     assert_eq!(last.method, "POST");
     assert!(["job-11;", "job-12;", "job-23\""].iter().all(|pod| last.body.contains(pod)), "{}", last.body);
     rig.finish().await;
@@ -412,9 +417,9 @@ async fn an_expired_event_is_made_anew_with_all_that_it_gathered() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_drops_and_counts_and_never_waits() {
-    let rig = Rig::new(EventOptions { queue: 2, ..usual() });
+    let rig = Rig::new(EventOptions { queue: 2, ..default_options() });
     for i in 0..5 {
-        rig.say(&format!("train-{i}"), None);
+        rig.record(&format!("train-{i}"), None);
     }
     assert_eq!(rig.metrics.dropped_full.get(), 3);
     rig.finish().await;
@@ -422,25 +427,25 @@ async fn a_full_queue_drops_and_counts_and_never_waits() {
 
 #[tokio::test(start_paused = true)]
 async fn shutdown_writes_what_is_left_with_one_try_each_and_a_deadline() {
-    let rig = Rig::new(usual());
-    rig.server.answer(|_| broken());
+    let rig = Rig::new(default_options());
+    rig.server.respond_once(|_| connection_reset());
     rig.accept();
     rig.accept();
-    rig.say("first", None);
+    rig.record("first", None);
     settle().await;
-    // The first waits for its second try; these two are recorded as the stop comes.
-    rig.say("a", None);
-    rig.say("b", None);
+    // The first event waits for its retry. These two are recorded just before the shutdown.
+    rig.record("a", None);
+    rig.record("b", None);
     let (server, begun) = (rig.server.clone(), Clock::system().mono());
     let metrics = rig.finish().await;
-    assert_eq!(server.seen().len(), 4, "the first is tried once more");
+    assert_eq!(server.requests().len(), 4, "the first is tried once more");
     assert!(Clock::system().mono() - begun <= Duration::from_secs(5));
     assert_eq!(metrics.dropped_full.get(), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn recording_after_shutdown_is_harmless() {
-    let rig = Rig::new(usual());
+    let rig = Rig::new(default_options());
     let recorder = rig.recorder.clone();
     let metrics = rig.finish().await;
     let event = EventContent { event_type: EventType::Normal, reason: "R", message: String::new(), due_minutes: None };

@@ -1,4 +1,4 @@
-//! The core/v1 Event as it is written: names, paths and bodies.
+//! The wire format of a core/v1 Event: its name, and the requests that create and patch it.
 
 use chrono::SecondsFormat;
 use http::Method;
@@ -7,16 +7,16 @@ use serde_json::json;
 use crate::cluster::ApiRequest;
 use crate::model::{EventType, ObjectReference, WallTime};
 
-/// The longest text of many messages; the server's own limit in events.k8s.io.
+/// The limit for a combined message. It is the API server's limit for `note` in events.k8s.io.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 1024;
 /// Longest name of an object.
 const MAX_NAME_BYTES: usize = 253;
-/// Namespace of events about objects that live in none.
+/// The namespace of Events about cluster-scoped objects.
 const NO_NAMESPACE: &str = "default";
 
 /// One Event, ready to be written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Event {
+pub(crate) struct OutgoingEvent {
     /// `metadata.name`.
     pub(crate) name: String,
     /// `source.component` and `reportingComponent`.
@@ -27,11 +27,11 @@ pub(crate) struct Event {
     pub(crate) event_type: EventType,
     /// `reason`.
     pub(crate) reason: &'static str,
-    /// `message`, not longer than the server takes.
+    /// `message`, already truncated.
     pub(crate) message: String,
     /// `count`.
     pub(crate) count: u32,
-    /// Whether it was said before: then it is patched, else made.
+    /// Whether this is a repetition of an earlier Event, which is patched instead of created.
     pub(crate) is_repeated: bool,
     /// `firstTimestamp`.
     pub(crate) first: WallTime,
@@ -39,13 +39,13 @@ pub(crate) struct Event {
     pub(crate) last: WallTime,
 }
 
-impl Event {
+impl OutgoingEvent {
     /// `metadata.namespace`.
     pub(crate) fn namespace(&self) -> &str {
         if self.about.namespace.is_empty() { NO_NAMESPACE } else { &self.about.namespace }
     }
 
-    /// The request that makes the event.
+    /// The request that creates the Event.
     pub(crate) fn post(&self) -> Result<ApiRequest, http::Error> {
         let about = &self.about;
         let mut object = json!({
@@ -81,7 +81,7 @@ impl Event {
         ApiRequest::new(Method::POST, uri, "application/json", body.to_string().into_bytes())
     }
 
-    /// The request that says that it happened again.
+    /// The request that updates `count`, `lastTimestamp` and `message` of an existing Event.
     pub(crate) fn patch(&self) -> Result<ApiRequest, http::Error> {
         let body = json!({ "count": self.count, "lastTimestamp": rfc3339(self.last), "message": self.message });
         let uri = format!("/api/v1/namespaces/{}/events/{}", self.namespace(), self.name);
@@ -93,24 +93,25 @@ fn rfc3339(at: WallTime) -> String {
     at.to_rfc3339_opts(SecondsFormat::Secs, true)
 }
 
-/// Name of an event that is said once per due instant: `<object>.<reason>.<unix minutes>`, in lower case as names must be. That of a custom
-/// kind ends in its group, since a CronJob of Kubernetes and one of Volcano may have the same name.
-pub(crate) fn name_of_instant(about: &ObjectReference, reason: &str, minutes: i64) -> String {
+/// The name of an Event that is emitted once per scheduled time: `<object>.<reason>.<unix minutes>`, in lower case. For
+/// a custom resource the API group is appended, because a Kubernetes CronJob and a Volcano CronJob may have the same
+/// name.
+pub(crate) fn name_for_scheduled_time(about: &ObjectReference, reason: &str, minutes: i64) -> String {
     let group = about.api_version.split_once('/').map_or("", |(group, _)| group);
     let group = if group.contains('.') { format!(".{group}") } else { String::new() };
     name(&about.name, &format!("{}.{}{group}", reason.to_ascii_lowercase(), minutes.unsigned_abs()))
 }
 
-/// Name of any other event: `<object>.<hex nanoseconds>`, as client-go's.
-pub(crate) fn name_of_moment(object: &str, nanoseconds: i64) -> String {
+/// The name of any other Event: `<object>.<hex nanoseconds>`, as in client-go.
+pub(crate) fn name_for_timestamp(object: &str, nanoseconds: i64) -> String {
     name(object, &format!("{nanoseconds:x}"))
 }
 
-/// A valid name (a DNS subdomain) for any object name.
+/// Joins `object` and `suffix`, replacing characters and truncating `object` to give a DNS subdomain name.
 fn name(object: &str, suffix: &str) -> String {
     let longest = MAX_NAME_BYTES.saturating_sub(suffix.len() + 1);
-    let sound = |c: char| if c.is_ascii_alphanumeric() || c == '.' { c.to_ascii_lowercase() } else { '-' };
-    let stem: String = object.chars().map(sound).take(longest).collect();
+    let sanitize = |c: char| if c.is_ascii_alphanumeric() || c == '.' { c.to_ascii_lowercase() } else { '-' };
+    let stem: String = object.chars().map(sanitize).take(longest).collect();
     match stem.trim_matches(['-', '.']) {
         "" => format!("event.{suffix}"),
         stem => format!("{stem}.{suffix}"),
@@ -122,17 +123,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_valid_and_carry_the_instant_or_the_moment() {
+    fn names_are_valid_and_contain_the_scheduled_time_or_the_timestamp() {
         let about = |name: &str, api_version: &str| {
             let (name, api_version) = (name.into(), api_version.into());
             ObjectReference { name, api_version, ..ObjectReference::default() }
         };
-        let instant = |api_version| name_of_instant(&about("train", api_version), "JobAlreadyActive", 28_948_950);
-        assert_eq!(instant("batch/v1"), "train.jobalreadyactive.28948950");
-        assert_eq!(instant("batch.volcano.sh/v1alpha1"), "train.jobalreadyactive.28948950.batch.volcano.sh");
-        assert_eq!(name_of_moment("train", 0x18ab), "train.18ab");
-        assert_eq!(name_of_moment("My_Object:", 1), "my-object.1");
-        assert_eq!(name_of_moment("::", 1), "event.1");
-        assert_eq!(name_of_instant(&about(&"x".repeat(300), "batch/v1"), "R", 7).len(), 253);
+        let scheduled =
+            |api_version| name_for_scheduled_time(&about("train", api_version), "JobAlreadyActive", 28_948_950);
+        assert_eq!(scheduled("batch/v1"), "train.jobalreadyactive.28948950");
+        assert_eq!(scheduled("batch.volcano.sh/v1alpha1"), "train.jobalreadyactive.28948950.batch.volcano.sh");
+        assert_eq!(name_for_timestamp("train", 0x18ab), "train.18ab");
+        assert_eq!(name_for_timestamp("My_Object:", 1), "my-object.1");
+        assert_eq!(name_for_timestamp("::", 1), "event.1");
+        assert_eq!(name_for_scheduled_time(&about(&"x".repeat(300), "batch/v1"), "R", 7).len(), 253);
     }
 }

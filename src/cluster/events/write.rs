@@ -1,10 +1,11 @@
-//! Writing events: several at once, but never two writes of one event.
+//! Writes Events to the API server, concurrently and with retries.
 //!
 //! Invariants
-//! - Of one event at most one write is under way; what is said of it meanwhile waits, the newest only.
-//! - An event that cannot be written holds nobody else up: it gives its place back while it waits for its next try.
-//! - An event gives its turn back with the beginning of its first try, so that others leave the backlog.
-//! - Events of a few namespaces that wait for their runs leave a place for those of others.
+//! - Each Event has at most one write in progress. Of the updates that arrive meanwhile, only the newest is kept.
+//! - A failing write blocks no other, because it releases its slot while it waits for a retry.
+//! - An event releases its backlog permit when its first attempt begins, so that the next event can leave the backlog.
+//! - Some slots are reserved, so that a few namespaces whose events are queued behind their Job creates do not block
+//!   the events of the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use futures::stream::FuturesUnordered;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::wire::Event;
+use super::wire::OutgoingEvent;
 use crate::cluster::ApiRequest;
 use crate::cluster::api_client::ApiClient;
 use crate::cluster::lanes::{Lane, Lanes, Slot, Urgency};
@@ -24,64 +25,66 @@ use crate::cluster::limit::Limit;
 use crate::cluster::metrics::{EventMetrics, LaneMetrics};
 use crate::model::ApiFailure;
 
-/// Tries when the server is away, as client-go.
-const TRIES: u32 = 12;
-/// Wait between two tries; the first wait is a random part of it.
-pub(super) const WAIT: Duration = Duration::from_secs(10);
+/// The number of attempts while the API server is unavailable, as in client-go.
+const MAX_ATTEMPTS: u32 = 12;
+/// The delay between attempts. The first delay is a random fraction of it.
+pub(super) const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Namespace and name of an event.
 type EventId = (Box<str>, String);
 
-/// The writes under way.
+/// Runs the writes of Events.
 pub(super) struct Writer {
-    tools: Tools,
-    /// Every event that is being written, and what is to be written of it next.
+    context: WriteContext,
+    /// Each Event that is being written, with the update to write next, if there is one.
     events: BTreeMap<EventId, Option<Write>>,
     running: FuturesUnordered<BoxFuture<'static, EventId>>,
 }
 
-/// What every write needs.
+/// The state that all writes share.
 #[derive(Clone)]
-struct Tools {
+struct WriteContext {
     client: ApiClient,
     metrics: EventMetrics,
-    /// Places for tries at the same time, given out to the namespace with the fewest, in order.
-    places: Arc<Lanes>,
+    /// Limits the concurrent attempts. A free slot goes to the namespace with the fewest in flight.
+    slots: Arc<Lanes>,
     stop: CancellationToken,
 }
 
-/// One event on its way.
+/// The write of one Event, including its retries.
 struct Write {
-    event: Event,
+    event: OutgoingEvent,
     first_wait: Duration,
-    /// Held until the first try begins.
-    turn: Option<Slot>,
+    /// The permit with which the event left the backlog. It is held until the first attempt begins.
+    permit: Option<Slot>,
 }
 
 impl Writer {
     pub(super) fn new(client: ApiClient, metrics: EventMetrics, concurrency: usize, stop: CancellationToken) -> Self {
-        let places = Lanes::new(Limit::fixed(2 * concurrency).keeping(concurrency), LaneMetrics::default());
-        let tools = Tools { client, metrics, places, stop };
-        Self { tools, events: BTreeMap::new(), running: FuturesUnordered::new() }
+        let slots = Lanes::new(Limit::fixed(2 * concurrency).with_reserved(concurrency), LaneMetrics::default());
+        let context = WriteContext { client, metrics, slots, stop };
+        Self { context, events: BTreeMap::new(), running: FuturesUnordered::new() }
     }
 
-    /// Events under way.
+    /// The number of Events that are being written or wait for a retry.
     pub(super) fn len(&self) -> usize {
         self.events.len()
     }
 
-    /// Takes an event in; `first_wait` is the wait after the first try without an answer, `turn` what others wait for.
-    pub(super) fn submit(&mut self, event: Event, first_wait: Duration, turn: Option<Slot>) {
+    /// Starts writing `event`, or queues it behind the running write of the same Event. `first_wait` is the delay
+    /// before the first retry.
+    pub(super) fn submit(&mut self, event: OutgoingEvent, first_wait: Duration, permit: Option<Slot>) {
         let id = (event.namespace().into(), event.name.clone());
-        let write = Write { event, first_wait, turn };
+        let write = Write { event, first_wait, permit };
         match self.events.get_mut(&id) {
             Some(next) => *next = Some(write),
             None => self.start(id, write),
         }
     }
 
-    /// Waits until a write ends; for ever when none runs.
-    pub(super) async fn step(&mut self) {
+    /// Drives the writes until one ends, and starts the update that was queued behind it. Never returns if no write is
+    /// running.
+    pub(super) async fn finish_one(&mut self) {
         match self.running.next().await {
             Some(id) => {
                 if let Some(next) = self.events.remove(&id).flatten() {
@@ -94,65 +97,71 @@ impl Writer {
 
     fn start(&mut self, id: EventId, write: Write) {
         self.events.insert(id.clone(), None);
-        let tools = self.tools.clone();
+        let context = self.context.clone();
         self.running.push(Box::pin(async move {
-            write.run(&tools).await;
+            write.run(&context).await;
             id
         }));
     }
 }
 
 impl Write {
-    /// Tries until the server has taken or refused it, or too often, or until told to stop.
-    async fn run(mut self, tools: &Tools) {
+    /// Retries until the write succeeds, fails permanently or runs out of attempts, or until shutdown.
+    async fn run(mut self, context: &WriteContext) {
         let mut wait = self.first_wait;
-        for attempt in 1..=TRIES {
-            let last = attempt == TRIES || tools.stop.is_cancelled();
-            match self.try_once(tools).await {
+        for attempt in 1..=MAX_ATTEMPTS {
+            let last = attempt == MAX_ATTEMPTS || context.stop.is_cancelled();
+            match self.try_once(context).await {
                 Ok(()) => return,
-                Err(failure) if is_passing(&failure) && !last => {
-                    let Event { about, reason, .. } = &self.event;
+                Err(failure) if is_transient(&failure) && !last => {
+                    let OutgoingEvent { about, reason, .. } = &self.event;
                     tracing::debug!(object = %about.name, reason, error = %failure, "event not written yet");
                     wait = wait.max(failure.retry_after.unwrap_or_default());
                 }
                 Err(failure) => {
-                    let Event { about, reason, .. } = &self.event;
-                    tools.metrics.failed.inc();
-                    tracing::warn!(namespace = %about.namespace, object = %about.name, reason, error = %failure, "event lost");
+                    let OutgoingEvent { about, reason, .. } = &self.event;
+                    context.metrics.failed.inc();
+                    tracing::warn!(
+                        namespace = %about.namespace,
+                        object = %about.name,
+                        reason,
+                        error = %failure,
+                        "event lost"
+                    );
                     return;
                 }
             }
-            // A shutdown ends the wait, and grants one more try.
-            tools.stop.run_until_cancelled(sleep(wait)).await;
-            wait = WAIT;
+            // A shutdown cuts the delay short, and allows one more attempt.
+            context.stop.run_until_cancelled(sleep(wait)).await;
+            wait = RETRY_DELAY;
         }
     }
 
-    async fn try_once(&mut self, tools: &Tools) -> Result<(), ApiFailure> {
-        let _place = tools.places.enter(&self.urgency()).await;
-        self.turn = None;
+    async fn try_once(&mut self, context: &WriteContext) -> Result<(), ApiFailure> {
+        let _slot = context.slots.enter(&self.urgency()).await;
+        self.permit = None;
         if self.event.is_repeated {
-            match self.send(tools, self.event.patch()).await {
-                // It has expired, or never came about.
+            match self.send(context, self.event.patch()).await {
+                // The Event has expired or was never created, so create it.
                 Err(failure) if failure.is_not_found() => {}
                 result => return result,
             }
         }
-        match self.send(tools, self.event.post()).await {
-            // Said already: by an earlier try whose answer was lost, or by another leader.
+        match self.send(context, self.event.post()).await {
+            // An earlier attempt whose response was lost, or another leader, has created it.
             Err(failure) if failure.is_already_exists() => Ok(()),
             result => result,
         }
     }
 
-    async fn send(&self, tools: &Tools, request: Result<ApiRequest, http::Error>) -> Result<(), ApiFailure> {
+    async fn send(&self, context: &WriteContext, request: Result<ApiRequest, http::Error>) -> Result<(), ApiFailure> {
         let request = request.map_err(|e| ApiFailure {
             code: 400,
             reason: "BadRequest".into(),
             message: e.to_string().into(),
             ..ApiFailure::default()
         })?;
-        tools.client.send(self.urgency(), request).await.map(|_body| ())
+        context.client.send(self.urgency(), request).await.map(|_body| ())
     }
 
     fn urgency(&self) -> Urgency {
@@ -160,8 +169,8 @@ impl Write {
     }
 }
 
-/// Whether the same write may be taken later: it was not sent or not answered, or the server says when to come again. Should it have been
-/// applied all the same, no harm is done, since names are fixed and counts absolute.
-fn is_passing(failure: &ApiFailure) -> bool {
+/// Whether a failure is worth a retry: the request was not sent, got no response, or got a 5xx with `Retry-After`.
+/// Repeating a write that was applied is harmless, because the name is fixed and the count is absolute.
+fn is_transient(failure: &ApiFailure) -> bool {
     failure.code == 0 || failure.code >= 500 && failure.retry_after.is_some()
 }

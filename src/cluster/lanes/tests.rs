@@ -1,3 +1,5 @@
+//! Tests of the order in which `Lanes` grants slots, of the reserved slots, and of cancellation.
+
 use std::future::Future;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -27,21 +29,23 @@ fn poll<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
     }
 }
 
-/// So many are in flight and wait, each tenant stands in line as it should, and nobody waits for whom there is a slot.
+/// Asserts the numbers of requests in flight and waiting, that the queue of tenants is consistent, and that no request
+/// waits while a slot is free for it.
 fn check(lanes: &Lanes, in_flight: usize, waiting: usize) {
     let state = lanes.lock();
     let tenants = || state.tenants.values();
-    assert!(tenants().all(|tenant| tenant.in_flight > 0 || !tenant.waiting.is_empty()), "one left a trace");
-    assert_eq!((state.open + state.kept, tenants().map(|tenant| tenant.in_flight).sum()), (in_flight, in_flight));
+    assert!(tenants().all(|tenant| tenant.in_flight > 0 || !tenant.waiting.is_empty()), "an idle tenant remains");
+    assert_eq!((state.shared + state.reserved, tenants().map(|tenant| tenant.in_flight).sum()), (in_flight, in_flight));
     assert_eq!(tenants().map(|tenant| tenant.waiting.len()).sum::<usize>(), waiting);
-    let firsts = state.tenants.iter().filter_map(|(name, tenant)| Some((tenant.turn()?, name.clone())));
-    assert_eq!(state.line, firsts.collect());
-    let has_few = |(_, in_flight, ..): &LineKey| in_flight + state.kept < state.limit.kept();
-    assert!(state.line.is_empty() || state.open >= state.limit.open(), "an open slot stands idle");
-    assert!(!state.line.keys().any(has_few), "a kept slot stands idle");
+    let firsts = state.tenants.iter().filter_map(|(name, tenant)| Some((tenant.queue_key()?, name.clone())));
+    assert_eq!(state.queue, firsts.collect());
+    let has_few = |(_, in_flight, ..): &QueueKey| in_flight + state.reserved < state.limit.reserved();
+    assert!(state.queue.is_empty() || state.shared >= state.limit.shared(), "a shared slot is idle");
+    assert!(!state.queue.keys().any(has_few), "a reserved slot is idle");
 }
 
-/// Holds all slots of a fresh `limit`, queues `waiters` in order, frees one slot at a time and returns the order of service.
+/// Queues `waiters` in order behind a single occupied slot, and returns their indices in the order in which they get
+/// it.
 async fn order_of_service(waiters: &[Urgency]) -> Vec<usize> {
     let lanes = lanes(1);
     let holder = lanes.enter(&urgency(Lane::Event, "holder")).await;
@@ -52,9 +56,9 @@ async fn order_of_service(waiters: &[Urgency]) -> Vec<usize> {
     drop(holder);
     let mut served = Vec::new();
     while served.len() < waiters.len() {
-        for (i, place) in waiting.iter_mut().enumerate() {
-            if let Some(slot) = place.as_mut().and_then(poll) {
-                *place = None;
+        for (i, waiter) in waiting.iter_mut().enumerate() {
+            if let Some(slot) = waiter.as_mut().and_then(poll) {
+                *waiter = None;
                 served.push(i);
                 drop(slot);
             }
@@ -71,7 +75,7 @@ async fn a_more_urgent_lane_goes_first_and_equals_go_in_order_of_arrival() {
 }
 
 #[tokio::test]
-async fn inside_a_lane_the_earlier_due_instant_goes_first_and_none_goes_last() {
+async fn within_a_lane_the_earlier_scheduled_time_goes_first_and_none_goes_last() {
     let waiters = [urgency(Lane::Create, "ns"), due(Lane::Create, 60), due(Lane::Create, 0), due(Lane::Status, 0)];
     assert_eq!(order_of_service(&waiters).await, [2, 1, 0, 3]);
 }
@@ -88,41 +92,41 @@ async fn no_more_than_the_limit_are_in_flight() {
     assert!(poll(&mut third).is_some());
 }
 
-/// Lanes for 16 in which a herd has all slots that it may have.
-async fn beside_a_herd() -> (Arc<Lanes>, Vec<Slot>) {
+/// Lanes with 16 slots, of which the namespace `burst` holds all 14 shared ones.
+async fn during_a_burst() -> (Arc<Lanes>, Vec<Slot>) {
     let lanes = lanes(16);
     let mut slots = Vec::new();
     for _ in 0..14 {
-        slots.push(lanes.enter(&urgency(Lane::Create, "herd")).await);
+        slots.push(lanes.enter(&urgency(Lane::Create, "burst")).await);
     }
     (lanes, slots)
 }
 
 #[tokio::test]
-async fn an_eighth_is_kept_for_tenants_with_few_in_flight_whatever_their_lane() {
-    let (lanes, mut slots) = beside_a_herd().await;
-    let herd = [urgency(Lane::Create, "herd"), urgency(Lane::Status, "herd")];
-    let mut waiting: Vec<_> = herd.iter().map(|urgency| Box::pin(lanes.enter(urgency))).collect();
-    assert!(waiting.iter_mut().all(|place| poll(place).is_none()));
+async fn an_eighth_is_reserved_for_tenants_with_few_in_flight_in_any_lane() {
+    let (lanes, mut slots) = during_a_burst().await;
+    let burst = [urgency(Lane::Create, "burst"), urgency(Lane::Status, "burst")];
+    let mut waiting: Vec<_> = burst.iter().map(|urgency| Box::pin(lanes.enter(urgency))).collect();
+    assert!(waiting.iter_mut().all(|waiter| poll(waiter).is_none()));
     for lane in [Lane::Create, Lane::Status, Lane::Delete, Lane::Read, Lane::Event] {
-        // Behind the whole herd in lane and order of arrival, and served at once.
+        // It arrives after the whole burst and its lane is no more urgent, yet it gets a slot at once.
         let lone = urgency(lane, "lone");
         let first = poll(&mut Box::pin(lanes.enter(&lone)));
         assert!(first.is_some(), "{lane:?}");
-        assert!(poll(&mut Box::pin(lanes.enter(&lone))).is_none(), "the last one is for who has none in flight");
+        assert!(poll(&mut Box::pin(lanes.enter(&lone))).is_none(), "the last one is for a tenant with none in flight");
     }
-    assert!(waiting.iter_mut().all(|place| poll(place).is_none()));
+    assert!(waiting.iter_mut().all(|waiter| poll(waiter).is_none()));
     drop(slots.pop());
     assert!(poll(&mut waiting[0]).is_some());
 }
 
 #[tokio::test]
-async fn of_two_namespaces_that_wait_the_one_with_fewer_in_flight_goes_first_though_the_other_was_due_earlier() {
-    let (lanes, mut slots) = beside_a_herd().await;
-    let [herd, few] = [("herd", 0), ("few", 60)]
+async fn the_namespace_with_fewer_in_flight_goes_before_one_with_an_earlier_scheduled_time() {
+    let (lanes, mut slots) = during_a_burst().await;
+    let [burst, few] = [("burst", 0), ("few", 60)]
         .map(|(tenant, second)| Urgency { tenant: tenant.into(), ..due(Lane::Create, second) });
-    let _kept = lanes.enter(&few).await;
-    let (mut earlier, mut later) = (pin!(lanes.enter(&herd)), pin!(lanes.enter(&few)));
+    let _reserved = lanes.enter(&few).await;
+    let (mut earlier, mut later) = (pin!(lanes.enter(&burst)), pin!(lanes.enter(&few)));
     assert!(poll(&mut earlier).is_none() && poll(&mut later).is_none());
     drop(slots.pop());
     assert!(poll(&mut earlier).is_none());
@@ -130,65 +134,65 @@ async fn of_two_namespaces_that_wait_the_one_with_fewer_in_flight_goes_first_tho
 }
 
 #[test]
-fn beside_a_herd_others_have_several_in_flight_and_leave_slots_for_one_another() {
+fn during_a_burst_other_namespaces_get_several_reserved_slots_but_never_all() {
     let lanes = lanes(64);
     let enter_all = |tenant| -> Vec<Slot> {
         let urgency = urgency(Lane::Create, tenant);
         std::iter::from_fn(|| poll(&mut Box::pin(lanes.enter(&urgency)))).collect()
     };
-    let (herd, second, third) = (enter_all("herd"), enter_all("second"), enter_all("third"));
-    assert_eq!([herd.len(), second.len(), third.len()], [56, 4, 2]);
+    let (burst, second, third) = (enter_all("burst"), enter_all("second"), enter_all("third"));
+    assert_eq!([burst.len(), second.len(), third.len()], [56, 4, 2]);
 }
 
 #[test]
-fn records_of_many_namespaces_pass_the_runs_of_a_herd_in_kept_slots_alone() {
+fn status_writes_overtake_a_burst_of_creates_only_in_reserved_slots() {
     let lanes = lanes(16);
-    let run = urgency(Lane::Create, "herd");
-    let records: Vec<_> = (0..100).map(|number| urgency(Lane::Status, &format!("ns-{number}"))).collect();
-    let _first_run = poll(&mut Box::pin(lanes.enter(&run)));
-    let mut waiting: Vec<_> = records.iter().map(|record| Box::pin(lanes.enter(record))).collect();
+    let create = urgency(Lane::Create, "burst");
+    let statuses: Vec<_> = (0..100).map(|number| urgency(Lane::Status, &format!("ns-{number}"))).collect();
+    let _first_create = poll(&mut Box::pin(lanes.enter(&create)));
+    let mut waiting: Vec<_> = statuses.iter().map(|status| Box::pin(lanes.enter(status))).collect();
     let mut sent = Vec::new();
-    waiting.retain_mut(|record| poll(record).map(|slot| sent.push(slot)).is_none());
+    waiting.retain_mut(|status| poll(status).map(|slot| sent.push(slot)).is_none());
     assert_eq!(sent.len(), 15, "nothing more urgent waited");
-    let mut next_run = Box::pin(lanes.enter(&run));
-    assert!(poll(&mut next_run).is_none());
-    // The last two are in kept slots, where other records follow them.
-    for _answer in 0..2 {
+    let mut next_create = Box::pin(lanes.enter(&create));
+    assert!(poll(&mut next_create).is_none());
+    // The last two hold reserved slots, which go to other status writes when they are released.
+    for _response in 0..2 {
         drop(sent.pop());
-        assert!(poll(&mut next_run).is_none());
+        assert!(poll(&mut next_create).is_none());
     }
     drop(sent.pop());
-    assert!(poll(&mut next_run).is_some(), "the run goes before 83 records");
+    assert!(poll(&mut next_create).is_some(), "the create goes before 83 status writes");
 }
 
 #[tokio::test]
-async fn rank_decides_who_of_many_tenants_gets_a_kept_slot() {
-    let (lanes, _slots) = beside_a_herd().await;
+async fn a_reserved_slot_goes_to_the_most_urgent_lane() {
+    let (lanes, _slots) = during_a_burst().await;
     let first = lanes.enter(&urgency(Lane::Read, "a")).await;
     let _second = lanes.enter(&urgency(Lane::Read, "b")).await;
-    let (record, run) = (urgency(Lane::Status, "c"), urgency(Lane::Create, "d"));
-    let (mut record, mut run) = (Box::pin(lanes.enter(&record)), Box::pin(lanes.enter(&run)));
-    assert!(poll(&mut record).is_none() && poll(&mut run).is_none());
+    let (status, create) = (urgency(Lane::Status, "c"), urgency(Lane::Create, "d"));
+    let (mut status, mut create) = (Box::pin(lanes.enter(&status)), Box::pin(lanes.enter(&create)));
+    assert!(poll(&mut status).is_none() && poll(&mut create).is_none());
     drop(first);
-    assert!(poll(&mut record).is_none(), "the run goes first");
-    assert!(poll(&mut run).is_some());
+    assert!(poll(&mut status).is_none(), "the create goes first");
+    assert!(poll(&mut create).is_some());
 }
 
 #[tokio::test]
-async fn a_herd_that_a_cut_has_left_above_the_limit_holds_no_other_tenant_up() {
+async fn a_burst_above_a_lowered_limit_does_not_block_other_tenants() {
     let lanes = Lanes::new(Limit::new(Concurrency { start: 32, min: 16, max: 32 }), LaneMetrics::default());
-    let mut herd = Vec::new();
+    let mut burst = Vec::new();
     for _ in 0..28 {
-        herd.push(lanes.enter(&urgency(Lane::Create, "herd")).await);
+        burst.push(lanes.enter(&urgency(Lane::Create, "burst")).await);
     }
-    herd.swap_remove(0).finish(Verdict::Congested);
+    burst.swap_remove(0).finish(LoadSignal::Congested);
     let lone = ["a", "b", "c"].map(|tenant| urgency(Lane::Status, tenant));
     let sent = lone.each_ref().map(|lone| poll(&mut Box::pin(lanes.enter(lone))));
-    assert_eq!(sent.each_ref().map(Option::is_some), [true, true, false], "an eighth of 16 is kept");
+    assert_eq!(sent.each_ref().map(Option::is_some), [true, true, false], "an eighth of 16 is reserved");
 }
 
 #[tokio::test]
-async fn a_waiter_that_gives_up_leaves_neither_place_nor_slot() {
+async fn a_dropped_waiter_leaks_no_queue_entry_or_slot() {
     let lanes = lanes(1);
     let urgency = urgency(Lane::Create, "ns");
     let holder = lanes.enter(&urgency).await;
@@ -198,7 +202,7 @@ async fn a_waiter_that_gives_up_leaves_neither_place_nor_slot() {
     let mut granted = Box::pin(lanes.enter(&urgency));
     assert!(poll(&mut granted).is_none());
     drop(holder);
-    // The slot was sent to the waiter, who gives up before taking it.
+    // The slot has been sent to the waiter, which is dropped before it receives it.
     drop(granted);
     check(&lanes, 0, 0);
     assert_eq!(lanes.metrics.in_flight(Lane::Create).get(), 0);
@@ -206,7 +210,7 @@ async fn a_waiter_that_gives_up_leaves_neither_place_nor_slot() {
 }
 
 #[tokio::test]
-async fn slots_of_one_epoch_cut_the_limit_once_and_the_excess_drains() {
+async fn congestion_in_one_epoch_lowers_the_limit_once_and_the_excess_drains() {
     let lanes = Lanes::new(Limit::new(Concurrency { start: 4, min: 1, max: 4 }), LaneMetrics::default());
     let mut slots = Vec::new();
     for tenant in ["a", "b", "c", "d"] {
@@ -216,7 +220,7 @@ async fn slots_of_one_epoch_cut_the_limit_once_and_the_excess_drains() {
     let mut next = Box::pin(lanes.enter(&urgency));
     assert!(poll(&mut next).is_none());
     for slot in slots.drain(..2) {
-        slot.finish(Verdict::Congested);
+        slot.finish(LoadSignal::Congested);
     }
     assert_eq!(lanes.lock().limit.current(), 2);
     assert!(poll(&mut next).is_none(), "two of two are still in flight");
@@ -224,21 +228,21 @@ async fn slots_of_one_epoch_cut_the_limit_once_and_the_excess_drains() {
     assert!(poll(&mut next).is_some());
 }
 
-/// What may happen to the lanes.
+/// One operation of the property test.
 #[derive(Clone, Debug)]
 enum Op {
     Enter(u8, i64, u8),
-    GiveUp(usize),
-    Finish(usize, Verdict),
+    Cancel(usize),
+    Finish(usize, LoadSignal),
 }
 
 fn any_op() -> impl proptest::strategy::Strategy<Value = Op> {
     use proptest::prelude::*;
-    let verdict = prop_oneof![Just(Verdict::Fine), Just(Verdict::Congested), Just(Verdict::Unknown)];
+    let signal = prop_oneof![Just(LoadSignal::Fine), Just(LoadSignal::Congested), Just(LoadSignal::Unknown)];
     prop_oneof![
         4 => (0..5_u8, 0..3_i64, 0..3_u8).prop_map(|(lane, due, tenant)| Op::Enter(lane, due, tenant)),
-        1 => (0..64_usize).prop_map(Op::GiveUp),
-        3 => (0..64_usize, verdict).prop_map(|(which, verdict)| Op::Finish(which, verdict)),
+        1 => (0..64_usize).prop_map(Op::Cancel),
+        3 => (0..64_usize, signal).prop_map(|(index, signal)| Op::Finish(index, signal)),
     ]
 }
 
@@ -248,7 +252,7 @@ fn any_urgency(lane: u8, second: i64, tenant: u8) -> Urgency {
 
 proptest::proptest! {
     #[test]
-    fn whatever_comes_goes_or_gives_up_no_slot_is_lost_or_idle_and_open_ones_go_by_lane(
+    fn no_slot_is_lost_or_idle_and_shared_slots_are_granted_by_lane(
         ops in proptest::collection::vec(any_op(), 1..200)
     ) {
         let lanes = Lanes::new(Limit::new(Concurrency { start: 8, min: 2, max: 16 }), LaneMetrics::default());
@@ -260,18 +264,18 @@ proptest::proptest! {
                     let (lanes, urgency) = (lanes.clone(), any_urgency(lane, second, tenant));
                     waiting.push(Box::pin(async move { lanes.enter(&urgency).await }));
                 }
-                Op::GiveUp(which) if !waiting.is_empty() => drop(waiting.swap_remove(which % waiting.len())),
-                Op::Finish(which, verdict) if !held.is_empty() => {
-                    let slot: Slot = held.swap_remove(which % held.len());
-                    slot.finish(verdict);
+                Op::Cancel(index) if !waiting.is_empty() => drop(waiting.swap_remove(index % waiting.len())),
+                Op::Finish(index, signal) if !held.is_empty() => {
+                    let slot: Slot = held.swap_remove(index % held.len());
+                    slot.finish(signal);
                 }
                 _ => {}
             }
             let before = held.len();
-            waiting.retain_mut(|place| poll(place).map(|slot| held.push(slot)).is_none());
+            waiting.retain_mut(|waiter| poll(waiter).map(|slot| held.push(slot)).is_none());
             check(&lanes, held.len(), waiting.len());
-            let first = lanes.lock().line.first_key_value().map(|(&(lane, ..), _)| lane);
-            let in_turn = |slot: &Slot| slot.kept || first.is_none_or(|lane| slot.lane <= lane);
+            let first = lanes.lock().queue.first_key_value().map(|(&(lane, ..), _)| lane);
+            let in_turn = |slot: &Slot| slot.reserved || first.is_none_or(|lane| slot.lane <= lane);
             assert!(held[before..].iter().all(in_turn), "something more urgent waits");
         }
         waiting.clear();

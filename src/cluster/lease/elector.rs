@@ -1,4 +1,6 @@
-//! One candidate: claims the Lease, renews it, gives it back.
+//! One candidate in a leader election: acquires the Lease, renews it and releases it.
+//!
+//! The loop that waits for the Lease, [`Elector::acquire`], is in `standby.rs`.
 
 use std::time::Duration;
 
@@ -9,72 +11,75 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::observed::Observed;
 use super::record::Lease;
-use super::report::{Leadership, OwnMetrics};
+use super::report::{Leadership, LeaseMetrics};
 use super::requests::LeaseApi;
 use super::{Election, ElectorSetup, JITTER, Timing};
 use crate::cluster::events::EventRecorder;
-use crate::cluster::validity::{Moment, Validity};
+use crate::cluster::validity::{DualClockTime, Validity};
 use crate::model::{ApiFailure, EventContent, EventType, WallTime};
 
 /// `source.component` of the events about the Lease.
 const COMPONENT: &str = "cronjob-controller";
 
-/// A wall clock that is ahead of the monotonic one by more than this has jumped; less may pass between the two readings.
+/// If the wall clock gains more than this on the monotonic clock, it has jumped. A smaller difference can come from the
+/// time between the two readings.
 const JUMP: Duration = Duration::from_millis(100);
 
-/// A candidate in an election: [`Elector::acquire`], then [`Elector::hold`] for as long as it lasts, then [`Elector::release`].
-/// Each may be dropped at any await.
+/// A candidate in a leader election. Call [`Elector::acquire`], then [`Elector::hold`] while leading, then
+/// [`Elector::release`]. All three are cancel safe.
 pub struct Elector {
     pub(super) api: LeaseApi,
     pub(super) election: Election,
     validity: Validity,
     recorder: EventRecorder,
     leadership: Leadership,
-    metrics: OwnMetrics,
+    metrics: LeaseMetrics,
     rng: StdRng,
     pub(super) observed: Option<Observed>,
-    /// Whether the Lease may carry our identity: a claim was sent, and nothing said that it failed or that another holds it.
+    /// Whether the Lease may name this process as its holder. Set before each write of the identity, and cleared once
+    /// the Lease is seen with another holder or is released.
     may_hold: bool,
-    /// Before the last successful renewal was sent.
-    renewed: Moment,
-    /// How often the Lease had gone to another holder by then.
+    /// The time just before the last successful renewal was sent.
+    renewed: DualClockTime,
+    /// `leaseTransitions` at the last successful renewal.
     transitions: i64,
 }
 
-/// Why a leader leads no more.
+/// Why this process has lost the leadership.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Lost {
-    /// Another holds the Lease.
+    /// The replica with this identity holds the Lease.
     #[error("{0} holds the Lease")]
     To(String),
-    /// Another held the Lease while this process was suspended, and gave it back.
+    /// Another replica acquired and released the Lease while this process was suspended.
     #[error("another replica held the Lease in the meantime")]
     InBetween,
-    /// It could not be renewed in time.
+    /// The Lease could not be renewed in time.
     #[error("the Lease was not renewed in time")]
     Unrenewed,
 }
 
-/// What came of one try.
+/// The result of one attempt to acquire or renew the Lease.
 #[derive(Debug)]
 pub(super) enum Attempt {
-    /// The Lease is ours, and was renewed just now.
+    /// This process holds the Lease and has just renewed it.
     Won,
-    /// Another holds it, or was quicker; whether a read showed another record than the one we knew.
+    /// Another replica holds the Lease, or the write got a 409. `changed` is true if a read showed a spec other than
+    /// the last one seen.
     Held { changed: bool },
-    /// Nobody knows.
+    /// A request failed, so the state of the Lease is unknown.
     Failed(ApiFailure),
 }
 
 impl Elector {
-    /// A candidate that has done nothing yet.
+    /// Creates a candidate. It sends no request yet.
     pub fn new(setup: ElectorSetup) -> Self {
         let ElectorSetup { client, host, clock, seed, election, validity, recorder, requests, metrics } = setup;
-        let renewed = validity.moment();
+        let renewed = validity.read_clocks();
         let (namespace, name) = (election.namespace.clone(), election.name.clone());
-        let leadership = Leadership::of(&election.identity, clock.clone());
+        let leadership = Leadership::new(&election.identity, clock.clone());
         Self {
-            metrics: metrics.of(&name),
+            metrics: metrics.for_lease(&name),
             api: LeaseApi { client, clock, host, metrics: requests, namespace, name },
             leadership,
             election,
@@ -88,12 +93,12 @@ impl Elector {
         }
     }
 
-    /// Who leads, as far as we know.
+    /// A handle that shows the current leader, as far as this process knows.
     pub fn leadership(&self) -> Leadership {
         self.leadership.clone()
     }
 
-    /// Says in the log who takes part in which election.
+    /// Logs this process's identity and the configuration of the election.
     pub fn announce(&self) {
         let Election { namespace, name, identity, timing } = &self.election;
         let Timing { lease_duration, renew_deadline, retry_period } = timing;
@@ -108,7 +113,8 @@ impl Elector {
         );
     }
 
-    /// A first look at the Lease: whether its holder is dead shows a lease duration after that, and not only after the first try.
+    /// Reads the Lease without trying to acquire it. This starts the expiry timer early, so that the first attempt need
+    /// not wait a whole lease duration for a dead holder.
     pub async fn look(&mut self) {
         match self.api.get(self.election.timing.request_deadline()).await {
             Ok(lease) => _ = self.observe(lease),
@@ -116,7 +122,7 @@ impl Elector {
         }
     }
 
-    /// One try to become the leader: reads, and claims what is free, ours or expired.
+    /// Reads the Lease, and claims it if it is missing, free, expired or already held by this process.
     pub(super) async fn attempt(&mut self) -> Attempt {
         let deadline = self.election.timing.request_deadline();
         let lease = match self.api.get(deadline).await {
@@ -131,7 +137,7 @@ impl Elector {
         let changed = self.observe(lease);
         let now = self.api.clock.mono();
         match &self.observed {
-            Some(observed) if observed.is_open_to(&self.election.identity, now) => {
+            Some(observed) if observed.can_be_claimed_by(&self.election.identity, now) => {
                 let lease = observed.lease.clone();
                 self.claim(&lease, deadline).await
             }
@@ -139,18 +145,18 @@ impl Elector {
         }
     }
 
-    /// Writes our identity and the time of renewal into `lease`.
+    /// Creates or updates `lease` with this process's identity and the current `renewTime`.
     async fn claim(&mut self, lease: &Lease, deadline: Duration) -> Attempt {
         let Election { identity, timing, .. } = &self.election;
         let claimed = lease.claimed(identity, timing.lease_duration, self.api.clock.wall());
-        let sent = self.validity.moment();
+        let sent = self.validity.read_clocks();
         self.may_hold = true;
-        let answer = if lease.is_new() {
+        let result = if lease.is_new() {
             self.api.create(&claimed, deadline).await
         } else {
             self.api.update(&claimed, deadline).await
         };
-        match answer {
+        match result {
             Ok(stored) => {
                 self.transitions = stored.transitions();
                 self.observe(stored);
@@ -162,24 +168,24 @@ impl Elector {
         }
     }
 
-    /// `before` is when the Lease had been renewed last.
-    fn on_renewed(&mut self, sent: Moment, before: Option<WallTime>) {
+    /// Extends the write gate after a successful write. `previous_renewal` is the `renewTime` that the write replaced.
+    fn on_renewed(&mut self, sent: DualClockTime, previous_renewal: Option<WallTime>) {
         self.validity.extend(sent, self.election.timing.validity());
         self.renewed = sent;
-        if self.leadership.on_renewed(sent.mono, before) {
+        if self.leadership.on_renewed(sent.mono, previous_renewal) {
             self.metrics.master.set(1);
-            self.tell("became leader");
+            self.report_leadership("became leader");
         }
     }
 
-    /// Renews until that has become impossible. On return nothing may be written any more.
+    /// Renews the Lease until the leadership is lost. The write gate is closed when this returns.
     pub async fn hold(&mut self) -> Lost {
-        let lost = self.renew_on().await;
+        let lost = self.renew_until_lost().await;
         self.end_leading();
         lost
     }
 
-    async fn renew_on(&mut self) -> Lost {
+    async fn renew_until_lost(&mut self) -> Lost {
         let timing = self.election.timing;
         loop {
             let give_up = self.renewed.mono + timing.patience();
@@ -202,13 +208,13 @@ impl Elector {
         }
     }
 
-    /// Waits for the time of the next renewal, or until time was lost: then writing may have ended, and only a renewal tells
-    /// whether we still lead.
+    /// Waits until the next renewal is due, or until the wall clock jumps forward. A jump may have closed the write
+    /// gate, and only a renewal shows whether this process is still the leader.
     async fn wait_for_renewal(&self, give_up: Instant) {
         let clock = &self.api.clock;
         let jumped = Notify::new();
         let compare = || {
-            if self.validity.unseen_since(self.renewed) > JUMP {
+            if self.validity.wall_clock_jump_since(self.renewed) > JUMP {
                 jumped.notify_one();
             }
         };
@@ -220,7 +226,8 @@ impl Elector {
         }
     }
 
-    /// How another has ended our term, by the record seen last. One that somebody emptied by hand is still ours.
+    /// Whether the last Lease seen shows that another replica has ended this process's term. If a user merely cleared
+    /// `holderIdentity`, the term continues.
     fn ended_by_another(&self) -> Option<Lost> {
         let observed = self.observed.as_ref()?;
         let lease = &observed.lease;
@@ -230,13 +237,13 @@ impl Elector {
         (lease.holder().is_empty() && lease.transitions() > self.transitions).then_some(Lost::InBetween)
     }
 
-    /// One renewal: a PUT on what we know; if the server knows better, a read first.
+    /// Renews the Lease with a PUT of the last copy seen. If that copy is stale, reads the Lease and tries again.
     async fn renew(&mut self, deadline: Duration) -> Attempt {
         let until = self.api.clock.mono() + deadline;
         if let Some(lease) = self.observed.as_ref().map(|observed| observed.lease.clone()) {
             match self.claim(&lease, deadline).await {
                 Attempt::Won => return Attempt::Won,
-                Attempt::Failed(failure) if !is_answer_about_the_lease(&failure) => return Attempt::Failed(failure),
+                Attempt::Failed(failure) if !may_be_stale(&failure) => return Attempt::Failed(failure),
                 Attempt::Failed(_) | Attempt::Held { .. } => {}
             }
         }
@@ -244,7 +251,7 @@ impl Elector {
         let left = until.saturating_duration_since(self.api.clock.mono());
         match timeout(left, self.reread_and_claim(left)).await {
             Ok(attempt) => attempt,
-            Err(_late) => Attempt::Failed(crate::cluster::failure::too_late(deadline)),
+            Err(_elapsed) => Attempt::Failed(crate::cluster::failure::timeout_failure(deadline)),
         }
     }
 
@@ -264,32 +271,34 @@ impl Elector {
         self.claim(&lease, deadline).await
     }
 
-    /// Gives the Lease back if it is ours, so that another may take it at once. Nothing may be written any more from here on.
+    /// Closes the write gate, and then releases the Lease if this process holds it, so that a standby can acquire it at
+    /// once.
     pub async fn release(&mut self) {
         self.end_leading();
         if !self.may_hold {
             return;
         }
-        // The process is about to end, and what orders that has a limit of its own.
+        // The process is shutting down, and its grace period is limited.
         let limit = self.election.timing.request_deadline();
         match timeout(limit, self.try_release()).await {
             Ok(Ok(())) => self.may_hold = false,
             Ok(Err(failure)) => tracing::warn!(error = %failure, "the Lease was not released; it will expire"),
-            Err(_late) => tracing::warn!("the Lease was not released in time; it will expire"),
+            Err(_elapsed) => tracing::warn!("the Lease was not released in time; it will expire"),
         }
     }
 
     async fn try_release(&self) -> Result<(), ApiFailure> {
         match self.release_once().await {
-            // Perhaps the last renewal was still on its way, given up but applied: then the Lease is ours as before.
+            // A cancelled renewal may have been applied after the read. Then this process still holds the Lease.
             Err(failure) if failure.is_conflict() => self.release_once().await,
-            answer => answer,
+            result => result,
         }
     }
 
     async fn release_once(&self) -> Result<(), ApiFailure> {
         let deadline = self.election.timing.request_deadline();
-        // Read anew: what we knew may be a successor's by now. Should it become so in between, the version saves it.
+        // Read again, because a successor may hold the Lease by now. If one acquires it after this read, the update
+        // fails on its `resourceVersion`.
         let lease = match self.api.get(deadline).await {
             Err(failure) if failure.is_not_found() => return Ok(()),
             lease => lease?,
@@ -304,46 +313,47 @@ impl Elector {
         self.validity.revoke();
         if self.leadership.on_ended() {
             self.metrics.master.set(0);
-            self.tell("stopped leading");
+            self.report_leadership("stopped leading");
         }
     }
 
-    /// Takes in what the server shows; whether the record changed.
+    /// Records a Lease from the API server, and returns whether its spec has changed.
     pub(super) fn observe(&mut self, lease: Lease) -> bool {
         if self.leadership.on_holder(lease.holder()) {
             tracing::info!(holder = lease.holder(), lease = %self.api.name, "the holder of the Lease changed");
         }
         self.may_hold &= lease.holder() == self.election.identity;
-        Observed::take_in(&mut self.observed, lease, self.api.clock.mono())
+        Observed::update(&mut self.observed, lease, self.api.clock.mono())
     }
 
-    fn tell(&self, what: &str) {
+    /// Logs a change of leadership, and records it as an Event on the Lease.
+    fn report_leadership(&self, change: &str) {
         let identity = &self.election.identity;
-        tracing::info!(identity, "{what}");
+        tracing::info!(identity, "{change}");
         let Some(observed) = &self.observed else { return };
         let event = EventContent {
             event_type: EventType::Normal,
             reason: "LeaderElection",
-            message: format!("{identity} {what}"),
+            message: format!("{identity} {change}"),
             due_minutes: None,
         };
         self.recorder.record(COMPONENT, observed.lease.reference(), event);
     }
 
-    /// A wait between two tries: the retry period and up to 1.2 times as long again.
-    pub(super) fn pause(&mut self) -> Duration {
+    /// The delay between two attempts: the retry period, plus a random jitter of up to 1.2 retry periods.
+    pub(super) fn retry_delay(&mut self) -> Duration {
         let retry = self.election.timing.retry_period;
         retry + retry.mul_f64(JITTER * self.rng.random::<f64>())
     }
 
-    /// A random part of `longest`.
-    pub(super) fn part_of(&mut self, longest: Duration) -> Duration {
+    /// A random duration below `longest`.
+    pub(super) fn random_delay(&mut self, longest: Duration) -> Duration {
         longest.mul_f64(self.rng.random::<f64>())
     }
 }
 
-/// Whether a refused renewal says something about the Lease: that it was changed, or is gone. Anything else (no answer, an
-/// overloaded server) leaves open what is stored, and the same write is tried again.
-fn is_answer_about_the_lease(failure: &ApiFailure) -> bool {
+/// Whether a failed renewal suggests that the Lease was changed or deleted, which is any 4xx except 429. After a
+/// timeout or an overload the stored Lease is unknown, and the same write is retried.
+fn may_be_stale(failure: &ApiFailure) -> bool {
     (400..500).contains(&failure.code) && failure.code != 429
 }

@@ -1,13 +1,19 @@
-//! The election of a leader on a Lease, with the peers' record, durations and rules for expiry.
+//! Leader election on a `coordination.k8s.io` Lease, with the same fields, default durations and expiry rules as
+//! client-go.
+//!
+//! An [`Elector`] acquires, renews and releases the Lease that an [`Election`] names; start reading there.
+//! [`Leadership`] shows the result to the rest of the process.
 //!
 //! Invariants
-//! - A Lease is written only with the version that was read: of several who claim it one succeeds, and who comes late erases nothing.
-//! - Expiry is measured on our monotonic clock from the moment *we* first saw a record, for the duration that the record names.
-//!   Nobody's time stamps are compared with anybody's clock.
-//! - We believe to lead no longer than [`Validity`] says, which ends a margin before others may take over.
-//! - When we stop leading, writing has ended before the Lease is given away, and it is given away only while it shows our identity.
+//! - Every update carries the `resourceVersion` that was read. So only one of several candidates succeeds, and a late
+//!   write overwrites nothing.
+//! - A Lease expires `leaseDurationSeconds` after this process first saw its current spec, on the local monotonic
+//!   clock. The timestamps in the Lease are never compared with a clock.
+//! - This process acts as the leader only while its [`Validity`] lasts, which ends a safety margin before another
+//!   replica may acquire the Lease.
+//! - A leader stops writing before it releases the Lease, and releases it only while `holderIdentity` is still its own.
 //!
-//! What differs from client-go's election, and why: `docs/adr/0029-own-election.md`.
+//! `docs/adr/0029-own-election.md` explains the differences from client-go.
 
 mod elector;
 mod observed;
@@ -30,49 +36,49 @@ use super::metrics::RequestMetrics;
 use super::validity::Validity;
 use crate::clock::Clock;
 
-/// What an election is about.
+/// The configuration of a leader election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Election {
     /// Namespace of the Lease.
     pub namespace: String,
     /// Name of the Lease.
     pub name: String,
-    /// Who we are; different for every process that ever runs.
+    /// This process's `holderIdentity`. No two processes may ever use the same one.
     pub identity: String,
-    /// Its durations.
+    /// The lease duration, the renew deadline and the retry period.
     pub timing: Timing,
 }
 
-/// The durations of an election; the default is the peers'.
+/// The durations of an election. The defaults are kube-controller-manager's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Others wait for this long after the last renewal that they saw before they take over.
+    /// How long a standby waits after the last renewal that it saw before it acquires the Lease.
     pub lease_duration: Duration,
-    /// A leader that cannot renew gives up after this long.
+    /// How long a leader keeps trying to renew the Lease before it gives up.
     pub renew_deadline: Duration,
-    /// Between two renewals, and between two tries.
+    /// The interval between renewals, and between attempts to acquire the Lease.
     pub retry_period: Duration,
 }
 
-/// Why durations, or an identity, cannot work.
+/// Why the configuration of an election is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ElectionError {
-    /// The record holds whole seconds, in 32 bits with a sign.
+    /// The lease duration does not fit `leaseDurationSeconds`, a positive 32-bit number of whole seconds.
     #[error("the lease duration must be a whole number of seconds, at least 1 and at most 2147483647")]
     LeaseDuration,
-    /// A leader must give up before others take over.
+    /// The renew deadline is too long: a leader must give up before a standby can acquire the Lease.
     #[error("the lease duration must be greater than the renew deadline")]
     RenewDeadline,
-    /// There must be time for a second try.
+    /// The retry period is too long to allow a second attempt within the renew deadline.
     #[error("the renew deadline must be greater than the retry period times 1.2")]
     RetryPeriod,
-    /// It would never stop trying.
+    /// The retry period is zero, which would be a busy loop.
     #[error("the retry period must be greater than 0")]
     NoRetryPeriod,
-    /// The peers' rule.
+    /// The identity is empty, which client-go rejects too.
     #[error("the identity must not be empty")]
     Identity,
-    /// It would be another path on the server.
+    /// The name or the namespace is empty or has invalid characters, which could change the request path.
     #[error("name and namespace of the Lease must consist of lower case letters, digits, '-' and '.'")]
     Name,
 }
@@ -87,19 +93,20 @@ impl Default for Timing {
     }
 }
 
-/// The peers' factor: waits of the acquisition are lengthened by up to this much of a retry period.
+/// client-go's `JitterFactor`. The wait between attempts to acquire the Lease is extended by up to this many retry
+/// periods.
 const JITTER: f64 = 1.2;
 
 impl Timing {
     /// Checks the durations against each other.
     ///
     /// # Errors
-    /// The first rule that they break.
+    /// The first rule that is violated.
     pub fn check(&self) -> Result<(), ElectionError> {
         let Self { lease_duration, renew_deadline, retry_period } = *self;
-        let in_record =
+        let fits_lease_field =
             i32::try_from(lease_duration.as_secs()).is_ok_and(|s| s > 0) && lease_duration.subsec_nanos() == 0;
-        if !in_record {
+        if !fits_lease_field {
             Err(ElectionError::LeaseDuration)
         } else if lease_duration <= renew_deadline {
             Err(ElectionError::RenewDeadline)
@@ -112,32 +119,32 @@ impl Timing {
         }
     }
 
-    /// How long a leader may write after the sending of its last renewal: the lease duration less a tenth, for clocks that run at
-    /// different rates and for requests that are on their way when it ends.
+    /// How long a leader may write after it sent its last successful renewal: 90 % of the lease duration. The margin
+    /// covers clocks that run at different rates, and requests that are still in flight at the end.
     pub fn validity(&self) -> Duration {
         self.lease_duration * 9 / 10
     }
 
-    /// How long a leader goes on trying after the sending of its last renewal. The peers try for the renew deadline, from one
-    /// retry period after it on; here it is never longer than the validity.
+    /// How long a leader keeps trying to renew after it sent its last successful renewal. As in client-go, this is one
+    /// retry period plus the renew deadline, but here it is capped at [`Self::validity`].
     pub fn patience(&self) -> Duration {
         self.retry_period.saturating_add(self.renew_deadline).min(self.validity())
     }
 
-    /// How long one request may take.
+    /// The timeout of one request for the Lease.
     pub fn request_deadline(&self) -> Duration {
         (self.renew_deadline / 2).max(Duration::from_secs(1))
     }
 }
 
 impl Election {
-    /// Checks what can be known to be wrong.
+    /// Validates the identity, the Lease's name and the durations.
     ///
     /// # Errors
-    /// The first rule that it breaks.
+    /// The first rule that is violated.
     pub fn check(&self) -> Result<(), ElectionError> {
-        let sound = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-' || c == b'.';
-        let is_name = |name: &str| !name.is_empty() && name.bytes().all(sound);
+        let is_allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-' || c == b'.';
+        let is_name = |name: &str| !name.is_empty() && name.bytes().all(is_allowed);
         if self.identity.is_empty() {
             Err(ElectionError::Identity)
         } else if !is_name(&self.namespace) || !is_name(&self.name) {
@@ -148,24 +155,24 @@ impl Election {
     }
 }
 
-/// What an elector needs.
+/// The arguments of [`Elector::new`].
 pub struct ElectorSetup {
-    /// A client with connections of its own, so that no crowd of other requests delays a renewal.
+    /// A client with its own connections, so that other requests cannot delay a renewal.
     pub client: Client,
-    /// Host and port of the server, for the metrics' label.
+    /// The server's host and port, for the `host` label in metrics.
     pub host: String,
-    /// Both clocks.
+    /// The wall clock and the monotonic clock.
     pub clock: Clock,
     /// Seed of the jitter.
     pub seed: u64,
-    /// What it is about.
+    /// The Lease, this process's identity and the durations.
     pub election: Election,
-    /// What the leader's writes ask.
+    /// The write gate, which the elector extends with each renewal.
     pub validity: Validity,
-    /// Says who leads, as events about the Lease.
+    /// Records the `LeaderElection` Events on the Lease.
     pub recorder: EventRecorder,
-    /// Where requests are counted.
+    /// The metrics that count the elector's requests.
     pub requests: RequestMetrics,
-    /// Where leading is shown.
+    /// The `leader_election_*` metrics.
     pub metrics: LeaderMetrics,
 }

@@ -1,4 +1,4 @@
-//! What we last saw of the Lease, and since when it has looked like that.
+//! The last leader election Lease that this process saw, and when it expires on the local monotonic clock.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::record::Lease;
 
-/// A record and the moment at which we first saw it.
+/// A Lease, and the time when its current spec was first seen.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
     pub(super) lease: Lease,
@@ -14,8 +14,9 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    /// Takes in what was seen at `now`: a record that has not changed keeps its moment. Whether it changed.
-    pub(super) fn take_in(this: &mut Option<Self>, lease: Lease, now: Instant) -> bool {
+    /// Stores a Lease that was seen at `now`, and returns whether its spec has changed. Only a changed spec restarts
+    /// the expiry timer.
+    pub(super) fn update(this: &mut Option<Self>, lease: Lease, now: Instant) -> bool {
         match this {
             Some(known) if !lease.differs_from(&known.lease) => {
                 known.lease = lease;
@@ -28,20 +29,20 @@ impl Observed {
         }
     }
 
-    /// Whether somebody else than `identity` holds it.
+    /// Whether the Lease has a holder other than `identity`.
     pub(super) fn is_held_by_another(&self, identity: &str) -> bool {
         let holder = self.lease.holder();
         !holder.is_empty() && holder != identity
     }
 
-    /// When it expires, unless it is renewed; a duration without end counts as a year.
+    /// When the Lease expires unless it is renewed. The duration is capped at a year.
     pub(super) fn expires_at(&self) -> Instant {
         const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
         self.since + self.lease.duration().min(YEAR)
     }
 
-    /// Whether `identity` may claim it at `now`: it is free, or ours, or expired.
-    pub(super) fn is_open_to(&self, identity: &str, now: Instant) -> bool {
+    /// Whether the Lease is free, held by `identity`, or expired at `now`.
+    pub(super) fn can_be_claimed_by(&self, identity: &str, now: Instant) -> bool {
         !self.is_held_by_another(identity) || self.expires_at() <= now
     }
 }

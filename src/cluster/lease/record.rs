@@ -1,7 +1,7 @@
-//! The Lease as a record: the few fields that an election reads and writes, inside the whole object as the server sent it.
+//! The Lease object, with accessors for the few fields that leader election reads and writes.
 //!
-//! Invariant: whatever else stands in the object (labels, `strategy`, `preferredHolder`, fields of later versions) is sent back
-//! as it came.
+//! The object is kept as JSON, so that an update sends all other fields back unchanged: labels, `strategy`,
+//! `preferredHolder` and the fields of later Kubernetes versions.
 
 use std::time::Duration;
 
@@ -12,20 +12,19 @@ use crate::model::{ApiFailure, ObjectReference, Uid, WallTime};
 
 pub(super) const API_VERSION: &str = "coordination.k8s.io/v1";
 
-/// A Lease.
+/// A `coordination.k8s.io/v1` Lease.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Lease {
-    /// The object but for its `spec`.
+    /// All top-level fields except `spec`.
     rest: Map<String, Value>,
-    /// The record.
     spec: Map<String, Value>,
 }
 
 impl Lease {
-    /// Reads the server's form.
+    /// Parses a Lease from the API server.
     ///
     /// # Errors
-    /// The body is no JSON object; the failure counts as no answer.
+    /// The body is not a JSON object. This is treated like a missing response.
     pub(super) fn parse(body: &[u8]) -> Result<Self, ApiFailure> {
         let read: Result<Map<String, Value>, _> = serde_json::from_slice(body);
         let mut rest = read.map_err(|error| unreadable(&error.to_string()))?;
@@ -36,7 +35,7 @@ impl Lease {
         Ok(Self { rest, spec })
     }
 
-    /// A Lease that the server does not have yet.
+    /// An empty Lease that has yet to be created.
     pub(super) fn new(namespace: &str, name: &str) -> Self {
         let fields = [
             ("apiVersion", json!(API_VERSION)),
@@ -46,23 +45,23 @@ impl Lease {
         Self { rest: fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect(), spec: Map::new() }
     }
 
-    /// Who holds it; empty when nobody does.
+    /// `spec.holderIdentity`, which is empty if the Lease is free.
     pub(super) fn holder(&self) -> &str {
         self.spec.get("holderIdentity").and_then(Value::as_str).unwrap_or_default()
     }
 
-    /// How long it is valid after its last renewal; zero when it does not say.
+    /// `spec.leaseDurationSeconds`, or zero if it is not set.
     pub(super) fn duration(&self) -> Duration {
         let seconds = self.spec.get("leaseDurationSeconds").and_then(Value::as_u64);
         Duration::from_secs(seconds.unwrap_or_default())
     }
 
-    /// When its holder renewed it last, or began to end before it gave it back, by that holder's clock.
+    /// `spec.renewTime`, by the holder's clock. In a released Lease it is the time when the holder began to shut down.
     pub(super) fn renewed_at(&self) -> Option<WallTime> {
         self.spec.get("renewTime").and_then(Value::as_str)?.parse().ok()
     }
 
-    /// How often it went to another holder.
+    /// `spec.leaseTransitions`: how often the holder has changed.
     pub(super) fn transitions(&self) -> i64 {
         self.spec.get("leaseTransitions").and_then(Value::as_i64).unwrap_or_default()
     }
@@ -72,58 +71,59 @@ impl Lease {
         self.metadata("resourceVersion")
     }
 
-    /// Whether the server does not have it yet.
+    /// Whether the Lease has yet to be created.
     pub(super) fn is_new(&self) -> bool {
         self.version().is_empty()
     }
 
-    /// Whether this is the server's copy of the Lease of this name.
+    /// Whether this object has the given namespace and name, and a `resourceVersion`.
     pub(super) fn is_stored_as(&self, namespace: &str, name: &str) -> bool {
         self.metadata("namespace") == namespace && self.metadata("name") == name && !self.is_new()
     }
 
-    /// Whether the record, not only the object around it, is another than that of `before`.
+    /// Whether the spec differs from that of `before`. Changes to the metadata do not count.
     pub(super) fn differs_from(&self, before: &Self) -> bool {
         self.spec != before.spec
     }
 
-    /// The same Lease, held and renewed by `identity`. Who holds it already keeps its acquireTime and its transitions.
+    /// A copy that `identity` holds and has renewed at `now`. `acquireTime` and `leaseTransitions` change only if the
+    /// holder does.
     pub(super) fn claimed(&self, identity: &str, duration: Duration, now: WallTime) -> Self {
-        let goes_over = self.holder() != identity;
-        let counts = goes_over && !self.is_new();
-        let transitions = self.transitions().saturating_add(i64::from(counts)).clamp(0, i32::MAX.into());
+        let holder_changes = self.holder() != identity;
+        let is_transition = holder_changes && !self.is_new();
+        let transitions = self.transitions().saturating_add(i64::from(is_transition)).clamp(0, i32::MAX.into());
         let mut claimed = self.clone();
         let spec = &mut claimed.spec;
         spec.insert("holderIdentity".into(), json!(identity));
         spec.insert("leaseDurationSeconds".into(), json!(duration.as_secs()));
         spec.insert("renewTime".into(), micros(now));
         spec.insert("leaseTransitions".into(), json!(transitions));
-        if goes_over {
+        if holder_changes {
             spec.insert("acquireTime".into(), micros(now));
         }
         claimed
     }
 
-    /// The same Lease without a holder, for anybody to take at once. Its holder worked until `at`.
+    /// A copy without a holder, which any candidate may acquire at once. `at` is when the holder stopped working.
     pub(super) fn released(&self, at: WallTime) -> Self {
         let mut released = self.clone();
         let spec = &mut released.spec;
         spec.insert("holderIdentity".into(), json!(""));
-        // The server takes no zero.
+        // The API server rejects a duration of zero.
         spec.insert("leaseDurationSeconds".into(), json!(1));
         spec.insert("renewTime".into(), micros(at));
         spec.insert("acquireTime".into(), micros(at));
         released
     }
 
-    /// The body of a request.
+    /// The JSON body for a create or an update.
     pub(super) fn body(&self) -> Vec<u8> {
         let mut object = self.rest.clone();
         object.insert("spec".into(), Value::Object(self.spec.clone()));
         Value::Object(object).to_string().into_bytes()
     }
 
-    /// What an event about it names.
+    /// The `involvedObject` of an Event about this Lease.
     pub(super) fn reference(&self) -> ObjectReference {
         ObjectReference {
             kind: "Lease".into(),
@@ -142,12 +142,12 @@ impl Lease {
     }
 }
 
-/// A MicroTime.
+/// Formats a `metav1.MicroTime`.
 fn micros(at: WallTime) -> Value {
     json!(at.to_rfc3339_opts(SecondsFormat::Micros, true))
 }
 
-/// An answer that counts as none.
+/// The failure for an unusable response. Its code is 0, as if no response had arrived.
 pub(super) fn unreadable(why: &str) -> ApiFailure {
     ApiFailure { message: format!("the Lease cannot be read: {why}").into(), ..ApiFailure::default() }
 }
@@ -172,34 +172,35 @@ mod tests {
         serde_json::from_slice::<Value>(&lease.body()).unwrap()["spec"].clone()
     }
 
-    const FIFTEEN: Duration = Duration::from_secs(15);
+    const LEASE_DURATION: Duration = Duration::from_secs(15);
 
     #[test]
-    fn a_claim_writes_the_peers_record() {
-        let claimed = Lease::new("n", "l").claimed("me", FIFTEEN, noon());
+    fn a_claim_writes_the_same_fields_as_client_go() {
+        let claimed = Lease::new("n", "l").claimed("me", LEASE_DURATION, noon());
         let at = "2026-03-08T12:00:00.000007Z";
         assert_eq!(
             spec_of(&claimed),
-            json!({"holderIdentity": "me", "leaseDurationSeconds": 15, "acquireTime": at, "renewTime": at, "leaseTransitions": 0})
+            json!({"holderIdentity": "me", "leaseDurationSeconds": 15, "acquireTime": at, "renewTime": at,
+                "leaseTransitions": 0})
         );
     }
 
     #[test]
-    fn a_renewal_keeps_acquire_time_and_transitions_and_a_take_over_counts() {
+    fn only_a_new_holder_changes_acquire_time_and_transitions() {
         let held = lease(
             &json!({"holderIdentity": "me", "leaseDurationSeconds": 3, "acquireTime": "then", "leaseTransitions": 4}),
         );
-        let renewed = spec_of(&held.claimed("me", FIFTEEN, noon()));
+        let renewed = spec_of(&held.claimed("me", LEASE_DURATION, noon()));
         assert_eq!((&renewed["acquireTime"], &renewed["leaseTransitions"]), (&json!("then"), &json!(4)));
-        let taken = spec_of(&held.claimed("other", FIFTEEN, noon()));
+        let taken = spec_of(&held.claimed("other", LEASE_DURATION, noon()));
         assert_eq!((&taken["acquireTime"], &taken["leaseTransitions"]), (&taken["renewTime"], &json!(5)));
     }
 
     #[test]
-    fn what_we_do_not_know_survives() {
+    fn unknown_fields_are_preserved() {
         let mut held =
             lease(&json!({"holderIdentity": "x", "strategy": "OldestEmulationVersion", "preferredHolder": "y"}));
-        held = held.claimed("me", FIFTEEN, noon()).released(noon());
+        held = held.claimed("me", LEASE_DURATION, noon()).released(noon());
         let object: Value = serde_json::from_slice(&held.body()).unwrap();
         assert_eq!(object["metadata"]["labels"], json!({"team": "a"}));
         assert_eq!(object["later"], 1);
@@ -211,18 +212,18 @@ mod tests {
     }
 
     #[test]
-    fn a_record_without_anything_is_free_and_can_be_claimed() {
+    fn a_lease_with_an_empty_or_invalid_spec_is_free_and_can_be_claimed() {
         for spec in [json!({}), Value::Null, json!("x"), json!({"holderIdentity": null, "leaseDurationSeconds": -1})] {
             let empty = lease(&spec);
             assert_eq!((empty.holder(), empty.duration()), ("", Duration::ZERO));
-            assert_eq!(empty.claimed("me", FIFTEEN, noon()).transitions(), 1);
+            assert_eq!(empty.claimed("me", LEASE_DURATION, noon()).transitions(), 1);
         }
         assert!(Lease::parse(b"[]").unwrap_err().is_ambiguous());
         assert!(Lease::parse(b"<html>").unwrap_err().is_ambiguous());
     }
 
     #[test]
-    fn a_record_differs_only_by_its_spec() {
+    fn leases_are_compared_by_their_spec() {
         let (a, b) = (lease(&json!({"holderIdentity": "x"})), lease(&json!({"holderIdentity": "y"})));
         assert!(a.differs_from(&b) && !a.differs_from(&a.clone()));
     }
@@ -230,6 +231,6 @@ mod tests {
     #[test]
     fn transitions_stay_in_the_range_of_the_field() {
         let held = lease(&json!({"holderIdentity": "x", "leaseTransitions": i32::MAX}));
-        assert_eq!(held.claimed("me", FIFTEEN, noon()).transitions(), i64::from(i32::MAX));
+        assert_eq!(held.claimed("me", LEASE_DURATION, noon()).transitions(), i64::from(i32::MAX));
     }
 }

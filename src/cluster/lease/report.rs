@@ -1,7 +1,8 @@
-//! What others may know of an election: operators by metrics and the health check, the process by [`Leadership`].
+//! Exposes the state of leader election: to operators as metrics and a liveness check, and to the rest of the process
+//! as [`Leadership`].
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use prometheus_client::encoding::EncodeLabelSet;
@@ -14,8 +15,9 @@ use tokio::time::Instant;
 use crate::clock::Clock;
 use crate::model::WallTime;
 use crate::telemetry::{Health, Scope};
+use crate::util::lock::Mutex;
 
-/// Beyond the lease duration, as in kube-controller-manager.
+/// How long after the lease duration the liveness check fails, as in kube-controller-manager.
 const TOLERANCE: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -23,7 +25,7 @@ struct Labels {
     name: String,
 }
 
-/// Metrics of elections, with the peers' names; the default is registered nowhere. Clones share their values.
+/// The leader election metrics, named as in client-go. `default()` does not register them. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct LeaderMetrics {
     master: Family<Labels, Gauge>,
@@ -31,26 +33,26 @@ pub struct LeaderMetrics {
 }
 
 impl LeaderMetrics {
-    /// Metrics that `registry` shows.
+    /// Creates the metrics and adds them to `registry`.
     pub fn register(registry: &mut Registry) -> Self {
-        let it = Self::default();
+        let metrics = Self::default();
         registry.register(
             "leader_election_master_status",
             "1 if this process holds the named Lease, otherwise 0",
-            it.master.clone(),
+            metrics.master.clone(),
         );
         registry.register(
             "leader_election_slowpath",
             "Renewals that had to read the Lease first, by Lease name",
-            it.slow_path.clone(),
+            metrics.slow_path.clone(),
         );
-        it
+        metrics
     }
 
-    /// Those of the election on the Lease `name`, which exist from now on.
-    pub(super) fn of(&self, name: &str) -> OwnMetrics {
+    /// The metrics for the Lease `name`. This creates their series at zero.
+    pub(super) fn for_lease(&self, name: &str) -> LeaseMetrics {
         let labels = Labels { name: name.to_owned() };
-        OwnMetrics {
+        LeaseMetrics {
             master: self.master.get_or_create_owned(&labels),
             slow_path: self.slow_path.get_or_create_owned(&labels),
         }
@@ -59,12 +61,13 @@ impl LeaderMetrics {
 
 /// The metrics of one election.
 #[derive(Clone, Debug)]
-pub(super) struct OwnMetrics {
+pub(super) struct LeaseMetrics {
     pub(super) master: Gauge,
     pub(super) slow_path: Counter,
 }
 
-/// Who leads, as far as this process knows. Cheap to clone; clones show the same. Its `Display` is for people.
+/// The current leader, as far as this process knows. Cheap to clone; clones share the state. `Display` gives a
+/// description for operators.
 #[derive(Clone, Debug)]
 pub struct Leadership {
     identity: Arc<str>,
@@ -74,23 +77,23 @@ pub struct Leadership {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Holder in the record seen last.
+    /// The `holderIdentity` of the last Lease seen.
     holder: String,
-    /// When we sent the last renewal that succeeded, while we believe to lead.
+    /// When the last successful renewal was sent. `None` unless this process acts as the leader.
     renewed: Option<Instant>,
-    /// When the Lease had been renewed last before we took it.
-    before: Option<WallTime>,
-    /// Since when this process begins nothing more, if it is about to end.
-    ending: Option<WallTime>,
+    /// The `renewTime` of the Lease before this process acquired it.
+    previous_renewal: Option<WallTime>,
+    /// When this process began to shut down and stopped starting new work.
+    shutdown_at: Option<WallTime>,
 }
 
 impl Leadership {
-    /// Nothing is known yet to the candidate `identity`.
-    pub(super) fn of(identity: &str, clock: Clock) -> Self {
+    /// The initial state of the candidate `identity`, with no known leader.
+    pub(super) fn new(identity: &str, clock: Clock) -> Self {
         Self { identity: identity.into(), clock, state: Arc::default() }
     }
 
-    /// Whether this process believes to lead.
+    /// Whether this process acts as the leader.
     pub fn is_ours(&self) -> bool {
         self.lock().renewed.is_some()
     }
@@ -100,7 +103,8 @@ impl Leadership {
         self.lock().holder.clone()
     }
 
-    /// Adds the check `leaderElection`: it fails when we believe to lead and have not renewed for the lease duration and 20 s.
+    /// Adds the liveness check `leaderElection`. It fails if this process acts as the leader but has not renewed the
+    /// Lease for the lease duration plus 20 s.
     pub fn check(&self, health: &Health, lease_duration: Duration) {
         let this = self.clone();
         health.check("leaderElection", Scope::Live, move || {
@@ -113,48 +117,49 @@ impl Leadership {
         });
     }
 
-    /// Until when another worked before this process took the Lease, by its clock: when it renewed the Lease last, or began to end.
+    /// When the previous leader last renewed the Lease or began to shut down, by that leader's clock.
     pub fn previous_renewal(&self) -> Option<WallTime> {
-        self.lock().before
+        self.lock().previous_renewal
     }
 
-    /// Notes that this process is about to end and begins nothing more: what is lost from now on, the next leader has to tell.
+    /// Records that this process is shutting down and starts no new work. The next leader reports the runs that are
+    /// missed from this time on.
     pub fn on_ending(&self) {
-        self.lock().ending = Some(self.clock.wall());
+        self.lock().shutdown_at = Some(self.clock.wall());
     }
 
-    /// Until when this process has worked.
+    /// When this process began to shut down, or the current time if it has not.
     pub(super) fn worked_until(&self) -> WallTime {
-        self.lock().ending.unwrap_or_else(|| self.clock.wall())
+        self.lock().shutdown_at.unwrap_or_else(|| self.clock.wall())
     }
 
-    /// Notes a renewal; whether leadership began with it. `before` is when the Lease had been renewed last.
-    pub(super) fn on_renewed(&self, at: Instant, before: Option<WallTime>) -> bool {
+    /// Records a renewal, and returns whether it began a term. `previous_renewal` is the `renewTime` that it replaced.
+    pub(super) fn on_renewed(&self, at: Instant, previous_renewal: Option<WallTime>) -> bool {
         let mut state = self.lock();
         let begins = state.renewed.replace(at).is_none();
         if begins {
-            state.before = before;
+            state.previous_renewal = previous_renewal;
         }
         begins
     }
 
-    /// Notes that we lead no more; whether we did.
+    /// Records that this process is not the leader, and returns whether it was.
     pub(super) fn on_ended(&self) -> bool {
         self.lock().renewed.take().is_some()
     }
 
-    /// Notes who holds it; whether that is another than before.
+    /// Records the holder, and returns whether it has changed.
     pub(super) fn on_holder(&self, holder: &str) -> bool {
         let mut state = self.lock();
-        let another = state.holder != holder;
-        if another {
+        let has_changed = state.holder != holder;
+        if has_changed {
             holder.clone_into(&mut state.holder);
         }
-        another
+        has_changed
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -177,9 +182,9 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn who_lost_the_lease_does_not_name_itself_as_the_leader() {
+    async fn a_former_leader_does_not_report_itself_as_the_leader() {
         let clock = Clock::system();
-        let leadership = Leadership::of("me", clock.clone());
+        let leadership = Leadership::new("me", clock.clone());
         assert_eq!(leadership.to_string(), "nobody");
         leadership.on_holder("me");
         leadership.on_renewed(clock.mono(), None);

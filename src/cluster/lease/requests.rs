@@ -1,4 +1,6 @@
-//! The requests of an election, on a client of their own: no lane, no rate limit and no repetition stands before a renewal.
+//! The requests for the leader election Lease.
+//!
+//! They use their own client, so no priority lane, rate limit or retry can delay a renewal.
 
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use super::record::{API_VERSION, Lease, unreadable};
 use crate::clock::Clock;
 use crate::cluster::exchange::{exchange, open};
-use crate::cluster::failure::{failure_from_frame, too_late};
+use crate::cluster::failure::{failure_from_frame, timeout_failure};
 use crate::cluster::metrics::RequestMetrics;
 use crate::cluster::reflector::lines::Lines;
 use crate::cluster::reflector::wire::Frame;
@@ -21,7 +23,7 @@ use crate::model::ApiFailure;
 /// How long the server is asked to keep a watch open.
 const WATCH_FOR: Duration = Duration::from_secs(600);
 
-/// One Lease on the server.
+/// The API client for one Lease.
 pub(super) struct LeaseApi {
     pub(super) client: Client,
     pub(super) clock: Clock,
@@ -32,7 +34,7 @@ pub(super) struct LeaseApi {
 }
 
 impl LeaseApi {
-    /// The Lease as it is now.
+    /// Reads the Lease.
     pub(super) async fn get(&self, deadline: Duration) -> Result<Lease, ApiFailure> {
         self.send(Method::GET, self.path(), Vec::new(), deadline).await
     }
@@ -42,14 +44,14 @@ impl LeaseApi {
         self.send(Method::POST, self.collection(), lease.body(), deadline).await
     }
 
-    /// Writes `lease`; the server takes it only if it is still at the version that the body carries.
+    /// Updates the Lease. The API server responds with 409 if the `resourceVersion` of `lease` is stale.
     pub(super) async fn update(&self, lease: &Lease, deadline: Duration) -> Result<Lease, ApiFailure> {
         self.send(Method::PUT, self.path(), lease.body(), deadline).await
     }
 
-    /// Opens a watch of what happens to the Lease after `version`.
+    /// Watches the Lease, starting after the `resourceVersion` in `version`.
     pub(super) async fn watch(&self, version: &str, deadline: Duration) -> Result<LeaseWatch, ApiFailure> {
-        // Names of objects and versions need no escaping in a query.
+        // Object names and resource versions need no escaping in a query.
         let uri = format!(
             "{}?watch=true&fieldSelector=metadata.name%3D{}&resourceVersion={version}&timeoutSeconds={}",
             self.collection(),
@@ -60,23 +62,24 @@ impl LeaseApi {
             .header(ACCEPT, HeaderValue::from_static("application/json"))
             .header(ACCEPT_ENCODING, HeaderValue::from_static("identity"))
             .body(Body::empty())
-            .map_err(no_request)?;
+            .map_err(invalid_request)?;
         let begun = self.clock.mono();
-        let answer = timeout(deadline, open(&self.client, request)).await;
-        let answer = answer.unwrap_or_else(|_late| Err(too_late(deadline)));
-        self.count(answer.as_ref().map(|response| response.status().as_u16()), &Method::GET, begun);
-        Ok(LeaseWatch { lines: Lines::new(answer?.into_body()) })
+        let result = timeout(deadline, open(&self.client, request)).await;
+        let result = result.unwrap_or_else(|_elapsed| Err(timeout_failure(deadline)));
+        self.count(result.as_ref().map(|response| response.status().as_u16()), &Method::GET, begun);
+        Ok(LeaseWatch { lines: Lines::new(result?.into_body()) })
     }
 
     async fn send(&self, method: Method, uri: String, body: Vec<u8>, deadline: Duration) -> Result<Lease, ApiFailure> {
         let request = Request::builder().method(method.clone()).uri(uri).header(CONTENT_TYPE, "application/json");
-        let request = request.body(Body::from(Bytes::from(body))).map_err(no_request)?;
+        let request = request.body(Body::from(Bytes::from(body))).map_err(invalid_request)?;
         let begun = self.clock.mono();
-        let answer = timeout(deadline, exchange(&self.client, request)).await;
-        let answer = answer.unwrap_or_else(|_late| Err(too_late(deadline)));
-        self.count(answer.as_ref().map(|(code, _)| *code), &method, begun);
-        let lease = Lease::parse(&answer?.1)?;
-        // A proxy's word is no answer: a record without a holder would be taken, and one that is not stored won.
+        let result = timeout(deadline, exchange(&self.client, request)).await;
+        let result = result.unwrap_or_else(|_elapsed| Err(timeout_failure(deadline)));
+        self.count(result.as_ref().map(|(code, _)| *code), &method, begun);
+        let lease = Lease::parse(&result?.1)?;
+        // Reject any other JSON, such as a proxy's. From a read it would look like a free Lease, and from a write like
+        // a won election.
         if lease.is_stored_as(&self.namespace, &self.name) {
             Ok(lease)
         } else {
@@ -84,9 +87,9 @@ impl LeaseApi {
         }
     }
 
-    /// Counts a request that was sent at `begun`; `answer` is the code of a success.
-    fn count(&self, answer: Result<u16, &ApiFailure>, method: &Method, begun: Instant) {
-        let code = answer.unwrap_or_else(|failure| failure.code);
+    /// Records a request that was sent at `begun` in the metrics. `result` holds the HTTP status of a success.
+    fn count(&self, result: Result<u16, &ApiFailure>, method: &Method, begun: Instant) {
+        let code = result.unwrap_or_else(|failure| failure.code);
         self.metrics.on_attempt(code, method, &self.host, self.clock.mono().saturating_duration_since(begun));
     }
 
@@ -99,7 +102,7 @@ impl LeaseApi {
     }
 }
 
-fn no_request(error: http::Error) -> ApiFailure {
+fn invalid_request(error: http::Error) -> ApiFailure {
     ApiFailure { message: format!("cannot build the request: {error}").into(), ..ApiFailure::default() }
 }
 
@@ -109,10 +112,10 @@ pub(super) struct LeaseWatch {
 }
 
 impl LeaseWatch {
-    /// The Lease after its next change; `None` when it was deleted. May be dropped and called again without losing anything.
+    /// Waits for the next change and returns the Lease, or `None` if it was deleted. Cancel safe.
     ///
     /// # Errors
-    /// The watch is over, and why.
+    /// The reason why the watch has ended.
     pub(super) async fn next(&mut self) -> Result<Option<Lease>, String> {
         loop {
             let line = self.lines.next().await.map_err(|error| error.to_string())?;

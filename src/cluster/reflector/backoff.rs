@@ -1,8 +1,8 @@
-//! The pauses between attempts to list and watch: the only file that knows `backoff`.
+//! The reflector's backoff between attempts to list and watch. This is the only file that uses the `backoff` crate.
 //!
-//! The crate gives the doubling. What it does not give, and what therefore stands here: jitter from our seed (its own comes
-//! from the thread's generator, so it is set to zero), the reset after a quiet time (it resets only when told), our clock
-//! (its clock is the machine's; with no time limit set it decides nothing).
+//! The crate provides only the doubling. Its jitter is turned off, because it cannot be seeded, and is added here. The
+//! reset after a period without failures is done here too. The crate's own clock has no effect, because no time limit
+//! is set.
 
 use std::time::Duration;
 
@@ -12,32 +12,33 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::Instant;
 
-/// The first pause. Each pause is lengthened by up to its own length, so that many clients do not come together.
+/// The first pause. Jitter extends each pause by up to 100 %, so that clients do not retry at the same time.
 const FIRST: Duration = Duration::from_millis(800);
-/// Longest pause before the lengthening when what was refused goes on from where it was. While nothing is heard, a leader may
-/// act on what it has cached; so a server that is back must be noticed within seconds. A watch from a known version costs the
-/// server little: 20 replicas with four collections each ask about ten times a second.
+/// The longest pause, before jitter, when a request is retried from the same `resourceVersion`. A leader keeps acting
+/// on its stale cache in the meantime, so it must notice within seconds that the API server is back. Resuming a watch
+/// is cheap: 20 replicas with four collections each send about ten requests a second.
 const LONGEST_TO_RESUME: Duration = Duration::from_secs(5);
-/// Longest pause before the lengthening when a list has to be made anew: lists are what overloads a server. client-go's number.
+/// The longest pause, before jitter, ahead of a relist. It is longer because lists are expensive for the API server.
+/// The value is client-go's.
 const LONGEST_TO_RELIST: Duration = Duration::from_secs(30);
-/// After this long without a failure pauses are short again; client-go's number.
-const QUIET: Duration = Duration::from_secs(120);
+/// The backoff is reset after this long without a failure, as in client-go.
+const RESET_AFTER: Duration = Duration::from_secs(120);
 
-/// Pauses that grow while failures follow each other. Both kinds grow by themselves: however long a server was away, the first
-/// list that this made necessary waits the first pause only, at most 1.6 s; lists that are needed again and again wait longer.
+/// Two independent exponential backoffs, one for resuming and one for relisting. However long an outage lasted, the
+/// first relist after it waits at most 1.6 s. Only repeated relists wait longer.
 ///
-/// In all, a server that refused connections and is back is asked again after at most 10 s, and if the version to resume from
-/// is gone, a new list begins at most 1.6 s after that.
+/// So a server that has come back gets a request within 10 s. If the `resourceVersion` has expired, the relist starts
+/// at most 1.6 s later.
 #[derive(Debug)]
 pub(crate) struct Pauses {
-    resume: Growing,
-    relist: Growing,
+    resume: DoublingPause,
+    relist: DoublingPause,
     rng: StdRng,
 }
 
-/// One growing pause.
+/// One exponential backoff, without jitter.
 #[derive(Debug)]
-struct Growing {
+struct DoublingPause {
     doubling: ExponentialBackoff,
     longest: Duration,
     last_failure: Option<Instant>,
@@ -46,29 +47,29 @@ struct Growing {
 impl Pauses {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            resume: Growing::up_to(LONGEST_TO_RESUME),
-            relist: Growing::up_to(LONGEST_TO_RELIST),
+            resume: DoublingPause::up_to(LONGEST_TO_RESUME),
+            relist: DoublingPause::up_to(LONGEST_TO_RELIST),
             rng: StdRng::seed_from_u64(seed),
         }
     }
 
-    /// How long to pause, after a failure at `now`, before the same is tried again.
+    /// The pause after a failure at `now`, before the same request is retried.
     pub(crate) fn before_resuming(&mut self, now: Instant) -> Duration {
         let base = self.resume.after_failure(now);
-        self.lengthened(base)
+        self.with_jitter(base)
     }
 
-    /// How long to pause, after a failure at `now`, before a list that it made necessary.
+    /// The pause after a failure at `now` that requires a relist.
     pub(crate) fn before_relisting(&mut self, now: Instant) -> Duration {
         let base = self.relist.after_failure(now);
-        self.lengthened(base)
+        self.with_jitter(base)
     }
 
-    fn lengthened(&mut self, base: Duration) -> Duration {
+    fn with_jitter(&mut self, base: Duration) -> Duration {
         base.mul_f64(1.0 + self.rng.random::<f64>())
     }
 
-    /// A time-out for a watch, drawn evenly from whole seconds between `shortest` and `longest`, so that the watches of many
+    /// A random `timeoutSeconds` for a watch, uniform between `shortest` and `longest`, so that the watches of many
     /// clients do not end together.
     pub(crate) fn draw(&mut self, shortest: Duration, longest: Duration) -> Duration {
         let shortest = shortest.as_secs().max(1);
@@ -76,7 +77,7 @@ impl Pauses {
     }
 }
 
-impl Growing {
+impl DoublingPause {
     fn up_to(longest: Duration) -> Self {
         let doubling = ExponentialBackoffBuilder::new()
             .with_initial_interval(FIRST)
@@ -89,7 +90,8 @@ impl Growing {
     }
 
     fn after_failure(&mut self, now: Instant) -> Duration {
-        let quiet = self.last_failure.replace(now).is_some_and(|last| now.saturating_duration_since(last) > QUIET);
+        let quiet =
+            self.last_failure.replace(now).is_some_and(|last| now.saturating_duration_since(last) > RESET_AFTER);
         if quiet {
             self.doubling.reset();
         }
@@ -102,7 +104,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn pauses_double_with_jitter_up_to_twice_and_start_again_after_quiet() {
+    async fn pauses_double_with_jitter_and_reset_after_two_minutes_without_a_failure() {
         type Pause = fn(&mut Pauses, Instant) -> Duration;
         let kinds: [(Pause, [f64; 8]); 2] = [
             (Pauses::before_resuming, [0.8, 1.6, 3.2, 5.0, 5.0, 5.0, 5.0, 5.0]),

@@ -1,26 +1,30 @@
-//! What a reflector says of itself to health checks and to people.
+//! The state of a reflector, as health checks and status pages see it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Every wait of a reflector ends much sooner, whatever the server does: the longest is for a watch that shows nothing. Pauses come on top.
-const STANDSTILL: Duration = Duration::from_secs(15 * 60);
+use crate::util::lock::Mutex;
 
+/// A reflector that shows no activity for this long, not counting its backoff, is stuck. All its waits time out sooner,
+/// whatever the API server does; the longest is that for an idle watch.
+const STUCK_AFTER: Duration = Duration::from_secs(15 * 60);
+
+/// Failures count as an outage of the API server once they have lasted this long.
 const SHORTEST_OUTAGE: Duration = Duration::from_secs(10);
 
 /// What a reflector is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Takes in a full list.
+    /// It is loading a full list.
     Listing,
-    /// Watches.
+    /// It is watching.
     Watching,
-    /// Pauses after a failure.
+    /// It is backing off after a failure.
     Pausing,
-    /// The server does not know the kind; looks again now and then.
+    /// The API server does not serve the resource. The reflector checks again periodically.
     Absent,
 }
 
@@ -29,18 +33,19 @@ pub enum Phase {
 pub struct ReflectorReport {
     /// What it is doing.
     pub phase: Phase,
-    /// Whether the server did not know the kind when it last said anything about it: troubles since then tell nothing else.
+    /// Whether the resource was last found not to be served. Later failures leave this unchanged; only progress clears
+    /// it.
     pub absent: bool,
-    /// When it last heard from the server anything that moves it on: a page, an object, a bookmark, the start of a watch.
+    /// When it last received a page, an object, a bookmark or the start of a watch.
     pub last_progress: Instant,
-    /// When its loop will have moved again, with success or without. Past it, it has come to a standstill: a bug of ours, and only a new
-    /// process helps.
+    /// The time by which its loop must have succeeded or failed again. After that it is stuck, which is a bug that only
+    /// a restart fixes.
     pub moves_by: Instant,
-    /// Why it last failed; `None` when it has made progress since.
+    /// The last error, or `None` if it has made progress since.
     pub trouble: Option<String>,
 }
 
-/// A reflector's state, kept up to date by it. Cheap to clone; clones show the same state.
+/// A handle on the state that a reflector keeps current. Cheap to clone; clones share the state.
 #[derive(Clone, Debug)]
 pub struct ReflectorHealth {
     report: Arc<Mutex<ReflectorReport>>,
@@ -52,7 +57,7 @@ pub struct ReflectorHealth {
 #[derive(Debug, Default)]
 struct Interruptions {
     failing_since: Option<Instant>,
-    /// The last one that was long enough to be an outage.
+    /// The start and the end of the last period that was long enough to be an outage.
     last_outage: Option<(Instant, Instant)>,
 }
 
@@ -71,13 +76,13 @@ impl ReflectorHealth {
             phase: Phase::Listing,
             absent: false,
             last_progress: now,
-            moves_by: now + STANDSTILL,
+            moves_by: now + STUCK_AFTER,
             trouble: None,
         };
         Self { report: Arc::new(Mutex::new(report)), forbidden: Arc::default(), interruptions: Arc::default() }
     }
 
-    /// The state now.
+    /// The current state.
     pub fn report(&self) -> ReflectorReport {
         self.with(|report| report.clone())
     }
@@ -93,7 +98,7 @@ impl ReflectorHealth {
     }
 
     fn interruptions(&self) -> MutexGuard<'_, Interruptions> {
-        self.interruptions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.interruptions.lock()
     }
 
     pub(crate) fn on_response(&self, code: u16) {
@@ -110,31 +115,31 @@ impl ReflectorHealth {
             report.phase = phase;
             report.absent = false;
             report.last_progress = now;
-            report.moves_by = now + STANDSTILL;
+            report.moves_by = now + STUCK_AFTER;
             report.trouble = None;
         });
     }
 
-    /// Part of an answer came at `now`; whether it moves anything on is not known yet.
-    pub(crate) fn on_part(&self, now: Instant) {
-        self.with(|report| report.moves_by = now + STANDSTILL);
+    /// Records that a chunk of a response arrived. The reflector is not stuck, but this is not progress yet.
+    pub(crate) fn on_chunk(&self, now: Instant) {
+        self.with(|report| report.moves_by = now + STUCK_AFTER);
     }
 
-    /// A failure at `now`, after which it pauses.
-    pub(crate) fn on_trouble(&self, phase: Phase, trouble: String, now: Instant, pause: Duration) {
+    /// Records a failure at `now`, after which the reflector backs off for `pause`.
+    pub(crate) fn on_failure(&self, phase: Phase, error: String, now: Instant, pause: Duration) {
         let is_unreachable = phase != Phase::Absent && !self.is_forbidden();
         let mut interruptions = self.interruptions();
         interruptions.failing_since = is_unreachable.then(|| interruptions.failing_since.unwrap_or(now));
         drop(interruptions);
         self.with(|report| {
-            report.moves_by = now.checked_add(pause + STANDSTILL).unwrap_or(report.moves_by);
+            report.moves_by = now.checked_add(pause + STUCK_AFTER).unwrap_or(report.moves_by);
             report.phase = phase;
             report.absent |= phase == Phase::Absent;
-            report.trouble = Some(trouble);
+            report.trouble = Some(error);
         });
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut ReflectorReport) -> R) -> R {
-        f(&mut self.report.lock().unwrap_or_else(PoisonError::into_inner))
+        f(&mut self.report.lock())
     }
 }

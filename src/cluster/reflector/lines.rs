@@ -1,25 +1,25 @@
-//! The body of a watch as a sequence of lines.
+//! Splits the response body of a watch into lines, each of which is one JSON watch event.
 
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use kube::client::Body;
 use thiserror::Error;
 
-/// The server refuses objects beyond a few MB; a line beyond this is no frame of a watch.
+/// The API server rejects objects above a few MB, so a longer line than this cannot be a watch event.
 const MAX_LINE_BYTES: usize = 64 << 20;
 
-/// Why no further line comes.
+/// Why the next line cannot be read.
 #[derive(Debug, Error)]
 pub(crate) enum LinesError {
     /// The connection broke.
     #[error("the stream was interrupted")]
     Broken(#[source] kube::Error),
-    /// A line without end.
+    /// A line exceeds [`MAX_LINE_BYTES`].
     #[error("a line of the stream is longer than {MAX_LINE_BYTES} bytes")]
     TooLong,
 }
 
-/// Cuts a body into its lines.
+/// Reads a response body line by line.
 #[derive(Debug)]
 pub(crate) struct Lines {
     body: Body,
@@ -33,8 +33,8 @@ impl Lines {
         Self { body, buffer: BytesMut::new(), searched: 0 }
     }
 
-    /// The next line without its newline; `None` at the end of the body. A last line without newline was cut off and is
-    /// dropped. May be dropped and called again without losing bytes.
+    /// The next line without its newline, or `None` at the end of the body. A last line without a newline was truncated
+    /// and is discarded. Cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, LinesError> {
         loop {
             if let Some(line) = self.take_line() {
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn chunks_and_lines_need_not_agree() {
+    async fn lines_are_independent_of_chunk_boundaries() {
         assert_eq!(lines(&["a", "b\ncd\n", "", "\ne", "f\n"]).await, ["ab", "cd", "", "ef"]);
     }
 

@@ -1,26 +1,30 @@
-//! Our own informer: keeps a [`Store`] equal to what the API server has, and says what changed.
+//! The reflector, this crate's informer: it lists and watches one resource, keeps a [`Store`] current, and reports each
+//! [`Change`] to a [`Sink`].
+//!
+//! Start reading at [`Reflector::run`] in `run.rs`. It lists with `list.rs` or `watch.rs`, watches with `watch.rs`, and
+//! updates the store with `apply.rs`.
 //!
 //! Invariants
-//! - The sink hears each change after the store shows it, in the order of the stream, from one task.
-//! - Nothing goes unheard: what vanished while no watch ran is heard as deleted when the next list ends; an object created
-//!   anew under its old name is heard as deleted and then as new.
-//! - Objects that a list shows again unchanged are not heard again.
-//! - A watch resumes only after a version that the store has taken in. Objects of a list in progress move no version. After the
-//!   server was out of reach it resumes only where the server's versions did not go back.
-//! - Every failure, a watch that fails right after a good list included, is followed by a growing pause. What is asked for
-//!   after an outage, and the list that the outage made necessary, wait for seconds only (see [`backoff`]).
-//! - One unreadable object costs that object, never the stream.
+//! - The sink is called after the store has been updated, in the order of the watch, from one task.
+//! - An object that was deleted while no watch ran is reported as deleted when the next list ends. An object that was
+//!   recreated under the same name is reported as deleted and then as new.
+//! - An object that is unchanged in a relist is not reported again.
+//! - A watch resumes only from a `resourceVersion` that the store has reached, and the objects of an unfinished list do
+//!   not advance it. After an outage a watch resumes only if the server's `resourceVersion` has not gone back.
+//! - Every failure is followed by a growing backoff, even if the list before it succeeded. After an outage, both the
+//!   next request and any relist wait only a few seconds (see [`backoff`]).
+//! - An object that cannot be decoded is skipped, and the watch continues.
 //!
-//! The rules for what the server may answer are those of client-go's reflector; `docs/adr/0020-own-reflector.md` says why
-//! it is not kube's.
+//! Responses are interpreted as in client-go's reflector. `docs/adr/0020-own-reflector.md` explains why kube's is not
+//! used.
 
+mod apply;
 mod backoff;
 mod health;
 pub(super) mod lines;
 mod list;
 mod run;
 pub(crate) mod store;
-mod take;
 mod watch;
 pub(super) mod wire;
 
@@ -41,7 +45,7 @@ use crate::clock::Clock;
 use crate::model::{BatchJob, CronJob, Job, JobObject, ObjectKey, Pod, Uid};
 use crate::plan::CronJobObject;
 
-/// What the cache must know of an object.
+/// The metadata that a [`Store`] needs from an object.
 pub trait Cached: Send + Sync + 'static {
     /// Namespace and name.
     fn key(&self) -> &ObjectKey;
@@ -51,15 +55,16 @@ pub trait Cached: Send + Sync + 'static {
     fn resource_version(&self) -> &str;
     /// The uid of the controller owner reference.
     fn owner(&self) -> Option<&Uid>;
-    /// Whether the store keeps it. One that is not kept, or not any more, counts as gone.
+    /// Whether the store keeps this object. An object that stops being kept is reported as deleted.
     fn is_kept(&self) -> bool {
         true
     }
-    /// Whether those without an owner are found by their namespace ([`Store::unowned`]).
+    /// Whether objects without a controller owner are indexed by namespace, for [`Store::unowned`].
     const UNOWNED_ARE_INDEXED: bool = false;
 }
 
-/// The identity of a type that has the fields `key`, `uid` and `resource_version`, itself or through `Deref`.
+/// Implements the `key`, `uid` and `resource_version` methods of `Cached` from the fields of those names, which may be
+/// reached through `Deref`.
 macro_rules! identity_from_fields {
     () => {
         fn key(&self) -> &ObjectKey {
@@ -116,43 +121,46 @@ impl Cached for Pod {
 /// A change of the store.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Change<T> {
-    /// An object is new or another version than before.
+    /// An object was added or updated.
     Applied {
-        /// What the store had before.
+        /// The previous version in the store, if there was one.
         old: Option<Arc<T>>,
-        /// What it has now.
+        /// The current version.
         new: Arc<T>,
-        /// Whether the store was not synced yet: the object is merely listed at start.
+        /// Whether the object comes from the initial list, before the store had synced.
         initial: bool,
     },
-    /// An object is gone.
+    /// An object was deleted.
     Deleted {
-        /// As it was last seen; older than its deletion if that was missed.
+        /// The last known state. It may be stale if the watch missed the deletion.
         last: Arc<T>,
     },
-    /// An object exists that cannot be read; it is not, or no longer, in the store.
+    /// An object exists but cannot be decoded. Normally it is not in the store, and any earlier version has been
+    /// removed.
     Unreadable {
         /// Namespace and name.
         key: ObjectKey,
         /// `metadata.uid`.
         uid: Uid,
-        /// What is wrong with it.
+        /// The decoding error.
         error: String,
     },
-    /// An object is gone that could not be read when it was last seen.
+    /// An object that could not be decoded was deleted.
     UnreadableGone {
         /// Namespace and name.
         key: ObjectKey,
     },
-    /// The first full list since the start, or since the kind appeared, has been taken in.
+    /// The first full list since startup, or since the resource appeared, is in the store.
     Synced,
-    /// A later full list has been taken in: what came and went before it was perhaps never told.
+    /// A later full list is in the store. Objects that were both created and deleted before it may never have been
+    /// reported.
     Relisted,
 }
 
-/// Whoever hears of changes. Must not block: the watch waits for it.
+/// Receives the changes of a store, like an informer's event handler. It must not block, because the watch waits for
+/// it.
 pub trait Sink<T>: Send + 'static {
-    /// A change, which the store already shows.
+    /// Handles a change that has already been applied to the store.
     fn on_change(&mut self, change: Change<T>);
 }
 
@@ -165,27 +173,27 @@ impl<T, F: FnMut(Change<T>) + Send + 'static> Sink<T> for F {
 /// What to watch, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReflectorOptions {
-    /// Path of the collection over all namespaces, for example `/apis/batch/v1/cronjobs`, or of one namespace's.
+    /// The path of the collection, in all namespaces or in one, for example `/apis/batch/v1/cronjobs`.
     pub path: String,
     /// The resource in logs and metrics, for example `cronjobs.batch`.
     pub resource: String,
-    /// Whether to ask for lists as streams first (KEP-3157); paged lists are used when the server refuses.
+    /// Whether to try streaming lists (KEP-3157) first. If the server rejects them, paginated lists are used.
     pub streamed_lists: bool,
-    /// Objects per page of a paged list; more after one that the server forgot before its last page.
+    /// The `limit` of a paginated list. It is raised temporarily if a continue token expires before the last page.
     pub page_size: u32,
-    /// A watch asks the server to end it after a time drawn between these two.
+    /// The range from which each watch's `timeoutSeconds` is drawn.
     pub watch_timeout: (Duration, Duration),
-    /// A watch that is older than its time-out by this much is dead. The same time is allowed for the beginning of an answer, between
-    /// two parts of a page, and between two objects of a streamed list.
+    /// The client-side timeout for response headers, between two chunks of a page, and between two objects of a
+    /// streaming list. A watch that outlives its `timeoutSeconds` by this much is abandoned too.
     pub patience: Duration,
-    /// How often to look for a kind that the server does not know.
+    /// How often to check for a resource that the API server does not serve.
     pub absent_recheck: Duration,
-    /// Seed of the pauses' jitter and of the watches' time-outs.
+    /// The seed for the backoff's jitter and the watch timeouts.
     pub seed: u64,
 }
 
 impl ReflectorOptions {
-    /// The usual options for a collection.
+    /// The default options for a collection.
     pub fn new(path: impl Into<String>, resource: impl Into<String>, seed: u64) -> Self {
         Self {
             path: path.into(),
@@ -200,16 +208,17 @@ impl ReflectorOptions {
     }
 }
 
-/// Decodes one object; the error is text for the log and names the field.
+/// Decodes one object. The error is a log message that names the invalid field.
 pub(crate) type Decode<T> = Box<dyn Fn(&str) -> Result<T, String> + Send + Sync>;
 
-/// How one kind differs from the others.
+/// Special handling that only some kinds need.
 pub(crate) struct Variant<T> {
-    /// Reads what it can of an object that `decode` rejects. The object is then both stored and unreadable.
+    /// A fallback decoder for an object that `decode` rejects. The partial object is stored, and is also reported as
+    /// unreadable.
     pub(crate) decode_part: Option<Decode<T>>,
-    /// An object that the store does not keep is reported as applied, not as deleted.
+    /// Report an object that the store does not keep ([`Cached::is_kept`]) as applied instead of deleted.
     pub(crate) reports_unkept: bool,
-    /// The API server sends no bookmarks, so a silent watch is no sign of a fault.
+    /// The API server sends no bookmarks for this kind, so an idle watch does not indicate a fault.
     pub(crate) lacks_bookmarks: bool,
 }
 
@@ -230,30 +239,31 @@ pub struct Reflector<T, S> {
     sink: S,
     pauses: Pauses,
     health: ReflectorHealth,
-    /// Under each of its names.
+    /// One entry for each `resource` label that this reflector reports under. Never empty.
     metrics: Vec<ResourceMetrics>,
     pub(crate) variant: Variant<T>,
-    /// Where a watch may resume; `None` when a full list is needed.
+    /// The `resourceVersion` from which a watch can resume. `None` if a full list is needed.
     version: Option<String>,
-    /// Whether the server was out of reach, or silent, since it last showed anything: who knows what data it came back with.
-    was_cut_off: bool,
-    /// Since when the server answers that it does not know the kind.
+    /// Set after a failure or an idle watch. etcd may have been restored from a backup in the meantime, so the server's
+    /// `resourceVersion` is checked before the watch resumes.
+    must_confirm_version: bool,
+    /// Since when every request has got 404.
     absent_since: Option<Instant>,
-    /// Whether streamed lists are still worth a try.
+    /// Whether to keep trying streaming lists.
     streaming: bool,
-    /// How many streamed lists in a row were not answered, or broke off before their end.
-    unended: u32,
-    /// How many watches were refused, or over at once, since one showed anything.
-    unopened: u32,
-    /// How many watches in a row showed nothing at all.
-    silent: u32,
-    /// Objects per page of the next paged list.
+    /// The number of consecutive streaming lists that got no response or did not complete.
+    failed_streaming_lists: u32,
+    /// The number of watches that failed to open or closed immediately since one last delivered an event.
+    failed_watches: u32,
+    /// The number of consecutive watches that timed out without delivering any event.
+    idle_watches: u32,
+    /// The `limit` of the next paginated list.
     page_size: u32,
 }
 
 impl<T: Cached, S: Sink<T>> Reflector<T, S> {
-    /// A reflector of one collection. `decode` turns one object's JSON into a pruned value; items of a list of built-in kinds
-    /// carry neither `apiVersion` nor `kind`. `client` must have no time limit on bodies.
+    /// Creates a reflector for one collection. `decode` converts an object's JSON to the cached value; note that the
+    /// list items of built-in kinds have no `apiVersion` or `kind`. `client` must have no timeout on response bodies.
     pub fn new<E: Display>(
         client: Client,
         clock: Clock,
@@ -266,11 +276,12 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             let raw = serde_json::from_str(text).map_err(|error| error.to_string())?;
             decode(raw).map_err(|error| error.to_string())
         };
-        Self::of_text(client, clock, options, decode, sink, metrics)
+        Self::with_text_decoder(client, clock, options, decode, sink, metrics)
     }
 
-    /// Like [`Self::new`], without a pass over each object before it is decoded. `decode` must reject invalid JSON.
-    pub(crate) fn of_text<E: Display>(
+    /// Like [`Self::new`], but `decode` gets the text without a prior syntax check, which saves a pass over each
+    /// object. It must reject invalid JSON itself.
+    pub(crate) fn with_text_decoder<E: Display>(
         client: Client,
         clock: Clock,
         options: ReflectorOptions,
@@ -287,28 +298,29 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             sink,
             pauses: Pauses::new(options.seed),
             health: ReflectorHealth::new(clock.mono()),
-            metrics: vec![metrics.of(&options.resource)],
+            metrics: vec![metrics.for_resource(&options.resource)],
             variant: Variant::default(),
             version: None,
-            was_cut_off: false,
+            must_confirm_version: false,
             absent_since: None,
             streaming: options.streamed_lists,
-            unended: 0,
-            unopened: 0,
-            silent: 0,
+            failed_streaming_lists: 0,
+            failed_watches: 0,
+            idle_watches: 0,
             page_size: options.page_size,
             clock,
             options,
         }
     }
 
-    /// The same, filling `store`, which nobody else may fill: for a sink that must know the store beforehand.
+    /// Uses `store` instead of a new one, for a sink that needs the store before the reflector exists. Nothing else may
+    /// write to it.
     pub fn filling(mut self, store: Store<T>) -> Self {
         self.store = store;
         self
     }
 
-    /// Reports to `health`, and to the `metrics` of further names.
+    /// Reports to `health`, and also to the `metrics` of additional `resource` labels.
     pub(crate) fn reporting(mut self, health: ReflectorHealth, metrics: impl Iterator<Item = ResourceMetrics>) -> Self {
         self.metrics.extend(metrics);
         Self { health, ..self }
@@ -319,7 +331,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         self.store.clone()
     }
 
-    /// How it is doing, for health checks.
+    /// A handle on this reflector's state, for health checks.
     pub fn health(&self) -> ReflectorHealth {
         self.health.clone()
     }

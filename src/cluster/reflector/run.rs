@@ -1,74 +1,75 @@
-//! The loop: list, watch, and what follows from each way in which they fail.
+//! The reflector's main loop: list, watch, and recover from each kind of failure.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::watch::MOST_UNENDED;
+use super::watch::MAX_FAILED_STREAMING_LISTS;
 use super::{Cached, Phase, Reflector, Sink};
 use crate::cluster::metrics::Interruption;
 use crate::model::ApiFailure;
 
-/// After this long of nothing but 404, a kind that was there is gone.
-const BELIEVED_ABSENT_AFTER: Duration = Duration::from_secs(10);
+/// A resource that has synced counts as removed after this long of nothing but 404 responses.
+const ABSENT_AFTER: Duration = Duration::from_secs(10);
 
-/// Why a list or watch is over.
+/// Why a list or watch failed, which determines how the reflector continues. The strings are for the log.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
-    /// The server does not know the kind.
+pub(super) enum ListWatchError {
+    /// The API server does not serve the resource (404).
     Absent,
-    /// The version to watch from is gone: a new list.
+    /// The `resourceVersion` or the continue token is too old (410), so a relist is needed.
     Expired(String),
-    /// Streamed lists do not work here: a paged list at once.
+    /// Streaming lists do not work with this server. A paginated list follows immediately.
     NoStreaming(String),
-    /// Whatever there was cannot be trusted or continued: a new list.
-    Anew(String),
-    /// A connection broke or the server is in trouble: on from the same version.
-    Again(String),
-    /// The server asks for less: on from the same version, not before this time.
+    /// The response is invalid or the watch cannot be continued, so a relist is needed.
+    Relist(String),
+    /// A connection error or a transient server error. The watch resumes from the same `resourceVersion`.
+    Resume(String),
+    /// A 429 response. The watch resumes from the same `resourceVersion` after at least this delay.
     Throttled(Duration, String),
 }
 
-impl Trouble {
-    /// What a refused list or watch means.
-    pub(super) fn of(failure: ApiFailure) -> Self {
+impl ListWatchError {
+    /// Classifies a failed list or watch request.
+    pub(super) fn from_failure(failure: ApiFailure) -> Self {
         let text = if failure.code == 0 {
             failure.message.to_string()
         } else {
             format!("{} {}: {}", failure.code, failure.reason, failure.message)
         };
         match failure.code {
-            403 => Self::Again(format!("{text} (check the RBAC permissions, and that a watched namespace exists)")),
+            403 => Self::Resume(format!("{text} (check the RBAC permissions, and that a watched namespace exists)")),
             404 => Self::Absent,
             410 => Self::Expired(text),
             429 => Self::Throttled(failure.retry_after.unwrap_or_default(), text),
-            // Servers in trouble, and what stands before one that is away: it sends us elsewhere, or has codes of its own (521). Among
-            // them 504: the server has not seen the version that we ask for, yet or any more; its version will tell.
-            0 | 300..=399 | 401 | 408 | 500.. => Self::Again(text),
-            _ => Self::Anew(text),
+            // These come from an unhealthy API server, or from a proxy in front of one that is down, which may redirect
+            // or use its own codes such as 521. A 504 can also mean that the server has not reached the requested
+            // `resourceVersion`, or has gone back; `confirm_version` finds out which.
+            0 | 300..=399 | 401 | 408 | 500.. => Self::Resume(text),
+            _ => Self::Relist(text),
         }
     }
 
-    /// What a refused streamed list means: servers without the feature answer in various ways.
-    pub(super) fn of_streamed_list(failure: ApiFailure) -> Self {
+    /// Classifies a failed streaming list. Servers without the feature reject it with various status codes.
+    pub(super) fn from_streaming_list_failure(failure: ApiFailure) -> Self {
         if rejects_streaming(&failure) {
             return Self::NoStreaming(failure.message.into());
         }
-        match Self::of(failure) {
-            Self::Anew(text) => Self::NoStreaming(text),
+        match Self::from_failure(failure) {
+            Self::Relist(text) => Self::NoStreaming(text),
             other => other,
         }
     }
 
-    /// Value of the metrics' label `reason`.
+    /// The value of the `reason` label in metrics.
     fn reason(&self) -> Interruption {
         match self {
             Self::Absent => Interruption::absent,
             Self::Expired(_) => Interruption::expired,
             Self::NoStreaming(_) => Interruption::no_streaming,
-            Self::Anew(_) => Interruption::invalid,
-            Self::Again(_) => Interruption::connection,
+            Self::Relist(_) => Interruption::invalid,
+            Self::Resume(_) => Interruption::connection,
             Self::Throttled(..) => Interruption::throttled,
         }
     }
@@ -83,80 +84,98 @@ pub(super) fn rejects_streaming(failure: &ApiFailure) -> bool {
 impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Keeps the store up to date until `stop` is cancelled.
     pub async fn run(mut self, stop: CancellationToken) {
-        stop.run_until_cancelled(self.run_on()).await;
+        stop.run_until_cancelled(self.run_forever()).await;
     }
 
-    async fn run_on(&mut self) {
+    async fn run_forever(&mut self) {
         loop {
-            let trouble = self.list_and_watch().await.err();
-            if trouble != Some(Trouble::Absent) {
+            let error = self.list_and_watch().await.err();
+            if error != Some(ListWatchError::Absent) {
                 self.absent_since = None;
             }
-            if let Some(trouble) = trouble {
-                let pause = self.on_trouble(trouble);
+            if let Some(error) = error {
+                let pause = self.on_failure(error);
                 sleep(pause).await;
             }
         }
     }
 
-    /// A list, if one is needed, and a watch until it ends as it should.
-    async fn list_and_watch(&mut self) -> Result<(), Trouble> {
+    /// Lists if necessary, and then watches until the watch ends normally. After a paginated list it returns, and the
+    /// next call starts the watch.
+    async fn list_and_watch(&mut self) -> Result<(), ListWatchError> {
         let watch = match self.version.clone() {
             Some(version) => {
                 self.confirm_version().await?;
                 self.watch_from(&version).await?
             }
-            None if self.streaming && self.unended < MOST_UNENDED => self.list_by_stream().await?,
+            None if self.streaming && self.failed_streaming_lists < MAX_FAILED_STREAMING_LISTS => {
+                self.list_by_stream().await?
+            }
             None => {
-                // Perhaps the server was merely away: the next list is tried as a stream again, once.
-                self.unended = self.unended.min(MOST_UNENDED - 1);
+                // The streaming lists may have failed because of an outage, so give streaming one more attempt at the
+                // next list.
+                self.failed_streaming_lists = self.failed_streaming_lists.min(MAX_FAILED_STREAMING_LISTS - 1);
                 return self.list_by_pages().await;
             }
         };
         self.follow(watch).await
     }
 
-    /// Prepares the next attempt; returns the pause before it.
-    pub(super) fn on_trouble(&mut self, trouble: Trouble) -> Duration {
-        self.metrics.iter().for_each(|it| it.on_interruption(trouble.reason()));
-        // Whatever it was, data may have been restored meanwhile; but a server that throttles is there, and is asked for no more.
-        self.was_cut_off |= !matches!(trouble, Trouble::Throttled(..));
+    /// Records a failure, prepares the next attempt, and returns the delay before it.
+    pub(super) fn on_failure(&mut self, error: ListWatchError) -> Duration {
+        self.metrics.iter().for_each(|metrics| metrics.on_interruption(error.reason()));
+        // etcd may have been restored during any failure. The exception is a 429: that server is up, and should not get
+        // an extra request.
+        self.must_confirm_version |= !matches!(error, ListWatchError::Throttled(..));
         let now = self.clock.mono();
-        let (pause, why) = match trouble {
-            Trouble::Throttled(wait, why) => (self.pauses.before_resuming(now).max(wait), why),
-            Trouble::Expired(why) | Trouble::Anew(why) => {
+        let (pause, why) = match error {
+            ListWatchError::Throttled(wait, why) => (self.pauses.before_resuming(now).max(wait), why),
+            ListWatchError::Expired(why) | ListWatchError::Relist(why) => {
                 self.version = None;
                 (self.pauses.before_relisting(now), why)
             }
-            Trouble::Again(why) => (self.pauses.before_resuming(now), why),
-            Trouble::NoStreaming(why) => {
-                tracing::info!(resource = %self.options.resource, why, "streaming lists are not supported; using paginated lists");
+            ListWatchError::Resume(why) => (self.pauses.before_resuming(now), why),
+            ListWatchError::NoStreaming(why) => {
+                tracing::info!(
+                    resource = %self.options.resource,
+                    why,
+                    "streaming lists are not supported; using paginated lists"
+                );
                 self.streaming = false;
                 return Duration::ZERO;
             }
-            Trouble::Absent if self.is_there_perhaps(now) => (self.pauses.before_resuming(now), "404".to_owned()),
-            Trouble::Absent => return self.on_absent(now),
+            ListWatchError::Absent if self.may_still_exist(now) => (self.pauses.before_resuming(now), "404".to_owned()),
+            ListWatchError::Absent => return self.on_absent(now),
         };
-        tracing::warn!(resource = %self.options.resource, why, pause_s = pause.as_secs_f64(), "list or watch interrupted");
-        self.health.on_trouble(Phase::Pausing, why, now, pause);
+        tracing::warn!(
+            resource = %self.options.resource,
+            why,
+            pause_s = pause.as_secs_f64(),
+            "list or watch interrupted"
+        );
+        self.health.on_failure(Phase::Pausing, why, now, pause);
         pause
     }
 
-    /// A kind that was there until now may be there still: so answers a proxy, too, that has lost its way to the server.
-    fn is_there_perhaps(&mut self, now: Instant) -> bool {
+    /// Whether it is too early to treat a 404 as the removal of a synced resource. A proxy that has lost its route to
+    /// the API server responds with 404 too.
+    fn may_still_exist(&mut self, now: Instant) -> bool {
         let since = *self.absent_since.get_or_insert(now);
-        self.store.has_synced() && now.saturating_duration_since(since) < BELIEVED_ABSENT_AFTER
+        self.store.has_synced() && now.saturating_duration_since(since) < ABSENT_AFTER
     }
 
     fn on_absent(&mut self, now: Instant) -> Duration {
         if !self.health.report().absent {
-            tracing::warn!(resource = %self.options.resource, "the API server does not serve this resource; waiting for it to appear");
+            tracing::warn!(
+                resource = %self.options.resource,
+                "the API server does not serve this resource; waiting for it to appear"
+            );
         }
-        self.take_out_all();
-        // What the kind's server can do is found out anew when it appears.
+        self.remove_all();
+        // Detect support for streaming lists again when the resource appears.
         self.streaming = self.options.streamed_lists;
         let pause = self.options.absent_recheck;
-        self.health.on_trouble(Phase::Absent, "the API server does not serve this resource".into(), now, pause);
+        self.health.on_failure(Phase::Absent, "the API server does not serve this resource".into(), now, pause);
         pause
     }
 }

@@ -1,16 +1,16 @@
-//! The cache of one kind of object: by key, and by the uid of the owner.
+//! The informer cache of one kind of object, indexed by namespace and name, and by the uid of the controller owner.
 //!
 //! Invariants
-//! - Only one reflector adds, updates and removes objects; anybody may read or [shrink](Store::shrink) them. Readers never see half of a change.
-//! - Every object in the index by owner is in the map by key, and the other way round for objects with an owner.
-//! - An object whose owner's uid is empty or that has no owner is not in the index by owner; where the kind asks for it
-//!   ([`Cached::UNOWNED_ARE_INDEXED`]), it is in that by namespace.
-//! - Iteration is by namespace and name, children by name: the same content always reads the same.
+//! - Only one reflector adds, updates and removes objects. Any task may read or [shrink](Store::shrink) them, and never
+//!   sees a partial update.
+//! - The owner index holds exactly the stored objects that have an owner with a non-empty uid.
+//! - The other objects are indexed by namespace if the kind sets [`Cached::UNOWNED_ARE_INDEXED`].
+//! - Results are sorted by namespace and name, so the same content is always read in the same order.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, RwLockReadGuard, RwLockWriteGuard};
 
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
@@ -18,8 +18,9 @@ use smallvec::SmallVec;
 use super::Cached;
 use crate::latest::Latest;
 use crate::model::{ObjectKey, Uid, compare_versions};
+use crate::util::lock::RwLock;
 
-/// The objects of one kind as last seen. Cheap to clone; clones are the same cache.
+/// The cached objects of one kind. Cheap to clone; clones share the cache.
 pub struct Store<T> {
     shared: Arc<Shared<T>>,
 }
@@ -31,36 +32,37 @@ struct Shared<T> {
 
 struct State<T> {
     objects: BTreeMap<ObjectKey, Entry<T>>,
-    /// Children by the uid of their owner, sorted by key; never iterated.
+    /// Objects by the uid of their owner, sorted by key. The map is never iterated, so its order does not matter.
     children: FxHashMap<Uid, SmallVec<[Arc<T>; 2]>>,
-    /// Objects without an owner by namespace, if the kind asks for it.
+    /// Objects without an owner by namespace and name, if the kind sets `UNOWNED_ARE_INDEXED`.
     unowned: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Arc<T>>>,
-    /// Number of the list that is being, or was last, taken in.
+    /// The sequence number of the current or last full list.
     list: u32,
-    /// Everything up to this resource version is shown; set after it is.
+    /// The store has all changes up to this `resourceVersion`. It is set after they have been applied.
     version: Option<Box<str>>,
-    /// Whether a full list is in here, and no other one is being taken in.
+    /// Whether a full list has completed and no other is in progress.
     is_listed: bool,
-    /// Objects that exist and cannot be read, each with the last list during or after which that was so.
+    /// The objects that exist but cannot be decoded, each with the value of `list` when it was last seen.
     unreadable: BTreeMap<ObjectKey, u32>,
 }
 
 struct Entry<T> {
     object: Arc<T>,
-    /// The last list that showed the object, or during or after which a watch did.
+    /// The value of `State::list` when a list or watch last delivered the object. A list removes the entries with
+    /// another value when it ends.
     list: u32,
 }
 
-/// What putting in an object did.
+/// The effect of storing an object.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Put<T> {
     /// The same version was there already.
     Same,
     /// There was no object of that key.
     New,
-    /// An older version was there.
+    /// Another version of the object was replaced.
     Update(Arc<T>),
-    /// Another object was there under the same name.
+    /// An object with the same name but another uid was replaced.
     OtherUid(Arc<T>),
 }
 
@@ -102,17 +104,17 @@ impl<T> Store<T> {
         self.len() == 0
     }
 
-    /// How many owners have children here; each needs memory, so zero must follow when all objects are gone.
+    /// The number of entries in the owner index. It must return to zero when all objects are gone, or memory leaks.
     pub fn owners(&self) -> usize {
         self.read().children.len()
     }
 
-    /// Whether a full list has been taken in. Becomes false again when the kind vanishes from the server.
+    /// Whether a full list has completed. It becomes false again if the API server stops serving the resource.
     pub fn has_synced(&self) -> bool {
         self.shared.synced.get()
     }
 
-    /// Waits until a full list has been taken in.
+    /// Waits until a full list has completed.
     pub async fn synced(&self) {
         self.shared.synced.wait_for(|synced| *synced).await;
     }
@@ -127,7 +129,8 @@ impl<T> Store<T> {
         self.read().children.get(owner).map(|children| children.to_vec()).unwrap_or_default()
     }
 
-    /// The objects of a namespace without an owner, sorted by name; none where the kind does not index them.
+    /// The objects of a namespace that have no owner, sorted by name. Empty unless the kind sets
+    /// [`Cached::UNOWNED_ARE_INDEXED`].
     pub fn unowned(&self, namespace: &str) -> Vec<Arc<T>> {
         self.read().unowned.get(namespace).map(|objects| objects.values().cloned().collect()).unwrap_or_default()
     }
@@ -145,7 +148,7 @@ impl<T> Store<T> {
         self.read().objects.values().map(|entry| entry.object.clone()).collect()
     }
 
-    /// How many objects exist that cannot be read.
+    /// The number of objects that exist but cannot be decoded.
     pub(crate) fn unreadable(&self) -> usize {
         self.read().unreadable.len()
     }
@@ -154,7 +157,7 @@ impl<T> Store<T> {
         self.read().unreadable.keys().cloned().collect()
     }
 
-    /// The resource version up to which everything is shown; `None` without a full list.
+    /// The `resourceVersion` up to which the store has all changes. `None` until a full list has completed.
     pub fn version(&self) -> Option<Box<str>> {
         self.read().version.clone()
     }
@@ -172,33 +175,33 @@ impl<T> Store<T> {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, State<T>> {
-        self.shared.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.shared.state.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, State<T>> {
-        self.shared.state.write().unwrap_or_else(PoisonError::into_inner)
+        self.shared.state.write()
     }
 }
 
 impl<T: Cached> Store<T> {
-    /// A full list begins: what it does not show is gone when it ends.
+    /// Starts a full list. The objects that it does not contain are removed by [`Self::end_list`].
     pub(crate) fn begin_list(&self) {
         let mut state = self.write();
         state.list = state.list.wrapping_add(1);
         state.is_listed = false;
     }
 
-    /// The list is complete as of `version`: takes out and returns, in order of keys, what it did not show.
+    /// Completes a list at `version`. Removes and returns the objects that it did not contain, sorted by key.
     pub(crate) fn end_list(&self, version: &str) -> Vec<Arc<T>> {
         let mut state = self.write();
         state.version = Some(version.into());
         state.is_listed = true;
         let list = state.list;
-        state.unreadable.retain(|_, shown| *shown == list);
+        state.unreadable.retain(|_, seen_in| *seen_in == list);
         state.take_unlisted()
     }
 
-    /// Takes out and returns, in order of keys, everything.
+    /// Removes and returns all objects, sorted by key.
     pub(crate) fn clear(&self) -> Vec<Arc<T>> {
         self.begin_list();
         let mut state = self.write();
@@ -207,8 +210,8 @@ impl<T: Cached> Store<T> {
         state.take_unlisted()
     }
 
-    /// The object of that name exists and cannot be read: takes out and returns what was there before. Until it goes or can be read, what
-    /// is not here may exist all the same.
+    /// Records that an object exists but cannot be decoded, and removes and returns its stored version.
+    /// [`Self::knows_gone`] is false for it until it is deleted or decodes again.
     pub(crate) fn on_unreadable(&self, key: &ObjectKey) -> Option<Arc<T>> {
         let mut state = self.write();
         let (last, list) = (state.remove(key), state.list);
@@ -216,28 +219,28 @@ impl<T: Cached> Store<T> {
         last
     }
 
-    /// The stored object of that name could be read only in part.
+    /// Records that the stored object could be decoded only in part.
     pub(crate) fn mark_unreadable(&self, key: &ObjectKey) {
         let mut state = self.write();
         let list = state.list;
         state.unreadable.insert(key.clone(), list);
     }
 
-    /// The object of that name is gone: whether it was one that could not be read.
+    /// Forgets a deleted object that could not be decoded, and returns whether there was one.
     pub(crate) fn remove_unreadable(&self, key: &ObjectKey) -> bool {
         self.write().unreadable.remove(key).is_some()
     }
 
-    /// Whether the object with this uid, which existed at `version`, is known to exist no more.
+    /// Whether the cache proves that the object with this uid, which existed at `version`, has been deleted.
     pub fn knows_gone(&self, key: &ObjectKey, uid: &Uid, version: &str) -> bool {
         let state = self.read();
-        let shown = state.version.as_deref().and_then(|shown| compare_versions(shown, version));
+        let order = state.version.as_deref().and_then(|current| compare_versions(current, version));
         let is_here = || state.objects.get(key).is_some_and(|entry| entry.object.uid() == uid);
-        // An object whose name cannot be read has the empty key, and may be any.
+        // An object with invalid metadata is recorded under the empty key, and could be any object.
         let is_unreadable = || [key, &ObjectKey::new("", "")].iter().any(|key| state.unreadable.contains_key(key));
         state.is_listed
             && (state.unreadable.is_empty() || !is_unreadable())
-            && shown.is_some_and(Ordering::is_ge)
+            && order.is_some_and(Ordering::is_ge)
             && !is_here()
     }
 
@@ -355,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn those_without_an_owner_are_found_by_their_namespace_if_the_kind_asks_for_it() {
+    fn unowned_objects_are_indexed_by_namespace_if_the_kind_asks_for_it() {
         let store = Store::default();
         let put = |name: &str, owned: bool| {
             let thing = Thing::new("ns", name, if owned { "2" } else { "1" });
@@ -377,52 +380,52 @@ mod tests {
     }
 
     thread_local! {
-        static LOOKS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+        static ACCESSES: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
     }
 
-    /// A thing that counts how often something of it is looked at.
-    struct Watched(Thing);
+    /// An object that counts the calls of its accessors.
+    struct Counting(Thing);
 
-    impl Watched {
-        fn look(&self) -> &Thing {
-            LOOKS.set(LOOKS.get() + 1);
+    impl Counting {
+        fn access(&self) -> &Thing {
+            ACCESSES.set(ACCESSES.get() + 1);
             &self.0
         }
     }
 
-    impl Cached for Watched {
+    impl Cached for Counting {
         fn key(&self) -> &ObjectKey {
-            self.look().key()
+            self.access().key()
         }
         fn uid(&self) -> &Uid {
-            self.look().uid()
+            self.access().uid()
         }
         fn resource_version(&self) -> &str {
-            self.look().resource_version()
+            self.access().resource_version()
         }
         fn owner(&self) -> Option<&Uid> {
-            self.look().owner()
+            self.access().owner()
         }
     }
 
     #[test]
-    fn whoever_reads_its_children_looks_at_no_strangers() {
+    fn the_owner_index_does_not_scan_unrelated_objects() {
         let store = Store::default();
         for number in 0..10_000 {
             let owner = if number % 5_000 == 0 { "ours" } else { "theirs" };
-            store.put(&Arc::new(Watched(Thing::new("ns", &format!("t{number}"), "1").owned_by(owner))));
+            store.put(&Arc::new(Counting(Thing::new("ns", &format!("t{number}"), "1").owned_by(owner))));
         }
-        LOOKS.set(0);
+        ACCESSES.set(0);
         assert_eq!(store.children(&"ours".to_owned().into()).len(), 2);
-        assert!(LOOKS.get() <= 2, "{} looks", LOOKS.get());
-        // Nor does one more child of its own.
-        store.put(&Arc::new(Watched(Thing::new("ns", "u", "1").owned_by("ours"))));
-        assert!(LOOKS.get() <= 40, "{} looks", LOOKS.get());
-        // Nor does one of thousands that changes or goes look at all its siblings.
-        LOOKS.set(0);
-        store.put(&Arc::new(Watched(Thing::new("ns", "t1", "2").owned_by("theirs"))));
+        assert!(ACCESSES.get() <= 2, "{} accesses", ACCESSES.get());
+        // Adding a child does not scan the children of other owners either.
+        store.put(&Arc::new(Counting(Thing::new("ns", "u", "1").owned_by("ours"))));
+        assert!(ACCESSES.get() <= 40, "{} accesses", ACCESSES.get());
+        // Updating or removing one of thousands of children does not scan its siblings.
+        ACCESSES.set(0);
+        store.put(&Arc::new(Counting(Thing::new("ns", "t1", "2").owned_by("theirs"))));
         assert!(store.remove(&ObjectKey::new("ns", "t2")).is_some());
-        assert!(LOOKS.get() <= 80, "{} looks", LOOKS.get());
+        assert!(ACCESSES.get() <= 80, "{} accesses", ACCESSES.get());
     }
 
     #[test]
@@ -435,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn putting_tells_new_same_updated_and_recreated_apart() {
+    fn put_distinguishes_new_unchanged_updated_and_recreated_objects() {
         let store = Store::default();
         let first = Thing::new("ns", "a", "1");
         assert_eq!(put(&store, first.clone()), Put::New);
@@ -448,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_takes_out_exactly_what_it_does_not_show() {
+    fn a_list_removes_exactly_the_objects_that_it_does_not_contain() {
         let store = Store::default();
         for name in ["a", "b", "c", "d"] {
             put(&store, Thing::new("ns", name, "1"));
@@ -462,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_known_to_be_gone_only_where_nothing_can_be_missing() {
+    fn an_object_is_known_to_be_gone_only_if_the_cache_is_complete_and_current() {
         let store = Store::default();
         let thing = Thing::new("ns", "a", "5");
         let gone = |version: &str| store.knows_gone(&thing.key, &thing.uid, version);
@@ -473,7 +476,7 @@ mod tests {
             store.end_list(version);
         };
         list("4");
-        assert_eq!((gone("4"), gone("5"), gone("")), (true, false, false), "not beyond what is shown");
+        assert_eq!((gone("4"), gone("5"), gone("")), (true, false, false), "not beyond the store's version");
         put(&store, thing.clone());
         store.set_version("5");
         assert!(!gone("5"), "it is here");
@@ -494,7 +497,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_waits_for_the_first_list_is_woken_by_it() {
+    async fn synced_returns_after_the_first_list() {
         let store = Store::<Thing>::default();
         assert!(!store.has_synced());
         let waiting = store.clone();

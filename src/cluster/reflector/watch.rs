@@ -1,4 +1,5 @@
-//! Watches: what happens after a list, and lists that are streamed as watches.
+//! The reflector's watches, including streaming lists (KEP-3157), which are watches that begin with all existing
+//! objects.
 
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -7,27 +8,30 @@ use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
 
 use super::lines::Lines;
-use super::run::{Trouble, rejects_streaming};
-use super::wire::{Frame, applied_object, identity};
+use super::run::{ListWatchError, rejects_streaming};
+use super::wire::{Frame, applied_object, read_metadata};
 use super::{Cached, Phase, Reflector, Sink};
 use crate::cluster::failure::failure_from_frame;
 use crate::model::{ApiFailure, compare_versions};
 
-/// A watch that ends sooner than this without news has failed: reopened at once it would be reopened for ever. One that showed a new
-/// change did what it should; servers end the watch of whoever reads slower than they write, and a pause would let him fall back more.
-const TOO_SHORT: Duration = Duration::from_secs(1);
-/// Servers send a bookmark about once a minute and one before they end a watch, if their version has moved. A watch that shows nothing at all for longer
-/// may wait for a version that lies in the server's future (its data were restored from a backup), which no error tells; or something in
-/// between holds it back. So a watch that falls silent is given up, though its connection looks open.
-const TOO_SILENT: Duration = Duration::from_secs(90);
+/// A watch that ends sooner than this without a new change counts as failed, because reopening it at once would be a
+/// busy loop. One that delivered a change is reopened at once: the API server closes the watch of a client that reads
+/// too slowly, and a backoff would put that client further behind.
+const MIN_WATCH_DURATION: Duration = Duration::from_secs(1);
+/// A watch without any event for this long is abandoned, even if its connection looks open.
+///
+/// The API server sends a bookmark about once a minute and before it ends a watch, provided that its `resourceVersion`
+/// has advanced. A longer silence can mean that a proxy buffers the events. It can also mean that etcd was restored
+/// from a backup and the watch waits for a version in the server's future, which causes no error.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// After so many streamed lists in a row that were not answered, or broke off before their end, one is asked for by pages, whatever the
-/// server says: some gateways refuse streams or limit the length of an answer.
-pub(super) const MOST_UNENDED: u32 = 3;
+/// After this many consecutive streaming lists that got no response or did not complete, a paginated list is tried.
+/// Some gateways reject streams or limit the size of a response.
+pub(super) const MAX_FAILED_STREAMING_LISTS: u32 = 3;
 
-/// After so many watches that did not come about, though the server tells its version, everything is listed: a gateway may let no watch
-/// through, and then only lists tell what happens.
-const MOST_UNOPENED: u32 = 3;
+/// After this many watches that failed to open or closed immediately, the reflector relists. A gateway may block all
+/// watches, and then only lists show changes.
+const MAX_FAILED_WATCHES: u32 = 3;
 
 /// An open watch.
 #[derive(Debug)]
@@ -35,103 +39,108 @@ pub(super) struct Watch {
     lines: Lines,
     /// When it was opened.
     opened: Instant,
-    /// When the server was asked to have ended it, plus patience.
-    dead_at: Instant,
+    /// When to abandon the watch: its `timeoutSeconds` plus `ReflectorOptions::patience` after it was opened.
+    deadline: Instant,
+    /// The number of watch events received, including bookmarks.
     frames: u64,
-    /// Whether it showed a change that had not been seen, not only what there was and bookmarks.
-    fruitful: bool,
+    /// Whether it has delivered a new change, as opposed to bookmarks and known versions.
+    delivered_change: bool,
 }
 
-/// What a frame of a streamed list or watch was.
+/// The effect of one event of a watch or streaming list.
 #[derive(PartialEq, Eq)]
-enum Seen {
-    /// A change that had not been seen.
-    News,
-    /// What there was already, or a bookmark.
-    NoNews,
-    /// The objects of a streamed list are complete, as of this version.
+enum EventOutcome {
+    /// An object event that advanced the `resourceVersion`.
+    NewChange,
+    /// A bookmark, or an event that did not advance the `resourceVersion`.
+    NoChange,
+    /// The bookmark that ends the initial objects of a streaming list, with its `resourceVersion`.
     EndOfList(String),
 }
 
 impl<T: Cached, S: Sink<T>> Reflector<T, S> {
-    /// Takes in a full list as the beginning of a watch; returns the watch, which goes on.
-    pub(super) async fn list_by_stream(&mut self) -> Result<Watch, Trouble> {
+    /// Loads all objects with a streaming list, and returns the stream, which continues as a watch.
+    pub(super) async fn list_by_stream(&mut self) -> Result<Watch, ListWatchError> {
         let timeout = self.draw_timeout();
-        let request = self.requests.streamed_list(timeout).map_err(|e| Trouble::Anew(e.to_string()))?;
+        let request = self.requests.streamed_list(timeout).map_err(|e| ListWatchError::Relist(e.to_string()))?;
         let mut watch = match self.open_watch(request, timeout).await {
             Ok(watch) => watch,
             Err(failure) => {
-                // Any other refusal says what it is about.
-                self.unended += u32::from(matches!(failure.code, 0 | 300..=399 | 408 | 500..));
-                return Err(Trouble::of_streamed_list(failure));
+                // Count only the failures that a gateway may have caused. The other status codes have their own
+                // handling.
+                self.failed_streaming_lists += u32::from(matches!(failure.code, 0 | 300..=399 | 408 | 500..));
+                return Err(ListWatchError::from_streaming_list_failure(failure));
             }
         };
         self.begin_list();
-        let listed = self.take_in_stream(&mut watch).await;
-        self.unended = if listed.is_ok() { 0 } else { self.unended + 1 };
+        let listed = self.read_initial_events(&mut watch).await;
+        self.failed_streaming_lists = if listed.is_ok() { 0 } else { self.failed_streaming_lists + 1 };
         listed.map(|()| watch)
     }
 
-    async fn take_in_stream(&mut self, watch: &mut Watch) -> Result<(), Trouble> {
+    async fn read_initial_events(&mut self, watch: &mut Watch) -> Result<(), ListWatchError> {
         loop {
-            // What has come already must not keep the other tasks of this thread from running.
+            // Yield now and then, so that buffered events do not starve the other tasks of this thread.
             tokio::task::coop::consume_budget().await;
-            // A server that does not know streamed lists may ignore the wish and never send the end; that shows as silence.
-            let until = watch.dead_at.min(self.clock.mono() + self.options.patience);
+            // A server without streaming lists may ignore `sendInitialEvents` and never send the final bookmark.
+            let until = watch.deadline.min(self.clock.mono() + self.options.patience);
             let line = match timeout_at(until, watch.lines.next()).await {
-                Err(_silent) => {
-                    return Err(Trouble::NoStreaming("timed out waiting for the end of the streaming list".into()));
+                Err(_elapsed) => {
+                    return Err(ListWatchError::NoStreaming(
+                        "timed out waiting for the end of the streaming list".into(),
+                    ));
                 }
-                Ok(line) => line.map_err(|e| Trouble::Again(e.to_string()))?,
+                Ok(line) => line.map_err(|e| ListWatchError::Resume(e.to_string()))?,
             };
-            let line = line.ok_or_else(|| Trouble::Again("the stream ended before the end of the list".into()))?;
+            let line =
+                line.ok_or_else(|| ListWatchError::Resume("the stream ended before the end of the list".into()))?;
             watch.frames += 1;
             self.health.on_progress(Phase::Listing, self.clock.mono());
-            if let Seen::EndOfList(version) = self.on_line(&line, true)? {
+            if let EventOutcome::EndOfList(version) = self.on_line(&line, true)? {
                 self.end_list(version);
                 return Ok(());
             }
         }
     }
 
-    /// Watches from `version` on.
-    pub(super) async fn watch_from(&mut self, version: &str) -> Result<Watch, Trouble> {
+    /// Opens a watch that starts after the `resourceVersion` in `version`.
+    pub(super) async fn watch_from(&mut self, version: &str) -> Result<Watch, ListWatchError> {
         let timeout = self.draw_timeout();
-        let request = self.requests.watch(version, timeout).map_err(|e| Trouble::Anew(e.to_string()))?;
-        match self.open_watch(request, timeout).await.map_err(Trouble::of) {
-            Err(Trouble::Again(why)) => Err(self.on_unopened(why)),
+        let request = self.requests.watch(version, timeout).map_err(|e| ListWatchError::Relist(e.to_string()))?;
+        match self.open_watch(request, timeout).await.map_err(ListWatchError::from_failure) {
+            Err(ListWatchError::Resume(why)) => Err(self.on_failed_watch(why)),
             watch => watch,
         }
     }
 
-    /// No watch came about; whoever waits for one for ever would see nothing.
-    fn on_unopened(&mut self, why: String) -> Trouble {
-        self.unopened += 1;
-        if self.unopened >= MOST_UNOPENED {
-            (self.unopened, self.version) = (0, None);
+    /// Counts a watch that failed to open or closed immediately, and forces a relist after [`MAX_FAILED_WATCHES`].
+    fn on_failed_watch(&mut self, why: String) -> ListWatchError {
+        self.failed_watches += 1;
+        if self.failed_watches >= MAX_FAILED_WATCHES {
+            (self.failed_watches, self.version) = (0, None);
         }
-        Trouble::Again(why)
+        ListWatchError::Resume(why)
     }
 
-    /// Takes in what a watch shows, until it ends as it should.
-    pub(super) async fn follow(&mut self, mut watch: Watch) -> Result<(), Trouble> {
+    /// Applies the events of `watch` until it ends or is idle for too long.
+    pub(super) async fn follow(&mut self, mut watch: Watch) -> Result<(), ListWatchError> {
         self.health.on_progress(Phase::Watching, self.clock.mono());
         loop {
-            // As above: a burst of changes.
+            // Yield now and then, so that a burst of events does not starve the other tasks of this thread.
             tokio::task::coop::consume_budget().await;
-            let line = match timeout_at(self.silent_until(&watch), watch.lines.next()).await {
-                Err(_dead) => {
-                    self.on_silence(&watch);
+            let line = match timeout_at(self.next_event_deadline(&watch), watch.lines.next()).await {
+                Err(_elapsed) => {
+                    self.on_idle(&watch);
                     return Ok(());
                 }
-                Ok(Err(error)) if watch.frames == 0 => return Err(self.on_unopened(error.to_string())),
-                Ok(line) => line.map_err(|e| Trouble::Again(e.to_string()))?,
+                Ok(Err(error)) if watch.frames == 0 => return Err(self.on_failed_watch(error.to_string())),
+                Ok(line) => line.map_err(|e| ListWatchError::Resume(e.to_string()))?,
             };
             let Some(line) = line else { return self.on_end(&watch) };
             watch.frames += 1;
-            (self.silent, self.unopened) = (0, 0);
+            (self.idle_watches, self.failed_watches) = (0, 0);
             self.health.on_progress(Phase::Watching, self.clock.mono());
-            watch.fruitful |= self.on_line(&line, false)? == Seen::News;
+            watch.delivered_change |= self.on_line(&line, false)? == EventOutcome::NewChange;
         }
     }
 
@@ -142,21 +151,24 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     ) -> Result<Watch, ApiFailure> {
         let opened = self.clock.mono();
         let response = self.open(request).await?;
-        let dead_at = opened + timeout + self.options.patience;
-        Ok(Watch { lines: Lines::new(response.into_body()), opened, dead_at, frames: 0, fruitful: false })
+        let deadline = opened + timeout + self.options.patience;
+        Ok(Watch { lines: Lines::new(response.into_body()), opened, deadline, frames: 0, delivered_change: false })
     }
 
-    /// Versions of one server only grow; smaller ones are those of another, or of data restored from a backup.
-    pub(super) fn refuse_to_go_back(&self, version: &str) -> Result<(), Trouble> {
-        match self.version.as_deref().and_then(|seen| compare_versions(version, seen)) {
-            Some(Ordering::Less) => Err(Trouble::Anew(format!("the server went back to resourceVersion {version}"))),
+    /// Fails if `version` is older than the last one seen. Resource versions only grow, so this is another cluster, or
+    /// etcd was restored from a backup.
+    pub(super) fn reject_older_version(&self, version: &str) -> Result<(), ListWatchError> {
+        match self.version.as_deref().and_then(|known| compare_versions(version, known)) {
+            Some(Ordering::Less) => {
+                Err(ListWatchError::Relist(format!("the server went back to resourceVersion {version}")))
+            }
             _ => Ok(()),
         }
     }
 
-    /// When the next frame must have come.
-    fn silent_until(&self, watch: &Watch) -> Instant {
-        if self.variant.lacks_bookmarks { watch.dead_at } else { watch.dead_at.min(self.clock.mono() + TOO_SILENT) }
+    /// The deadline for the next event of `watch`.
+    fn next_event_deadline(&self, watch: &Watch) -> Instant {
+        if self.variant.lacks_bookmarks { watch.deadline } else { watch.deadline.min(self.clock.mono() + IDLE_TIMEOUT) }
     }
 
     fn draw_timeout(&mut self) -> Duration {
@@ -164,74 +176,75 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         self.pauses.draw(shortest, longest)
     }
 
-    /// Silence by itself is no trouble: of a quiet kind there may be nothing to show for ten minutes, not even a bookmark where etcd reports
-    /// its progress no oftener. So the version is asked for first, and a list made only if the next watch shows nothing as well.
-    fn on_silence(&mut self, watch: &Watch) {
+    /// Handles an idle watch, which is not a failure by itself. A quiet resource may have no event for ten minutes, not
+    /// even a bookmark if etcd reports its progress that rarely. So the reflector first only checks the server's
+    /// `resourceVersion`, and relists if two watches in a row deliver nothing.
+    fn on_idle(&mut self, watch: &Watch) {
         tracing::debug!(resource = %self.options.resource, "the watch is idle; reconnecting");
-        self.was_cut_off = true;
-        self.silent += u32::from(watch.frames == 0);
-        if self.silent > 1 {
+        self.must_confirm_version = true;
+        self.idle_watches += u32::from(watch.frames == 0);
+        if self.idle_watches > 1 {
             self.version = None;
         }
     }
 
-    fn on_end(&mut self, watch: &Watch) -> Result<(), Trouble> {
+    fn on_end(&mut self, watch: &Watch) -> Result<(), ListWatchError> {
         let lasted = self.clock.mono().saturating_duration_since(watch.opened);
-        if lasted < TOO_SHORT && !watch.fruitful {
-            return Err(self.on_unopened("the watch closed immediately".into()));
+        if lasted < MIN_WATCH_DURATION && !watch.delivered_change {
+            return Err(self.on_failed_watch("the watch closed immediately".into()));
         }
         Ok(())
     }
 
-    /// One frame. While a list is streamed its objects move no version.
-    fn on_line(&mut self, line: &Bytes, listing: bool) -> Result<Seen, Trouble> {
+    /// Applies one watch event. The objects of a streaming list (`listing`) do not advance the `resourceVersion`.
+    fn on_line(&mut self, line: &Bytes, listing: bool) -> Result<EventOutcome, ListWatchError> {
         if let Some(object) = applied_object(line).and_then(|text| (self.decode)(text).ok()) {
-            let version = self.take_decoded(object);
-            return self.on_version(Some(version).filter(|_| !listing), Seen::News);
+            let version = self.apply_decoded(object);
+            return self.on_version(Some(version).filter(|_| !listing), EventOutcome::NewChange);
         }
         let frame: Frame<'_> = serde_json::from_slice(line).map_err(|e| {
             let why = format!("invalid watch event: {e}");
-            // What is no list comes from a proxy while the server is away.
-            if listing { Trouble::Again(why) } else { Trouble::Anew(why) }
+            // Instead of a list, invalid JSON comes from a proxy while the API server is down.
+            if listing { ListWatchError::Resume(why) } else { ListWatchError::Relist(why) }
         })?;
         let version = match &*frame.kind {
-            "ADDED" | "MODIFIED" => self.take_in(frame.object),
-            "DELETED" => self.take_out(frame.object),
+            "ADDED" | "MODIFIED" => self.apply_object(frame.object),
+            "DELETED" => self.apply_deletion(frame.object),
             "BOOKMARK" => {
-                let bookmark = identity(frame.object);
+                let bookmark = read_metadata(frame.object);
                 if let Some(end) = bookmark.as_ref().filter(|b| listing && b.ends_initial) {
-                    return Ok(Seen::EndOfList(end.version.clone()));
+                    return Ok(EventOutcome::EndOfList(end.version.clone()));
                 }
                 bookmark.map(|b| b.version)
             }
             "ERROR" => return Err(on_error(frame.object.get(), listing)),
-            other => return Err(Trouble::Anew(format!("unknown watch event type: {other}"))),
+            other => return Err(ListWatchError::Relist(format!("unknown watch event type: {other}"))),
         };
-        let seen = if frame.kind == "BOOKMARK" { Seen::NoNews } else { Seen::News };
-        self.on_version(version.filter(|_| !listing), seen)
+        let outcome = if frame.kind == "BOOKMARK" { EventOutcome::NoChange } else { EventOutcome::NewChange };
+        self.on_version(version.filter(|_| !listing), outcome)
     }
 
-    /// Moves on to the `version` of a frame, which is `seen` unless the watch was there already.
-    fn on_version(&mut self, version: Option<String>, seen: Seen) -> Result<Seen, Trouble> {
-        let Some(version) = version.filter(|version| !version.is_empty()) else { return Ok(Seen::NoNews) };
-        self.refuse_to_go_back(&version)?;
+    /// Advances to the `version` of an event. Returns `outcome`, or `NoChange` if the version is missing or not new.
+    fn on_version(&mut self, version: Option<String>, outcome: EventOutcome) -> Result<EventOutcome, ListWatchError> {
+        let Some(version) = version.filter(|version| !version.is_empty()) else { return Ok(EventOutcome::NoChange) };
+        self.reject_older_version(&version)?;
         let is_known = self.version.as_ref() == Some(&version);
         self.advance(version);
-        Ok(if is_known { Seen::NoNews } else { seen })
+        Ok(if is_known { EventOutcome::NoChange } else { outcome })
     }
 }
 
-/// After an ERROR the stream says nothing more. Mostly the version is too old (410), or the server's cache lags behind it (504);
-/// whatever else it is, only a list is sure to help.
-fn on_error(status: &str, listing: bool) -> Trouble {
+/// Classifies an `ERROR` event, which ends the watch. Usually the `resourceVersion` is too old (410), or the server's
+/// watch cache lags behind it (504). For any other error only a relist is certain to help.
+fn on_error(status: &str, listing: bool) -> ListWatchError {
     let failure = failure_from_frame(status);
     if listing && rejects_streaming(&failure) {
-        return Trouble::NoStreaming(failure.message.into());
+        return ListWatchError::NoStreaming(failure.message.into());
     }
     let message = failure.message.into();
     match failure.code {
-        410 => Trouble::Expired(message),
-        504 => Trouble::Again(message),
-        _ => Trouble::Anew(message),
+        410 => ListWatchError::Expired(message),
+        504 => ListWatchError::Resume(message),
+        _ => ListWatchError::Relist(message),
     }
 }

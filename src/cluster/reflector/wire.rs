@@ -1,4 +1,5 @@
-//! Requests and answers of lists and watches.
+//! The wire format of the reflector's lists and watches: builds their requests, and parses watch events and object
+//! metadata.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -10,42 +11,43 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::api::Segment;
 use crate::model::{ObjectKey, Uid};
+use crate::util::percent;
 
 /// Annotation of the bookmark that ends the initial objects of a streamed list (KEP-3157).
 const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 
-/// One line of a watch.
+/// One watch event, which is one line of the response.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Frame<'a> {
     /// ADDED, MODIFIED, DELETED, BOOKMARK or ERROR.
     #[serde(rename = "type", borrow)]
     pub(crate) kind: Cow<'a, str>,
-    /// The object, the Status of an ERROR, or an object with nothing but a resource version.
+    /// The object. For `ERROR` it is a `Status`, and for `BOOKMARK` it has only metadata.
     #[serde(borrow)]
     pub(crate) object: &'a RawValue,
 }
 
-/// The object of an `ADDED` or `MODIFIED` line that is laid out as the API server does it. Parsing a [`Frame`] would
-/// read the whole object once more. If the text decodes as an object, the line has nothing else in it.
+/// A fast path that slices the object out of an `ADDED` or `MODIFIED` event in the API server's usual layout. Parsing a
+/// [`Frame`] would scan the whole object one more time. If the event has further fields, the slice is not valid JSON,
+/// and the caller falls back to parsing.
 pub(super) fn applied_object(line: &[u8]) -> Option<&str> {
     let rest = std::str::from_utf8(line).ok()?.strip_prefix(r#"{"type":""#)?;
     let rest = rest.strip_prefix("MODIFIED").or_else(|| rest.strip_prefix("ADDED"))?;
     rest.strip_prefix(r#"","object":"#)?.strip_suffix('}')
 }
 
-/// The metadata that can still be read of an object that as a whole cannot.
+/// Parses only the metadata, which may be valid even if the rest of the object is not.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Probe {
-    metadata: ProbeMeta,
+struct MetadataOnly {
+    metadata: LenientMetadata,
 }
 
-/// What stands in the place of a text and is none counts as absent, but for the name, without which nothing can be said.
+/// A field of the wrong type is treated as absent, except for the name, without which the object cannot be identified.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct ProbeMeta {
+struct LenientMetadata {
     namespace: Value,
     name: String,
     uid: Value,
@@ -53,32 +55,32 @@ struct ProbeMeta {
     annotations: Value,
 }
 
-fn owned(value: &Value) -> String {
+fn string_or_empty(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// Name and version of an object, read from its metadata alone.
+/// The metadata that identifies an object and its version.
 #[derive(Debug)]
-pub(crate) struct Identity {
+pub(crate) struct ObjectMetadata {
     pub(crate) key: ObjectKey,
     pub(crate) uid: Uid,
     pub(crate) version: String,
-    /// Whether it is the bookmark behind the initial objects.
+    /// Whether this is the bookmark that ends the initial objects of a streaming list.
     pub(crate) ends_initial: bool,
 }
 
-/// Reads the metadata of an object; `None` when not even that is possible.
-pub(crate) fn identity(object: &RawValue) -> Option<Identity> {
-    let Probe { metadata } = serde_json::from_str(object.get()).ok()?;
-    Some(Identity {
-        key: ObjectKey::new(owned(&metadata.namespace), metadata.name),
-        uid: owned(&metadata.uid).into(),
-        version: owned(&metadata.resource_version),
+/// Reads the metadata of an object, or returns `None` if it is invalid.
+pub(crate) fn read_metadata(object: &RawValue) -> Option<ObjectMetadata> {
+    let MetadataOnly { metadata } = serde_json::from_str(object.get()).ok()?;
+    Some(ObjectMetadata {
+        key: ObjectKey::new(string_or_empty(&metadata.namespace), metadata.name),
+        uid: string_or_empty(&metadata.uid).into(),
+        version: string_or_empty(&metadata.resource_version),
         ends_initial: metadata.annotations[INITIAL_EVENTS_END] == "true",
     })
 }
 
-/// The requests of one reflector.
+/// Builds the requests of one reflector.
 #[derive(Clone, Debug)]
 pub(crate) struct Requests {
     /// Path of the collection.
@@ -86,7 +88,7 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// A page of a consistent list: no resource version, so the newest state there is.
+    /// One page of a list. It sets no `resourceVersion`, so the list is a consistent read of the latest state.
     pub(crate) fn page(&self, limit: u32, next: Option<&str>) -> Result<Request<Body>, http::Error> {
         let mut query = self.query();
         query.add("limit", &limit.to_string());
@@ -96,7 +98,7 @@ impl Requests {
         query.request()
     }
 
-    /// A watch that first shows all objects of the newest state, then a bookmark, then what happens.
+    /// A streaming list: a watch that sends all current objects, then a bookmark, and then the changes.
     pub(crate) fn streamed_list(&self, timeout: Duration) -> Result<Request<Body>, http::Error> {
         let mut query = self.watching(timeout);
         query.add("sendInitialEvents", "true");
@@ -104,7 +106,7 @@ impl Requests {
         query.request()
     }
 
-    /// A watch of what happened after `version`.
+    /// A watch of the changes after `version`.
     pub(crate) fn watch(&self, version: &str, timeout: Duration) -> Result<Request<Body>, http::Error> {
         let mut query = self.watching(timeout);
         query.add("resourceVersion", version);
@@ -124,7 +126,7 @@ impl Requests {
     }
 }
 
-/// A path with a growing query.
+/// A builder for a path with query parameters.
 struct Query {
     uri: String,
     separator: char,
@@ -133,13 +135,14 @@ struct Query {
 impl Query {
     fn add(&mut self, name: &str, value: &str) {
         let separator = std::mem::replace(&mut self.separator, '&');
-        self.uri += &format!("{separator}{name}={}", Segment(value));
+        self.uri += &format!("{separator}{name}={}", percent::encode(value));
     }
 
     fn request(self) -> Result<Request<Body>, http::Error> {
         Request::get(self.uri)
             .header(ACCEPT, HeaderValue::from_static("application/json"))
-            // Servers from 1.37 on may compress watches frame by frame; a frame must be readable when it arrives.
+            // From Kubernetes 1.37 on, the API server may compress watches. Ask it not to, so that each event can be
+            // parsed when it arrives.
             .header(ACCEPT_ENCODING, HeaderValue::from_static("identity"))
             .body(Body::empty())
     }
@@ -158,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_usual_layout_of_an_applied_object_is_cut_without_parsing() {
+    fn the_fast_path_accepts_only_the_usual_layout_of_added_and_modified_events() {
         let cut = |line: &'static str| applied_object(line.as_bytes());
         assert_eq!(cut(r#"{"type":"ADDED","object":{"a":1}}"#), Some(r#"{"a":1}"#));
         assert_eq!(cut(r#"{"type":"MODIFIED","object":{}}"#), Some("{}"));
@@ -183,19 +186,19 @@ mod tests {
     }
 
     #[test]
-    fn the_bookmark_behind_the_initial_objects_is_told_by_its_annotation() {
+    fn the_bookmark_that_ends_a_streaming_list_is_recognized_by_its_annotation() {
         let raw = |text: &str| serde_json::from_str::<Box<RawValue>>(text).unwrap();
         let end = raw(r#"{"metadata":{"resourceVersion":"9","annotations":{"k8s.io/initial-events-end":"true"}}}"#);
         let other = raw(r#"{"metadata":{"resourceVersion":"9","annotations":null}}"#);
-        assert!(identity(&end).unwrap().ends_initial);
-        assert!(!identity(&other).unwrap().ends_initial);
+        assert!(read_metadata(&end).unwrap().ends_initial);
+        assert!(!read_metadata(&other).unwrap().ends_initial);
     }
 
     #[test]
-    fn an_object_is_known_by_its_name_whatever_the_rest_of_its_metadata_is() {
+    fn the_name_is_read_even_if_other_metadata_has_the_wrong_type() {
         let text = r#"{"metadata":{"namespace":"s","name":"n","uid":7,"resourceVersion":null,"annotations":true}}"#;
         let raw = serde_json::from_str::<Box<RawValue>>(text).unwrap();
-        let identity = identity(&raw).unwrap();
-        assert_eq!((identity.key.to_string().as_str(), identity.uid.is_empty(), &*identity.version), ("s/n", true, ""));
+        let metadata = read_metadata(&raw).unwrap();
+        assert_eq!((metadata.key.to_string().as_str(), metadata.uid.is_empty(), &*metadata.version), ("s/n", true, ""));
     }
 }

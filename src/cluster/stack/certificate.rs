@@ -1,4 +1,5 @@
-//! Reads X.509 certificates of any version. rustls parses only version 3, and does not expose the validity period.
+//! Parses client certificates and CA bundles. X.509 is parsed with `x509_cert`, because rustls accepts only version 3
+//! and does not expose the validity period.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ impl Identity {
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "client key: not an unencrypted PEM private key")?;
         let key = any_supported_type(&key)
             .map_err(|_| "client key: must be RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519")?;
-        // The server decides on a certificate that this stricter parser rejects.
+        // If this strict parser rejects the certificate, use it unchecked and let the API server decide.
         let leaf = chain.first().and_then(|leaf| Certificate::from_der(leaf).ok()).map(|leaf| leaf.tbs_certificate);
         if let (Some(leaf), Some(public)) = (&leaf, key.public_key())
             && leaf.subject_public_key_info.to_der().is_ok_and(|certified| certified != public.as_ref())
@@ -43,7 +44,7 @@ impl PartialEq for Identity {
     }
 }
 
-/// At least one certificate.
+/// Parses a PEM bundle, which must hold at least one certificate.
 pub(super) fn from_pem(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     all.ok().filter(|all| !all.is_empty()).ok_or("not a PEM certificate")

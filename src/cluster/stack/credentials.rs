@@ -5,7 +5,7 @@
 //! - A request waits for a renewal only if the credential has expired or was rejected.
 //! - A failed renewal keeps the previous credential.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -18,8 +18,9 @@ use tokio_util::task::TaskTracker;
 use super::StackError;
 use super::certificate::Identity;
 use crate::clock::Clock;
-use crate::cluster::failure::no_answer;
+use crate::cluster::failure::transport_failure;
 use crate::model::WallTime;
+use crate::util::lock::Mutex;
 
 /// Renewal starts this long before expiry, or after half of the remaining lifetime if that is later.
 const RENEW_AHEAD: Duration = Duration::from_secs(60);
@@ -47,7 +48,7 @@ pub(super) trait Source: Send + Sync + 'static {
 
 /// When a source is loaded again. All but `Never` are also loaded after a 401 response.
 pub(super) enum Renewal {
-    /// `hint` explains a 401 response.
+    /// The credential is static. `hint` is the error message for a 401 response.
     Never {
         hint: Option<&'static str>,
     },
@@ -55,8 +56,10 @@ pub(super) enum Renewal {
     OnExpiry,
 }
 
+/// A running renewal, which any number of requests can await.
 type Renewing = Shared<BoxFuture<'static, Result<Arc<Credential>, String>>>;
 
+/// Holds the current credential, and renews it from its source.
 pub(super) struct Credentials {
     source: Box<dyn Source>,
     clock: Clock,
@@ -67,6 +70,7 @@ struct State {
     current: Arc<Credential>,
     /// The first request after this time starts a renewal in the background.
     renew_at: Option<Instant>,
+    /// The earliest start of the next renewal.
     not_before: Instant,
     renewing: Option<Renewing>,
 }
@@ -126,7 +130,7 @@ impl Credentials {
     async fn renew(self: Arc<Self>, not_before: Instant) -> Result<Arc<Credential>, String> {
         sleep_until(not_before).await;
         let renewed = match timeout(RENEWAL_TIMEOUT, fetch(&*self.source, &self.clock)).await {
-            Ok(loaded) => loaded.map_err(|error| no_answer(&error).message.to_string()),
+            Ok(loaded) => loaded.map_err(|error| transport_failure(&error).message.to_string()),
             Err(_) => Err(format!("the credential plugin did not finish within {} s", RENEWAL_TIMEOUT.as_secs())),
         };
         let mut state = self.state();
@@ -141,17 +145,18 @@ impl Credentials {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
 async fn fetch(source: &dyn Source, clock: &Clock) -> Result<Arc<Credential>, StackError> {
     let mut credential = source.load().await?;
-    // Expired on arrival: our clock may be ahead, so use it until the server rejects it.
+    // If the credential has already expired, the local clock may be ahead. Use it until the server rejects it.
     credential.expires.take_if(|at| *at <= clock.wall());
     Ok(Arc::new(credential))
 }
 
+/// When to renew `credential` in the background, if at all.
 fn renew_at(source: &dyn Source, credential: &Credential, clock: &Clock) -> Option<Instant> {
     clock.mono().checked_add(match source.renewal() {
         Renewal::Never { .. } => return None,
@@ -163,7 +168,8 @@ fn renew_at(source: &dyn Source, credential: &Credential, clock: &Clock) -> Opti
     })
 }
 
-/// `None` if the token is empty or holds a control character. Surrounding white space is not part of it.
+/// The `Authorization` value for a bearer token, without surrounding white space. `None` if the token is empty or holds
+/// a control character.
 pub(super) fn bearer(token: &[u8]) -> Option<HeaderValue> {
     let token = Some(token.trim_ascii()).filter(|token| !token.is_empty())?;
     sensitive(&[b"Bearer ", token].concat())

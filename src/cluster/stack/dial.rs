@@ -15,11 +15,12 @@ use tokio_rustls::rustls::ClientConfig;
 use tower::{BoxError, Service, ServiceExt};
 
 use super::credentials::basic;
-use super::{PROBE_AFTER, PROBE_TIMEOUT, StackError, has_sound_port, shown};
-use crate::cluster::failure::no_answer;
+use super::{PROBE_AFTER, PROBE_TIMEOUT, StackError, has_valid_port, redacted_url};
+use crate::cluster::failure::transport_failure;
 
 type Stream = MaybeHttpsStream<TokioIo<TcpStream>>;
 
+/// The connector below TLS. It opens a TCP connection or a proxy tunnel to the API server.
 #[derive(Clone)]
 pub(super) struct Dialer {
     route: Route,
@@ -48,10 +49,10 @@ impl Dialer {
         let route = match proxy {
             None => Route::Direct(tcp),
             // With an unescaped `/` in the password, the credentials are parsed as host and port: do not show them.
-            Some(proxy) if !has_sound_port(proxy) => return Err(StackError::Proxy("with an invalid port".into())),
-            Some(proxy) => Route::through(proxy, tcp, tls).ok_or_else(|| StackError::Proxy(shown(proxy)))?,
+            Some(proxy) if !has_valid_port(proxy) => return Err(StackError::Proxy("with an invalid port".into())),
+            Some(proxy) => Route::through(proxy, tcp, tls).ok_or_else(|| StackError::Proxy(redacted_url(proxy)))?,
         };
-        Ok(Self { route, proxy: proxy.map(shown).unwrap_or_default(), timeout })
+        Ok(Self { route, proxy: proxy.map(redacted_url).unwrap_or_default(), timeout })
     }
 
     async fn dial(self, server: Uri) -> Result<Stream, BoxError> {
@@ -62,7 +63,7 @@ impl Dialer {
             Route::Socks(proxy) => Box::pin(async { Ok(Stream::Http(proxy.oneshot(server).await?)) }),
         };
         let stream = tokio::time::timeout(self.timeout, tunnel).await.unwrap_or_else(|_| Err("timed out".into()));
-        stream.map_err(|error| format!("proxy {}: {}", self.proxy, no_answer(&*error).message).into())
+        stream.map_err(|error| format!("proxy {}: {}", self.proxy, transport_failure(&*error).message).into())
     }
 }
 
@@ -116,7 +117,8 @@ pub(super) fn port_of(url: &Uri) -> u16 {
     })
 }
 
-/// Scheme, host and an explicit port: hyper-util's defaults do not cover every scheme.
+/// Rebuilds a URL from its scheme, host and an explicit port, because hyper-util's default ports do not cover every
+/// scheme.
 fn with_port(url: &Uri) -> Result<Uri, http::uri::InvalidUri> {
     format!("{}://{}:{}", url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default(), port_of(url)).parse()
 }

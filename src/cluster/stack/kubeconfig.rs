@@ -18,7 +18,7 @@ use super::{StackError, certificate, proxy};
 /// Looks up an environment variable.
 pub(super) type Variables<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
-/// Where a command gets its cluster from. The default is kubectl without flags.
+/// How a command selects its cluster. The default behaves like kubectl without flags.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ConfigSource<'a> {
     /// The only file to read. Default: the files in `KUBECONFIG`, else `~/.kube/config`.
@@ -46,6 +46,7 @@ impl ConfigSource<'_> {
         self.load_in(variables, home.or_else(std::env::home_dir), Config::incluster().ok())
     }
 
+    /// Like [`Self::load`], with the environment passed in. `pod` is the in-cluster configuration, if there is one.
     fn load_in(
         mut self,
         variables: Variables<'_>,
@@ -73,7 +74,7 @@ impl ConfigSource<'_> {
         Ok(config)
     }
 
-    /// A user who names a file or one of its entries must never end up with another.
+    /// Whether the user named a file, context, cluster or user. Then there must be no fallback to another cluster.
     fn is_explicit(&self) -> bool {
         self.kubeconfig.is_some() || self.context.or(self.cluster).or(self.user).is_some()
     }
@@ -86,7 +87,7 @@ impl ConfigSource<'_> {
         }
     }
 
-    /// `None` if the default files select no context.
+    /// Merges `files` and selects the context. Returns `None` if the default files select none.
     fn read(&self, files: &[PathBuf]) -> Result<Option<Config>, StackError> {
         let mut merged = Kubeconfig::default();
         for path in files {
@@ -113,7 +114,8 @@ impl ConfigSource<'_> {
         selected.map(Some).map_err(|source| StackError::Kubeconfig { path: names.join(", "), source })
     }
 
-    /// kube's own conversion drops the path of the CA file and applies `HTTPS_PROXY` to every server.
+    /// Builds the configuration for the context `name`. kube's own conversion is not used, because it drops the path of
+    /// the CA file and applies `HTTPS_PROXY` to every server.
     fn select(&self, all: &Kubeconfig, name: Option<&str>) -> Result<Config, BoxError> {
         let contexts = all.contexts.iter().map(|entry| (&entry.name, &entry.context));
         let context: Context = name.map(|name| find("context", name, contexts)).transpose()?.unwrap_or_default();
@@ -180,6 +182,7 @@ fn config_of(mut cluster: Cluster, mut user: AuthInfo) -> Result<Config, BoxErro
     Ok(config)
 }
 
+/// Unsets empty fields, and removes white space from the base64 of the CA.
 fn normalize(cluster: &mut Cluster, user: &mut AuthInfo) {
     if let Some(base64) = &mut cluster.certificate_authority_data {
         base64.retain(|c| !c.is_ascii_whitespace());
@@ -204,6 +207,8 @@ fn unset_empty<const N: usize>(fields: [&mut Option<String>; N]) {
     }
 }
 
+/// The error for a file that cannot be loaded. A parse error is reduced to its line number, because its text may quote
+/// a token.
 fn unreadable(path: &Path, source: KubeconfigError) -> StackError {
     let source: BoxError = match source {
         KubeconfigError::Parse(error) => {
@@ -218,7 +223,7 @@ fn unreadable(path: &Path, source: KubeconfigError) -> StackError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::failure::no_answer;
+    use crate::cluster::failure::transport_failure;
 
     const CLUSTERS: &str = "
 current-context: a
@@ -241,7 +246,7 @@ contexts: [{name: a, context: {cluster: a}}, {name: b, context: {cluster: b}}]";
             _ => None,
         };
         let pod = Config::new(Uri::from_static("https://pod.test"));
-        source.load_in(&variables, None, Some(pod)).map_err(|error| no_answer(&error).message.to_string())
+        source.load_in(&variables, None, Some(pod)).map_err(|error| transport_failure(&error).message.to_string())
     }
 
     fn context(name: &str) -> ConfigSource<'_> {

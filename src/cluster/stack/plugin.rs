@@ -33,7 +33,7 @@ struct Status {
     expiration_timestamp: Option<WallTime>,
 }
 
-/// Dropping the future kills the plugin.
+/// Runs the plugin and returns its credential. Dropping the future kills the plugin.
 pub(super) async fn run(exec: &ExecConfig) -> Result<Credential, BoxError> {
     let program = exec.command.as_deref().ok_or("exec.command is not set")?;
     let credential = output(program, exec).await.and_then(|output| parse(&output, exec));

@@ -1,6 +1,8 @@
-//! Which proxy the environment selects for a server, by the rules of Go's HTTP client.
+//! Selects the proxy for the API server from `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, by the rules of Go's HTTP
+//! client.
 //!
-//! hyper-util's matcher follows curl, which differs on ports, leading dots, loopback addresses and `ALL_PROXY`.
+//! hyper-util's matcher is not used, because it follows curl, which differs on ports, leading dots, loopback addresses
+//! and `ALL_PROXY`.
 
 use std::net::IpAddr;
 
@@ -34,6 +36,8 @@ fn is_exempt(server: &Uri, no_proxy: &str) -> bool {
         || no_proxy.to_ascii_lowercase().split(',').any(|entry| matches(entry.trim(), &host, port_of(server)))
 }
 
+/// Whether one entry of `NO_PROXY` matches. It may be `*`, a CIDR, an IP address or a domain, the last two with an
+/// optional port.
 fn matches(entry: &str, host: &str, port: u16) -> bool {
     if let Ok(network) = entry.parse::<IpNet>() {
         return ip_of(host).is_some_and(|ip| network.contains(&ip));

@@ -3,7 +3,7 @@
 //! Resending happens inside the caller's future, so the caller's deadline covers it, including the end of leadership.
 
 use std::error::Error;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,8 +24,9 @@ use super::certificate::Identity;
 use super::credentials::{Credential, Credentials};
 use super::dial::Dialer;
 use super::{CONNECTION_WINDOW, PROBE_AFTER, PROBE_TIMEOUT, STREAM_WINDOW};
+use crate::util::lock::Mutex;
 
-/// The delay before each resend. In a burst, one request can meet several GOAWAY frames in a row.
+/// The delay before each resend. In a burst, one request can be hit by several GOAWAY frames in a row.
 const RESEND_DELAYS_MS: [u64; 12] = [0, 0, 0, 1, 2, 4, 8, 16, 32, 64, 128, 256];
 
 type Pool = legacy::Client<HttpsConnector<Dialer>, Body>;
@@ -46,6 +47,7 @@ impl Transport {
         Self { credentials, dialer, tls, names, pool: Mutex::default() }
     }
 
+    /// Sends `request`. After a 401 it is sent once more if a different credential is available.
     pub(super) async fn send(self: Arc<Self>, request: Request<Body>) -> Result<Response<ResponseBody>, BoxError> {
         let (head, body) = request.into_parts();
         let request = Request::from_parts(head, body.collect_bytes().await?);
@@ -61,6 +63,7 @@ impl Transport {
         Ok(response.map(Either::Left))
     }
 
+    /// Sends `request` with `credential`, and resends it while the server provably has not processed it.
     async fn deliver(&self, request: &Request<Bytes>, credential: &Credential) -> Result<Response<Incoming>, BoxError> {
         let pool = self.pool(credential);
         let mut delays_ms = RESEND_DELAYS_MS.into_iter();
@@ -79,9 +82,10 @@ impl Transport {
         }
     }
 
-    /// A new client certificate needs new connections. Requests and watches in flight finish on the old ones.
+    /// The connection pool for `credential`. A new client certificate needs a new pool; requests and watches in flight
+    /// finish on the old one.
     fn pool(&self, credential: &Credential) -> Arc<Pool> {
-        let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pool = self.pool.lock();
         pool.take_if(|(identity, _)| *identity != credential.identity);
         pool.get_or_insert_with(|| (credential.identity.clone(), Arc::new(self.new_pool(credential)))).1.clone()
     }
@@ -118,7 +122,8 @@ fn is_unprocessed(error: &legacy::Error, request: &Request<Bytes>) -> bool {
     })
 }
 
-/// A 401 response with the reason why there is no better credential. An error would leave the outcome unknown.
+/// Builds a 401 response that explains why the credential could not be renewed. Returning an error instead would make
+/// the caller think that the request may have been applied.
 fn unauthorized(cause: &str) -> Response<ResponseBody> {
     let status = json!({"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 401,
         "reason": "Unauthorized", "message": cause});

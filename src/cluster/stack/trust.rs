@@ -1,9 +1,10 @@
 //! Verifies the API server's certificate against the configured certificate authority.
 //!
-//! A CA file is read at each handshake, so a rotation needs no restart. While it is unusable, its last content applies.
+//! A CA file is read at each handshake, so rotating the CA needs no restart. If the file is unreadable or invalid, its
+//! last valid content is used.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use http::uri::Scheme;
 use kube::Config;
@@ -17,6 +18,7 @@ use tower::BoxError;
 
 use super::certificate;
 use crate::file::read_regular;
+use crate::util::lock::Mutex;
 
 /// TLS settings without a client certificate.
 pub(super) fn tls_config(config: &Config) -> Result<ClientConfig, BoxError> {
@@ -69,13 +71,13 @@ struct Verifier {
 
 impl Verifier {
     fn roots(&self) -> Arc<Roots> {
-        self.roots.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.roots.lock().clone()
     }
 
     fn reload(&self) {
         let Some(file) = &self.file else { return };
         match Roots::read(file) {
-            Ok(roots) => *self.roots.lock().unwrap_or_else(PoisonError::into_inner) = roots,
+            Ok(roots) => *self.roots.lock() = roots,
             Err(error) => tracing::warn!(?file, %error, "cannot reload the CA file; using its previous content"),
         }
     }

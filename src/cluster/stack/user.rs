@@ -16,10 +16,12 @@ use super::credentials::{Credential, Renewal, Source, basic, bearer};
 use super::{StackError, plugin};
 use crate::file::read_regular;
 
-/// The kubelet replaces a token file several minutes before the token expires.
+/// How often token and certificate files are read again. The kubelet replaces a token file several minutes before the
+/// token expires.
 const REREAD_FILES: Duration = Duration::from_secs(60);
 
-/// Refreshing can invalidate the refresh token that kubectl has stored, and we never write a kubeconfig.
+/// The explanation of a 401 with the `oidc` auth provider. Its token is not refreshed, because that can invalidate the
+/// refresh token that kubectl has stored, and this program never writes a kubeconfig.
 const OIDC: &str = "the id-token of auth-provider oidc is expired or invalid, and this program does not refresh it: \
                     run a kubectl command and restart, or use an exec plugin such as kubelogin";
 
@@ -48,7 +50,7 @@ impl Source for AuthInfo {
     }
 }
 
-/// A token or password overrides the plugin.
+/// The user's exec plugin, unless a token or a password overrides it.
 fn active_plugin(user: &AuthInfo) -> Option<&ExecConfig> {
     let has_token = user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some();
     user.exec.as_ref().filter(|_| !has_token && user.password.is_none())
@@ -82,6 +84,7 @@ fn identity(user: &AuthInfo) -> Result<Option<Identity>, BoxError> {
     }
 }
 
+/// Reads a PEM field from its inline base64 form or, without that, from its file.
 fn pem(field: &str, base64: Option<&str>, path: Option<&str>) -> Result<Option<Vec<u8>>, String> {
     let decode = |text: &str| {
         let text: String = text.split_ascii_whitespace().collect();

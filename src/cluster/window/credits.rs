@@ -1,4 +1,9 @@
-//! Credits: permits for concurrent writes that timely responses have earned.
+//! The credits of the write window. A timely response earns a credit, which allows one more concurrent write until it
+//! expires.
+//!
+//! A *flow*, which is one kind of write in one namespace, has its own [`Credits`]. A flow that has no request in flight
+//! can also use the [`SharedCredits`] of its kind of write. Those are earned by *first requests*: the requests of flows
+//! that have had no response yet.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -6,14 +11,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The first responses that earn one shared credit.
+/// How many responses to first requests earn one shared credit.
 const RESPONSES_PER_CREDIT: usize = 8;
 /// A first request has fallen behind once it has taken this many times as long as any recent one.
 const BEHIND_FACTOR: u32 = 3;
 
+/// A set of credits, each with its own expiry.
 #[derive(Default)]
 pub(super) struct Credits {
     expiries: BinaryHeap<Reverse<Instant>>,
+    /// The number of requests in flight that were charged to these credits.
     pub(super) used: usize,
 }
 
@@ -26,6 +33,7 @@ impl Credits {
         self.expiries.clear();
     }
 
+    /// Removes the expired credits, and returns whether one of the others is unused.
     pub(super) fn has_spare(&mut self, now: Instant) -> bool {
         while self.expiries.peek().is_some_and(|Reverse(expiry)| *expiry <= now) {
             self.expiries.pop();
@@ -39,20 +47,20 @@ impl Credits {
     }
 }
 
-/// When the request was sent, and its ticket.
+/// Identifies a first request by the time when it was sent and a sequence number.
 pub(super) type FirstRequest = (Instant, u64);
 
 /// The credits of one kind of write, for flows that have none of their own.
 #[derive(Default)]
 pub(super) struct SharedCredits {
     pub(super) earned: Credits,
-    /// The requests in flight of flows that have had no response.
+    /// The first requests in flight, oldest first.
     in_flight: BTreeSet<FirstRequest>,
     /// The requests sent before this time have fallen behind.
     behind_before: Option<Instant>,
-    /// The latencies of the last first responses that had not fallen behind.
+    /// The latencies of the most recent first requests that had not fallen behind.
     latencies: [Duration; RESPONSES_PER_CREDIT],
-    /// The first responses towards the next credit.
+    /// The responses counted towards the next credit.
     responses: usize,
 }
 
@@ -62,7 +70,7 @@ impl SharedCredits {
         (now, ticket)
     }
 
-    /// Returns whether the request had fallen behind.
+    /// Removes a finished or cancelled request, and returns whether it had fallen behind.
     pub(super) fn on_returned(&mut self, request: FirstRequest) -> bool {
         self.in_flight.remove(&request);
         self.is_behind(&request)
@@ -72,7 +80,8 @@ impl SharedCredits {
         Some(*sent) < self.behind_before
     }
 
-    /// A first request that falls behind shows that some namespaces have a slower webhook.
+    /// Counts a timely response towards the next credit. If another first request has fallen behind, some namespaces
+    /// have a slower webhook, and all shared credits are cancelled instead.
     pub(super) fn on_first_response(&mut self, latency: Duration, now: Instant, expiry: Instant) {
         self.latencies.rotate_left(1);
         self.latencies[0] = latency;

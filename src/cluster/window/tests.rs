@@ -1,3 +1,8 @@
+//! Tests of the write window, which send bursts of writes to simulated admission webhooks in paused time.
+//!
+//! A serial webhook handles one request at a time. The window must keep its latency below the webhook timeout without
+//! slowing down writes to fast webhooks.
+
 use futures::future::join_all;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
@@ -8,7 +13,7 @@ const JOBS: WriteKind = WriteKind::CreateJob(Flavor::Kubernetes);
 const PODS: WriteKind = WriteKind::CreatePod;
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Handles `workers` requests at a time, in order of arrival.
+/// A simulated webhook that handles `workers` requests at a time, in order of arrival. A request takes `each`.
 struct Webhook {
     workers: Semaphore,
     each: Duration,

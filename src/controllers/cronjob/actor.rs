@@ -1,4 +1,5 @@
-//! The actor of one CronJob: collects the inputs of a reconcile, sends its requests and reports its result.
+//! The actor of one CronJob: it collects the inputs of a reconcile, sends the reconcile's requests and reports the
+//! result.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -7,49 +8,53 @@ use std::sync::atomic::Ordering;
 use chrono::TimeDelta;
 
 use super::checks::breach_of;
-use super::coordination::Turn;
+use super::coordination::TableCoordinator;
 use super::failover::FailoverState;
 use super::monitoring::Reported;
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;
 use crate::controllers::CronJobScope;
-use crate::controllers::term::Renewable;
+use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, WallTime};
-use crate::monitor::{Monitor, Summary};
-use crate::plan::{Agenda, CronJobObject, Plan};
+use crate::monitor::{Monitor, MonitorSummary};
+use crate::plan::{CronJobObject, PendingRuns, Plan};
 use crate::reconcile::{
-    self, Context, Edit, JobCache, Memory, Outcome, Progress, Protection, Reconcile, Report, Request, Response,
-    Validity, WAKE_DELAY,
+    self, Context, CronJobValidity, Edit, JobCache, Memory, Outcome, Protection, Reconcile, ReconcileProgress,
+    ReconcileReport, ReconcileRequest, ReconcileResponse, WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
 
-/// All CronJobs of one API during one term of leadership.
+/// The reconciler for all CronJobs of one API (Kubernetes' or Volcano's) during one leadership term.
 pub(super) struct CronJobs {
     pub(super) shared: Arc<Shared>,
     pub(super) failover: FailoverState,
 }
 
+/// A message to the actor of a CronJob.
 pub(super) enum Message {
     /// The CronJob or one of its Jobs changed.
     Changed(Wake),
+    /// The schedule or the time zone was edited.
     Edited(Box<Edit>),
-    /// The mailbox of the previous term.
+    /// The last edit that the actor's mailbox held in the previous term.
     Inherited(Option<Arc<Edit>>),
 }
 
+/// The state that the actor of one CronJob keeps between reconciles.
 #[derive(Default)]
 pub(super) struct Actor {
     memory: Memory,
-    /// The reason under which `cron_invalid` counts this CronJob.
+    /// The reason under which the `cron_invalid` metric counts this CronJob.
     invalid: Option<InvalidReason>,
-    /// Whether `cron_crowded` counts it.
+    /// Whether the `cron_crowded` metric counts this CronJob, for having too many active Jobs.
     crowded: bool,
     reported: Reported,
 }
 
 impl Actor {
+    /// Updates this CronJob's contribution to the `cron_invalid` and `cron_crowded` gauges.
     fn recount(&mut self, metrics: &CronMetrics, invalid: Option<InvalidReason>, crowded: bool) {
         metrics.validity_changed(std::mem::replace(&mut self.invalid, invalid), invalid);
         metrics.crowding_changed(std::mem::replace(&mut self.crowded, crowded), crowded);
@@ -57,6 +62,7 @@ impl Actor {
 }
 
 impl CronJobs {
+    /// Collects everything that a reconcile needs besides the CronJob and its Jobs.
     async fn context(&self, cronjob: &CronJobObject, edit: Option<Arc<Edit>>, cache_is_current: bool) -> Context {
         let Shared { options, permissions, settings, .. } = &*self.shared;
         let selector = options.selector();
@@ -76,7 +82,7 @@ impl CronJobs {
         Context {
             edit,
             calendar,
-            coordinator: Turn::begin(&self.shared, cronjob),
+            coordinator: TableCoordinator::begin(&self.shared, cronjob),
             failover,
             selector,
             unknown_receivers: self.shared.unknown_receivers(cronjob),
@@ -89,13 +95,14 @@ impl CronJobs {
         }
     }
 
-    /// Lets `reconcile` decide, the monitor assess, `reconcile` write, and the monitor notify.
+    /// Runs `reconcile` to its end and sends its requests. The monitor assesses the CronJob's health between the
+    /// decision and the writes, and its notifications are then passed to the notifier.
     async fn drive(
         &self,
         reconcile: &mut Reconcile<'_>,
         monitor: &mut Monitor<'_>,
         notified: &mut Option<NonZeroU32>,
-        step: &StepContext,
+        engine: &StepContext,
     ) {
         let shared = &self.shared;
         let (mut started, mut response) = (reconcile.started(), None);
@@ -104,41 +111,46 @@ impl CronJobs {
             let progress = reconcile.advance(response.take());
             self.report_progress(reconcile, monitor);
             match &progress {
-                Progress::Decided => {
+                ReconcileProgress::Decided => {
                     let effects = monitor.assess(&mut reconcile.history_handle());
                     shared.apply(reconcile.base(), effects);
                 }
-                Progress::Request(request) => {
-                    // The write may leave notifications out of a full history.
-                    if matches!(request, Request::PatchStatus { .. } | Request::PatchHistory { .. }) {
+                ReconcileProgress::Request(request) => {
+                    // Notify first, because a write drops unsent notifications if the history annotation is full.
+                    if matches!(request, ReconcileRequest::PatchStatus { .. } | ReconcileRequest::PatchHistory { .. }) {
                         shared.notify(monitor, &reconcile.history_handle(), notified);
                     }
-                    self.check(request, reconcile, step.now, started);
+                    self.check(request, reconcile, engine.now, started);
                     let priority = reconcile.priority();
                     if priority.run.is_none() {
-                        step.give_way();
+                        // No run waits for this request, so another reconcile may take the worker.
+                        engine.give_way();
                     }
                     let received = response.insert(match priority.expiry {
                         None => shared.calls.perform(&priority, request).await,
-                        // Boxed, so that the other reconciles do not carry a timer.
+                        // Boxed, so that the timer does not enlarge the future of every reconcile.
                         Some(expiry) => {
                             Box::pin(shared.perform_until(expiry, reconcile.cached(), &priority, request)).await
                         }
                     });
                     match (request, &*received) {
-                        (Request::CreateJob(new), Response::Job(Ok(job))) => self.on_created(reconcile, new, job),
-                        (_, Response::CronJob(Ok(live))) => started = started.max(live.status.last_schedule_time),
+                        (ReconcileRequest::CreateJob(new), ReconcileResponse::Job(Ok(job))) => {
+                            self.on_created(reconcile, new, job)
+                        }
+                        (_, ReconcileResponse::CronJob(Ok(live))) => {
+                            started = started.max(live.status.last_schedule_time)
+                        }
                         _ => {}
                     }
                 }
-                Progress::Done => return shared.notify(monitor, &reconcile.history_handle(), notified),
+                ReconcileProgress::Done => return shared.notify(monitor, &reconcile.history_handle(), notified),
             }
         }
     }
 
     fn report_progress(&self, reconcile: &mut Reconcile<'_>, monitor: &mut Monitor<'_>) {
         let events = reconcile.take_events();
-        let effects = monitor.follow(&mut reconcile.history_handle());
+        let effects = monitor.handle_notices(&mut reconcile.history_handle());
         self.shared.apply(reconcile.base(), effects);
         self.shared.reporter.report_events(reconcile.base(), &events);
     }
@@ -154,7 +166,8 @@ impl CronJobs {
         }
     }
 
-    fn check(&self, request: &Request, reconcile: &Reconcile<'_>, now: WallTime, started: Option<WallTime>) {
+    /// Reports a request that violates an invariant of `checks`. The request is sent regardless.
+    fn check(&self, request: &ReconcileRequest, reconcile: &Reconcile<'_>, now: WallTime, started: Option<WallTime>) {
         let Some(call) = request.clone().into_call() else { return };
         let (base, newest) = (reconcile.base(), reconcile.started().max(reconcile.pending_run()));
         // A Job that has exceeded `max-duration` may be deleted unfinished.
@@ -167,12 +180,19 @@ impl CronJobs {
         }
     }
 
-    fn conclude(&self, cronjob: &CronJobObject, actor: &mut Actor, report: Report, summary: Summary) -> Next {
+    /// Reports the result of a reconcile, and decides when to requeue the CronJob.
+    fn conclude(
+        &self,
+        cronjob: &CronJobObject,
+        actor: &mut Actor,
+        report: ReconcileReport,
+        summary: MonitorSummary,
+    ) -> Next {
         let reporter = &self.shared.reporter;
         let invalid = match report.validity {
-            Validity::Unknown => actor.invalid,
-            Validity::Valid | Validity::NeverDue => None,
-            Validity::Invalid(reason) => Some(reason),
+            CronJobValidity::Unknown => actor.invalid,
+            CronJobValidity::Valid | CronJobValidity::NeverDue => None,
+            CronJobValidity::Invalid(reason) => Some(reason),
         };
         actor.recount(reporter.metrics(), invalid, cronjob.status.active.len() > CROWD);
         reporter.report(cronjob, &report.outcome);
@@ -183,19 +203,19 @@ impl CronJobs {
         next_of(&report.outcome, requeue_at, summary.assess_at)
     }
 
-    /// An estimate for timers, without a reconcile.
-    fn timetable(&self, key: &ObjectKey, edit: Option<&Edit>, now: WallTime) -> Option<Agenda> {
+    /// Estimates the pending runs from the cached CronJob alone, to set a timer without reconciling.
+    fn pending_runs(&self, key: &ObjectKey, edit: Option<&Edit>, now: WallTime) -> Option<PendingRuns> {
         let plan = Plan::of(self.shared.cronjobs.get(key)?, None, self.shared.settings.local_zone, now);
-        Some(plan.running()?.closed(edit.map(|edit| edit.at).filter(|at| *at <= now)))
+        Some(plan.pending_runs_unless_held()?.closed(edit.map(|edit| edit.at).filter(|at| *at <= now)))
     }
 }
 
-impl Renewable for CronJobs {
-    fn renewed(&self) -> Self {
+impl TermReconciler for CronJobs {
+    fn for_next_term(&self) -> Self {
         Self { shared: self.shared.clone(), failover: FailoverState::default() }
     }
 
-    /// Edits are facts about the objects and stay known.
+    /// The recorded edits of schedules are carried over, because they do not depend on which replica leads.
     fn refill(&self, last: &Supervisor<Self>, next: &Supervisor<Self>) {
         self.shared.reporter.reset_gauges();
         for cronjob in self.shared.cronjobs.list() {
@@ -204,7 +224,7 @@ impl Renewable for CronJobs {
         }
     }
 
-    fn on_take_over(&self) {
+    fn on_failover(&self) {
         self.failover.begin(&self.shared);
         self.shared.note_failover();
     }
@@ -241,7 +261,7 @@ impl Reconciler for CronJobs {
     }
 
     fn due(&self, key: &ObjectKey, edit: &Self::Mail, now: WallTime) -> Option<WallTime> {
-        self.timetable(key, edit.as_deref(), now)?.first_due()?.checked_add_signed(WAKE_DELAY)
+        self.pending_runs(key, edit.as_deref(), now)?.first_due()?.checked_add_signed(WAKE_DELAY)
     }
 
     fn new_state(&self, _key: &ObjectKey) -> Actor {
@@ -252,48 +272,52 @@ impl Reconciler for CronJobs {
         actor.recount(self.shared.reporter.metrics(), None, false);
     }
 
-    async fn step(&self, key: &ObjectKey, actor: &mut Actor, edit: Self::Mail, step: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, actor: &mut Actor, edit: Self::Mail, engine: &StepContext) -> Next {
         let shared = &*self.shared;
-        // Checked before the CronJob is read, so that it holds for that copy.
+        // Checked before the CronJob is read from the cache, so that the result holds for that copy.
         let cache_is_current = self.failover.cache_is_current(shared);
         let Some(cronjob) = shared.cronjobs.get(key) else {
             actor.recount(shared.reporter.metrics(), None, false);
             shared.reporter.set_health(key, None);
             shared.resolve(key);
+            // The heartbeat's probe is the only key with an empty name.
             shared.probed.fetch_or(key.name.is_empty(), Ordering::Relaxed);
             return Next::gone();
         };
         if !shared.jobs.store.has_synced() {
-            // The API server no longer serves Jobs, so the active ones are unknown. A granted slot goes to the next waiter.
-            drop(Turn::begin(&self.shared, &cronjob));
-            let next = self.timetable(key, edit.as_deref(), step.now).and_then(|timetable| timetable.next_due());
+            // The API server no longer serves Jobs, so the active ones are unknown. Dropping a coordinator passes a
+            // pool slot that was granted to this CronJob on to the next waiter.
+            drop(TableCoordinator::begin(&self.shared, &cronjob));
+            let next =
+                self.pending_runs(key, edit.as_deref(), engine.now).and_then(|pending_runs| pending_runs.next_due());
             return Next::failed(Retry::Backoff, next.and_then(|next| next.checked_add_signed(WAKE_DELAY)));
         }
         if shared.settings.flavor == Flavor::Volcano {
-            let first_due = || self.timetable(key, edit.as_deref(), step.now)?.first_due();
-            shared.request_admissions(&cronjob, || first_due().is_some_and(|at| at <= step.now), step.now);
+            let first_due = || self.pending_runs(key, edit.as_deref(), engine.now)?.first_due();
+            shared.request_admissions(&cronjob, || first_due().is_some_and(|at| at <= engine.now), engine.now);
         }
         let context = self.context(&cronjob, edit, cache_is_current).await;
         let mut reconcile =
-            Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, step.now);
+            Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, engine.now);
         let mut monitor = Monitor::begin(shared, &mut actor.reported.monitor, reconcile.base());
-        shared.apply(&cronjob, monitor.request_logs(&cronjob, step.now));
-        self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, step).await;
+        shared.apply(&cronjob, monitor.request_logs(&cronjob, engine.now));
+        self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, engine).await;
         let report = reconcile.finish();
         let summary = shared.export(&monitor, &mut reconcile.history_handle());
         self.conclude(&cronjob, actor, report, summary)
     }
 }
 
-/// The timer for the next scheduled time is always set. An error that only an edit can fix resets the key's backoff.
+/// Translates the outcome into a requeue. The timer for the next scheduled time is always set. An error that only an
+/// edit of the CronJob can fix counts as success, which resets the key's backoff.
 fn next_of(outcome: &Outcome, requeue_at: Option<WallTime>, assess_at: Option<WallTime>) -> Next {
     let due = outcome.next_due.and_then(|due| due.checked_add_signed(WAKE_DELAY));
     match outcome.error.as_ref().map(|error| (error.retry, error.retry_after)) {
         None | Some((reconcile::Retry::NextEdit, _)) => Next::done(due.into_iter().chain(requeue_at).min()),
         Some((reconcile::Retry::NextDue, _)) => Next::failed(Retry::AtNextDue, due),
         Some((reconcile::Retry::Conflict, _)) => Next::failed(Retry::Conflict, due),
-        Some((reconcile::Retry::Backoff, asked)) => {
-            Next::failed(Retry::after_or_backoff(asked), due.into_iter().chain(assess_at).min())
+        Some((reconcile::Retry::Backoff, retry_after)) => {
+            Next::failed(Retry::after_or_backoff(retry_after), due.into_iter().chain(assess_at).min())
         }
     }
 }
@@ -304,25 +328,25 @@ mod tests {
     use crate::reconcile::StepError;
 
     #[test]
-    fn a_step_is_small_since_a_herd_has_thousands_that_wait() {
+    fn the_reconcile_future_stays_small_because_thousands_can_be_in_flight() {
         fn size<A, F: Future>(_: impl FnOnce(A) -> F) -> usize {
             size_of::<F>()
         }
         type Arguments = (&'static CronJobs, &'static ObjectKey, &'static mut Actor, &'static StepContext);
-        let step = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
-        assert!(step <= 1312, "{step} bytes");
+        let bytes = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
+        assert!(bytes <= 1312, "{bytes} bytes");
     }
 
     #[test]
-    fn what_is_left_over_is_tried_again_also_where_only_an_edit_mends_the_rest() {
-        let again = Some(WallTime::UNIX_EPOCH);
-        let after = |retry: Option<reconcile::Retry>, rest| {
+    fn a_requested_requeue_is_kept_after_an_error_that_only_an_edit_can_fix() {
+        let requeue_at = Some(WallTime::UNIX_EPOCH);
+        let after = |retry: Option<reconcile::Retry>, requeue_at| {
             let error = retry.map(|retry| StepError { text: "".into(), retry, retry_after: None });
-            next_of(&Outcome { error, ..Outcome::default() }, rest, None)
+            next_of(&Outcome { error, ..Outcome::default() }, requeue_at, None)
         };
         assert_eq!(after(Some(reconcile::Retry::NextEdit), None), Next::done(None));
-        assert_eq!(after(Some(reconcile::Retry::NextEdit), again), Next::done(again));
-        assert_eq!(after(None, again), Next::done(again));
-        assert_eq!(after(Some(reconcile::Retry::Backoff), again), Next::failed(Retry::Backoff, None));
+        assert_eq!(after(Some(reconcile::Retry::NextEdit), requeue_at), Next::done(requeue_at));
+        assert_eq!(after(None, requeue_at), Next::done(requeue_at));
+        assert_eq!(after(Some(reconcile::Retry::Backoff), requeue_at), Next::failed(Retry::Backoff, None));
     }
 }

@@ -1,22 +1,23 @@
-//! Sends the requests of a reconcile and decodes the responses.
+//! Sends the API requests of a CronJob reconcile and decodes the responses.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::ManagedBy;
 use crate::api::{
-    Resource, decode_cronjob_object, decode_job, decode_job_object, delete_body, finalizer_patch, history_patch,
+    ResourceKind, decode_cronjob_object, decode_job, decode_job_object, delete_body, finalizer_patch, history_patch,
     new_job_body, status_and_history_patch, wire,
 };
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, Lane, Objects, Patch, Received, due};
-use crate::model::{ApiFailure, Event, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL};
+use crate::model::{ApiFailure, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, StoredEvent};
 use crate::plan::CronJobObject;
-use crate::reconcile::{Priority, Request, Response};
+use crate::reconcile::{Priority, ReconcileRequest, ReconcileResponse};
 
-/// The shortest wait in the client's queue, in real time. The sandbox's clock can run much faster.
+/// A request is never given up sooner than this. It is in real time, because the sandbox's clock can run much faster.
 pub(super) const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
+/// The API client of one CronJob controller.
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
@@ -36,51 +37,59 @@ impl Calls {
     }
 
     pub(super) fn cronjobs(&self, lane: Lane) -> Objects<'_> {
-        self.api.objects(Resource::CronJobs(self.flavor), lane)
+        self.api.objects(ResourceKind::CronJobs(self.flavor), lane)
     }
 
     fn jobs(&self, lane: Lane) -> Objects<'_> {
-        self.api.objects(Resource::Jobs(self.flavor), lane)
+        self.api.objects(ResourceKind::Jobs(self.flavor), lane)
     }
 
-    /// `lane` is that of a request that no run waits for.
-    fn queued(&self, resource: fn(Flavor) -> Resource, lane: Lane, priority: &Priority) -> Objects<'_> {
+    /// A client that queues its request according to `priority`. A request that a run waits for goes into the lane of
+    /// Job creations, and others go into `lane`.
+    fn queued(&self, resource: fn(Flavor) -> ResourceKind, lane: Lane, priority: &Priority) -> Objects<'_> {
         let (lane, due) = match priority.run {
             Some(run) => (Lane::Create, Some(run)),
             None if priority.relieves_built_in => (Lane::Create, Some(due::CRONJOB_STATUS)),
             None if priority.needed_at.is_some() => (lane, Some(due::CRONJOB_STATUS)),
             None => (lane, None),
         };
-        let patience = priority.give_up_at.map(|at| self.clock.until(at).max(SHORTEST_WAIT));
-        self.api.objects(resource(self.flavor), lane).due(due).needed_at(priority.needed_at).giving_up_after(patience)
+        let max_wait = priority.give_up_at.map(|at| self.clock.until(at).max(SHORTEST_WAIT));
+        self.api.objects(resource(self.flavor), lane).due(due).needed_at(priority.needed_at).giving_up_after(max_wait)
     }
 
-    pub(in crate::controllers) async fn perform(&self, priority: &Priority, request: &Request) -> Response {
-        use Resource::{CronJobs, Jobs};
+    pub(in crate::controllers) async fn perform(
+        &self,
+        priority: &Priority,
+        request: &ReconcileRequest,
+    ) -> ReconcileResponse {
+        use ResourceKind::{CronJobs, Jobs};
         match request {
-            Request::GetCronJob { key } => {
-                Response::CronJob(cronjob(self.queued(CronJobs, Lane::Read, priority).get(key).await))
+            ReconcileRequest::GetCronJob { key } => {
+                ReconcileResponse::CronJob(cronjob(self.queued(CronJobs, Lane::Read, priority).get(key).await))
             }
-            Request::GetJob { key } => Response::Job(self.job(self.queued(Jobs, Lane::Read, priority).get(key).await)),
-            Request::CreateJob(new) => {
+            ReconcileRequest::GetJob { key } => {
+                ReconcileResponse::Job(self.job(self.queued(Jobs, Lane::Read, priority).get(key).await))
+            }
+            ReconcileRequest::CreateJob(new) => {
                 let body = move || Ok(new_job_body(self.flavor, new, self.managed_by.of(new)));
                 let created = self.queued(Jobs, Lane::Create, priority).create(&new.cronjob.key.namespace, body).await;
-                Response::Job(self.job(created).and_then(|job| created_for(new, job)))
+                ReconcileResponse::Job(self.job(created).and_then(|job| created_for(new, job)))
             }
-            Request::DeleteJob { key, uid, foreground } => {
+            ReconcileRequest::DeleteJob { key, uid, foreground } => {
                 let propagation = move || if *foreground { Some("Foreground") } else { wire(self.flavor).propagation };
                 let body = move || delete_body(uid.as_str(), propagation());
-                Response::Deleted(self.queued(Jobs, Lane::Delete, priority).delete(key, body).await)
+                ReconcileResponse::Deleted(self.queued(Jobs, Lane::Delete, priority).delete(key, body).await)
             }
-            Request::PatchStatus { base, status, history } => {
+            ReconcileRequest::PatchStatus { base, status, history } => {
                 let body = move || status_and_history_patch(base, status, history.as_deref());
                 let patched = self.queued(CronJobs, Lane::Status, priority).patch(&base.key, Patch::Status, body).await;
-                Response::CronJob(cronjob(patched))
+                ReconcileResponse::CronJob(cronjob(patched))
             }
-            Request::PatchHistory { base, history } => {
+            ReconcileRequest::PatchHistory { base, history } => {
+                // The status subresource of a built-in kind accepts changes to annotations. That of a CRD does not.
                 let patch = if self.flavor == Flavor::Kubernetes { Patch::Status } else { Patch::Merge };
                 let body = move || history_patch(base, history);
-                Response::CronJob(cronjob(
+                ReconcileResponse::CronJob(cronjob(
                     self.queued(CronJobs, Lane::Delete, priority).patch(&base.key, patch, body).await,
                 ))
             }
@@ -95,10 +104,11 @@ impl Calls {
         self.jobs(Lane::Read).get(key).await?.decode(|text| decode_job_object(self.flavor, text))
     }
 
-    /// Makes the garbage collector delete the Pods of a Job that a finalizer keeps.
+    /// Deletes the Job with foreground propagation, so that the garbage collector deletes its Pods although a finalizer
+    /// keeps the Job itself.
     pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
         let jobs =
-            self.queued(Resource::Jobs, Lane::Delete, &Priority { run: job.scheduled_time, ..Priority::default() });
+            self.queued(ResourceKind::Jobs, Lane::Delete, &Priority { run: job.scheduled_time, ..Priority::default() });
         match jobs.delete(&job.key, || delete_body(job.uid.as_str(), Some("Foreground"))).await {
             Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
             _ => Ok(()),
@@ -106,12 +116,12 @@ impl Calls {
     }
 
     pub(super) async fn remove_finalizer(&self, job: &JobObject) -> Result<(), ApiFailure> {
-        // The Pods of a replaced Job keep running until the Job is gone.
+        // The Pods of a replaced Job keep running until the Job is gone, so that patch is as urgent as a creation.
         let lane = if job.finish.is_none() { Lane::Create } else { Lane::Delete };
         self.jobs(lane).due(job.scheduled_time).patch(&job.key, Patch::Json, || finalizer_patch(job)).await.map(drop)
     }
 
-    /// The readable Jobs of all pools.
+    /// Lists the Jobs that have the pool label, skipping those that cannot be decoded.
     pub(super) async fn list_pool_jobs(&self, namespace: Option<&str>) -> Result<Vec<JobObject>, ApiFailure> {
         let mut jobs = Vec::new();
         let visit = |text: &str| {
@@ -122,14 +132,14 @@ impl Calls {
         Ok(jobs)
     }
 
-    pub(super) async fn list_pod_group_events(&self, job: &Job) -> Result<Vec<Event>, ApiFailure> {
+    pub(super) async fn list_pod_group_events(&self, job: &Job) -> Result<Vec<StoredEvent>, ApiFailure> {
         let mut events = Vec::new();
         let visit = |text: &str| {
-            events.extend(Event::decode(text));
+            events.extend(StoredEvent::decode(text));
             Ok(())
         };
-        let objects = self.api.objects(Resource::Events, Lane::Read);
-        objects.list(Some(&job.key.namespace), &Event::about_pod_group_of(job), visit).await?;
+        let objects = self.api.objects(ResourceKind::Events, Lane::Read);
+        objects.list(Some(&job.key.namespace), &StoredEvent::about_pod_group_of(job), visit).await?;
         Ok(events)
     }
 
@@ -142,7 +152,8 @@ fn cronjob(received: Result<Received, ApiFailure>) -> Result<Arc<CronJobObject>,
     received?.decode(decode_cronjob_object).map(Arc::new)
 }
 
-/// If a webhook has renamed the Job of a scheduled run, its owner and its scheduled time identify it.
+/// Checks that the response to a create request is the Job that was requested. If a webhook has renamed the Job of a
+/// scheduled run, its owner and its scheduled time identify it.
 fn created_for(new: &NewJob, job: Arc<Job>) -> Result<Arc<Job>, ApiFailure> {
     let is_owned = job.controller.as_ref().is_some_and(|owner| owner.uid == new.cronjob.uid);
     let is_run = *job.key.name == *new.name || is_owned && job.scheduled_time == Some(new.at);

@@ -1,8 +1,11 @@
-//! What holds of every request of a step, whatever led to it: looked at once more right before it is sent. A breach is a mistake of
-//! ours; it is counted and logged, and an alert may stand on the count. Nothing is held back and nothing panics: the decision
-//! may be right all the same, and a run that does not start is the greater harm.
+//! Invariants that every request of a CronJob reconcile must satisfy, checked just before the request is sent.
 //!
-//! It asks less than `reconcile` and shares nothing with it. docs/development/simulation.md has the invariants in full.
+//! A breach is a bug in this controller. It is logged and counted, so that an alert can fire on the counter. The
+//! request is still sent and nothing panics, because the decision may be right after all, and a run that never starts
+//! does more harm.
+//!
+//! These checks are weaker than the rules in `reconcile` and deliberately share no logic with it.
+//! `docs/development/simulation.md` has the invariants in full.
 
 use std::sync::Arc;
 
@@ -10,9 +13,13 @@ use crate::model::{CronJob, Job, ObjectKey, Policy, WallTime};
 use crate::reconcile::{CLOCKS_DIFFER_BY, Call};
 use crate::telemetry::Breach;
 
-/// What is wrong with `call`, if anything. `base` is the copy of the CronJob that the step decides on, `cached` looks a Job up in the
-/// cache, `now` is the step's time, `started` the newest run that this actor had started before the step, perhaps under a clock that has gone
-/// back since, `newest` the newest that has started by now, or that this step is still to start.
+/// Returns the invariant that `call` violates, if any.
+///
+/// - `base` is the copy of the CronJob that the reconcile decides on, and `now` is the reconcile's time.
+/// - `cached` looks up a Job in the cache.
+/// - `started` is the newest run that this actor had started before the reconcile. It can be later than `now` if the
+///   clock has been set back.
+/// - `newest` is the newest run that has started so far, or that this reconcile is still going to start.
 pub(super) fn breach_of(
     call: &Call,
     base: &CronJob,
@@ -42,13 +49,14 @@ pub(super) fn breach_of(
 }
 
 fn deleted_too_early(job: &Job, base: &CronJob, newest: Option<WallTime>) -> Option<Breach> {
-    // A Job that this CronJob does not control is deleted only right after its creation, if it came back without our reference: never
-    // by Replace or history. The cache, which may be older, does not tell the two apart.
+    // A Job that this CronJob does not control is never deleted for Replace or for the history limits. It is deleted
+    // only right after its creation, if the response lacked the owner reference. The cache may be older than that
+    // response, so it cannot check this case.
     job.controller.as_ref().filter(|owner| owner.uid == base.uid)?;
     let run = job.run_of(&base.key.name);
     match job.finish {
         None if base.spec.policy != Policy::Replace => Some(Breach::DeletedUnfinished),
-        // One before another run cannot start again for want of a record: only the newest does.
+        // Only the newest run would start again if its Job were deleted before `lastScheduleTime` records it.
         Some(_) if run.is_some_and(|at| base.status.last_schedule_time < Some(at) && newest <= Some(at)) => {
             Some(Breach::DeletedUnrecorded)
         }
@@ -68,11 +76,13 @@ mod tests {
         Utc.with_ymd_and_hms(2026, 3, 1, 10, minute, 0).unwrap()
     }
 
-    /// Last started at 10:05.
+    /// A CronJob whose `lastScheduleTime` is 10:05, with `spec` appended to its spec.
     fn base(spec: &str) -> Arc<CronJob> {
         let text = format!(
-            r#"{{"metadata":{{"namespace":"n","name":"c","uid":"u","resourceVersion":"1","creationTimestamp":"2026-03-01T00:00:00Z"}},
-            "spec":{{"schedule":"* * * * *","jobTemplate":{{}}{spec}}},"status":{{"lastScheduleTime":"2026-03-01T10:05:00Z"}}}}"#
+            r#"{{"metadata":{{"namespace":"n","name":"c","uid":"u","resourceVersion":"1",
+            "creationTimestamp":"2026-03-01T00:00:00Z"}},
+            "spec":{{"schedule":"* * * * *","jobTemplate":{{}}{spec}}},
+            "status":{{"lastScheduleTime":"2026-03-01T10:05:00Z"}}}}"#
         );
         Arc::new(decode_cronjob(&text).unwrap())
     }
@@ -80,8 +90,9 @@ mod tests {
     fn job(minute: u32, status: &str) -> Arc<Job> {
         let due = at(minute);
         let text = format!(
-            r#"{{"metadata":{{"namespace":"n","name":"{}","uid":"j","ownerReferences":[{{"apiVersion":"batch/v1","kind":"CronJob",
-            "name":"c","uid":"u","controller":true}}],"annotations":{{"batch.kubernetes.io/cronjob-scheduled-timestamp":"{}"}}}},
+            r#"{{"metadata":{{"namespace":"n","name":"{}","uid":"j",
+            "ownerReferences":[{{"apiVersion":"batch/v1","kind":"CronJob","name":"c","uid":"u","controller":true}}],
+            "annotations":{{"batch.kubernetes.io/cronjob-scheduled-timestamp":"{}"}}}},
             "status":{status}}}"#,
             job_name("c", due),
             due.to_rfc3339()
@@ -98,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_creation_is_of_an_instant_that_has_come_and_was_not_started() {
+    fn a_job_may_be_created_only_for_a_due_run_that_has_not_started() {
         assert_eq!(create("", 6), None);
         for (spec, minute) in [("", 7), ("", 5), (r#","suspend":true"#, 6)] {
             assert_eq!(create(spec, minute), Some(Breach::CreatedNotDue), "{spec} {minute}");
@@ -106,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_only_goes_forward_and_not_beyond_what_has_come() {
+    fn status_times_may_neither_move_back_nor_lie_in_the_future() {
         let base = base("");
         let patch_after = |started, last_schedule_time, last_successful_time| {
             let status = CronJobStatus { last_schedule_time, last_successful_time, ..CronJobStatus::default() };
@@ -116,7 +127,7 @@ mod tests {
             |last_schedule_time, last_successful_time| patch_after(None, last_schedule_time, last_successful_time);
         let ahead = Some(at(7) + CLOCKS_DIFFER_BY);
         assert_eq!(patch(ahead, None), Some(Breach::RecordedAhead));
-        assert_eq!(patch_after(ahead, ahead, None), None, "its own, under a clock that has gone back");
+        assert_eq!(patch_after(ahead, ahead, None), None, "this actor started the run before the clock was set back");
         assert_eq!(patch(Some(at(5)), None), None);
         assert_eq!(patch(Some(at(5) + TimeDelta::minutes(1)), Some(at(1))), None);
         assert_eq!(patch(Some(at(4)), None), Some(Breach::StatusWentBack));
@@ -124,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_is_deleted_after_its_run_was_recorded_and_unfinished_only_to_be_replaced() {
+    fn a_job_may_be_deleted_once_it_is_finished_and_recorded_or_to_be_replaced() {
         let delete_before = |newest: Option<WallTime>, spec: &str, job: Arc<Job>| {
             breach_of(
                 &Call::DeleteJob { key: job.key.clone(), uid: job.uid.clone() },

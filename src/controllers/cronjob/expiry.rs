@@ -1,4 +1,5 @@
-//! Cancels a request whose response is no longer wanted.
+//! Cancels a request about a CronJob once its response is no longer useful: at a deadline, or when the watch delivers a
+//! newer version of the CronJob.
 
 use std::time::Duration;
 
@@ -7,24 +8,25 @@ use tokio::time::sleep;
 use super::calls::SHORTEST_WAIT;
 use super::shared::Shared;
 use crate::model::{ApiFailure, CronJob};
-use crate::reconcile::{Expiry, Priority, Request, Response};
+use crate::reconcile::{Expiry, Priority, ReconcileRequest, ReconcileResponse};
 
-/// Most responses come sooner, so the cache is rarely looked at.
+/// Most responses arrive within this time, so the cache is rarely polled.
 const CHECK_CACHE_EVERY: Duration = Duration::from_millis(250);
 
 impl Shared {
-    /// `cached` is the CronJob that the reconcile began with.
+    /// Sends `request`, and cancels it with a synthetic failure when `expiry` occurs. `cached` is the CronJob that the
+    /// reconcile began with.
     pub(super) async fn perform_until(
         &self,
         expiry: Expiry,
         cached: &CronJob,
         priority: &Priority,
-        request: &Request,
-    ) -> Response {
+        request: &ReconcileRequest,
+    ) -> ReconcileResponse {
         tokio::select! {
             biased;
             response = self.calls.perform(priority, request) => response,
-            failure = self.expire(expiry, cached) => Response::CronJob(Err(failure)),
+            failure = self.expire(expiry, cached) => ReconcileResponse::CronJob(Err(failure)),
         }
     }
 

@@ -1,4 +1,5 @@
-//! What a new leader knows about the failover.
+//! Tracks when this replica became the leader, and whether its CronJob cache has caught up with the writes of the
+//! previous leader.
 
 use std::cmp::Ordering;
 use std::sync::OnceLock;
@@ -13,7 +14,8 @@ use crate::reconcile::Failover;
 
 #[derive(Default)]
 pub(super) struct FailoverState {
-    /// Unset without leader election. Monotonic, because the wall clock may have been wrong then.
+    /// When this replica became the leader. It is unset without leader election. The time is monotonic, because the
+    /// wall clock may have been wrong then.
     at: OnceLock<Instant>,
     /// The `resourceVersion` of the CronJob list after the failover.
     version: OnceLock<Box<str>>,
@@ -24,7 +26,8 @@ impl FailoverState {
         self.at.get_or_init(|| shared.clock.mono());
     }
 
-    /// One list request that saves a GET for each CronJob that is due soon.
+    /// Fetches the current `resourceVersion` of the CronJob list. Once the cache has reached it, the reconciles need
+    /// not GET each CronJob that is due soon.
     pub(super) async fn fetch_version(&self, shared: &Shared) {
         if self.at.get().is_none() {
             return;
@@ -38,11 +41,13 @@ impl FailoverState {
         }
     }
 
+    /// Whether the CronJob cache shows everything that the previous leader wrote.
     pub(super) fn cache_is_current(&self, shared: &Shared) -> bool {
         let (Some(needed), Some(cached)) = (self.version.get(), shared.cronjobs.version()) else { return false };
         compare_versions(&cached, needed).is_some_and(Ordering::is_ge)
     }
 
+    /// The failover in the form that a reconcile takes as input, or `None` without leader election.
     pub(super) fn describe(&self, shared: &Shared, cache_is_current: bool) -> Option<Failover> {
         let elapsed = shared.clock.mono().saturating_duration_since(*self.at.get()?);
         let at = shared.clock.wall().checked_sub_signed(TimeDelta::from_std(elapsed).ok()?)?;

@@ -1,7 +1,8 @@
-//! Removes the run finalizer from Jobs. The queue is keyed by Job, because the CronJob may be gone.
+//! Removes the run finalizer, which keeps a Job from disappearing before its CronJob has recorded the run. The queue is
+//! keyed by Job, because the CronJob may be gone.
 //!
 //! The finalizer would also keep the Pods of a deleted Job running. So if it cannot be removed at once, the Job is
-//! deleted again in the foreground, which needs no patch.
+//! deleted again with foreground propagation, which needs no patch.
 
 use std::sync::Arc;
 
@@ -9,22 +10,26 @@ use chrono::TimeDelta;
 
 use super::shared::Shared;
 use crate::controllers::CronJobScope;
-use crate::controllers::term::Renewable;
+use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Uid, WallTime};
 use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
 
-/// Events expire after an hour, so a rejection that lasts is reported again.
-const REPEAT: TimeDelta = TimeDelta::minutes(40);
+/// Events expire after an hour, so a persistent rejection is reported again after this time.
+const REPORT_AGAIN_AFTER: TimeDelta = TimeDelta::minutes(40);
 
+/// The reconciler of the finalizer queue.
 pub(super) struct Finalizers(pub(super) Arc<Shared>);
 
-/// What has been done for one Job.
+/// The state that the actor of one Job keeps between attempts.
 #[derive(Default)]
-pub(super) struct Progress {
+pub(super) struct ReleaseProgress {
+    /// When a rejected finalizer patch was last reported in an event.
     patch_reported: Option<WallTime>,
+    /// When a rejected foreground deletion was last reported in an event.
     deletion_reported: Option<WallTime>,
-    /// The Job that was deleted in the foreground. Once the garbage collector is done, it looks as it did before.
+    /// The uid of the Job if it was already deleted in the foreground. The object does not show that once the garbage
+    /// collector is done.
     stopped: Option<Uid>,
 }
 
@@ -36,8 +41,9 @@ pub(super) fn needs_work(shared: &Shared, job: &JobObject) -> bool {
 }
 
 impl Finalizers {
-    /// Returns whether the finalizer is gone. It stays if the CronJob still needs it or the cached Job is stale.
-    async fn release(&self, job: &JobObject, progress: &mut Progress) -> Result<bool, ApiFailure> {
+    /// Removes the finalizer, and returns whether it is gone. It stays if the CronJob still needs it or the cached Job
+    /// is stale.
+    async fn release(&self, job: &JobObject, progress: &mut ReleaseProgress) -> Result<bool, ApiFailure> {
         if !self.can_release(job).await? {
             return Ok(false);
         }
@@ -45,9 +51,11 @@ impl Finalizers {
             Err(failure) if !failure.is_not_found() => failure,
             _ => return Ok(true),
         };
-        // The patch also gets 422 if its own test of the finalizer's index fails.
+        // A 422 need not be a rejection: the JSON patch also gets it if its `test` of the finalizer's index fails.
         let is_stale = |live: JobObject| live.uid != job.uid || live.finalizer != job.finalizer;
-        if failure.code == 422 && self.0.calls.read_job(&job.key).await.map_or_else(|it| it.is_not_found(), is_stale) {
+        if failure.code == 422
+            && self.0.calls.read_job(&job.key).await.map_or_else(|error| error.is_not_found(), is_stale)
+        {
             return Ok(false);
         }
         let action = format!(
@@ -58,7 +66,8 @@ impl Finalizers {
         Err(failure)
     }
 
-    /// Reads the CronJob unless the cache has it.
+    /// Whether the CronJob of `job` no longer needs the finalizer. A CronJob that is not in the cache is read from the
+    /// API server.
     async fn can_release(&self, job: &JobObject) -> Result<bool, ApiFailure> {
         let cached = self.0.owner(job).filter(|owner| owns(owner, job));
         let Some(owner) = owner_of(job).filter(|_| cached.is_none()) else {
@@ -71,7 +80,7 @@ impl Finalizers {
         }
     }
 
-    async fn stop_pods(&self, job: &JobObject, progress: &mut Progress) {
+    async fn stop_pods(&self, job: &JobObject, progress: &mut ReleaseProgress) {
         match self.0.calls.delete_in_foreground(job).await {
             Ok(()) => progress.stopped = Some(job.uid.clone()),
             Err(failure) => {
@@ -81,6 +90,7 @@ impl Finalizers {
         }
     }
 
+    /// Logs a failed request. A rejection also becomes a Warning event, at most once in [`REPORT_AGAIN_AFTER`].
     fn report(
         &self,
         job: &JobObject,
@@ -92,7 +102,7 @@ impl Finalizers {
         let now = self.0.clock.wall();
         if !failure.is_rejection() {
             tracing::warn!(job = %job.key, error = %failure, "cannot {action}");
-        } else if last.is_none_or(|last| now.signed_duration_since(last) >= REPEAT) {
+        } else if last.is_none_or(|last| now.signed_duration_since(last) >= REPORT_AGAIN_AFTER) {
             *last = Some(now);
             let owner = self.0.owner(job).filter(|owner| owns(owner, job));
             let owner = owner.as_ref().map(|owner| &*owner.cronjob);
@@ -101,9 +111,9 @@ impl Finalizers {
     }
 }
 
-/// A standby replica queues nothing. The held Jobs are listed when a term begins.
-impl Renewable for Finalizers {
-    fn renewed(&self) -> Self {
+/// There is nothing to refill: a standby replica queues no Jobs, and all cached Jobs are checked when a term begins.
+impl TermReconciler for Finalizers {
+    fn for_next_term(&self) -> Self {
         Self(self.0.clone())
     }
 }
@@ -113,7 +123,7 @@ impl Reconciler for Finalizers {
     type Message = ();
     type Mailbox = ();
     type Mail = ();
-    type State = Progress;
+    type State = ReleaseProgress;
 
     fn tenant(key: &ObjectKey) -> u64 {
         stable_hash(&*key.namespace)
@@ -129,18 +139,19 @@ impl Reconciler for Finalizers {
         None
     }
 
-    fn new_state(&self, _key: &ObjectKey) -> Progress {
-        Progress::default()
+    fn new_state(&self, _key: &ObjectKey) -> ReleaseProgress {
+        ReleaseProgress::default()
     }
 
-    async fn step(&self, key: &ObjectKey, progress: &mut Progress, _mail: (), _step: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, progress: &mut ReleaseProgress, _mail: (), _context: &StepContext) -> Next {
         let Some(job) = self.0.jobs.store.get(key).filter(|job| needs_work(&self.0, job)) else {
             return Next::gone();
         };
-        let is_running = |progress: &Progress| {
+        let is_running = |progress: &ReleaseProgress| {
             job.deletion == Some(Deletion::PodsRunning) && progress.stopped.as_ref() != Some(&job.uid)
         };
-        // The Job of a pool has to stay until its Pods have ended, unless that is rejected.
+        // A Job in a pool has to keep its slot until its Pods have ended, so they are stopped before the finalizer is
+        // removed. That is skipped once the API server has rejected the deletion.
         if job.pool.is_some() && is_running(progress) && progress.deletion_reported.is_none() {
             self.stop_pods(&job, progress).await;
             if is_running(progress) {

@@ -1,29 +1,31 @@
-//! What is known of Jobs: those that exist, and runs whose Job came and went.
+//! The Job cache of a CronJob controller, together with the recently deleted Jobs whose runs are not recorded yet.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use crate::cache::Cache;
-use crate::lru::Lru;
 use crate::model::{CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
+use crate::util::lock::Mutex;
+use crate::util::lru::Lru;
 
-/// How many CronJobs with a vanished run are remembered. Each needs a status that could not be written for as long as its Job lived.
+/// The capacity of the maps of deleted Jobs. Entries are rare: a run vanishes unrecorded only if its CronJob's status
+/// could not be written for as long as the Job existed.
 const REMEMBERED: usize = 4096;
 
 /// A Job, and when it was deleted.
 type Deleted = (Arc<JobObject>, WallTime);
 
-/// The cache of Jobs, and its memory.
+/// The cached Jobs of one API, and what is remembered about deleted ones.
 pub(super) struct Jobs {
     pub(super) store: Cache<JobObject>,
-    /// By the uid of the CronJob.
+    /// By CronJob uid: the newest scheduled time whose Job was deleted before the CronJob's status recorded it.
     vanished: Mutex<Lru<Uid, WallTime>>,
     /// The last state of Jobs that were deleted before their end was recorded.
     deleted: Mutex<Lru<ObjectKey, Arc<JobObject>>>,
-    /// The same for the Jobs that a user or another controller created, by the uid of the CronJob.
+    /// By CronJob uid: the deleted Jobs that a user or another controller had created, and that the history lacks.
     observed: Mutex<Lru<Uid, Vec<Deleted>>>,
-    /// When the last full list ended.
+    /// When the last full list of Jobs completed.
     listed: Mutex<WallTime>,
 }
 
@@ -44,12 +46,13 @@ impl Jobs {
         jobs.iter().filter(|job| job.deletion == Some(Deletion::PodsEnded)).map(|job| job.uid.clone()).collect()
     }
 
-    /// `unrecorded` is the scheduled time of `job` if the status of its CronJob does not cover it.
+    /// Remembers a deleted Job. `unrecorded` is its scheduled time if the status of its CronJob does not cover that
+    /// yet.
     pub(super) fn on_deleted(&self, job: &Arc<JobObject>, unrecorded: Option<WallTime>) {
-        let mut deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut deleted = self.deleted.lock();
         deleted.get_or_put(job.key.clone(), || job.clone()).clone_from(job);
         let Some((owner, at)) = job.controller.as_ref().zip(unrecorded) else { return };
-        let mut vanished = self.vanished.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut vanished = self.vanished.lock();
         let newest = vanished.get_or_put(owner.uid.clone(), || at);
         *newest = at.max(*newest);
     }
@@ -60,17 +63,18 @@ impl Jobs {
         if is_recorded(job) {
             return;
         }
-        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.observed.lock();
         let jobs = observed.get_or_put(owner.uid.clone(), || Vec::with_capacity(1));
         jobs.retain(|(job, _)| !is_recorded(job));
         jobs.drain(..(jobs.len() + 1).saturating_sub(History::KEPT));
         jobs.push((job.clone(), now));
     }
 
-    /// Forgets the unfinished Jobs that the stored history of `owner` has. Each replica dates a deletion by its own clock
-    /// and watch, so once the entry is trimmed, another leader would take it for a later run.
+    /// Forgets the Jobs that were deleted unfinished, once the stored history of `owner` has them. Each replica dates a
+    /// deletion by its own clock and watch, so after the entry is trimmed from the history, another leader would
+    /// mistake the Job for a later run.
     pub(super) fn forget_recorded(&self, owner: &CronJobObject) {
-        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.observed.lock();
         let Some(mut jobs) = observed.remove(&owner.uid) else { return };
         jobs.retain(|(job, _)| job.finish.is_some() || !has_entry(owner, job));
         if !jobs.is_empty() {
@@ -78,29 +82,30 @@ impl Jobs {
         }
     }
 
+    /// The Jobs that [`Self::on_observed_deleted`] has kept for the CronJob with this uid.
     pub(super) fn deleted_of(&self, observed: &Uid) -> Vec<Deleted> {
-        self.observed.lock().unwrap_or_else(PoisonError::into_inner).get(observed).cloned().unwrap_or_default()
+        self.observed.lock().get(observed).cloned().unwrap_or_default()
     }
 
-    /// The cached or last state of `job`.
+    /// The cached state of `job`, or its last state if it was deleted recently.
     pub(super) fn find(&self, job: &Job) -> Option<Arc<JobObject>> {
-        let is_same = |it: &Arc<JobObject>| it.uid == job.uid;
-        let deleted =
-            || self.deleted.lock().unwrap_or_else(PoisonError::into_inner).get(&job.key).cloned().filter(is_same);
+        let is_same = |other: &Arc<JobObject>| other.uid == job.uid;
+        let deleted = || self.deleted.lock().get(&job.key).cloned().filter(is_same);
         let observed = || self.deleted_of(&job.controller.as_ref()?.uid).into_iter().map(|(job, _)| job).find(is_same);
         self.store.get(&job.key).filter(is_same).or_else(deleted).or_else(observed)
     }
 
     pub(super) fn on_listed(&self, now: WallTime) {
-        *self.listed.lock().unwrap_or_else(PoisonError::into_inner) = now;
+        *self.listed.lock() = now;
     }
 
-    /// Every Job that has existed since then was seen.
+    /// The watch has shown every Job that has existed since this time.
     pub(super) fn watched_since(&self) -> WallTime {
-        *self.listed.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.listed.lock()
     }
 }
 
+/// Whether the stored history of `owner` has a finished run for `job`.
 fn has_entry(owner: &CronJobObject, job: &JobObject) -> bool {
     owner.history.get().finished().any(|run| match &run.job {
         Some(name) => *name == job.key.name && run.end() >= job.creation_time,
@@ -126,10 +131,10 @@ impl JobCache for Jobs {
     }
 
     fn last_state(&self, key: &ObjectKey) -> Option<Arc<Job>> {
-        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).get(key).map(|object| object.job.clone())
+        self.deleted.lock().get(key).map(|object| object.job.clone())
     }
 
     fn vanished(&self, owner: &Uid) -> Option<WallTime> {
-        self.vanished.lock().unwrap_or_else(PoisonError::into_inner).get(owner).copied()
+        self.vanished.lock().get(owner).copied()
     }
 }

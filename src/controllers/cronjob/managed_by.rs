@@ -1,4 +1,5 @@
-//! The `spec.managedBy` of the Jobs that a CronJob controller creates (rule `job-controller-choice`).
+//! Chooses `spec.managedBy` for the Jobs that a CronJob controller creates (rule `job-controller-choice` in
+//! `docs/parity.md`).
 
 use std::sync::Arc;
 
@@ -7,15 +8,16 @@ use crate::model::{Flavor, JobController, NewJob};
 
 #[derive(Clone, Default)]
 pub(in crate::controllers) struct ManagedBy {
-    /// `--job-managed-by`.
+    /// The value of `--job-managed-by`.
     name: Option<Arc<str>>,
     /// Whether this installation's Job controller runs the Jobs by default.
     pub(super) is_own: bool,
+    /// The namespace of the controller's own Pod.
     own_namespace: Option<Arc<str>>,
 }
 
 impl ManagedBy {
-    /// Volcano's Jobs have no such field.
+    /// Volcano's Jobs have no `spec.managedBy`, so nothing is set for them.
     pub(in crate::controllers) fn new(flavor: Flavor, options: &Options, run_options: &RunOptions) -> Self {
         if flavor != Flavor::Kubernetes {
             return Self::default();
@@ -25,7 +27,7 @@ impl ManagedBy {
         Self { name, is_own, own_namespace: run_options.own_namespace.clone() }
     }
 
-    /// The value for `job`, unless its template has one.
+    /// The value to set on `job` if its template has none. `None` leaves the field unset.
     pub(super) fn of(&self, job: &NewJob) -> Option<&str> {
         let is_own_namespace = self.own_namespace.as_ref() == Some(&job.cronjob.key.namespace);
         let default = || self.is_own.then(|| JobController::default_for(&job.cronjob.spec.template, is_own_namespace));

@@ -1,18 +1,24 @@
-//! The CronJob controller of one API: the caches feed a supervisor, whose actors step through `reconcile`.
+//! The CronJob controller. There is one for Kubernetes' API and one for Volcano's.
+//!
+//! [`CronJobController`] wires the parts together. Watch events arrive in `handlers`, which enqueues CronJobs. Start
+//! reading in `actor`, which runs one reconcile with the process-wide state in [`Shared`]. Two further queues remove
+//! Job finalizers (`finalizers`) and read what only reports need (`monitoring`).
 //!
 //! Invariants
-//! - No step runs before both caches have synced; a kind that the server does not know is waited for, and found when it appears.
+//! - No reconcile runs before the CronJob and Job caches have synced. If the API server does not serve a kind, the
+//!   controller waits and starts when it appears.
 //! - `reconcile` makes the decisions. This module supplies its inputs and sends its requests.
-//! - Everything said about a CronJob goes through [`reporter::Reporter`], everything sent through [`calls::Calls`].
+//! - Events and metrics about a CronJob go through [`reporter::Reporter`], and the requests of a reconcile through
+//!   [`calls::Calls`].
 
 mod actor;
-mod caches;
 mod calls;
 mod checks;
 mod coordination;
 mod expiry;
 mod failover;
 mod finalizers;
+mod handlers;
 mod jobs;
 mod managed_by;
 mod monitoring;
@@ -28,11 +34,11 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
 use self::actor::{CronJobs, Message};
-use self::caches::Feed;
 pub(super) use self::calls::Calls;
 pub(super) use self::coordination::Tables;
 use self::failover::FailoverState;
 use self::finalizers::Finalizers;
+use self::handlers::WatchHandler;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 pub(super) use self::monitoring::{LogRate, ReadPermits};
@@ -43,22 +49,22 @@ use self::scheduler::CronJobScheduler;
 use self::shared::Shared;
 use super::calendars::Calendars;
 use super::controller::Controller;
-use super::term::{EngineSetup, Queue, Term};
+use super::term::{EngineSetup, Queue, TermQueue};
 use super::{Counts, Deps, Options, Registration};
-use crate::cache::Status;
+use crate::cache::CacheStatus;
 use crate::engine::Wake;
 use crate::model::{Flavor, ObjectKey};
 use crate::reconcile::Settings;
 
-/// One CronJob controller.
+/// The CronJob controller of one API in one namespace scope.
 pub(super) struct CronJobController {
     name: &'static str,
-    feed: Feed,
-    reads: Term<Reads>,
+    handler: WatchHandler,
+    reads: TermQueue<Reads>,
 }
 
 impl CronJobController {
-    /// Builds the controller. Nothing runs yet.
+    /// Builds the controller and its three queues without starting them.
     pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps, options: &Options) -> Self {
         let shared = Arc::new(Shared {
             settings: Settings { flavor, local_zone: options.local_zone },
@@ -85,92 +91,93 @@ impl CronJobController {
         });
         shared.table.add_api(&shared);
         let mut engine = EngineSetup::new(registration, deps, options);
-        let term = Term::new(CronJobs { shared: shared.clone(), failover: FailoverState::default() }, engine.clone());
+        let queue =
+            TermQueue::new(CronJobs { shared: shared.clone(), failover: FailoverState::default() }, engine.clone());
         engine.name = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-finalizers",
             Flavor::Volcano => "volcano-cronjob-finalizers",
         };
-        let finalizers = Term::new(Finalizers(shared.clone()), engine.clone());
+        let finalizers = TermQueue::new(Finalizers(shared.clone()), engine.clone());
         engine.name = match flavor {
             Flavor::Kubernetes => "kubernetes-cronjob-reads",
             Flavor::Volcano => "volcano-cronjob-reads",
         };
-        engine.concurrent_steps = Reads::CONCURRENCY;
-        let reads = Term::new(Reads(shared.clone()), engine);
+        engine.concurrency = Reads::CONCURRENCY;
+        let reads = TermQueue::new(Reads(shared.clone()), engine);
         if let Some(backlogs) = &shared.backlogs {
             backlogs.connect(CronJobScheduler {
                 cronjobs: shared.cronjobs.clone(),
                 selector: shared.options.selector(),
                 local_zone: options.local_zone,
-                term: term.downgrade(),
+                queue: queue.downgrade(),
             });
         }
-        let weak = term.downgrade();
+        let weak = queue.downgrade();
         shared.monitoring.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());
-        Self { name: registration.name, feed: Feed { shared, term, finalizers }, reads }
+        Self { name: registration.name, handler: WatchHandler { shared, queue, finalizers }, reads }
     }
 }
 
 impl Controller for CronJobController {
     fn subscribe(&self) {
-        let Shared { settings, options, cronjobs, jobs, monitoring, calendars, clock, .. } = &*self.feed.shared;
-        let feed = self.feed.clone();
-        cronjobs.subscribe(cronjobs.demand().resource.to_string(), move |change| feed.on_cronjob(change));
-        let feed = self.feed.clone();
-        jobs.store.subscribe(jobs.store.demand().resource.to_string(), move |change| feed.on_job(change));
-        let (feed, term) = (self.feed.clone(), self.feed.term.clone());
-        let enqueue = move |key: &ObjectKey| term.send(key.clone(), Message::Changed(Wake::Now));
+        let Shared { settings, options, cronjobs, jobs, monitoring, calendars, clock, .. } = &*self.handler.shared;
+        let handler = self.handler.clone();
+        cronjobs.subscribe(cronjobs.demand().resource.to_string(), move |change| handler.on_cronjob(change));
+        let handler = self.handler.clone();
+        jobs.store.subscribe(jobs.store.demand().resource.to_string(), move |change| handler.on_job(change));
+        let (handler, queue) = (self.handler.clone(), self.handler.queue.clone());
+        let enqueue = move |key: &ObjectKey| queue.send(key.clone(), Message::Changed(Wake::Now));
         calendars.subscribe(self.name, (**cronjobs).clone(), enqueue);
         if options.diagnose {
-            monitoring.pods.subscribe(settings.flavor, clock.clone(), move |job| feed.on_findings(job));
+            monitoring.pods.subscribe(settings.flavor, clock.clone(), move |job| handler.on_findings(job));
         }
     }
 
-    fn required(&self) -> Vec<&Status> {
-        vec![self.feed.shared.cronjobs.status(), self.feed.shared.jobs.store.status()]
+    fn required(&self) -> Vec<&CacheStatus> {
+        vec![self.handler.shared.cronjobs.status(), self.handler.shared.jobs.store.status()]
     }
 
     fn queues(&self) -> Vec<&dyn Queue> {
-        vec![&self.feed.term, &self.feed.finalizers, &self.reads]
+        vec![&self.handler.queue, &self.handler.finalizers, &self.reads]
     }
 
     fn lead<'a>(&'a self, begin: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
-        let Feed { shared, term, .. } = &self.feed;
+        let WatchHandler { shared, queue, .. } = &self.handler;
         let catch_up = async move {
             begin.await;
-            shared.jobs.store.list().iter().for_each(|job| self.feed.check_finalizer(job));
-            term.supervisor().reconciler().failover.fetch_version(shared).await;
+            shared.jobs.store.list().iter().for_each(|job| self.handler.check_finalizer(job));
+            queue.supervisor().reconciler().failover.fetch_version(shared).await;
         };
-        let enqueue = |key| term.send(key, Message::Changed(Wake::Now));
+        let enqueue = |key| queue.send(key, Message::Changed(Wake::Now));
         join(catch_up, coordination::lead(shared, enqueue)).map(drop).boxed()
     }
 
     fn end_term(&self) {
-        self.feed.shared.table.end_term();
-        self.feed.shared.monitoring.end_term();
-        self.feed.shared.options.notifier.end_term();
-        self.feed.shared.created_jobs.end_term();
+        self.handler.shared.table.end_term();
+        self.handler.shared.monitoring.end_term();
+        self.handler.shared.options.notifier.end_term();
+        self.handler.shared.created_jobs.end_term();
     }
 
     fn probe(&self) -> Option<bool> {
-        let Feed { shared, term, .. } = &self.feed;
+        let WatchHandler { shared, queue, .. } = &self.handler;
         shared.cronjobs.has_synced().then(|| {
             let was_taken = shared.probed.swap(false, Ordering::Relaxed);
-            // No CronJob has an empty name.
-            term.send(ObjectKey::new("", ""), Message::Changed(Wake::Now));
-            was_taken && !term.is_standing_by()
+            // No CronJob has an empty name, so the actor recognizes this key as the probe.
+            queue.send(ObjectKey::new("", ""), Message::Changed(Wake::Now));
+            was_taken && !queue.is_standing_by()
         })
     }
 
     fn counts(&self) -> Counts {
-        let mut engine = self.feed.term.supervisor().counts() + self.reads.supervisor().counts();
-        engine.queues.queued += self.feed.shared.table.wakeups(self.feed.shared.settings.flavor);
+        let mut engine = self.handler.queue.supervisor().counts() + self.reads.supervisor().counts();
+        engine.queues.queued += self.handler.shared.table.keys_to_enqueue(self.handler.shared.settings.flavor);
         Counts {
             engine,
-            cronjobs: self.feed.shared.cronjobs.len(),
-            jobs: self.feed.shared.jobs.store.len(),
+            cronjobs: self.handler.shared.cronjobs.len(),
+            jobs: self.handler.shared.jobs.store.len(),
             pods: 0,
-            owners: self.feed.shared.jobs.store.owners(),
+            owners: self.handler.shared.jobs.store.owners(),
         }
     }
 }

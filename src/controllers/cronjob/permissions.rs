@@ -8,23 +8,25 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::api::{ACCESS_REVIEWS_PATH, Resource};
+use crate::api::{ACCESS_REVIEWS_PATH, ResourceKind};
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiRequest, JSON, Lane, Urgency};
 use crate::model::{Flavor, WallTime};
 
+/// How long the result of a review is cached.
 const VALID_FOR: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_secs(5);
-/// Runs wait for the review.
+/// The timeout is short, because runs wait for the review.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The resource to patch.
+/// The resource on which the `patch` permission is checked.
 #[derive(Clone, Copy)]
 pub(super) enum Patch {
     Jobs,
     CronJobs,
 }
 
+/// The cached result of a SelfSubjectAccessReview.
 #[derive(Default)]
 struct Review {
     allowed: Option<bool>,
@@ -44,19 +46,21 @@ impl Permissions {
         Self { api, clock, flavor, namespace, reviews: Default::default() }
     }
 
-    /// If the review fails, the previous result stands. Without one the permission counts as missing.
+    /// Whether the controller may patch the resource. If the review fails, the previous result is used. Without a
+    /// previous result, the permission counts as missing.
     pub(super) async fn allows(&self, patch: Patch) -> bool {
         let mut review = self.reviews[patch as usize].lock().await;
         if review.valid_until <= Some(self.clock.mono()) {
             let (resource, namespace, effect) = match patch {
-                // A Role is deleted with its namespace, possibly before the Jobs have lost the finalizer.
+                // The permission must be cluster-wide: a Role is deleted with its namespace, possibly before the
+                // finalizer has been removed from the Jobs.
                 Patch::Jobs => (
-                    Resource::Jobs(self.flavor),
+                    ResourceKind::Jobs(self.flavor),
                     None,
                     "without it in all namespaces, a crash can repeat runs with a short TTL",
                 ),
                 Patch::CronJobs => {
-                    (Resource::CronJobs(self.flavor), self.namespace.as_deref(), "their run history is not stored")
+                    (ResourceKind::CronJobs(self.flavor), self.namespace.as_deref(), "their run history is not stored")
                 }
             };
             let allowed = Box::pin(timeout(TIMEOUT, self.review(resource, namespace))).await.ok().flatten();
@@ -69,7 +73,7 @@ impl Permissions {
         review.allowed == Some(true)
     }
 
-    async fn review(&self, resource: Resource, namespace: Option<&str>) -> Option<bool> {
+    async fn review(&self, resource: ResourceKind, namespace: Option<&str>) -> Option<bool> {
         let request = ApiRequest::new(
             Method::POST,
             ACCESS_REVIEWS_PATH.to_owned(),

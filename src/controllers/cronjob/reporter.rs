@@ -1,4 +1,4 @@
-//! Everything a CronJob controller says: events, metrics, log lines, and whoever observes it in this process.
+//! The events, metrics and log lines of a CronJob controller.
 
 use chrono::TimeDelta;
 
@@ -12,7 +12,7 @@ use crate::reconcile::{Call, Outcome, Retry};
 use crate::schedule::{COUNTED, MissedCount};
 use crate::telemetry::{Breach, CronMetrics, RunMetrics};
 
-/// Speaks for one controller. Cheap to clone.
+/// Emits the events, metrics and log lines of one CronJob controller. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct Reporter {
     controller: &'static str,
@@ -46,12 +46,13 @@ impl Reporter {
         self.runs.set_health(self.controller, key, health);
     }
 
-    /// Only the leader exports gauges about CronJobs.
+    /// Clears the gauges about CronJobs when a term ends, because only the leader exports them.
     pub(super) fn reset_gauges(&self) {
         self.metrics.nobody_is_counted();
         self.runs.clear_health(self.controller);
     }
 
+    /// Logs the outcome of a run, and counts it in the metrics unless the previous leader has done so.
     pub(super) fn report_outcome(&self, cronjob: &CronJob, record: &RunRecord, counted_before: bool) {
         self.log_outcome(&cronjob.key, record);
         if !counted_before {
@@ -66,12 +67,18 @@ impl Reporter {
                 %cronjob,
                 scheduled_time = rfc3339(run.at, 0),
                 outcome = run.result.as_str(),
-                job = if run.request.is_none() { Some(job_name(&cronjob.name, run.at)) } else { run.job.as_deref().map(str::to_owned) },
+                job = if run.request.is_none() {
+                    Some(job_name(&cronjob.name, run.at))
+                } else {
+                    run.job.as_deref().map(str::to_owned)
+                },
                 request = run.request.as_deref(),
                 delay_s = run.delay_s,
                 duration_s = run.duration_s,
                 start_s = run.start_s,
-                cause = run.cause.as_ref().filter(|_| run.result != JobResult::Succeeded).map(|cause| cause.kind.as_str()),
+                cause = run.cause.as_ref()
+                    .filter(|_| run.result != JobResult::Succeeded)
+                    .map(|cause| cause.kind.as_str()),
                 detail = run.cause.as_ref().map(ToString::to_string),
                 "run finished"
             ),
@@ -91,7 +98,7 @@ impl Reporter {
         }
     }
 
-    /// Tells what happened to a CronJob.
+    /// Emits `events` on the CronJob.
     pub(super) fn report_events(&self, cronjob: &CronJob, events: &[EventContent]) {
         for event in events {
             let version = cronjob.resource_version.clone();
@@ -99,7 +106,8 @@ impl Reporter {
         }
     }
 
-    /// Logs a Warning about `job`, and emits it there and on its CronJob. A terminating namespace accepts no events.
+    /// Emits a Warning event on `job` and on its CronJob. It is also logged, because a terminating namespace accepts no
+    /// events.
     pub(super) fn warn_about_job(&self, job: &Job, owner: Option<&CronJob>, reason: &'static str, message: String) {
         tracing::warn!(controller = self.controller, job = %job.key, reason, "{message}");
         let event = EventContent { event_type: EventType::Warning, reason, message, due_minutes: None };
@@ -109,19 +117,25 @@ impl Reporter {
         }
     }
 
-    /// Tells of a CronJob that cannot be read.
+    /// Emits a Warning on a CronJob that cannot be decoded.
     pub(super) fn report_unreadable(&self, key: &ObjectKey, uid: Uid, error: String) {
         self.recorder.record_unreadable(key, uid, error);
     }
 
-    /// Counts what a step came to.
+    /// Logs the error of a reconcile, and counts its results in the metrics.
     pub(super) fn report(&self, cronjob: &CronJob, outcome: &Outcome) {
-        // Where the namespace is being deleted nothing is to be done, and a herd may be in it.
-        // A conflict is routine: users and the built-in controller write the same object.
+        // Two errors are not logged. A terminating namespace (`NextDue`) needs no action, and may contain thousands of
+        // CronJobs. A conflict is routine, because users and the built-in controller write the same object.
         if let Some(error) =
             outcome.error.as_ref().filter(|error| !matches!(error.retry, Retry::NextDue | Retry::Conflict))
         {
-            tracing::warn!(controller = self.controller, cronjob = %cronjob.key, %error, retry = ?error.retry, "reconcile failed");
+            tracing::warn!(
+                controller = self.controller,
+                cronjob = %cronjob.key,
+                %error,
+                retry = ?error.retry,
+                "reconcile failed"
+            );
         }
         for result in &outcome.results {
             self.metrics.run(*result);
@@ -131,15 +145,21 @@ impl Reporter {
             Some(MissedCount::More) => self.metrics.missed(COUNTED + 1),
             None => {}
         }
-        // The peer's metric, which knows no CronJobs but Kubernetes'.
+        // This is upstream's metric, which covers `batch/v1` only.
         if let Some(skew_s) = outcome.skew_s.filter(|_| self.flavor == Flavor::Kubernetes) {
             self.metrics.creation_skew(TimeDelta::try_seconds(skew_s).unwrap_or(TimeDelta::MAX));
         }
     }
 
-    /// Counts what must never be.
+    /// Logs and counts a request that violates an invariant.
     pub(super) fn report_breach(&self, cronjob: &CronJob, breach: Breach, call: &Call) {
-        tracing::error!(controller = self.controller, cronjob = %cronjob.key, breach = breach.as_str(), ?call, "a request violates an invariant; this is a bug");
+        tracing::error!(
+            controller = self.controller,
+            cronjob = %cronjob.key,
+            breach = breach.as_str(),
+            ?call,
+            "a request violates an invariant; this is a bug"
+        );
         self.metrics.broken(breach);
     }
 }

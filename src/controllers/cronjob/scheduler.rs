@@ -1,21 +1,21 @@
-//! What the backlogs of the Job controller know of CronJobs.
+//! Implements [`Scheduler`], through which the Job controller's backlogs look up CronJobs and enqueue them.
 
 use super::actor::{CronJobs, Message};
 use crate::cache::Cache;
 use crate::controllers::backlogs::Scheduler;
-use crate::controllers::term::WeakTerm;
+use crate::controllers::term::WeakTermQueue;
 use crate::engine::Wake;
 use crate::model::{CronJobSelector, Job, ObjectKey, Role, WallTime};
 use crate::plan::{CronJobObject, Plan};
 use crate::reconcile::finalizer::owner_of;
 use crate::schedule::Zone;
 
-/// It holds nothing that holds the backlogs, which would be a cycle.
+/// The backlogs own this value. It must not hold `Shared` or a strong queue handle, which would form a reference cycle.
 pub(super) struct CronJobScheduler {
     pub(super) cronjobs: Cache<CronJobObject>,
     pub(super) selector: CronJobSelector,
     pub(super) local_zone: Zone,
-    pub(super) term: WeakTerm<CronJobs>,
+    pub(super) queue: WeakTermQueue<CronJobs>,
 }
 
 impl Scheduler for CronJobScheduler {
@@ -27,12 +27,12 @@ impl Scheduler for CronJobScheduler {
 
     fn next_run(&self, cronjob: &ObjectKey, time: WallTime) -> Option<WallTime> {
         let plan = Plan::of(self.cronjobs.get(cronjob)?, None, self.local_zone, time);
-        let agenda = plan.running()?;
-        let next = agenda.times_after(agenda.scheduled_by(time)).next()?;
-        Some(agenda.start_time(next))
+        let pending_runs = plan.pending_runs_unless_held()?;
+        let next = pending_runs.times_after(pending_runs.scheduled_by(time)).next()?;
+        Some(pending_runs.start_time(next))
     }
 
     fn enqueue(&self, cronjob: &ObjectKey) {
-        self.term.send(cronjob.clone(), Message::Changed(Wake::Now));
+        self.queue.send(cronjob.clone(), Message::Changed(Wake::Now));
     }
 }

@@ -21,6 +21,7 @@ use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
 
+/// The caches, clients and settings that the actors and watch handlers of one CronJob controller share.
 pub(super) struct Shared {
     pub(super) settings: Settings,
     pub(super) options: RunOptions,
@@ -32,10 +33,10 @@ pub(super) struct Shared {
     pub(super) created_jobs: CreatedJobs,
     /// `None` for Volcano, whose Jobs another process runs.
     pub(super) backlogs: Option<Arc<Backlogs>>,
-    /// A worker has taken the last probe.
+    /// Whether a worker has taken the last probe key of the heartbeat.
     pub(super) probed: AtomicBool,
     pub(super) calendars: Calendars,
-    /// Shared with the controller of the other API.
+    /// The state of pools and `after` chains, shared with the controller of the other API.
     pub(super) table: Arc<Table>,
     pub(super) calls: Calls,
     pub(super) permissions: Permissions,
@@ -46,6 +47,7 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    /// Whether this controller runs, only observes or ignores `cronjob`.
     pub(super) fn role(&self, cronjob: &CronJobObject) -> Role {
         cronjob.role(self.options.selector())
     }

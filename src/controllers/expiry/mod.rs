@@ -1,17 +1,18 @@
-//! The controller that deletes `batch/v1` Jobs `ttlSecondsAfterFinished` after their end, whoever manages them.
+//! The TTL controller: it deletes finished `batch/v1` Jobs once their `ttlSecondsAfterFinished` has passed, regardless
+//! of which controller manages them.
 //!
 //! Invariants
-//! - A Job is deleted only after the server itself showed that its time is over, and only if it still has the same uid.
-//! - Only Jobs that have ended and name a time have an actor.
+//! - A Job is deleted only after a GET has confirmed that it has expired, and only if it still has the same uid.
+//! - Only finished Jobs with a TTL have an actor.
 
 use std::time::Duration;
 
 use super::controller::Controller;
 use super::job::Calls;
-use super::term::{EngineSetup, Queue, Renewable, Term};
+use super::term::{EngineSetup, Queue, TermQueue, TermReconciler};
 use super::{Counts, Deps, Options, Registration};
 use crate::api::delete_body;
-use crate::cache::{JobView, Status};
+use crate::cache::{CacheStatus, JobView};
 use crate::clock::Clock;
 use crate::cluster::{Change, Lane};
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
@@ -19,12 +20,13 @@ use crate::jobs::expires_at;
 use crate::model::{ApiFailure, BatchJob, ObjectKey, WallTime};
 use crate::telemetry::JobMetrics;
 
-/// How long a Job is left alone that the server will not have deleted, such as for want of a right. Each refusal doubles it, up to the
-/// longest wait of the peer: thousands of such Jobs may stand until somebody mends that.
-const REFUSED_FOR: Duration = Duration::from_secs(5);
-const REFUSED_FOR_MOST: Duration = Duration::from_secs(1000);
+/// The first retry delay after the API server has rejected a deletion, for example for a missing RBAC permission. Each
+/// rejection doubles it, up to upstream's maximum backoff, because thousands of such Jobs may remain until an
+/// administrator fixes the cause.
+const FIRST_REJECTION_DELAY: Duration = Duration::from_secs(5);
+const MAX_REJECTION_DELAY: Duration = Duration::from_secs(1000);
 
-/// All Jobs that have ended and will be deleted, as the engine sees them.
+/// The reconciler for finished Jobs that have a TTL.
 #[derive(Clone)]
 pub(super) struct ExpiredJobs {
     jobs: JobView,
@@ -34,10 +36,11 @@ pub(super) struct ExpiredJobs {
 }
 
 impl ExpiredJobs {
-    /// Deletes the Job if the server, too, says that its time is over. When to look again; `None`: never.
+    /// Deletes the Job if its copy on the API server has expired too. Returns the later expiry time if it has not, and
+    /// `None` if nothing is left to do.
     ///
     /// # Errors
-    /// The server did not say, or refused.
+    /// The GET or the DELETE failed.
     async fn delete(&self, cached: &BatchJob) -> Result<Option<WallTime>, ApiFailure> {
         let live = match self.calls.read(Lane::Delete, &cached.key).await {
             Err(failure) if failure.is_not_found() => return Ok(None),
@@ -51,7 +54,7 @@ impl ExpiredJobs {
                 let body = || delete_body(live.uid.as_str(), Some("Foreground"));
                 match self.calls.jobs(Lane::Delete).delete(&cached.key, body).await {
                     Ok(()) => {}
-                    // Somebody else was first, or it is another of its name: either way not to be deleted any more.
+                    // The Job is already deleted, and another one may have taken its name.
                     Err(failure) if failure.is_not_found() || failure.is_other_uid() => return Ok(None),
                     Err(failure) => return Err(failure),
                 }
@@ -64,7 +67,7 @@ impl ExpiredJobs {
     }
 }
 
-/// When the Job may be deleted; `None`: never. A Job that ended nobody knows when may not be, until it says when.
+/// When the Job expires, or `None` if it does not. A Job without a finish time does not expire until it gets one.
 fn due(job: &BatchJob) -> Option<WallTime> {
     expires_at(job).unwrap_or_else(|error| {
         tracing::warn!(job = %job.key, %error, "cannot evaluate the TTL of a finished Job");
@@ -74,11 +77,11 @@ fn due(job: &BatchJob) -> Option<WallTime> {
 
 impl Reconciler for ExpiredJobs {
     type Key = ObjectKey;
-    /// When a step is wanted.
+    /// How urgently to reconcile the Job.
     type Message = Wake;
     type Mailbox = ();
     type Mail = ();
-    /// How often the server has refused for good, one time after the other.
+    /// How many times the API server has rejected the deletion with an error that is not transient.
     type State = u32;
 
     fn tenant(key: &ObjectKey) -> u64 {
@@ -99,13 +102,13 @@ impl Reconciler for ExpiredJobs {
         0
     }
 
-    async fn step(&self, key: &ObjectKey, refusals: &mut u32, _mail: (), context: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, rejections: &mut u32, _mail: (), context: &StepContext) -> Next {
         let Some(job) = self.jobs.get(key) else { return Next::gone() };
         match due(&job) {
             Some(at) if at <= context.now => match self.delete(&job).await {
                 Ok(later) => done(later),
                 Err(failure) => {
-                    let retry = retry_after(&failure, refusals);
+                    let retry = retry_after(&failure, rejections);
                     tracing::warn!(job = %key, error = %failure, ?retry, "cannot delete an expired Job; retrying");
                     Next::failed(retry, None)
                 }
@@ -115,73 +118,74 @@ impl Reconciler for ExpiredJobs {
     }
 }
 
-/// When a deletion that failed is tried again.
-fn retry_after(failure: &ApiFailure, refusals: &mut u32) -> Retry {
+/// Chooses when to retry a failed deletion, and counts a rejection.
+fn retry_after(failure: &ApiFailure, rejections: &mut u32) -> Retry {
     if failure.is_conflict() {
         Retry::Conflict
     } else if failure.is_retriable() {
         Retry::after_or_backoff(failure.retry_after)
     } else {
-        let wait = REFUSED_FOR.saturating_mul(2_u32.saturating_pow(*refusals));
-        *refusals = refusals.saturating_add(1);
-        Retry::After(wait.min(REFUSED_FOR_MOST))
+        let wait = FIRST_REJECTION_DELAY.saturating_mul(2_u32.saturating_pow(*rejections));
+        *rejections = rejections.saturating_add(1);
+        Retry::After(wait.min(MAX_REJECTION_DELAY))
     }
 }
 
-/// The actor of a Job that will not be deleted goes: should it be given another time to live, it is heard of again.
+/// Requeues the Job for `later`, or else removes its actor. If the Job gets another TTL, its watch event creates a new
+/// actor.
 fn done(later: Option<WallTime>) -> Next {
     later.map_or_else(Next::gone, |later| Next::done(Some(later)))
 }
 
-impl Renewable for ExpiredJobs {
-    fn renewed(&self) -> Self {
+impl TermReconciler for ExpiredJobs {
+    fn for_next_term(&self) -> Self {
         self.clone()
     }
 
     fn refill(&self, _last: &Supervisor<Self>, next: &Supervisor<Self>) {
         let jobs = &self.jobs;
-        for job in jobs.list().into_iter().filter(|job| will_go(job)) {
-            let still_goes = |key: &ObjectKey| jobs.get(key).is_some_and(|job| will_go(&job));
-            next.send_existing(job.key.clone(), Wake::Listed, still_goes);
+        for job in jobs.list().into_iter().filter(|job| is_expiring(job)) {
+            let is_still_expiring = |key: &ObjectKey| jobs.get(key).is_some_and(|job| is_expiring(&job));
+            next.send_existing(job.key.clone(), Wake::Listed, is_still_expiring);
         }
     }
 }
 
-fn will_go(job: &BatchJob) -> bool {
+fn is_expiring(job: &BatchJob) -> bool {
     job.spec.ttl_after_finished_s.is_some() && job.finished()
 }
 
-/// The controller.
+/// The TTL controller in one namespace scope.
 pub(super) struct ExpiryController {
     name: &'static str,
     jobs: JobView,
-    term: Term<ExpiredJobs>,
+    queue: TermQueue<ExpiredJobs>,
 }
 
 impl ExpiryController {
-    /// Builds the controller. Nothing runs yet.
+    /// Builds the controller without starting it.
     pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
         let jobs = deps.caches.batch_jobs();
         let mut engine = EngineSetup::new(registration, deps, options);
-        engine.concurrent_steps = options.concurrent_job_syncs;
+        engine.concurrency = options.concurrent_job_syncs;
         let expired = ExpiredJobs {
             jobs: jobs.clone(),
             calls: Calls::new(deps.api.clone()),
             clock: deps.clock.clone(),
             metrics: deps.metrics.jobs.clone(),
         };
-        Self { name: registration.name, jobs, term: Term::new(expired, engine) }
+        Self { name: registration.name, jobs, queue: TermQueue::new(expired, engine) }
     }
 }
 
-fn on_job(term: &Term<ExpiredJobs>, change: Change<BatchJob>) {
+fn on_job(queue: &TermQueue<ExpiredJobs>, change: Change<BatchJob>) {
     match change {
-        Change::Applied { new, initial, .. } if will_go(&new) => {
-            term.send(new.key.clone(), if initial { Wake::Listed } else { Wake::Now });
+        Change::Applied { new, initial, .. } if is_expiring(&new) => {
+            queue.send(new.key.clone(), if initial { Wake::Listed } else { Wake::Now });
         }
-        // It lost its time to live, or is gone: either way its actor has nothing left to do.
-        Change::Applied { old: Some(last), .. } | Change::Deleted { last } if will_go(&last) => {
-            term.send_gone(last.key.clone(), Wake::Now);
+        // The Job has lost its TTL or was deleted, so its actor has nothing left to do.
+        Change::Applied { old: Some(last), .. } | Change::Deleted { last } if is_expiring(&last) => {
+            queue.send_gone(last.key.clone(), Wake::Now);
         }
         _ => {}
     }
@@ -189,20 +193,20 @@ fn on_job(term: &Term<ExpiredJobs>, change: Change<BatchJob>) {
 
 impl Controller for ExpiryController {
     fn subscribe(&self) {
-        let (term, resource) = (self.term.clone(), self.jobs.cache.demand().resource);
-        self.jobs.subscribe(format!("{resource} of {}", self.name), move |change| on_job(&term, change));
+        let (queue, resource) = (self.queue.clone(), self.jobs.cache.demand().resource);
+        self.jobs.subscribe(format!("{resource} of {}", self.name), move |change| on_job(&queue, change));
     }
 
-    fn required(&self) -> Vec<&Status> {
+    fn required(&self) -> Vec<&CacheStatus> {
         vec![self.jobs.cache.status()]
     }
 
     fn queues(&self) -> Vec<&dyn Queue> {
-        vec![&self.term]
+        vec![&self.queue]
     }
 
     fn counts(&self) -> Counts {
-        let engine = self.term.supervisor().counts();
+        let engine = self.queue.supervisor().counts();
         Counts { engine, jobs: self.jobs.cache.len(), ..Counts::default() }
     }
 }

@@ -1,6 +1,6 @@
-//! The actor of one Job: its memory between steps, and the loop that drives a step.
+//! The actor of one Job: it runs the reconcile in `jobs`, sends its requests and reports the result.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use chrono::{SubsecRound, TimeDelta};
 use futures::StreamExt;
@@ -9,24 +9,25 @@ use futures::stream::FuturesUnordered;
 use super::calls::Calls;
 use super::shared::Shared;
 use crate::api::decode_batch_job;
-use crate::controllers::backlogs::Pending;
-use crate::controllers::term::Renewable;
+use crate::controllers::backlogs::PendingReconcile;
+use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::jobs::{self, Answer, BATCH_PERIOD, Call, Memory, Outcome, Step, StepError, deadline, with_ready_pods};
 use crate::model::{BatchJob, BatchJobSpec, ObjectKey, WallTime};
+use crate::util::lock::Mutex;
 
-/// All Jobs that are ours, as the engine sees them.
+/// The reconciler for all Jobs that this controller manages, during one leadership term.
 pub(super) struct BatchJobs {
     pub(super) shared: Arc<Shared>,
-    /// When these actors took over from another leader, if they did.
-    pub(super) taken_over: OnceLock<WallTime>,
+    /// When this replica became the leader. It is unset without leader election.
+    pub(super) failover_at: OnceLock<WallTime>,
 }
 
 /// Asks for a reconcile of a Job.
 pub(super) struct Message {
     pub(super) wake: Wake,
-    /// Its entry in the backlog of the Job's CronJob, while it waits for a worker.
-    pub(super) pending: Option<Box<Pending>>,
+    /// The reconcile's entry in the backlog of the Job's CronJob, if it is enqueued for immediate processing.
+    pub(super) pending: Option<Box<PendingReconcile>>,
 }
 
 impl From<Wake> for Message {
@@ -36,19 +37,19 @@ impl From<Wake> for Message {
 }
 
 impl BatchJobs {
-    /// Drives one step of `job` to its end, saying what there is to say as it comes.
+    /// Runs one reconcile of `job` to its end, and emits its events as they arise.
     async fn drive(&self, job: &Arc<BatchJob>, memory: &mut Memory, api: &Calls, context: &StepContext) -> Outcome {
-        let mut step = Step::begin(&self.shared.mandate, job.clone(), &self.shared.pods, memory, context.now);
+        let mut reconcile = Step::begin(&self.shared.job_scope, job.clone(), &self.shared.pods, memory, context.now);
         loop {
-            match step.advance() {
+            match reconcile.advance() {
                 jobs::Next::Calls(calls) => {
-                    self.shared.reporter.report_events(job, step.take_events());
-                    // A status write queues behind every create. If it kept its worker, other Jobs could not even
-                    // queue their Pods.
+                    self.shared.reporter.report_events(job, reconcile.take_events());
+                    // A status write queues behind every create. If this reconcile kept its worker meanwhile, other
+                    // Jobs could not even queue the creation of their Pods.
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
                         context.give_way();
                     }
-                    self.perform_all(api, &calls, &mut step).await;
+                    self.perform_all(api, &calls, &mut reconcile).await;
                 }
                 jobs::Next::Done(mut outcome) => {
                     self.shared.reporter.report_events(job, std::mem::take(&mut outcome.events));
@@ -58,17 +59,18 @@ impl BatchJobs {
         }
     }
 
-    /// Sends all calls of a batch at once. The step learns of each answer as it comes, so that one cut off here knows what was done.
-    async fn perform_all(&self, api: &Calls, calls: &[Call], step: &mut Step<'_>) {
-        let sent = |(place, call)| async move { (place, self.perform(api, call).await) };
-        let mut answers: FuturesUnordered<_> = calls.iter().enumerate().map(sent).collect();
-        while let Some((place, answer)) = answers.next().await {
-            step.answer(place, answer);
+    /// Sends all calls of a batch concurrently. Each response is passed to the reconcile as it arrives, so that the
+    /// actor's memory has the completed calls even if the reconcile is aborted here.
+    async fn perform_all(&self, api: &Calls, calls: &[Call], reconcile: &mut Step<'_>) {
+        let sent = |(index, call)| async move { (index, self.perform(api, call).await) };
+        let mut responses: FuturesUnordered<_> = calls.iter().enumerate().map(sent).collect();
+        while let Some((index, response)) = responses.next().await {
+            reconcile.answer(index, response);
         }
     }
 
-    /// Sends one call. The cache holds only the fields we implement, so the response to a Job's first status write is
-    /// checked for others (rule `unsupported-field-warns`).
+    /// Sends one call. The cache holds only the fields that this controller implements, so the response to a Job's
+    /// first status write is checked for others (rule `unsupported-field-warns` in `docs/parity.md`).
     async fn perform(&self, api: &Calls, call: &Call) -> Answer {
         match call {
             Call::PatchStatus { base, status } if base.status.uncounted.is_none() => {
@@ -78,38 +80,39 @@ impl BatchJobs {
                     self.shared.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(text.as_bytes()));
                     Ok(Arc::new(job))
                 };
-                Answer::Job(api.write_status(base, status).await.and_then(|it| it.decode(decode)))
+                Answer::Job(api.write_status(base, status).await.and_then(|received| received.decode(decode)))
             }
             _ => api.perform(call).await,
         }
     }
 }
 
-impl Renewable for BatchJobs {
-    fn renewed(&self) -> Self {
-        Self { shared: self.shared.clone(), taken_over: OnceLock::new() }
+impl TermReconciler for BatchJobs {
+    fn for_next_term(&self) -> Self {
+        Self { shared: self.shared.clone(), failover_at: OnceLock::new() }
     }
 
     fn refill(&self, _last: &Supervisor<Self>, next: &Supervisor<Self>) {
-        let Shared { jobs, mandate, .. } = &*self.shared;
-        for job in jobs.list().into_iter().filter(|job| mandate.covers(job) && !job.finished()) {
+        let Shared { jobs, job_scope, .. } = &*self.shared;
+        for job in jobs.list().into_iter().filter(|job| job_scope.covers(job) && !job.finished()) {
             next.send_existing(job.key.clone(), Wake::Listed.into(), |key| jobs.get(key).is_some());
         }
     }
 
-    /// If our clock is behind the server's, its newest Job shows that it is later.
-    fn on_take_over(&self) {
+    /// Records the time of the failover. The local clock may be behind the API server's, so the creation time of the
+    /// newest Job is a lower bound.
+    fn on_failover(&self) {
         let created = self.shared.jobs.list().into_iter().filter_map(|job| job.creation_time);
-        self.taken_over.get_or_init(|| created.fold(self.shared.clock.wall(), WallTime::max));
+        self.failover_at.get_or_init(|| created.fold(self.shared.clock.wall(), WallTime::max));
     }
 }
 
 impl Reconciler for BatchJobs {
     type Key = ObjectKey;
     type Message = Message;
-    /// The entry of the next reconcile, which takes it out.
-    type Mailbox = Mutex<Option<Box<Pending>>>;
-    type Mail = Option<Box<Pending>>;
+    /// The backlog entry of the next reconcile, which takes it out of the mailbox.
+    type Mailbox = Mutex<Option<Box<PendingReconcile>>>;
+    type Mail = Option<Box<PendingReconcile>>;
     type State = Memory;
 
     fn tenant(key: &ObjectKey) -> u64 {
@@ -117,7 +120,7 @@ impl Reconciler for BatchJobs {
     }
 
     fn fold(&self, _key: &ObjectKey, mailbox: &mut Self::Mailbox, message: Message, _now: WallTime) -> Wake {
-        let pending = mailbox.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let pending = mailbox.get_mut();
         if pending.is_none() {
             *pending = message.pending;
         }
@@ -125,7 +128,7 @@ impl Reconciler for BatchJobs {
     }
 
     fn collect(&self, _key: &ObjectKey, mailbox: &Self::Mailbox) -> Self::Mail {
-        mailbox.lock().unwrap_or_else(PoisonError::into_inner).take()
+        mailbox.lock().take()
     }
 
     fn due(&self, key: &ObjectKey, _mail: &Self::Mail, _now: WallTime) -> Option<WallTime> {
@@ -137,19 +140,22 @@ impl Reconciler for BatchJobs {
     }
 
     async fn step(&self, key: &ObjectKey, memory: &mut Memory, pending: Self::Mail, context: &StepContext) -> Next {
-        // Its name may belong to a Job of somebody else by now.
-        let Some(job) = self.shared.jobs.get(key).filter(|job| self.shared.mandate.covers(job)) else {
+        // The name may by now belong to a Job that another controller manages.
+        let Some(job) = self.shared.jobs.get(key).filter(|job| self.shared.job_scope.covers(job)) else {
             return Next::gone();
         };
         if job.finished() {
             return Next::gone();
         }
         if !self.shared.pods.cache.has_synced() {
-            // Somebody answered that there are no Pods at all, server or not: what runs is not known, and would be made again.
+            // A 404 for the whole Pod collection, possibly from a proxy, has emptied the cache. The running Pods are
+            // unknown, and reconciling would create them again.
             return Next::failed(Retry::Backoff, None);
         }
-        // The first status write settles the trust in a Job of this term. If it fails, the next reconcile reads.
-        if let Some(at) = self.taken_over.get().filter(|_| !self.shared.created.take(&job.uid)) {
+        // The previous leader may have worked on the Job, unless it was created in this term. That exemption is used
+        // once: the first status write confirms the cached Job, and if it fails, the next reconcile reads from the API
+        // server.
+        if let Some(at) = self.failover_at.get().filter(|_| !self.shared.created.take(&job.uid)) {
             memory.on_taken_over(*at);
         }
         let begun = self.shared.clock.mono();
@@ -161,10 +167,11 @@ impl Reconciler for BatchJobs {
     }
 }
 
-/// What the engine is told: when to look again though nothing is heard, and how to go on after an error.
+/// Translates the outcome of a reconcile into when to requeue the Job, and how to retry after an error.
 fn next_of(outcome: &Outcome, now: WallTime) -> Next {
     let later = outcome.requeue.and_then(|wait| TimeDelta::from_std(wait).ok());
-    // A step counts in whole seconds, and waits from the beginning of its second; changes within a batch period are looked at together.
+    // A reconcile counts in whole seconds, so its delay runs from the start of the current second. The lower bound
+    // keeps the rounding from shortening the batch period, in which changes are collected for one reconcile.
     let due = later.and_then(|wait| {
         let least = wait.min(TimeDelta::from_std(BATCH_PERIOD).unwrap_or_default());
         now.trunc_subsecs(0).checked_add_signed(wait).max(now.checked_add_signed(least))
@@ -172,7 +179,7 @@ fn next_of(outcome: &Outcome, now: WallTime) -> Next {
     outcome.error.as_ref().map_or(Next::done(due), |error| Next::failed(retry_of(error), due))
 }
 
-/// How to go on after an error.
+/// Chooses how to retry after an error.
 pub(super) fn retry_of(error: &StepError) -> Retry {
     if error.conflict { Retry::Conflict } else { Retry::after_or_backoff(error.retry_after) }
 }

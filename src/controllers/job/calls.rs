@@ -1,21 +1,22 @@
-//! Sends the requests of a Job's reconcile and decodes the responses.
+//! Sends the API requests of a Job's reconcile and decodes the responses.
 
 use std::borrow::Borrow;
 use std::sync::Arc;
 
 use crate::api::{
-    NewPod, Resource, adopt_patch, decode_batch_job, decode_pod, delete_body, delete_unchanged_body, job_status_patch,
-    pod_body, query_text, release_patch, untrack_patch,
+    NewPod, ResourceKind, adopt_patch, decode_batch_job, decode_pod, delete_body, delete_unchanged_body,
+    job_status_patch, pod_body, query_text, release_patch, untrack_patch,
 };
 use crate::cache::CachedPod;
 use crate::cluster::{ApiClient, Cached, Lane, Objects, Patch, Received, due};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
 use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, WallTime};
 
+/// The API client of the Job controller and the TTL controller.
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
-    /// From then on a run of the Job's CronJob waits for these requests.
+    /// When the next run of the Job's CronJob is due. From then on, that run waits for these requests.
     needed_at: Option<WallTime>,
 }
 
@@ -29,19 +30,19 @@ impl Calls {
     }
 
     pub(in crate::controllers) fn jobs(&self, lane: Lane) -> Objects<'_> {
-        self.objects(Resource::Jobs(Flavor::Kubernetes), lane)
+        self.objects(ResourceKind::Jobs(Flavor::Kubernetes), lane)
     }
 
     fn pods(&self, lane: Lane) -> Objects<'_> {
-        self.objects(Resource::Pods, lane)
+        self.objects(ResourceKind::Pods, lane)
     }
 
-    fn objects(&self, resource: Resource, lane: Lane) -> Objects<'_> {
+    fn objects(&self, resource: ResourceKind, lane: Lane) -> Objects<'_> {
         let due = (lane == Lane::Create).then_some(due::PODS);
         self.api.objects(resource, lane).due(due).needed_at(self.needed_at)
     }
 
-    /// Pods wait for what a reconcile reads, so reads have the lane of creates.
+    /// Sends one call. Reads use the lane of creates, because the creation of Pods waits for them.
     pub(super) async fn perform(&self, call: &Call) -> Answer {
         match call {
             Call::GetJob { key } => Answer::Job(self.read(Lane::Create, key).await),
@@ -57,12 +58,13 @@ impl Calls {
             ),
             Call::PatchStatus { base, status } => {
                 let written = self.write_status(base, || &**status).await;
-                Answer::Job(written.and_then(|it| it.decode(decode_batch_job)).map(Arc::new))
+                Answer::Job(written.and_then(|received| received.decode(decode_batch_job)).map(Arc::new))
             }
         }
     }
 
-    /// Writes the `status` that a Job has when the request can be sent.
+    /// Patches the status of a Job. `status` is evaluated only when the request leaves the client's queue, so that it
+    /// is up to date.
     pub(super) async fn write_status<S: Borrow<BatchJobStatus>>(
         &self,
         base: &BatchJob,
@@ -94,7 +96,7 @@ impl Calls {
 }
 
 fn pod(received: Result<Received, ApiFailure>) -> Answer {
-    Answer::Pod(received.and_then(|it| it.decode(decode_pod)).map(Arc::new))
+    Answer::Pod(received.and_then(|received| received.decode(decode_pod)).map(Arc::new))
 }
 
 fn new_pod(job: &BatchJob, additions: &PodAdditions) -> Result<Vec<u8>, ApiFailure> {
@@ -133,26 +135,26 @@ mod tests {
     use crate::clock::Clock;
     use crate::cluster::{ApiClientOptions, Concurrency, RequestMetrics};
 
-    /// With one slot, and a server that never answers.
+    /// A client that allows one request in flight, to a server that never responds.
     fn calls() -> Calls {
-        let silence = |_: Request<Body>| pending::<Result<Response<Body>, Infallible>>();
-        let client = kube::Client::new(tower::service_fn(silence), "default");
+        let never_respond = |_: Request<Body>| pending::<Result<Response<Body>, Infallible>>();
+        let client = kube::Client::new(tower::service_fn(never_respond), "default");
         let concurrency = Concurrency { start: 1, min: 1, max: 1 };
         let options = ApiClientOptions { concurrency, ..ApiClientOptions::default() };
         Calls::new(ApiClient::new(client, Clock::system(), options, RequestMetrics::default()))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_body_of_a_pod_is_made_once_it_can_be_sent() {
+    async fn the_body_of_a_pod_is_built_only_when_the_request_can_be_sent() {
         let unusable = r#"{"metadata":{"namespace":"ns","name":"j"},"spec":{"selector":{},"template":{"metadata":7}}}"#;
         let job = Arc::new(decode_batch_job(unusable).unwrap());
         let calls = calls();
         let create = Call::CreatePod { job: job.clone(), additions: PodAdditions::new(&job, None) };
-        let refused = calls.perform(&create).now_or_never();
-        assert!(matches!(refused, Some(Answer::Pod(Err(_)))), "this template makes no body: {refused:?}");
+        let response = calls.perform(&create).now_or_never();
+        assert!(matches!(response, Some(Answer::Pod(Err(_)))), "no body can be built from this template: {response:?}");
         let get = Call::GetJob { key: job.key.clone() };
         let mut holds_the_slot = pin!(calls.perform(&get));
         assert!(holds_the_slot.as_mut().now_or_never().is_none());
-        assert!(calls.perform(&create).now_or_never().is_none(), "a body was made while others are sent");
+        assert!(calls.perform(&create).now_or_never().is_none(), "a body was built while the only slot was taken");
     }
 }

@@ -1,4 +1,4 @@
-//! Exports how many ended Pods still have the tracking finalizer.
+//! Exports the gauge of held Pods: those that ended a while ago and still have the Job tracking finalizer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,33 +9,34 @@ use crate::model::{BatchJob, ObjectKey, Pod};
 
 const COUNT_EVERY: Duration = Duration::from_secs(15);
 
-/// What one instance has added to the gauge, which the instances of all namespaces share. It is taken out when the term
-/// ends.
-struct Share<'a> {
+/// What one controller instance has added to the gauge, which the instances of all namespaces share. It is subtracted
+/// on drop, when the leadership term ends.
+struct GaugeShare<'a> {
     shared: &'a Shared,
     pods: usize,
 }
 
-impl Share<'_> {
+impl GaugeShare<'_> {
     fn set(&mut self, pods: usize) {
         self.shared.reporter.recount_held_pods(std::mem::replace(&mut self.pods, pods), pods);
     }
 }
 
-impl Drop for Share<'_> {
+impl Drop for GaugeShare<'_> {
     fn drop(&mut self) {
         self.set(0);
     }
 }
 
 impl Shared {
-    /// Never returns. The first count waits too, so that a new leader can catch up.
+    /// Updates the gauge periodically, and never returns. The first count is delayed too, so that a new leader can
+    /// catch up.
     pub(super) async fn export_held_pods(&self) {
-        let mut share = Share { shared: self, pods: 0 };
+        let mut share = GaugeShare { shared: self, pods: 0 };
         loop {
             tokio::time::sleep(COUNT_EVERY).await;
             let held = held_pods(self.pods.list(), |pod| self.job_of(pod), self.clock.wall());
-            let is_ours = |pod: &&Arc<Pod>| self.job_of(pod).is_none_or(|job| self.mandate.covers(&job));
+            let is_ours = |pod: &&Arc<Pod>| self.job_of(pod).is_none_or(|job| self.job_scope.covers(&job));
             share.set(held.iter().filter(is_ours).count());
         }
     }

@@ -1,4 +1,5 @@
-//! Rule `leftover-pods-deleted`. The garbage collector has a rate limit, and Pods pile up while it is behind.
+//! Deletes the finished Pods of a deleted Job (rule `leftover-pods-deleted` in `docs/parity.md`). The garbage collector
+//! would do that too, but it is rate limited, and Pods pile up while it is behind.
 
 use std::time::Duration;
 
@@ -8,16 +9,16 @@ use super::orphans::Orphans;
 use crate::jobs::MAX_PODS_PER_STEP;
 use crate::model::{ObjectKey, Uid};
 
-/// How long the garbage collector gets.
+/// How long the garbage collector gets to delete the Pods first.
 pub(super) const COLLECTED_WITHIN: Duration = Duration::from_secs(2);
 
 impl Orphans {
-    /// Deletes the finished Pods of a Job that was last seen at `version`, and returns whether others still run. A failed
-    /// request is not retried: the garbage collector gets to its Pod in the end.
+    /// Deletes the finished Pods of a Job that was last seen at `version`, and returns whether other Pods of it still
+    /// run. A failed request is not retried, because the garbage collector will delete the Pod eventually.
     pub(super) async fn delete_leftovers(&self, job: &ObjectKey, uid: &Uid, version: &str) -> bool {
         let mut pods = self.shared.pods.cache.children(uid);
         pods.retain(|pod| pod.is_ours_to_delete());
-        // A Job that has become unreadable is also reported as deleted.
+        // The cache also reports a Job as deleted when it can no longer be decoded, so the deletion is verified.
         if pods.is_empty() || !self.shared.jobs.cache.knows_gone(job, uid, version) {
             return false;
         }

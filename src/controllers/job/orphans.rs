@@ -1,8 +1,9 @@
-//! Frees Pods that lost their Job of its finalizer: a queue of its own, whose keys are what is to be looked at.
+//! The orphan queue: it removes the tracking finalizer from Pods that have lost their Job. It also runs the cleanup in
+//! `leftovers`.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -11,81 +12,84 @@ use super::actor::retry_of;
 use super::leftovers::COLLECTED_WITHIN;
 use super::shared::Shared;
 use crate::cluster::Lane;
-use crate::controllers::term::Renewable;
+use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::jobs::{
     self, Answer, MAX_PODS_PER_STEP, StepError, free, is_gone, kept_finalizer, orphan, sweep_result, target_is_gone,
 };
-use crate::lru::Lru;
 use crate::model::{LabelSelector, ObjectKey, Pod, Uid, WallTime};
+use crate::util::lock::Mutex;
+use crate::util::lru::Lru;
 
-/// How long to wait for the cache to show a Pod that has changed, before the same is tried again.
-const NEWS_AWAITED_FOR: Duration = Duration::from_secs(120);
+/// After a conflict, how long to wait for the watch event of the changed Pod before retrying without it.
+const RETRY_CONFLICT_AFTER: Duration = Duration::from_secs(120);
 
-/// Jobs remembered as gone at most.
+/// The most uids that [`DeletedJobs`] remembers.
 const REMEMBERED: usize = 4096;
 
-/// What is to be looked at.
+/// A key of the orphan queue, which selects the Pods to check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Suspect {
-    /// This Pod.
+pub(super) enum OrphanKey {
+    /// One Pod.
     Pod(ObjectKey),
     /// The Pods of a Job, and those without a controller that its selector matches.
-    Of { namespace: Arc<str>, uid: Uid, selector: LabelSelector },
+    OfJob { namespace: Arc<str>, uid: Uid, selector: LabelSelector },
     /// The finished Pods of a deleted Job, which was last seen at `version`.
     Leftovers { job: ObjectKey, uid: Uid, version: Box<str> },
 }
 
-impl Suspect {
+impl OrphanKey {
     fn namespace(&self) -> &Arc<str> {
         match self {
             Self::Pod(key) | Self::Leftovers { job: key, .. } => &key.namespace,
-            Self::Of { namespace, .. } => namespace,
+            Self::OfJob { namespace, .. } => namespace,
         }
     }
 }
 
-impl fmt::Display for Suspect {
+impl fmt::Display for OrphanKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Pod(key) => key.fmt(f),
             Self::Leftovers { job, .. } => write!(f, "Pods of the deleted Job {job}"),
-            Self::Of { namespace, uid, .. } => write!(f, "Pods of the Job {uid} in {namespace}"),
+            Self::OfJob { namespace, uid, .. } => write!(f, "Pods of the Job {uid} in {namespace}"),
         }
     }
 }
 
-/// All that may have lost its Job, as the engine sees it. An actor lives until its suspect is cleared.
+/// The reconciler of the orphan queue. An actor is removed as soon as its Pods have been dealt with.
 pub(super) struct Orphans {
     pub(super) shared: Arc<Shared>,
-    pub(super) gone: Gone,
+    pub(super) deleted_jobs: DeletedJobs,
 }
 
-/// Jobs that are gone, as the server said. A uid never comes back, and each change of each Pod of such a Job raises the question anew.
-pub(super) struct Gone(Mutex<Lru<Uid, ()>>);
+/// The Jobs whose deletion a GET has confirmed. A uid is never reused, so this saves a GET for each later change of
+/// their Pods.
+pub(super) struct DeletedJobs(Mutex<Lru<Uid, ()>>);
 
-impl Default for Gone {
+impl Default for DeletedJobs {
     fn default() -> Self {
         Self(Mutex::new(Lru::new(REMEMBERED)))
     }
 }
 
-impl Gone {
-    fn knows(&self, uid: &Uid) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(uid).is_some()
+impl DeletedJobs {
+    fn contains(&self, uid: &Uid) -> bool {
+        self.0.lock().get(uid).is_some()
     }
 
-    fn learn(&self, uid: Uid) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get_or_put(uid, || ());
+    fn insert(&self, uid: Uid) {
+        self.0.lock().get_or_put(uid, || ());
     }
 }
 
 impl Orphans {
-    fn suspected(&self, suspect: &Suspect) -> Vec<Arc<Pod>> {
-        match suspect {
-            Suspect::Pod(key) => self.shared.pods.get(key).into_iter().collect(),
-            Suspect::Leftovers { .. } => Vec::new(),
-            Suspect::Of { namespace, uid, selector } => {
+    /// The cached Pods whose finalizer is checked for `orphan_key`.
+    fn pods_to_check(&self, orphan_key: &OrphanKey) -> Vec<Arc<Pod>> {
+        match orphan_key {
+            OrphanKey::Pod(key) => self.shared.pods.get(key).into_iter().collect(),
+            OrphanKey::Leftovers { .. } => Vec::new(),
+            OrphanKey::OfJob { namespace, uid, selector } => {
                 let unowned =
                     self.shared.pods.unowned(namespace).into_iter().filter(|pod| selector.matches(&pod.labels));
                 self.shared.pods.children(uid).into_iter().chain(unowned).collect()
@@ -93,24 +97,24 @@ impl Orphans {
         }
     }
 
-    /// Takes the finalizer off those of the Pods that lost their Job.
+    /// Removes the tracking finalizer from those of `pods` that have lost their Job.
     async fn free_all(&self, pods: &[Arc<Pod>]) -> Result<(), StepError> {
-        let mut asked = BTreeMap::new();
+        let mut checked = BTreeMap::new();
         let mut lost_pods = Vec::new();
         for pod in pods {
-            let lost = match orphan(&self.shared.mandate, pod, &self.shared.jobs) {
+            let lost = match orphan(&self.shared.job_scope, pod, &self.shared.jobs) {
                 jobs::Orphan::No => false,
                 jobs::Orphan::Yes => true,
-                jobs::Orphan::Unless { uid, .. } if self.gone.knows(&uid) => true,
-                jobs::Orphan::Unless { job, uid } => match asked.get(&uid) {
+                jobs::Orphan::Unless { uid, .. } if self.deleted_jobs.contains(&uid) => true,
+                jobs::Orphan::Unless { job, uid } => match checked.get(&uid) {
                     Some(known) => *known,
                     None => {
                         let live = self.shared.calls.read(Lane::Status, &job).await;
                         let is_gone = is_gone(&uid, Answer::Job(live))?;
                         if is_gone {
-                            self.gone.learn(uid.clone());
+                            self.deleted_jobs.insert(uid.clone());
                         }
-                        asked.insert(uid, is_gone);
+                        checked.insert(uid, is_gone);
                         is_gone
                     }
                 },
@@ -120,64 +124,65 @@ impl Orphans {
             }
         }
         let mut result = Ok(());
-        for portion in lost_pods.chunks(MAX_PODS_PER_STEP) {
-            let answers = join_all(portion.iter().map(async |pod| self.shared.calls.perform(&free(pod)).await)).await;
-            let warning = portion.iter().zip(&answers).find_map(|(pod, answer)| match answer {
+        for batch in lost_pods.chunks(MAX_PODS_PER_STEP) {
+            let responses = join_all(batch.iter().map(async |pod| self.shared.calls.perform(&free(pod)).await)).await;
+            let warning = batch.iter().zip(&responses).find_map(|(pod, response)| match response {
                 Answer::Pod(Err(failure)) if !target_is_gone(failure) => Some((pod, kept_finalizer(pod, failure)?)),
                 _ => None,
             });
             warning.into_iter().for_each(|(pod, event)| self.shared.reporter.report_to_owner(pod, event));
-            result = result.and(sweep_result(answers));
+            result = result.and(sweep_result(responses));
         }
         result
     }
 }
 
-/// A standby replica queues nothing. The Pods are listed when a term begins.
-impl Renewable for Orphans {
-    fn renewed(&self) -> Self {
-        Self { shared: self.shared.clone(), gone: Gone::default() }
+/// There is nothing to refill: a standby replica queues no Pods, and all cached Pods are checked when a term begins.
+impl TermReconciler for Orphans {
+    fn for_next_term(&self) -> Self {
+        Self { shared: self.shared.clone(), deleted_jobs: DeletedJobs::default() }
     }
 }
 
 impl Reconciler for Orphans {
-    type Key = Suspect;
+    type Key = OrphanKey;
     type Message = Wake;
     type Mailbox = ();
     type Mail = ();
     type State = ();
 
-    fn tenant(suspect: &Suspect) -> u64 {
-        stable_hash(&**suspect.namespace())
+    fn tenant(orphan_key: &OrphanKey) -> u64 {
+        stable_hash(&**orphan_key.namespace())
     }
 
-    fn fold(&self, _suspect: &Suspect, _mailbox: &mut (), wake: Wake, _now: WallTime) -> Wake {
+    fn fold(&self, _orphan_key: &OrphanKey, _mailbox: &mut (), wake: Wake, _now: WallTime) -> Wake {
         wake
     }
 
-    fn collect(&self, _suspect: &Suspect, _mailbox: &()) {}
+    fn collect(&self, _orphan_key: &OrphanKey, _mailbox: &()) {}
 
-    fn due(&self, _suspect: &Suspect, _mail: &(), _now: WallTime) -> Option<WallTime> {
+    fn due(&self, _orphan_key: &OrphanKey, _mail: &(), _now: WallTime) -> Option<WallTime> {
         None
     }
 
-    fn new_state(&self, _suspect: &Suspect) {}
+    fn new_state(&self, _orphan_key: &OrphanKey) {}
 
-    async fn step(&self, suspect: &Suspect, _state: &mut (), _mail: (), context: &StepContext) -> Next {
-        // Its requests queue behind every create. If it kept its worker, it would fall behind the Jobs that finish.
+    async fn step(&self, orphan_key: &OrphanKey, _state: &mut (), _mail: (), context: &StepContext) -> Next {
+        // These requests queue behind every create. If each reconcile kept its worker meanwhile, this queue would fall
+        // behind the Jobs that finish.
         context.give_way();
-        if let Suspect::Leftovers { job, uid, version } = suspect
+        if let OrphanKey::Leftovers { job, uid, version } = orphan_key
             && self.delete_leftovers(job, uid, version).await
         {
             return Next::done(Some(context.now + COLLECTED_WITHIN));
         }
-        let pods = self.suspected(suspect);
+        let pods = self.pods_to_check(orphan_key);
         match self.free_all(&pods).await {
             Ok(()) => Next::gone(),
-            // A Pod has changed since the cache showed it: nothing to tell of, and the news of it wakes us.
-            Err(error) if error.conflict => Next::failed(Retry::After(NEWS_AWAITED_FOR), None),
+            // The cached Pod was stale. That is not worth logging, and its watch event will enqueue it again.
+            Err(error) if error.conflict => Next::failed(Retry::After(RETRY_CONFLICT_AFTER), None),
             Err(error) => {
-                self.shared.reporter.report_failed(suspect, &error);
+                self.shared.reporter.report_failed(orphan_key, &error);
                 Next::failed(retry_of(&error), None)
             }
         }

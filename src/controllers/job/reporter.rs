@@ -1,4 +1,4 @@
-//! Everything the Job controller says: events and metrics.
+//! The events, metrics and log lines of the Job controller.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use crate::jobs::{Outcome, Reaction, Tally, Tracking};
 use crate::model::{BatchJob, EventContent, EventType, ObjectKey, Pod, PodFailureAction, Uid};
 use crate::telemetry::JobMetrics;
 
-/// `source.component` of the peer's events.
+/// `source.component` of the events, the same as upstream's.
 const COMPONENT: &str = "job-controller";
 
-/// Speaks for the Job controller. Cheap to clone.
+/// Emits the events and metrics of the Job controller. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct Reporter {
     controller: &'static str,
@@ -26,7 +26,7 @@ impl Reporter {
         Self { controller, recorder, metrics: deps.metrics.jobs.clone() }
     }
 
-    /// Tells what happened to a Job.
+    /// Emits `events` on the Job.
     pub(super) fn report_events(&self, job: &BatchJob, events: Vec<EventContent>) {
         for event in events {
             self.recorder.record(&job.key, job.uid.clone(), job.resource_version.clone(), event);
@@ -55,12 +55,12 @@ impl Reporter {
         self.report_events(job, vec![EventContent { event_type, reason, message, due_minutes: None }]);
     }
 
-    /// Tells of a Job that cannot be read.
+    /// Emits a Warning on a Job that cannot be decoded.
     pub(super) fn report_unreadable(&self, key: &ObjectKey, uid: Uid, error: String) {
         self.recorder.record_unreadable(key, uid, error);
     }
 
-    /// Tells of something that failed about an object and is tried again.
+    /// Logs a failed reconcile, which will be retried.
     pub(super) fn report_failed(&self, about: &dyn std::fmt::Display, error: &dyn std::fmt::Display) {
         tracing::warn!(controller = self.controller, %about, %error, "reconcile failed");
     }
@@ -69,7 +69,7 @@ impl Reporter {
         self.metrics.recount_held_pods(before, now);
     }
 
-    /// Counts what a watch event means.
+    /// Updates the metrics for a watch event: Pods with the tracking finalizer, and Jobs of other controllers.
     pub(super) fn count(&self, reaction: &Reaction) {
         match reaction.tracking {
             Some(Tracking::Add) => self.metrics.tracking(true),
@@ -82,7 +82,7 @@ impl Reporter {
         }
     }
 
-    /// Counts what a step came to, which took so long.
+    /// Logs the error of a reconcile, and records its results and its duration in the metrics.
     pub(super) fn report(&self, job: &BatchJob, outcome: &Outcome, took: Duration) {
         if let Some(error) = &outcome.error {
             self.report_failed(&job.key, error);
@@ -98,9 +98,9 @@ impl Reporter {
     }
 
     fn count_pods(&self, job: &BatchJob, mode: &'static str, tally: &Tally) {
-        self.metrics.pods_finished(mode, number(tally.pods_succeeded), number(tally.pods_failed));
+        self.metrics.pods_finished(mode, non_negative(tally.pods_succeeded), non_negative(tally.pods_failed));
         let limit = if job.spec.backoff_limit_per_index.is_some() { "perIndex" } else { "global" };
-        self.metrics.finished_indexes(limit, number(tally.indexes_succeeded), number(tally.indexes_failed));
+        self.metrics.finished_indexes(limit, non_negative(tally.indexes_succeeded), non_negative(tally.indexes_failed));
         for (action, number) in &tally.failures_by_action {
             let action = match action {
                 PodFailureAction::FailJob => "FailJob",
@@ -118,7 +118,7 @@ impl Reporter {
     }
 }
 
-/// A number that is never below zero.
-fn number(of: i32) -> u64 {
-    u64::try_from(of).unwrap_or_default()
+/// Converts a count for a counter. A negative value becomes zero.
+fn non_negative(count: i32) -> u64 {
+    u64::try_from(count).unwrap_or_default()
 }

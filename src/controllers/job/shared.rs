@@ -6,13 +6,15 @@ use super::calls::Calls;
 use super::reporter::Reporter;
 use crate::cache::{JobView, PodView};
 use crate::clock::Clock;
-use crate::controllers::backlogs::{Backlogs, Pending};
+use crate::controllers::backlogs::{Backlogs, PendingReconcile};
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::jobs::Mandate;
 use crate::model::ObjectKey;
 
+/// The caches, clients and settings that the actors and watch handlers of the Job controller share.
 pub(super) struct Shared {
-    pub(super) mandate: Mandate,
+    /// Which Jobs this controller manages.
+    pub(super) job_scope: Mandate,
     pub(super) jobs: JobView,
     pub(super) pods: PodView,
     pub(super) calls: Calls,
@@ -23,8 +25,9 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Adds a reconcile of this Job to the backlog of its CronJob. A finished Job needs no request.
-    pub(super) fn add_to_backlog(&self, key: &ObjectKey) -> Option<Box<Pending>> {
+    /// Adds a reconcile of this Job to the backlog of its CronJob. A finished Job is left out, because it needs no
+    /// request.
+    pub(super) fn add_to_backlog(&self, key: &ObjectKey) -> Option<Box<PendingReconcile>> {
         let job = self.jobs.cache.get(key).filter(|job| job.finish.is_none())?;
         self.backlogs.add(&job, self.clock.wall())
     }

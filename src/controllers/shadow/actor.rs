@@ -1,73 +1,79 @@
-//! The shadow of one CronJob: what it knows, and a step of it.
+//! The actor that shadows one CronJob: it compares what this controller would do with what the active controller does.
 //!
-//! A step opens the instants that have come due on the state before its mail, takes the mail in, decides anew without what the
-//! controller in charge did, and closes what can be judged. While a watch is broken, and where something may not have been told, it only
-//! takes the mail in.
+//! Each reconcile has four phases:
+//!
+//! - Open a comparison for each scheduled time that has come, using the state from before the new watch events.
+//! - Apply those events.
+//! - Plan again, leaving out what the active controller did for the run that is being compared.
+//! - Report the comparisons whose deadline has passed.
+//!
+//! While a watch is broken, or events may have been missed, a reconcile only applies the events.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::case::{SETTLE, WITHIN};
-use super::feed::{Inbox, Mail, News, wake_of};
-use super::judge::Judge;
-use super::ledger::Ledger;
-use super::plan::{Ask, PUNCTUAL, Plan, Planner};
-use super::view::View;
+use super::comparator::Comparator;
+use super::comparison::{LATE_AFTER, WATCH_SKEW};
+use super::events::{EventBatch, EventMailbox, WatchEvent, urgency_of};
+use super::plan::{ON_TIME_WITHIN, Planner, ReadFrom, ShadowPlan};
+use super::state::ShadowState;
+use super::view::CronJobView;
 use crate::cluster::{Phase, ReflectorHealth, Store};
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{ObjectKey, WallTime};
-use crate::plan::{self, Agenda, CronJobObject};
+use crate::plan::{self, CronJobObject, PendingRuns};
 use crate::reconcile::WAKE_DELAY;
 
-/// An instant is opened this long before it comes, so that no act for it can be part of what is decided on.
-const LEAD: TimeDelta = TimeDelta::seconds(1);
+/// A comparison is opened this long before its scheduled time, so that its first plan cannot see what the active
+/// controller does for that run.
+const OPEN_AHEAD: TimeDelta = TimeDelta::seconds(1);
 
-/// While a watch is broken nothing is judged; how soon to look again.
-const BLIND_WAIT: TimeDelta = TimeDelta::seconds(5);
+/// How soon to requeue a CronJob while nothing can be compared, for example because a watch is broken.
+const RECHECK_AFTER: TimeDelta = TimeDelta::seconds(5);
 
-/// Nor is it for so long after a step that met a broken watch, which first tells what was missed when it runs again, or that heard of
-/// a new list or lost a part of its mail.
-const CATCH_UP: TimeDelta = TimeDelta::seconds(10);
+/// Comparisons stay paused for this long after a reconcile has found a broken watch, a relist or dropped events. A
+/// watch that resumes first delivers the events that it has missed.
+const PAUSE_AFTER_GAP: TimeDelta = TimeDelta::seconds(10);
 
-/// All shadows of one API, as the engine sees them.
-pub(super) struct Shadows {
+/// The reconciler for the shadow actors of one API.
+pub(super) struct ShadowReconciler {
     pub(super) planner: Planner,
-    pub(super) judge: Judge,
+    pub(super) comparator: Comparator,
     pub(super) cronjobs: Store<CronJobObject>,
     pub(super) watches: [ReflectorHealth; 2],
 }
 
-/// What the shadow of one CronJob knows.
+/// The state that the actor of one CronJob keeps between reconciles.
 #[derive(Default)]
 pub(super) struct Actor {
-    /// `None` before its first step.
-    ledger: Option<Box<Ledger>>,
+    /// `None` before the first reconcile.
+    state: Option<Box<ShadowState>>,
 }
 
-impl Reconciler for Shadows {
+impl Reconciler for ShadowReconciler {
     type Key = ObjectKey;
-    type Message = News;
-    type Mailbox = Inbox;
-    type Mail = Mail;
+    type Message = WatchEvent;
+    type Mailbox = EventMailbox;
+    type Mail = EventBatch;
     type State = Actor;
 
     fn tenant(key: &ObjectKey) -> u64 {
         stable_hash(&*key.namespace)
     }
 
-    fn fold(&self, _key: &ObjectKey, inbox: &mut Inbox, news: News, now: WallTime) -> Wake {
-        let wake = wake_of(&news);
-        inbox.put(news, now);
+    fn fold(&self, _key: &ObjectKey, mailbox: &mut EventMailbox, event: WatchEvent, now: WallTime) -> Wake {
+        let wake = urgency_of(&event);
+        mailbox.put(event, now);
         wake
     }
 
-    fn collect(&self, _key: &ObjectKey, inbox: &Inbox) -> Mail {
-        inbox.collect()
+    fn collect(&self, _key: &ObjectKey, mailbox: &EventMailbox) -> EventBatch {
+        mailbox.collect()
     }
 
-    /// There is no election, and so no take-over.
-    fn due(&self, _key: &ObjectKey, _mail: &Mail, _now: WallTime) -> Option<WallTime> {
+    /// Shadow mode has no leader election, so there is no failover for which to estimate a due time.
+    fn due(&self, _key: &ObjectKey, _batch: &EventBatch, _now: WallTime) -> Option<WallTime> {
         None
     }
 
@@ -75,144 +81,154 @@ impl Reconciler for Shadows {
         Actor::default()
     }
 
-    async fn step(&self, key: &ObjectKey, actor: &mut Actor, mail: Mail, context: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, actor: &mut Actor, batch: EventBatch, context: &StepContext) -> Next {
         let now = context.now;
         let Some(cached) = self.cronjobs.get(key) else {
-            self.judge.forget(actor.ledger.take().map_or(0, |ledger| ledger.cases.len()));
-            mail.done();
+            self.comparator.forget(actor.state.take().map_or(0, |state| state.comparisons.len()));
+            batch.done();
             return Next::gone();
         };
-        if mail.incomplete {
+        if batch.incomplete {
             tracing::warn!(cronjob = %key, "too many watch events to follow; restarting from the cache");
-            self.judge.forget(actor.ledger.take().map_or(0, |ledger| ledger.cases.len()));
+            self.comparator.forget(actor.state.take().map_or(0, |state| state.comparisons.len()));
         }
-        let begun = actor.ledger.take();
-        let mut ledger = begun.unwrap_or_else(|| Box::new(Ledger::begin(self.first_view(cached, &mail), &mail)));
-        let before = ledger.cases.len();
-        let cut_off = mail.incomplete || mail.changes.iter().any(|heard| matches!(heard.news, News::Relisted));
-        if cut_off || !self.is_seeing() {
-            ledger.blind_until = Some(now + CATCH_UP);
+        let begun = actor.state.take();
+        let mut state = begun.unwrap_or_else(|| Box::new(ShadowState::begin(self.first_view(cached, &batch), &batch)));
+        let before = state.comparisons.len();
+        let missed_events =
+            batch.incomplete || batch.events.iter().any(|received| matches!(received.event, WatchEvent::Relisted));
+        if missed_events || !self.watches_are_healthy() {
+            state.paused_until = Some(now + PAUSE_AFTER_GAP);
         }
-        let wake = if ledger.blind_until > Some(now) {
-            ledger.overlook(&mail.changes, self.planner.settings);
-            // A kind that was away is listed as at the start, and nobody is told of its Jobs.
-            ledger.view.jobs = self.planner.jobs.children(&ledger.view.cronjob.uid);
-            ledger.blind_until.min(Some(now + BLIND_WAIT))
+        let requeue_at = if state.paused_until > Some(now) {
+            state.apply_while_paused(&batch.events, self.planner.settings);
+            // A kind that reappears gets an initial list, which sends no Job events to the actors. So the Jobs are
+            // reloaded from the cache.
+            state.view.jobs = self.planner.jobs.children(&state.view.cronjob.uid);
+            state.paused_until.min(Some(now + RECHECK_AFTER))
         } else {
-            self.follow(&mut ledger, &mail, now).await
+            self.compare(&mut state, &batch, now).await
         };
-        self.judge.count_open(before, ledger.cases.len());
-        mail.done();
-        actor.ledger = Some(ledger);
-        Next::done(wake)
+        self.comparator.count_open(before, state.comparisons.len());
+        batch.done();
+        actor.state = Some(state);
+        Next::done(requeue_at)
     }
 }
 
-impl Shadows {
-    /// A step while both watches run; when the next one is due.
-    async fn follow(&self, ledger: &mut Ledger, mail: &Mail, now: WallTime) -> Option<WallTime> {
-        self.open_due(ledger, now).await;
-        if ledger.take_in(&mail.changes, self.planner.settings) {
-            self.decide(ledger, now).await;
+impl ShadowReconciler {
+    /// Reconciles while both watches are healthy. Returns when to requeue.
+    async fn compare(&self, state: &mut ShadowState, batch: &EventBatch, now: WallTime) -> Option<WallTime> {
+        self.open_due(state, now).await;
+        if state.apply_events(&batch.events, self.planner.settings) {
+            self.replan(state, now).await;
         }
-        self.open_overdue(ledger, now).await;
-        self.judge.close(ledger, &self.planner, now);
-        self.next_wake(ledger, now)
+        self.open_overdue(state, now).await;
+        self.comparator.close(state, &self.planner, now);
+        self.next_requeue(state, now)
     }
 
-    /// What is known before the first mail is taken in.
-    fn first_view(&self, cached: Arc<CronJobObject>, mail: &Mail) -> View {
-        let first = mail.changes.iter().find_map(|heard| match &heard.news {
-            News::CronJob { old, new, .. } => Some(old.clone().unwrap_or_else(|| new.clone())),
+    /// The CronJob as it was before the first batch of events, with its cached Jobs.
+    fn first_view(&self, cached: Arc<CronJobObject>, batch: &EventBatch) -> CronJobView {
+        let first = batch.events.iter().find_map(|received| match &received.event {
+            WatchEvent::CronJob { old, new, .. } => Some(old.clone().unwrap_or_else(|| new.clone())),
             _ => None,
         });
-        View::of(first.unwrap_or(cached), &self.planner.jobs)
+        CronJobView::of(first.unwrap_or(cached), &self.planner.jobs)
     }
 
-    /// Opens the instants that come within [`LEAD`], each on the state as it is before anybody acts on it.
-    async fn open_due(&self, ledger: &mut Ledger, now: WallTime) {
-        while let Some(due) = ledger.next_due.filter(|due| *due <= now + LEAD) {
-            let late = now > due + PUNCTUAL;
-            let at = if late { now } else { now.max(self.decision_time(ledger, due)) + WAKE_DELAY };
-            ledger.next_due = self.next_due(ledger, now.max(due));
-            if ledger.knows(due) {
+    /// Opens a comparison for each scheduled time within [`OPEN_AHEAD`], planned on the state before the active
+    /// controller acts on it.
+    async fn open_due(&self, state: &mut ShadowState, now: WallTime) {
+        while let Some(due) = state.next_due.filter(|due| *due <= now + OPEN_AHEAD) {
+            let late = now > due + ON_TIME_WITHIN;
+            let at = if late { now } else { now.max(self.decision_time(state, due)) + WAKE_DELAY };
+            state.next_due = self.next_due(state, now.max(due));
+            if state.is_covered(due) {
                 continue;
             }
-            let plan = self.planner.plan(&ledger.view, ledger.schedule.cutoff(), at, Ask::Server).await;
-            // After a jump of the clock what counts is the newest instant that has passed.
+            let plan = self.planner.plan(&state.view, state.schedule.cutoff(), at, ReadFrom::ApiServer).await;
+            // After a clock jump, the run to compare is the newest one whose scheduled time has passed.
             let due = if late { plan.start.unwrap_or(due) } else { due };
-            ledger.open(due, plan, now);
+            state.open(due, plan, now);
         }
     }
 
-    /// An edit, or the first step, may have left an instant that is due within [`LEAD`].
-    async fn open_overdue(&self, ledger: &mut Ledger, now: WallTime) {
-        let after = ledger.opened.map_or(now, |opened| opened.max(now));
-        ledger.next_due = self.next_due(ledger, after);
-        self.open_due(ledger, now).await;
+    /// Recomputes the next scheduled time. After an edit, or in the first reconcile, it may already be within
+    /// [`OPEN_AHEAD`].
+    async fn open_overdue(&self, state: &mut ShadowState, now: WallTime) {
+        let after = state.opened.map_or(now, |opened| opened.max(now));
+        state.next_due = self.next_due(state, after);
+        self.open_due(state, now).await;
     }
 
-    /// The next due instant after what is pending at `now`.
-    fn next_due(&self, ledger: &Ledger, now: WallTime) -> Option<WallTime> {
-        let agenda = self.timetable(ledger, now).filter(|_| !ledger.view.cronjob.deleting)?;
-        agenda.closed(ledger.floor()).until(now).next_scheduled()
+    /// The first scheduled time after `now` and after the last edit of the schedule.
+    fn next_due(&self, state: &ShadowState, now: WallTime) -> Option<WallTime> {
+        let pending_runs = self.pending_runs(state, now).filter(|_| !state.view.cronjob.deleting)?;
+        pending_runs.closed(state.last_edit()).until(now).next_scheduled()
     }
 
-    /// When we would decide about the run scheduled at `due`. With jitter, that is later than the other controller.
-    fn decision_time(&self, ledger: &Ledger, due: WallTime) -> WallTime {
-        self.timetable(ledger, due).map_or(due, |agenda| agenda.start_time(due))
+    /// When this controller would decide about the run scheduled at `due`. With jitter, that is later than the active
+    /// controller does.
+    fn decision_time(&self, state: &ShadowState, due: WallTime) -> WallTime {
+        self.pending_runs(state, due).map_or(due, |pending_runs| pending_runs.start_time(due))
     }
 
-    fn timetable(&self, ledger: &Ledger, now: WallTime) -> Option<Agenda> {
-        let cronjob = ledger.view.cronjob.clone();
-        plan::Plan::of(cronjob, None, self.planner.settings.local_zone, now).timetable().ok().cloned()
+    fn pending_runs(&self, state: &ShadowState, now: WallTime) -> Option<PendingRuns> {
+        let cronjob = state.view.cronjob.clone();
+        plan::Plan::of(cronjob, None, self.planner.settings.local_zone, now).pending_runs().ok().cloned()
     }
 
-    /// Something changed: what would we do now?
-    async fn decide(&self, ledger: &mut Ledger, now: WallTime) {
-        ledger.settle_owed();
-        for at in 0..ledger.cases.len() {
-            if ledger.is_open_to_plans(at) {
-                let (due, view) = ledger.view_of_case(at);
-                let when =
-                    if due <= now + PUNCTUAL { now.max(self.decision_time(ledger, due) + WAKE_DELAY) } else { now };
-                let plan = self.plan(ledger, &view, when).await;
-                ledger.note_history(&plan, now);
-                ledger.update(at, plan, now);
+    /// Plans again after the CronJob or one of its Jobs has changed, and matches the observed deletions against the
+    /// plans.
+    async fn replan(&self, state: &mut ShadowState, now: WallTime) {
+        state.match_replaced_jobs();
+        for index in 0..state.comparisons.len() {
+            if state.needs_new_plan(index) {
+                let (due, view) = state.view_for_comparison(index);
+                let when = if due <= now + ON_TIME_WITHIN {
+                    now.max(self.decision_time(state, due) + WAKE_DELAY)
+                } else {
+                    now
+                };
+                let plan = self.plan(state, &view, when).await;
+                state.update_excess_jobs(&plan, now);
+                state.update(index, plan, now);
             }
         }
-        ledger.settle_owed();
-        if !ledger.gone.is_empty() {
-            let plan = self.plan(ledger, &ledger.view_with_gone(), now).await;
-            ledger.settle_gone(&plan);
+        state.match_replaced_jobs();
+        if !state.unmatched_deletions.is_empty() {
+            let plan = self.plan(state, &state.view_with_deleted(), now).await;
+            state.match_deletions(&plan);
         }
-        ledger.drop_edited();
-        if ledger.cases.iter().all(|case| !case.is_missing() && !case.is_unmatched()) {
-            let plan = self.plan(ledger, &ledger.view, now).await;
-            ledger.note_history(&plan, now);
-            if let Some(due) = plan.start.filter(|due| !ledger.knows(*due)) {
-                ledger.open(due, plan, now);
+        state.drop_edited();
+        if state.comparisons.iter().all(|comparison| !comparison.is_missing() && !comparison.is_unmatched()) {
+            let plan = self.plan(state, &state.view, now).await;
+            state.update_excess_jobs(&plan, now);
+            if let Some(due) = plan.start.filter(|due| !state.is_covered(*due)) {
+                state.open(due, plan, now);
             }
         }
     }
 
-    async fn plan(&self, ledger: &Ledger, view: &View, now: WallTime) -> Plan {
-        self.planner.plan(view, ledger.schedule.cutoff(), now, Ask::Copy).await
+    async fn plan(&self, state: &ShadowState, view: &CronJobView, now: WallTime) -> ShadowPlan {
+        self.planner.plan(view, state.schedule.cutoff(), now, ReadFrom::View).await
     }
 
-    /// Whether both watches run, each on a complete list; else what is not seen may have happened all the same.
-    fn is_seeing(&self) -> bool {
+    /// Whether both watches are running on a complete list. Otherwise, the absence of an event proves nothing.
+    fn watches_are_healthy(&self) -> bool {
         let runs = |health: &ReflectorHealth| health.report().phase == Phase::Watching;
         self.watches.iter().all(runs)
     }
 
-    fn next_wake(&self, ledger: &Ledger, now: WallTime) -> Option<WallTime> {
-        let opens = ledger.next_due.and_then(|due| due.checked_sub_signed(LEAD));
-        let cases = (0..ledger.cases.len()).map(|at| ledger.deadline(at));
-        let kept = ledger.standing.iter().filter(|kept| !kept.reported).map(|kept| kept.since + WITHIN);
-        let gone = ledger.gone.iter().map(|gone| gone.heard + SETTLE);
-        let wake = cases.chain(kept).chain(gone).chain(opens).min()?;
-        // What is overdue belongs to a CronJob that is being deleted.
-        Some(if wake <= now { now + BLIND_WAIT } else { wake })
+    /// The earliest time at which a comparison has to be opened or a result reported.
+    fn next_requeue(&self, state: &ShadowState, now: WallTime) -> Option<WallTime> {
+        let opens = state.next_due.and_then(|due| due.checked_sub_signed(OPEN_AHEAD));
+        let comparisons = (0..state.comparisons.len()).map(|index| state.deadline(index));
+        let kept = state.excess_jobs.iter().filter(|kept| !kept.reported).map(|kept| kept.since + LATE_AFTER);
+        let deleted = state.unmatched_deletions.iter().map(|deleted| deleted.received_at + WATCH_SKEW);
+        let earliest = comparisons.chain(kept).chain(deleted).chain(opens).min()?;
+        // Only a CronJob that is being deleted has overdue deadlines, because its deletions are not reported.
+        Some(if earliest <= now { now + RECHECK_AFTER } else { earliest })
     }
 }

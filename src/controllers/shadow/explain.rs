@@ -1,64 +1,67 @@
-//! Which deviation rule explains a difference: whether the peer, by what is known of it, does otherwise in just this state.
+//! Finds the deviation rule (`docs/parity.md`) that explains a difference found in shadow mode: a known case in which
+//! the upstream controller behaves differently in exactly this state.
 //!
-//! Nothing here decides anything about a run; it names what has happened. A rule is named only where its condition held, so a
-//! difference that has another cause stays unexplained.
+//! Nothing here decides anything about a run. A rule is named only if its condition held, so a difference with another
+//! cause stays unexplained.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
 use super::Jobs;
-use super::plan::{Plan, Touched};
+use super::plan::{DeviationHints, ShadowPlan};
 use crate::model::{Finish, Flavor, Job, ObjectKey, Policy, WallTime, job_name};
 use crate::reconcile::{Rule, Settings, Timetable, effective_schedule};
 use crate::schedule::{GO_DURATION_MAX_S, Schedule, Timing, Zone, next_start};
 
-/// Steps of the peers' walk that are followed; a schedule for every minute takes two.
-const LONGEST_WALK: usize = 10_000;
+/// The most iterations of upstream's search for the newest scheduled time that are simulated. A schedule for every
+/// minute takes two.
+const MAX_SEARCH_ITERATIONS: usize = 10_000;
 
-/// What a difference is explained from.
-pub(super) struct Question<'a> {
+/// The inputs from which a difference is explained.
+pub(super) struct Explainer<'a> {
     pub(super) settings: Settings,
     pub(super) jobs: &'a Jobs,
-    /// The plan, with the state that it was made on.
-    pub(super) plan: &'a Plan,
-    /// The edit floor.
-    pub(super) floor: Option<WallTime>,
+    /// The plan, which includes the state that it was made on.
+    pub(super) plan: &'a ShadowPlan,
+    /// When the schedule was last edited. This controller starts no run scheduled at or before that time.
+    pub(super) last_edit: Option<WallTime>,
 }
 
-impl Question<'_> {
-    /// We would have started the run of `due`, the peer did not.
+impl Explainer<'_> {
+    /// Explains why the upstream controller did not start the planned run at `due`.
     pub(super) fn not_started(&self, due: WallTime) -> Option<Rule> {
-        let Touched { readopted, recorded, other_uid, left_active, .. } = self.plan.touched;
+        let DeviationHints { readopted, recorded, other_uid, left_active, .. } = self.plan.hints;
         let volcano = self.settings.flavor == Flavor::Volcano;
-        self.arithmetic(due, true)
+        self.schedule_deviation(due, true)
             .or_else(|| (other_uid && !volcano && self.policy() != Policy::Allow).then_some(Rule::SameNameOtherUid))
-            // Volcano sets no timer after a status write that failed: a run is there that the status does not know.
+            // Volcano sets no timer after a failed status write. A Job that the status does not list indicates such a
+            // failure.
             .or_else(|| ((readopted || recorded) && volcano).then_some(Rule::StatusAlwaysWritten))
             .or_else(|| (!volcano && self.lost_its_timer(due)).then_some(Rule::ForeignRequeues))
             .or_else(|| (volcano && left_active > 1).then_some(Rule::SnapshotIteration))
     }
 
-    /// The peer started the run of `due`, we would not have.
+    /// Explains why the upstream controller started the run at `due`, which was not planned.
     pub(super) fn started(&self, due: WallTime) -> Option<Rule> {
-        let Touched { readopted, recorded, live_copy, .. } = self.plan.touched;
-        let edited = self.floor.is_some_and(|floor| due <= floor);
+        let DeviationHints { readopted, recorded, live_copy, .. } = self.plan.hints;
+        let edited = self.last_edit.is_some_and(|last_edit| due <= last_edit);
         edited
             .then_some(Rule::EditFloor)
             .or_else(|| (live_copy && self.settings.flavor == Flavor::Volcano).then_some(Rule::ConsistentLiveCopy))
             .or_else(|| (readopted && self.policy() == Policy::Forbid).then_some(Rule::OwnRunReadopted))
             .or_else(|| recorded.then_some(Rule::OwnRunRecorded))
-            .or_else(|| self.arithmetic(due, false))
+            .or_else(|| self.schedule_deviation(due, false))
     }
 
-    /// We would have started another run than that of `theirs`.
+    /// Explains why the upstream controller started the run at `theirs` instead of the planned one at `ours`.
     pub(super) fn elsewhere(&self, ours: WallTime, theirs: WallTime) -> Option<Rule> {
         self.started(theirs).or_else(|| self.not_started(ours))
     }
 
-    /// We would have deleted `job`, the peer did not.
+    /// Explains why the upstream controller kept `job`, which this controller would have deleted.
     pub(super) fn kept(&self, job: &Job) -> Option<Rule> {
-        let Touched { readopted, left_active, .. } = self.plan.touched;
+        let DeviationHints { readopted, left_active, .. } = self.plan.hints;
         let volcano = self.settings.flavor == Flavor::Volcano;
         let terminated = |job: &Job| job.finish == Some(Finish::Terminated);
         let any_terminated = self.plan.before.jobs.iter().any(|job| terminated(job));
@@ -69,9 +72,9 @@ impl Question<'_> {
             .or_else(|| (volcano && left_active > 2 && job.finish.is_none()).then_some(Rule::SnapshotIteration))
     }
 
-    /// `job` was deleted, we would have kept it.
+    /// Explains why `job` was deleted, which this controller would have kept.
     pub(super) fn deleted(&self, job: &Job) -> Option<Rule> {
-        let Touched { other_uid, .. } = self.plan.touched;
+        let DeviationHints { other_uid, .. } = self.plan.hints;
         if self.settings.flavor == Flavor::Volcano {
             return None;
         }
@@ -80,8 +83,9 @@ impl Question<'_> {
         by_name.then_some(Rule::SameNameOtherUid).or_else(|| mistaken().then_some(Rule::OwnerByUid))
     }
 
-    /// Whether the Kubernetes controller, which goes by the name of a Job's owner, would have deleted this finished Job, which is
-    /// gone by now. One of an earlier CronJob of the same name is cleaned away by the garbage collector.
+    /// Whether Kubernetes' controller, which matches owners by name only, would have deleted this finished Job for the
+    /// history limits. The Job is already gone. Jobs of an earlier CronJob with the same name do not count, because the
+    /// garbage collector deletes those.
     pub(super) fn is_beyond_limits_by_name(&self, job: &Job) -> bool {
         let cronjob = &self.plan.before.cronjob;
         let was_cronjob = job.controller.as_ref().is_some_and(|owner| &*owner.kind == "CronJob");
@@ -91,7 +95,8 @@ impl Question<'_> {
         !was_cronjob && left >= limit
     }
 
-    /// The finished Jobs that have an owner of the CronJob's name. Looks at every Job of the cluster; only for differences.
+    /// The finished Jobs whose controller has the CronJob's name. This scans all cached Jobs, so it is used only to
+    /// explain differences.
     fn jobs_by_name(&self) -> Vec<Arc<Job>> {
         let key = &self.plan.before.cronjob.key;
         let named = |job: &Job| job.controller.as_ref().is_some_and(|owner| *owner.name == *key.name);
@@ -103,36 +108,37 @@ impl Question<'_> {
         self.plan.policy()
     }
 
-    /// The rule by which the peer finds another instant due than we do, if it does. `ours`: we find this one due, else the peer does.
-    fn arithmetic(&self, due: WallTime, ours: bool) -> Option<Rule> {
+    /// The rule that explains why upstream's schedule calculation disagrees about the run at `due`, if it does. `ours`
+    /// is true if this controller finds the run due, and false if upstream does.
+    fn schedule_deviation(&self, due: WallTime, ours: bool) -> Option<Rule> {
         let cronjob = &self.plan.before.cronjob;
         let local = self.settings.local_zone;
         let schedule = Schedule::parse(&effective_schedule(&cronjob.spec, local)).ok()?;
         let anchor = cronjob.status.last_schedule_time.or(cronjob.creation_time)?;
         let now = self.plan.now;
-        let theirs = peers_due(&schedule, local, anchor, cronjob.spec.starting_deadline_s, now);
+        let theirs = upstream_due(&schedule, local, anchor, cronjob.spec.starting_deadline_s, now);
         if (theirs == Some(due)) == ours {
             return None;
         }
-        let walk_stands = |base| schedule.next(base, local) != next_start(&schedule, local, base);
+        let search_stalls = |base| schedule.next(base, local) != next_start(&schedule, local, base);
         Some(match (cronjob.spec.starting_deadline_s, schedule.timing()) {
             (Some(0), _) => Rule::DeadlineZero,
             (Some(seconds), _) if seconds > GO_DURATION_MAX_S => Rule::DeadlineSaturates,
             (Some(_), Timing::Every { .. }) => Rule::EveryKeepsAnchor,
-            _ if walk_stands(anchor) || walk_stands(due) => Rule::StuckWalk,
+            _ if search_stalls(anchor) || search_stalls(due) => Rule::StuckWalk,
             _ => Rule::ExactNewest,
         })
     }
 
-    /// Whether the Kubernetes controller found the name of the run before `due` taken, and set no timer any more: by somebody
-    /// else's Job, or by one in `active` already.
+    /// Whether Kubernetes' controller found the name of the run before `due` taken, after which it sets no timer. The
+    /// name can be taken by a Job of another owner, or by one that is already in `status.active`.
     fn lost_its_timer(&self, due: WallTime) -> bool {
         let view = &self.plan.before;
         let cronjob = &view.cronjob;
         let before = due - TimeDelta::seconds(1);
         let (last, local) = (cronjob.status.last_schedule_time, self.settings.local_zone);
-        let timetable = Timetable::new(cronjob, last, local, self.floor, before).ok();
-        let Some(earlier) = timetable.and_then(|timetable| timetable.due().ok()?.newest) else { return false };
+        let pending_runs = Timetable::new(cronjob, last, local, self.last_edit, before).ok();
+        let Some(earlier) = pending_runs.and_then(|pending_runs| pending_runs.due().ok()?.newest) else { return false };
         let name = job_name(&cronjob.key.name, earlier);
         let taken = self.jobs.get(&ObjectKey::new(cronjob.key.namespace.clone(), &*name));
         taken.is_some_and(|job| {
@@ -141,9 +147,10 @@ impl Question<'_> {
     }
 }
 
-/// The run that the peers find due, by their arithmetic: an estimate from the first gap, nanoseconds in 64 bits, and a deadline
-/// that moves the start of `@every`.
-fn peers_due(
+/// The run that the upstream controllers find due. This reproduces their calculation: they estimate the number of
+/// missed runs from the first interval, their durations are 64-bit nanoseconds, and a starting deadline moves the
+/// origin of an `@every` schedule.
+fn upstream_due(
     schedule: &Schedule,
     local: Zone,
     anchor: WallTime,
@@ -168,7 +175,7 @@ fn peers_due(
     let missed = now.signed_duration_since(first).num_seconds().min(GO_DURATION_MAX_S) / gap_s + 1;
     let from = first.checked_add_signed(TimeDelta::try_seconds((missed - 2).checked_mul(gap_s)?)?)?;
     let mut newest = next(from).filter(|next| *next <= now)?;
-    for _ in 0..LONGEST_WALK {
+    for _ in 0..MAX_SEARCH_ITERATIONS {
         match next(newest).filter(|next| *next <= now && *next > newest) {
             Some(next) => newest = next,
             None => break,
@@ -186,11 +193,11 @@ mod tests {
     }
 
     fn due(schedule: &str, last: &str, deadline_s: Option<i64>, now: &str) -> Option<WallTime> {
-        peers_due(&Schedule::parse(schedule).unwrap(), Zone::UTC, at(last), deadline_s, at(now))
+        upstream_due(&Schedule::parse(schedule).unwrap(), Zone::UTC, at(last), deadline_s, at(now))
     }
 
     #[test]
-    fn the_peers_find_the_newest_of_a_regular_schedule() {
+    fn upstream_finds_the_newest_run_of_a_regular_schedule() {
         let now = "2026-03-01T10:05:00Z";
         assert_eq!(due("* * * * *", "2026-03-01T10:00:00Z", None, now), Some(at(now)));
         assert_eq!(due("* * * * *", "2026-03-01T10:04:00Z", Some(30), now), Some(at(now)));
@@ -198,12 +205,12 @@ mod tests {
     }
 
     #[test]
-    fn the_peers_estimate_jumps_past_irregular_instants() {
+    fn upstreams_estimate_skips_the_runs_of_an_irregular_schedule() {
         assert_eq!(due("0,1 0 * * *", "2026-03-01T00:01:00Z", None, "2026-03-02T00:02:00Z"), None);
     }
 
     #[test]
-    fn the_peers_start_nothing_in_a_window_of_no_length_or_before_a_moved_anchor() {
+    fn upstream_starts_nothing_with_a_zero_deadline_or_one_shorter_than_the_every_interval() {
         let now = "2026-03-01T10:05:00Z";
         assert_eq!(due("* * * * *", "2026-03-01T10:04:00Z", Some(0), now), None);
         assert_eq!(due("@every 1m", "2026-03-01T10:04:00Z", Some(30), now), None);

@@ -1,21 +1,28 @@
-//! Shadow mode: watches and decides as the controllers do, writes nothing, and reports where the controller in charge did otherwise.
+//! Shadow mode: it watches and decides as the CronJob controllers do, writes nothing, and reports where the active
+//! controller, usually the built-in one, acted differently.
+//!
+//! [`Shadow`] runs it and passes a [`Record`] for each scheduled time to a [`Report`]. Start reading in `actor`. It
+//! gets watch events from `events`, dry-runs the reconcile in `plan`, and keeps its open comparisons in `state`.
+//! `comparator` turns them into records, and `explain` attributes differences to known deviations.
 //!
 //! Invariants
-//! - Nothing but lists, watches and GETs leaves here: there is neither an event recorder nor an election, and what a step asks
-//!   to be written is answered in [`plan`].
-//! - There is no second decision: what would be done is what [`crate::reconcile::Step`] says.
-//! - A plan is made without what the controller in charge did for the same instant; after it was judged, reality counts.
-//! - One [`Record`] for each due instant of each CronJob; a further one where something is told about it later. None for what comes
-//!   due while a watch is broken.
+//! - Only lists, watches and GETs are sent. There is no event recorder and no leader election, and the writes of a
+//!   reconcile are simulated.
+//! - There is no second implementation of the decisions. Plans come from the same state machine as
+//!   [`crate::reconcile::Step`].
+//! - A plan leaves out what the active controller did for the same scheduled time. Later plans build on what really
+//!   happened.
+//! - Each scheduled time of each CronJob gets one [`Record`], and a further one if something about it is observed
+//!   later. Times that come due while a watch is broken get none.
 
 mod actor;
-mod case;
+mod comparator;
+mod comparison;
+mod events;
 mod explain;
-mod feed;
-mod judge;
-mod ledger;
 mod plan;
 mod record;
+mod state;
 mod tally;
 mod view;
 
@@ -30,10 +37,9 @@ use tokio_util::task::TaskTracker;
 
 pub use self::record::{API_VERSION, Difference, Planned, Record, Report, Seen, Summary, UNEXPLAINED};
 
-use self::actor::Shadows;
-use self::feed::Feed;
-use self::feed::News;
-use self::judge::Judge;
+use self::actor::ShadowReconciler;
+use self::comparator::Comparator;
+use self::events::{WatchEvent, WatchHandler};
 use self::plan::Planner;
 use self::tally::{ShadowMetrics, Tally};
 use super::calendars::Calendars;
@@ -43,7 +49,7 @@ use super::manager::{LOOP_TIMEOUT, beat};
 use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
 use super::{Options, Registration, RunOptions, Serves, Setup};
-use crate::cache::{Cache, Caches, Needs, Source, Status, View, qualified};
+use crate::cache::{Cache, CacheSource, CacheStatus, CacheView, Caches, Needs, qualified};
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics};
 use crate::engine::{self, Supervisor};
@@ -53,18 +59,19 @@ use crate::reconcile::Settings;
 use crate::telemetry::{Health, Scope};
 use crate::workqueue;
 
-type Jobs = View<JobObject, Job>;
+type Jobs = CacheView<JobObject, Job>;
 
-/// The shadows of one process, one for each controller that is compared with.
+/// Runs shadow mode for all enabled CronJob controllers of a process.
 pub struct Shadow {
     shared: Shared,
     options: Options,
     controllers: Vec<Controller>,
     tally: Tally,
+    /// The number of open comparisons.
     open: Arc<AtomicUsize>,
 }
 
-/// What every shadow needs.
+/// What the shadows of all controllers share.
 #[derive(Clone)]
 struct Shared {
     watches: kube::Client,
@@ -75,18 +82,18 @@ struct Shared {
     caches: Vec<Caches>,
 }
 
-/// The shadow of one controller.
+/// The shadow of one CronJob controller in one namespace scope.
 #[derive(Clone)]
 struct Controller {
     name: &'static str,
-    /// `None` for the whole cluster.
-    feed: Feed,
+    handler: WatchHandler,
     cronjobs: Cache<CronJobObject>,
     jobs: Jobs,
 }
 
 impl Shadow {
-    /// Builds the shadows of those of `controllers` that serve CronJobs; nothing runs yet. Of `setup` the observer is not used: nothing is said to users.
+    /// Builds a shadow for each CronJob controller among `controllers`, without starting it. The observer in `setup` is
+    /// not used, because shadow mode emits no events.
     pub fn new(setup: Setup, options: Options, controllers: &[&Registration], report: Arc<dyn Report>) -> Self {
         Self::with_run_options(setup, options, RunOptions::default(), controllers, report)
     }
@@ -102,7 +109,8 @@ impl Shadow {
         let Setup { clients, client_options, clock, seed, registry, health, .. } = setup;
         let client_options = ApiClientOptions { host: clients.host, ..client_options };
         let requests = registry.register(RequestMetrics::register);
-        let reflectors = registry.register(ReflectorMetrics::register).among(&requests, &client_options.host);
+        let reflectors =
+            registry.register(ReflectorMetrics::register).with_request_metrics(&requests, &client_options.host);
         let api = ApiClient::new(clients.requests, clock.clone(), client_options, requests);
         let (metrics, queues) =
             (registry.register(engine::Metrics::register), registry.register(workqueue::Metrics::register));
@@ -111,7 +119,7 @@ impl Shadow {
         let tally = Tally::new(shadow_metrics, report, names, clock.wall());
         let open = Arc::new(AtomicUsize::new(0));
         let (watches, namespaces) = (clients.watches, run_options.namespaces);
-        let scope = |(namespace, seed)| Source {
+        let scope = |(namespace, seed)| CacheSource {
             client: watches.clone(),
             clock: clock.clone(),
             seed,
@@ -121,7 +129,7 @@ impl Shadow {
         let sources: Vec<_> = instances(&namespaces, seed).into_iter().map(scope).collect();
         let caches = sources.iter().map(|source| Caches::new(source.clone(), Needs::default())).collect();
         let shared = Shared { watches, clock, namespaces, health, caches };
-        let initialize = |(registration, (source, caches)): (&&Registration, (&Source, &Caches))| {
+        let initialize = |(registration, (source, caches)): (&&Registration, (&CacheSource, &Caches))| {
             let Serves::CronJobs(flavor) = registration.serves else { return None };
             let engine_options = engine::Options {
                 shards: options.shards,
@@ -134,19 +142,19 @@ impl Shadow {
             };
             let settings = Settings { flavor, local_zone: options.local_zone };
             let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, ManagedBy::default());
-            let judge = Judge { controller: registration.name, tally: tally.clone(), open: open.clone() };
-            Some(Controller::new(settings, calls, judge, engine_options, caches))
+            let comparator = Comparator { controller: registration.name, tally: tally.clone(), open: open.clone() };
+            Some(Controller::new(settings, calls, comparator, engine_options, caches))
         };
         let per_namespace = |registration| std::iter::repeat(registration).zip(sources.iter().zip(&shared.caches));
         let controllers = controllers.iter().flat_map(per_namespace).filter_map(initialize).collect();
         Self { shared, options, controllers, tally, open }
     }
 
-    /// Watches until `stop`, then reports the summary.
+    /// Watches and compares until `stop` is cancelled, then reports the summary.
     pub async fn run(self, stop: CancellationToken) {
         let Self { shared, options, controllers, tally, open } = self;
         let (tasks, stop) = (TaskTracker::new(), stop.child_token());
-        // Dropping this future ends what it started.
+        // Dropping this future stops the spawned tasks too.
         let _stops = stop.clone().drop_guard();
         for instances in controllers.chunk_by(|one, next| one.name == next.name) {
             let readiness = Readiness::new(&shared.clock, instances.iter().map(Controller::subscribe));
@@ -154,9 +162,15 @@ impl Shadow {
         }
         let watching = CancellationToken::new();
         shared.caches.iter().for_each(|caches| caches.run(&tasks, &watching));
-        let run = |it: &Controller| {
-            let (it, stop) = (it.clone(), stop.clone());
-            async move { run_once_begun(it.feed.supervisor.run(stop, options.shutdown_budget), it.open_when_synced()).await }
+        let run = |controller: &Controller| {
+            let (controller, stop) = (controller.clone(), stop.clone());
+            async move {
+                run_once_begun(
+                    controller.handler.supervisor.run(stop, options.shutdown_budget),
+                    controller.open_when_synced(),
+                )
+                .await
+            }
         };
         let shadows = join_all(controllers.iter().map(run));
         tasks.spawn(shadows.map(move |_| watching.cancel()));
@@ -170,33 +184,38 @@ impl Shadow {
 }
 
 impl Controller {
-    fn new(settings: Settings, calls: Calls, judge: Judge, engine: engine::Options, caches: &Caches) -> Self {
-        let (name, index) = (judge.controller, settings.flavor as usize);
-        let (cronjobs, jobs) = (caches.cronjobs[index].clone(), View::new(&caches.jobs[index], |it| Some(&it.job)));
+    fn new(settings: Settings, calls: Calls, comparator: Comparator, engine: engine::Options, caches: &Caches) -> Self {
+        let (name, index) = (comparator.controller, settings.flavor as usize);
+        let (cronjobs, jobs) =
+            (caches.cronjobs[index].clone(), CacheView::new(&caches.jobs[index], |object| Some(&object.job)));
         let planner = Planner { settings, jobs: jobs.clone(), calendars: Calendars(caches.calendars.clone()), calls };
-        let watches = [cronjobs.status(), jobs.cache.status()].map(|it| it.health.clone());
-        let kind = Shadows { planner, judge, cronjobs: (*cronjobs).clone(), watches };
-        let feed = Feed { supervisor: Supervisor::new(kind, engine), cronjobs: (*cronjobs).clone() };
-        Self { name, feed, cronjobs, jobs }
+        let watches = [cronjobs.status(), jobs.cache.status()].map(|status| status.health.clone());
+        let reconciler = ShadowReconciler { planner, comparator, cronjobs: (*cronjobs).clone(), watches };
+        let handler = WatchHandler { supervisor: Supervisor::new(reconciler, engine), cronjobs: (*cronjobs).clone() };
+        Self { name, handler, cronjobs, jobs }
     }
 
-    /// Returns the caches that it waits for.
-    fn subscribe(&self) -> Vec<&Status> {
-        let (feed, cronjobs, jobs) = (self.feed.clone(), self.cronjobs.demand(), self.jobs.cache.demand());
-        self.cronjobs.subscribe(cronjobs.resource.to_string(), move |change| feed.on_cronjob(change));
-        let (feed, supervisor) = (self.feed.clone(), self.feed.supervisor.clone());
-        self.jobs.subscribe(jobs.resource.to_string(), move |change| feed.on_job(change));
-        let enqueue = move |key: &ObjectKey| supervisor.send(key.clone(), News::Listed);
-        self.feed.supervisor.reconciler().planner.calendars.subscribe(self.name, self.feed.cronjobs.clone(), enqueue);
+    /// Registers the watch event handlers, and returns the caches that must sync first.
+    fn subscribe(&self) -> Vec<&CacheStatus> {
+        let (handler, cronjobs, jobs) = (self.handler.clone(), self.cronjobs.demand(), self.jobs.cache.demand());
+        self.cronjobs.subscribe(cronjobs.resource.to_string(), move |change| handler.on_cronjob(change));
+        let (handler, supervisor) = (self.handler.clone(), self.handler.supervisor.clone());
+        self.jobs.subscribe(jobs.resource.to_string(), move |change| handler.on_job(change));
+        let enqueue = move |key: &ObjectKey| supervisor.send(key.clone(), WatchEvent::Listed);
+        self.handler.supervisor.reconciler().planner.calendars.subscribe(
+            self.name,
+            self.handler.cronjobs.clone(),
+            enqueue,
+        );
         vec![cronjobs, jobs]
     }
 
-    /// Lets the shadows look once the caches have synced.
+    /// Starts the workers once the caches have synced.
     async fn open_when_synced(&self) {
-        self.feed.cronjobs.synced().await;
+        self.handler.cronjobs.synced().await;
         self.jobs.cache.synced().await;
-        let (cronjobs, jobs) = (self.feed.cronjobs.len(), self.jobs.cache.len());
+        let (cronjobs, jobs) = (self.handler.cronjobs.len(), self.jobs.cache.len());
         tracing::info!(controller = self.name, cronjobs, jobs, "caches have synced; observing the active controller");
-        self.feed.supervisor.open();
+        self.handler.supervisor.open();
     }
 }

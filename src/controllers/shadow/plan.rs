@@ -1,15 +1,18 @@
-//! What we would do now: the production machine ([`Reconcile`]), driven to rest over a copy of what is seen.
+//! A dry run for shadow mode: it works out what this controller would do now, by running the real [`Reconcile`] on a
+//! copy of the observed objects.
 //!
 //! Invariants
-//! - No request leaves here but GETs. Every write is answered by what the server would most likely say, and acts on the copy.
-//! - Steps follow each other until one writes nothing, as the watch events of its own writes would wake the real controller.
+//! - Only GETs are sent. Each write gets the response that the API server would most likely give, and is applied to the
+//!   copy. Writes of the run history are ignored.
+//! - The reconcile is repeated until it writes nothing, because the watch events of its own writes would enqueue the
+//!   CronJob again in the real controller.
 
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
 use super::Jobs;
-use super::view::{Scene, View};
+use super::view::{CronJobView, ViewJobCache};
 use crate::api::wire;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::cronjob::Calls;
@@ -18,38 +21,40 @@ use crate::model::{
     RunResult, WallTime,
 };
 use crate::reconcile::{
-    Context, JobCache, Memory, PORTION, Priority, Reconcile, Report, Request, Response, Settings, Validity,
+    Context, CronJobValidity, JobCache, Memory, PORTION, Priority, Reconcile, ReconcileReport, ReconcileRequest,
+    ReconcileResponse, Settings,
 };
 use crate::telemetry::InvalidReason;
 
-/// Steps in one decision beyond those that history needs: create, record, delete, rest.
-const ROUNDS: usize = 6;
+/// The most reconciles in one plan, not counting those for further batches of history deletions. It covers creating a
+/// Job, recording it, deleting old Jobs and a last reconcile without writes.
+const MAX_RECONCILES: usize = 6;
 
-/// Whether the server may be asked.
+/// Where the GETs of a dry run are served from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ask {
-    /// GETs go to the server.
-    Server,
-    /// The copy answers them: it is the copy of a moment that has passed, of which the server knows nothing any more.
-    Copy,
+pub(super) enum ReadFrom {
+    /// From the API server.
+    ApiServer,
+    /// From the view. This is for views of a past state, which the API server can no longer show.
+    View,
 }
 
-/// What would become of the run that is due.
+/// What this controller would do about the run that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) enum Action {
     /// Its Job is created.
     Start,
     /// Active Jobs are deleted, then its Job is created.
     Replace,
-    /// Forbid, and an earlier run is active.
+    /// It is skipped, because `concurrencyPolicy` is `Forbid` and an earlier run is active.
     Skip,
-    /// It is too late for it.
+    /// It is past `startingDeadlineSeconds`.
     Missed,
-    /// A Job of its name exists.
+    /// A Job with its name already exists.
     Exists,
     /// The CronJob is suspended.
     Suspended,
-    /// Zone or schedule cannot be used.
+    /// The schedule or the time zone is invalid, or the schedule is never due.
     Invalid,
     /// Nothing is due.
     #[default]
@@ -71,40 +76,39 @@ impl Action {
     }
 }
 
-/// A decision.
+/// The result of a dry run: the Job that this controller would create, and those that it would delete.
 #[derive(Clone, Debug)]
-pub(super) struct Plan {
+pub(super) struct ShadowPlan {
     pub(super) action: Action,
-    /// The due instant of the run to start.
+    /// The scheduled time of the run to start.
     pub(super) start: Option<WallTime>,
-    /// Finished Jobs to delete.
+    /// The finished Jobs to delete for the history limits.
     pub(super) history: Vec<Arc<Job>>,
-    /// Active Jobs to delete in favour of the run.
+    /// The active Jobs that the run replaces.
     pub(super) replaced: Vec<Arc<Job>>,
-    /// What was seen: the state that was decided on.
-    pub(super) before: View,
-    /// When.
+    /// The observed state that the plan was made on.
+    pub(super) before: CronJobView,
+    /// The time that the plan was made for.
     pub(super) now: WallTime,
-    /// What of the state is known to make the peers decide otherwise.
-    pub(super) touched: Touched,
+    pub(super) hints: DeviationHints,
 }
 
-/// Marks of deviation rules that only the course of the steps shows.
+/// Situations that came up during a dry run, and in which the upstream controllers are known to decide differently.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Touched {
-    /// A run that the status forgot went back into `active`.
+pub(super) struct DeviationHints {
+    /// A running Job that was missing from `status.active` was added back.
     pub(super) readopted: bool,
-    /// A finished run that the status forgot was recorded.
+    /// A finished run that the status lacked was recorded in `status.lastScheduleTime`.
     pub(super) recorded: bool,
-    /// An entry of `active` was dropped because another uid has its name.
+    /// An entry of `status.active` was dropped because a Job with another uid has its name.
     pub(super) other_uid: bool,
-    /// The live CronJob knew a Job that the cached one did not.
+    /// The CronJob on the API server listed an active Job that the cached one did not.
     pub(super) live_copy: bool,
-    /// How many entries of `active` were dropped or replaced at once.
+    /// The most entries of `status.active` that one reconcile dropped or replaced.
     pub(super) left_active: usize,
 }
 
-/// Makes plans.
+/// Performs the dry runs for one API.
 pub(super) struct Planner {
     pub(super) settings: Settings,
     pub(super) jobs: Jobs,
@@ -112,7 +116,7 @@ pub(super) struct Planner {
     pub(super) calls: Calls,
 }
 
-/// What one step wrote.
+/// The simulated writes of one reconcile.
 #[derive(Default)]
 struct Writes {
     created: Option<Arc<Job>>,
@@ -127,17 +131,23 @@ impl Writes {
 }
 
 impl Planner {
-    /// What we would do about `view` at `now`; nothing due at or before `cutoff` starts.
-    pub(super) async fn plan(&self, view: &View, cutoff: Option<Cutoff>, now: WallTime, ask: Ask) -> Plan {
-        let mut plan = Plan::nothing(view.clone(), now);
+    /// Plans what this controller would do with `view` at `now`. No run scheduled at or before `cutoff` starts.
+    pub(super) async fn plan(
+        &self,
+        view: &CronJobView,
+        cutoff: Option<Cutoff>,
+        now: WallTime,
+        read_from: ReadFrom,
+    ) -> ShadowPlan {
+        let mut plan = ShadowPlan::nothing(view.clone(), now);
         let mut scratch = view.clone();
-        for _ in 0..ROUNDS + view.jobs.len() / PORTION {
-            let (outcome, writes) = self.step(&scratch, cutoff, &mut plan, ask).await;
-            plan.note(&scratch.cronjob, &outcome);
+        for _ in 0..MAX_RECONCILES + view.jobs.len() / PORTION {
+            let (outcome, writes) = self.dry_run(&scratch, cutoff, &mut plan, read_from).await;
+            plan.set_action(&scratch.cronjob, &outcome);
             if writes.is_empty() {
                 break;
             }
-            plan.take(&writes, &scratch);
+            plan.add_writes(&writes, &scratch);
             for job in &writes.deleted {
                 scratch.remove(&job.uid);
             }
@@ -151,97 +161,113 @@ impl Planner {
         plan
     }
 
-    /// One step, its writes kept back.
-    async fn step(&self, view: &View, cutoff: Option<Cutoff>, plan: &mut Plan, ask: Ask) -> (Report, Writes) {
-        let scene = Scene { view, cache: &self.jobs };
+    /// Runs one reconcile, and returns its writes instead of sending them.
+    async fn dry_run(
+        &self,
+        view: &CronJobView,
+        cutoff: Option<Cutoff>,
+        plan: &mut ShadowPlan,
+        read_from: ReadFrom,
+    ) -> (ReconcileReport, Writes) {
+        let job_cache = ViewJobCache { view, cache: &self.jobs };
         let mut memory = Memory::default();
         memory.set_cutoff(cutoff);
         let context = Context { calendar: self.calendars.of(&view.cronjob).await, ..Context::default() };
         let mut reconcile =
-            Reconcile::begin(self.settings, context, view.cronjob.clone(), &scene, &mut memory, plan.now);
+            Reconcile::begin(self.settings, context, view.cronjob.clone(), &job_cache, &mut memory, plan.now);
         let (mut response, mut writes) = (None, Writes::default());
         while let Some(request) = reconcile.next_request(response.take()) {
-            response = Some(self.answer(&request, &scene, &mut writes, plan, ask).await);
+            response = Some(self.respond(&request, &job_cache, &mut writes, plan, read_from).await);
         }
         (reconcile.finish(), writes)
     }
 
-    async fn answer(
+    async fn respond(
         &self,
-        call: &Request,
-        scene: &Scene<'_>,
+        request: &ReconcileRequest,
+        job_cache: &ViewJobCache<'_>,
         writes: &mut Writes,
-        plan: &mut Plan,
-        ask: Ask,
-    ) -> Response {
-        match call {
-            Request::GetCronJob { .. } | Request::GetJob { .. } => self.read(call, scene, &mut plan.touched, ask).await,
-            Request::CreateJob(new) => {
+        plan: &mut ShadowPlan,
+        read_from: ReadFrom,
+    ) -> ReconcileResponse {
+        match request {
+            ReconcileRequest::GetCronJob { .. } | ReconcileRequest::GetJob { .. } => {
+                self.read(request, job_cache, &mut plan.hints, read_from).await
+            }
+            ReconcileRequest::CreateJob(new) => {
                 let NewJob { cronjob, name, at, .. } = &**new;
-                let job = made_up(scene, wire(self.settings.flavor).api_version, cronjob, name, *at);
+                let job = simulate_create(job_cache, wire(self.settings.flavor).api_version, cronjob, name, *at);
                 writes.created = job.as_ref().ok().cloned();
-                Response::Job(job)
+                ReconcileResponse::Job(job)
             }
-            Request::DeleteJob { key, .. } => {
-                writes.deleted.extend(scene.view.jobs.iter().find(|job| job.key == *key).cloned());
-                Response::Deleted(Ok(()))
+            ReconcileRequest::DeleteJob { key, .. } => {
+                writes.deleted.extend(job_cache.view.jobs.iter().find(|job| job.key == *key).cloned());
+                ReconcileResponse::Deleted(Ok(()))
             }
-            Request::PatchStatus { status, .. } => {
+            ReconcileRequest::PatchStatus { status, .. } => {
                 writes.status = Some(status.clone());
-                Response::CronJob(Ok(Arc::new(scene.view.cronjob.with_status(status.clone()))))
+                ReconcileResponse::CronJob(Ok(Arc::new(job_cache.view.cronjob.with_status(status.clone()))))
             }
-            Request::PatchHistory { .. } => copy_of(call, scene),
+            ReconcileRequest::PatchHistory { .. } => response_from_view(request, job_cache),
         }
     }
 
-    /// A GET: answered by the copy where it can, else by the server if that may be asked.
-    async fn read(&self, call: &Request, scene: &Scene<'_>, touched: &mut Touched, ask: Ask) -> Response {
-        let known = match call {
-            Request::GetJob { key } => scene.get(key).map(|job| Response::Job(Ok(job))),
+    /// Serves a GET. A cached Job is returned directly. Other objects come from the API server if `read_from` allows it
+    /// and the request works, and otherwise from the view.
+    async fn read(
+        &self,
+        request: &ReconcileRequest,
+        job_cache: &ViewJobCache<'_>,
+        hints: &mut DeviationHints,
+        read_from: ReadFrom,
+    ) -> ReconcileResponse {
+        let known = match request {
+            ReconcileRequest::GetJob { key } => job_cache.get(key).map(|job| ReconcileResponse::Job(Ok(job))),
             _ => None,
         };
-        let answer = match (known, ask) {
-            (Some(answer), _) => answer,
-            (None, Ask::Copy) => copy_of(call, scene),
-            (None, Ask::Server) => {
-                let answer = self.calls.perform(&Priority::default(), call).await;
-                if is_answered(&answer) { answer } else { copy_of(call, scene) }
+        let response = match (known, read_from) {
+            (Some(response), _) => response,
+            (None, ReadFrom::View) => response_from_view(request, job_cache),
+            (None, ReadFrom::ApiServer) => {
+                let response = self.calls.perform(&Priority::default(), request).await;
+                if is_definite(&response) { response } else { response_from_view(request, job_cache) }
             }
         };
-        touched.see(&answer, scene.view);
-        answer
+        hints.note_response(&response, job_cache.view);
+        response
     }
 }
 
-/// What the copy says itself.
-fn copy_of(call: &Request, scene: &Scene<'_>) -> Response {
-    match call {
-        Request::GetJob { .. } => Response::Job(Err(refusal(404, "NotFound"))),
-        _ => Response::CronJob(Ok(scene.view.cronjob.clone())),
+/// The response according to the view: its CronJob, or 404 for a Job that the caller has not found in it.
+fn response_from_view(request: &ReconcileRequest, job_cache: &ViewJobCache<'_>) -> ReconcileResponse {
+    match request {
+        ReconcileRequest::GetJob { .. } => ReconcileResponse::Job(Err(api_failure(404, "NotFound"))),
+        _ => ReconcileResponse::CronJob(Ok(job_cache.view.cronjob.clone())),
     }
 }
 
-/// Whether the server said something that a decision can be made on: an object, or that there is none.
-fn is_answered(answer: &Response) -> bool {
-    match answer {
-        Response::CronJob(Err(failure)) | Response::Job(Err(failure)) | Response::Deleted(Err(failure)) => {
-            failure.is_not_found()
-        }
+/// Whether a response is an object or a NotFound, and not some other failure.
+fn is_definite(response: &ReconcileResponse) -> bool {
+    match response {
+        ReconcileResponse::CronJob(Err(failure))
+        | ReconcileResponse::Job(Err(failure))
+        | ReconcileResponse::Deleted(Err(failure)) => failure.is_not_found(),
         _ => true,
     }
 }
 
-/// What the server would return for a creation. Quotas, admission and a namespace that is going are not foreseen.
-fn made_up(
-    scene: &Scene<'_>,
+/// The response that the API server would give to the creation of a Job. Rejections by quotas, admission webhooks or a
+/// terminating namespace are not predicted.
+fn simulate_create(
+    job_cache: &ViewJobCache<'_>,
     api_version: &str,
     cronjob: &CronJob,
     name: &str,
     at: WallTime,
 ) -> Result<Arc<Job>, ApiFailure> {
     let key = ObjectKey::new(cronjob.key.namespace.clone(), name);
-    if scene.get(&key).is_some() {
-        return Err(refusal(409, "AlreadyExists"));
+    if job_cache.get(&key).is_some() {
+        return Err(api_failure(409, "AlreadyExists"));
     }
     let owner = OwnerReference {
         api_version: api_version.into(),
@@ -264,13 +290,13 @@ fn made_up(
     }))
 }
 
-fn refusal(code: u16, reason: &str) -> ApiFailure {
+fn api_failure(code: u16, reason: &str) -> ApiFailure {
     ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
 }
 
-impl Plan {
+impl ShadowPlan {
     /// A plan to do nothing about `before`.
-    pub(super) fn nothing(before: View, now: WallTime) -> Self {
+    pub(super) fn nothing(before: CronJobView, now: WallTime) -> Self {
         Self {
             action: Action::None,
             start: None,
@@ -278,7 +304,7 @@ impl Plan {
             replaced: Vec::new(),
             before,
             now,
-            touched: Touched::default(),
+            hints: DeviationHints::default(),
         }
     }
 
@@ -287,13 +313,13 @@ impl Plan {
         self.history.iter().chain(&self.replaced)
     }
 
-    /// Takes note of what a step said; the first that says something decides.
-    fn note(&mut self, cronjob: &CronJob, Report { outcome, validity, .. }: &Report) {
+    /// Sets the action from the report of a reconcile. The first reconcile that has an action determines it.
+    fn set_action(&mut self, cronjob: &CronJob, ReconcileReport { outcome, validity, .. }: &ReconcileReport) {
         if self.action != Action::None {
             return;
         }
         let has = |result| outcome.results.contains(&result);
-        let is_invalid = |why: InvalidReason| why != InvalidReason::LastScheduleTime;
+        let is_invalid = |reason: InvalidReason| reason != InvalidReason::LastScheduleTime;
         self.action = if has(RunResult::Replaced) {
             Action::Replace
         } else if has(RunResult::Created) {
@@ -304,7 +330,9 @@ impl Plan {
             Action::Missed
         } else if has(RunResult::AlreadyExists) {
             Action::Exists
-        } else if *validity == Validity::NeverDue || matches!(validity, Validity::Invalid(why) if is_invalid(*why)) {
+        } else if *validity == CronJobValidity::NeverDue
+            || matches!(validity, CronJobValidity::Invalid(reason) if is_invalid(*reason))
+        {
             Action::Invalid
         } else if cronjob.spec.suspend {
             Action::Suspended
@@ -313,24 +341,24 @@ impl Plan {
         };
     }
 
-    /// Takes over what a step wrote about `view`.
-    fn take(&mut self, writes: &Writes, view: &View) {
+    /// Adds the writes of a reconcile that ran on `view`.
+    fn add_writes(&mut self, writes: &Writes, view: &CronJobView) {
         let created = writes.created.as_ref();
         self.start = self.start.or_else(|| created.and_then(|job| job.scheduled_time));
         let (history, replaced): (Vec<_>, Vec<_>) =
             writes.deleted.iter().cloned().partition(|job| job.finish.is_some());
         let active = &view.cronjob.status.active;
         let forgotten = |job: &Arc<Job>| !active.iter().any(|reference| reference.uid == job.uid);
-        // Back into `active` and replaced in one step.
-        self.touched.readopted |= replaced.iter().any(forgotten);
+        // Such a Job was added back to `status.active` and replaced within one reconcile.
+        self.hints.readopted |= replaced.iter().any(forgotten);
         self.history.extend(history);
         self.replaced.extend(replaced);
         if let Some(status) = &writes.status {
-            self.touched.compare(&view.cronjob, status, created);
+            self.hints.note_status_write(&view.cronjob, status, created);
         }
     }
 
-    /// Whether this and `other` would do the same about runs.
+    /// Whether this plan and `other` start the same run, or start none for the same reason.
     pub(super) fn starts_as(&self, other: &Self) -> bool {
         self.start == other.start && (self.start.is_some() || self.action == other.action)
     }
@@ -340,16 +368,16 @@ impl Plan {
     }
 }
 
-impl Touched {
-    /// What an answer shows.
-    fn see(&mut self, answer: &Response, view: &View) {
-        match answer {
-            Response::CronJob(Ok(live)) => {
+impl DeviationHints {
+    /// Sets the hints that the response to a GET reveals.
+    fn note_response(&mut self, response: &ReconcileResponse, view: &CronJobView) {
+        match response {
+            ReconcileResponse::CronJob(Ok(live)) => {
                 let cached = &view.cronjob.status.active;
                 let is_newer = |entry: &ObjectReference| !cached.iter().any(|old| old.uid == entry.uid);
                 self.live_copy |= live.uid == view.cronjob.uid && live.status.active.iter().any(is_newer);
             }
-            Response::Job(Ok(job)) => {
+            ReconcileResponse::Job(Ok(job)) => {
                 let active = &view.cronjob.status.active;
                 let named = active.iter().find(|reference| *reference.name == *job.key.name);
                 self.other_uid |= named.is_some_and(|reference| reference.uid != job.uid);
@@ -358,8 +386,8 @@ impl Touched {
         }
     }
 
-    /// What the status that a step wrote shows.
-    fn compare(&mut self, cronjob: &CronJob, written: &CronJobStatus, created: Option<&Arc<Job>>) {
+    /// Sets the hints that a status write reveals.
+    fn note_status_write(&mut self, cronjob: &CronJob, written: &CronJobStatus, created: Option<&Arc<Job>>) {
         let before = &cronjob.status;
         let is_readopted = |entry: &ObjectReference| {
             !before.active.iter().any(|old| old.uid == entry.uid) && created.is_none_or(|job| job.uid != entry.uid)
@@ -373,5 +401,6 @@ impl Touched {
     }
 }
 
-/// Later than this after a due instant, a plan is made for the present and not for the instant.
-pub(super) const PUNCTUAL: TimeDelta = TimeDelta::seconds(5);
+/// If a reconcile comes later than this after a scheduled time, it plans for the current time and not for the scheduled
+/// one.
+pub(super) const ON_TIME_WITHIN: TimeDelta = TimeDelta::seconds(5);

@@ -1,5 +1,5 @@
-//! What the shadow reports: one [`Record`] for each due instant, and a [`Summary`] at the end. The JSON form is an interface:
-//! `docs/reference/shadow.md` explains each field.
+//! The output of shadow mode: one [`Record`] for each scheduled time, and a [`Summary`] at the end. The JSON form is a
+//! public interface, and `docs/reference/shadow.md` explains each field.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,34 +9,34 @@ use serde::Serialize;
 use crate::api::rfc3339;
 use crate::model::WallTime;
 
-/// `apiVersion` of everything that is reported.
+/// The `apiVersion` of records and of the summary.
 pub const API_VERSION: &str = "cronjob-controller.shadow/v1alpha1";
 
-/// The name in `rule` of a difference that no deviation rule explains.
+/// The value of `rule` for a difference that no deviation rule explains.
 pub const UNEXPLAINED: &str = "unexplained";
 
-/// How the controller in charge did otherwise than we would have.
+/// How the active controller's action differed from what this controller would have done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Difference {
-    /// It did not.
+    /// The active controller did the same.
     None,
-    /// It did the same, but more than 30 s after the time.
+    /// It did the same, but more than 30 s late.
     Late,
-    /// We would have started the run; it did not.
+    /// It did not start a run that this controller would have started.
     NotStarted,
-    /// We would have started the run; it started one of another instant.
+    /// It started the run of a different scheduled time than this controller would have.
     Elsewhere,
-    /// It started a run that we would not have started.
+    /// It started a run that this controller would not have started.
     Started,
-    /// It kept a Job that we would have deleted.
+    /// It kept a Job that this controller would have deleted.
     Kept,
-    /// A Job was deleted that we would have kept.
+    /// A Job was deleted that this controller would have kept.
     Deleted,
 }
 
 impl Difference {
-    /// All of them, in the order of the documentation.
+    /// All differences, in the order of the documentation.
     pub const ALL: [Self; 7] =
         [Self::None, Self::Late, Self::NotStarted, Self::Elsewhere, Self::Started, Self::Kept, Self::Deleted];
 
@@ -53,7 +53,7 @@ impl Difference {
         }
     }
 
-    /// Whether it was decided otherwise; lateness is no decision.
+    /// Whether the controllers decided differently. Being late does not count as a different decision.
     pub fn is_decision(self) -> bool {
         !matches!(self, Self::None | Self::Late)
     }
@@ -65,92 +65,92 @@ impl fmt::Display for Difference {
     }
 }
 
-/// What became of one due instant.
+/// The planned and the observed actions for one scheduled time of one CronJob.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
-    /// [`API_VERSION`].
+    /// Always [`API_VERSION`].
     pub api_version: &'static str,
-    /// `Instant`.
+    /// Always `Instant`, which stands for a scheduled time.
     pub kind: &'static str,
     /// Whose decisions are compared: `kubernetes-cronjob` or `volcano-cronjob`.
     pub controller: &'static str,
-    /// Of the CronJob.
+    /// The namespace of the CronJob.
     pub namespace: String,
-    /// Of the CronJob.
+    /// The name of the CronJob.
     pub name: String,
-    /// Of the CronJob.
+    /// The uid of the CronJob.
     pub uid: String,
-    /// The due instant, RFC 3339 in UTC.
+    /// The scheduled time, as RFC 3339 in UTC.
     pub due: String,
-    /// What we would have done.
+    /// What this controller would have done.
     pub planned: Planned,
-    /// What was done.
+    /// What the active controller did.
     pub seen: Seen,
-    /// In which way that differs.
+    /// How the two differ.
     pub difference: Difference,
-    /// The deviation rule that explains it, or `unexplained`; absent where nothing was decided otherwise.
+    /// The deviation rule that explains the difference, or `unexplained`. It is absent if the decisions agree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<&'static str>,
-    /// The same for people.
+    /// The result as a human-readable sentence.
     pub message: String,
 }
 
-/// What we would have done.
+/// What this controller would have done.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Planned {
-    /// What would become of the run: `start`, `replace`, `skip`, `missed`, `exists`, `suspended`, `invalid`, `none`.
+    /// The action for the run: `start`, `replace`, `skip`, `missed`, `exists`, `suspended`, `invalid` or `none`.
     pub action: &'static str,
-    /// Name of the Job to create.
+    /// The name of the Job to create.
     pub job: Option<String>,
-    /// Names of Jobs to delete, for history or Replace.
+    /// The names of the Jobs to delete, for the history limits or for `concurrencyPolicy: Replace`.
     pub deletions: Vec<String>,
 }
 
-/// What was done.
+/// What the active controller was observed to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Seen {
-    /// Name of the Job that was created.
+    /// The name of the Job that was created.
     pub job: Option<String>,
-    /// Its uid.
+    /// The uid of that Job.
     pub uid: Option<String>,
-    /// When it was created, by the server's clock; RFC 3339.
+    /// The `creationTimestamp` of that Job, as RFC 3339.
     pub at: Option<String>,
-    /// Names of Jobs that were deleted.
+    /// The names of the Jobs that were deleted.
     pub deletions: Vec<String>,
 }
 
-/// The last line.
+/// The totals that are reported when shadow mode stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
-    /// [`API_VERSION`].
+    /// Always [`API_VERSION`].
     pub api_version: &'static str,
-    /// `Summary`.
+    /// Always `Summary`.
     pub kind: &'static str,
-    /// When watching began.
+    /// When shadow mode started.
     pub from: String,
-    /// When it ended.
+    /// When shadow mode stopped.
     pub to: String,
-    /// Records so far.
+    /// The total number of records.
     pub records: u64,
-    /// Records by difference, those that occurred.
+    /// The number of records for each difference that occurred.
     pub differences: BTreeMap<&'static str, u64>,
-    /// Records that were decided otherwise, by rule, those that occurred.
+    /// The number of differing decisions for each rule that occurred.
     pub rules: BTreeMap<&'static str, u64>,
-    /// Due instants that were still open at the end.
+    /// The number of scheduled times that were still being compared at the end.
     pub open: usize,
 }
 
-/// Whoever takes the reports; must not block.
+/// The consumer of shadow mode's output. Its methods must not block.
 pub trait Report: Send + Sync {
-    /// A record is complete.
+    /// Called for each record.
     fn on_record(&self, record: &Record);
-    /// The end.
+    /// Called once, when shadow mode stops.
     fn on_summary(&self, summary: &Summary);
 }
 
-/// An instant as records write it.
+/// Formats a time for a record.
 pub(super) fn time(at: WallTime) -> String {
     rfc3339(at, 0)
 }

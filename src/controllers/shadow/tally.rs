@@ -1,7 +1,7 @@
-//! Counts records, for metrics and for the summary, and hands them on.
+//! Counts the records of shadow mode for the metrics and the summary, and passes them on to the [`Report`].
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -11,6 +11,7 @@ use prometheus_client::registry::Registry;
 use super::record::{API_VERSION, Difference, Record, Report, Summary, UNEXPLAINED, time};
 use crate::model::WallTime;
 use crate::reconcile::Rule;
+use crate::util::lock::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct InstantLabels {
@@ -24,7 +25,7 @@ struct RuleLabels {
     rule: &'static str,
 }
 
-/// The counters of all shadows of a process.
+/// The shadow mode counters of a process.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ShadowMetrics {
     instants: Family<InstantLabels, Counter>,
@@ -41,7 +42,7 @@ impl ShadowMetrics {
         metrics
     }
 
-    /// Shows every counter of `controller` at zero.
+    /// Creates every series of `controller`, so that it is exported as zero before its first record.
     fn begin(&self, controller: &'static str) {
         for difference in Difference::ALL {
             drop(self.instants.get_or_create(&InstantLabels { controller, difference: difference.as_str() }));
@@ -52,17 +53,17 @@ impl ShadowMetrics {
     }
 }
 
-/// Where records go. Cheap to clone; clones count together.
+/// Counts and forwards records. It is cheap to clone, and clones share their counts.
 #[derive(Clone)]
 pub(super) struct Tally {
     metrics: ShadowMetrics,
     report: Arc<dyn Report>,
-    counts: Arc<Mutex<Counts>>,
+    counts: Arc<Mutex<Totals>>,
     from: WallTime,
 }
 
 #[derive(Default)]
-struct Counts {
+struct Totals {
     records: u64,
     differences: BTreeMap<&'static str, u64>,
     rules: BTreeMap<&'static str, u64>,
@@ -85,7 +86,7 @@ impl Tally {
         if let Some(rule) = record.rule {
             self.metrics.differences.get_or_create(&RuleLabels { controller, rule }).inc();
         }
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         counts.records += 1;
         *counts.differences.entry(difference).or_default() += 1;
         if let Some(rule) = record.rule {
@@ -95,9 +96,9 @@ impl Tally {
         self.report.on_record(record);
     }
 
-    /// Reports what it came to by `to`, with `open` instants left unjudged.
+    /// Reports the summary for the period that ends at `to`, with `open` comparisons left unfinished.
     pub(super) fn end(&self, to: WallTime, open: usize) {
-        let counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let counts = self.counts.lock();
         let summary = Summary {
             api_version: API_VERSION,
             kind: "Summary",

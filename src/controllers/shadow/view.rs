@@ -1,6 +1,7 @@
-//! One CronJob and its Jobs as the shadow sees them at one moment, and what would become of them by our own writes.
+//! One CronJob and its Jobs as shadow mode sees them at one moment.
 //!
-//! Invariant: a view changes only by what a watch told, or on a copy that is thrown away after the decision.
+//! The view that an actor keeps follows the watches only. A dry run applies its simulated writes to a copy, which is
+//! thrown away afterwards.
 
 use std::sync::Arc;
 
@@ -9,22 +10,22 @@ use crate::model::{CronJobStatus, Job, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
 
-/// A CronJob and the Jobs that its uid controls.
+/// A CronJob, and the Jobs whose controller reference has its uid.
 #[derive(Clone, Debug)]
-pub(super) struct View {
+pub(super) struct CronJobView {
     pub(super) cronjob: Arc<CronJobObject>,
     /// Sorted by name, as in the cache.
     pub(super) jobs: Vec<Arc<Job>>,
 }
 
-impl View {
-    /// What the caches show.
+impl CronJobView {
+    /// A view of `cronjob` with its currently cached Jobs.
     pub(super) fn of(cronjob: Arc<CronJobObject>, jobs: &Jobs) -> Self {
         let jobs = jobs.children(&cronjob.uid);
         Self { cronjob, jobs }
     }
 
-    /// Whether the CronJob's uid controls `job`.
+    /// Whether the controller reference of `job` has the CronJob's uid.
     pub(super) fn owns(&self, job: &Job) -> bool {
         job.controller.as_ref().is_some_and(|owner| owner.uid == self.cronjob.uid)
     }
@@ -33,11 +34,11 @@ impl View {
         self.jobs.iter().find(|job| job.uid == *uid)
     }
 
-    /// Puts in `job`, in the place of an older version of it.
+    /// Inserts `job`, replacing an older version of it.
     pub(super) fn put(&mut self, job: Arc<Job>) {
         self.remove(&job.uid);
-        let at = self.jobs.partition_point(|other| other.key < job.key);
-        self.jobs.insert(at, job);
+        let index = self.jobs.partition_point(|other| other.key < job.key);
+        self.jobs.insert(index, job);
     }
 
     pub(super) fn remove(&mut self, uid: &Uid) {
@@ -50,8 +51,8 @@ impl View {
         }
     }
 
-    /// Takes out what was done for the run of `due` after it was due: its Job, the entry in `active`, and a lastScheduleTime as
-    /// new as the run, in the place of which `last` comes back.
+    /// Undoes the start of the run at `due`: it removes the run's Job and its entry in `status.active`. If
+    /// `status.lastScheduleTime` covers the run, it is reset to `last`.
     pub(super) fn undo_start(&mut self, due: WallTime, job: Option<&Uid>, last: Option<WallTime>) {
         let mut status = self.cronjob.status.clone();
         if let Some(uid) = job {
@@ -65,13 +66,14 @@ impl View {
     }
 }
 
-/// What a decision reads: a view first, and the cache for what belongs to others.
-pub(super) struct Scene<'a> {
-    pub(super) view: &'a View,
+/// The Job cache that a dry run reads: the view for the CronJob's own Jobs, and the real cache for those of other
+/// owners.
+pub(super) struct ViewJobCache<'a> {
+    pub(super) view: &'a CronJobView,
     pub(super) cache: &'a Jobs,
 }
 
-impl JobCache for Scene<'_> {
+impl JobCache for ViewJobCache<'_> {
     fn children(&self, owner: &Uid) -> Vec<Arc<Job>> {
         let owned = |job: &&Arc<Job>| job.controller.as_ref().is_some_and(|controller| controller.uid == *owner);
         self.view.jobs.iter().filter(owned).cloned().collect()
@@ -79,7 +81,7 @@ impl JobCache for Scene<'_> {
 
     fn get(&self, key: &ObjectKey) -> Option<Arc<Job>> {
         let own = self.view.jobs.iter().find(|job| job.key == *key).cloned();
-        // What the cache shows of our own Jobs may be newer than the view.
+        // The cache may be ahead of the view, so the CronJob's own Jobs are never taken from it.
         own.or_else(|| self.cache.get(key).filter(|job| !self.view.owns(job)))
     }
 }

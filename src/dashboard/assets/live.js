@@ -1,4 +1,5 @@
-// Adds live updates, search while typing and keyboard shortcuts. The pages work without it.
+// The dashboard's main script. It fetches the open page again every few seconds and updates it in place, searches while
+// the user types, and adds keyboard shortcuts. The pages also work without it.
 
 import { updateLog } from "./logs.js";
 import { patch } from "./patch.js";
@@ -15,7 +16,7 @@ let request = new AbortController();
 let isPaused = false;
 
 /**
- * @param {string} id An element that every page has.
+ * @param {string} id The id of an element that every page has.
  * @returns {HTMLElement}
  */
 function element(id) {
@@ -134,5 +135,5 @@ window.addEventListener("hashchange", () => {
   if (takeToken()) schedule(0);
 });
 takeToken();
-// A navigation cannot carry the token, so the page of a run is loaded again at once.
+// A navigation cannot send the Authorization header, so a page that shows a run is fetched again at once.
 schedule(document.getElementById("run") ? 0 : INTERVAL_MS);

@@ -1,8 +1,9 @@
-// Loads the chosen log: once if its container has ended, and with every update while it runs.
+// Loads the container log that is selected on a CronJob's page. The log of a container that has ended is loaded once,
+// and that of a running container with every update of the page.
 
 import { authorization } from "./token.js";
 
-/** The option that the user has chosen. Until then, the page's default applies. */
+/** The id of the option that the user has chosen. While it is empty, the page's default applies. */
 let chosen = "";
 /** @type {{ view: Element, url: string, isFinal: boolean } | undefined} */
 let shown;
@@ -33,13 +34,13 @@ export async function updateLog() {
     if (!hasSelection) show(view, response.ok ? text : "", response.ok ? "The log is empty." : text);
     current.isFinal = response.ok && hasEnded && !hasSelection;
   } catch {
-    // The next update tries again, and reports a stopped command.
+    // The next update tries again, and shows a notice if the dashboard has stopped.
   }
   if (!signal.aborted) request = undefined;
 }
 
 /**
- * Stays at the end of the log, unless the user has scrolled up.
+ * Shows the text and scrolls to its end, unless the user has scrolled up.
  * @param {HTMLElement} view
  * @param {string} text
  * @param {string} placeholder Shown if there is no text.

@@ -7,7 +7,7 @@
 let selected;
 
 /**
- * Makes `node` equal to `wanted`, whose children it may take over. Elements with `data-keep` are left alone.
+ * Makes `node` equal to `wanted`, whose children it may move. Elements with `data-keep` are left alone.
  * @param {Node} node
  * @param {Node} wanted
  */
@@ -26,7 +26,7 @@ function patchNode(node, wanted) {
   if (node instanceof Element && wanted instanceof Element) {
     if (node.hasAttribute("data-keep")) return;
     for (const name of node.getAttributeNames()) {
-      // The user opens a `details` element.
+      // `open` is kept, because it means that the user has expanded a `details` element.
       if (!wanted.hasAttribute(name) && name !== "open") node.removeAttribute(name);
     }
     for (const { name, value } of wanted.attributes) {

@@ -1,4 +1,5 @@
-// Moves the token from the address into the storage of this origin, which other ports of the host cannot read.
+// Handles the token that gives access to container logs. It is moved from the URL's fragment into `localStorage`, which
+// pages on other ports of the host cannot read, and is sent in the Authorization header.
 
 const KEY = "token";
 

@@ -1,16 +1,17 @@
-//! What went wrong first: in one Pod over time, and among several.
+//! Tests that the diagnosis names what went wrong first, both across the versions of one Pod and among the Pods of a
+//! Job. Times are seconds after the first Pod's creation.
 
 use super::*;
 
-/// The Pod after each of its `versions`, as the cache follows it.
-fn followed(versions: &[Value]) -> Arc<Attempt> {
-    let follow = |earlier: Option<Attempt>, pod: &Value| {
-        Some(Attempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref(), at(0)))
+/// The state of a Pod after the cache has seen each of its `versions` in turn.
+fn followed(versions: &[Value]) -> Arc<PodAttempt> {
+    let follow = |earlier: Option<PodAttempt>, pod: &Value| {
+        Some(PodAttempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref(), at(0)))
     };
     versions.iter().fold(None, follow).unwrap().into()
 }
 
-/// After the kubelet's final DELETE.
+/// The Pod after the kubelet's final DELETE, which has no grace period.
 fn removed(pod: Value, second: u32) -> Value {
     let pod = with(pod, "metadata", "deletionTimestamp", json!(time(second)));
     with(pod, "metadata", "deletionGracePeriodSeconds", json!(0))
@@ -21,6 +22,7 @@ fn restarted(phase: &str, state: Value, last: Value) -> Value {
     with(pod(phase, json!({})), "status", "containerStatuses", status)
 }
 
+/// Makes `pod` a Pod of an Indexed Job, created at the second `created`.
 fn indexed(index: u32, created: u32, pod: Value) -> Value {
     let pod = with(pod, "metadata", "annotations", json!({COMPLETION_INDEX: index.to_string()}));
     let pod = with(pod, "metadata", "name", json!(format!("p-{index}-{created}")));
@@ -37,11 +39,11 @@ fn disrupted(pod: Value, reason: &str, message: &str) -> Value {
     with(pod, "status", "conditions", json!([condition]))
 }
 
-fn cause(job: &JobObject, pods: &[Arc<Attempt>]) -> Diagnosis {
+fn cause(job: &JobObject, pods: &[Arc<PodAttempt>]) -> Diagnosis {
     diagnose(job, pods, &[], at(50)).cause.unwrap()
 }
 
-fn each(pods: &[Value]) -> Vec<Arc<Attempt>> {
+fn each(pods: &[Value]) -> Vec<Arc<PodAttempt>> {
     pods.iter().map(attempt).map(Arc::new).collect()
 }
 
@@ -50,7 +52,7 @@ fn backoff() -> JobObject {
 }
 
 #[test]
-fn the_final_delete_does_not_turn_a_stop_into_the_cause() {
+fn the_exit_that_a_deletion_causes_does_not_replace_an_earlier_failure() {
     let oom = || ended(137, "OOMKilled", 30);
     let stopping = deleted(restarted("Running", running(), oom()));
     // A container that handles SIGTERM may exit with any code.
@@ -64,13 +66,13 @@ fn the_final_delete_does_not_turn_a_stop_into_the_cause() {
 }
 
 #[test]
-fn a_failure_outlasts_the_last_state_of_its_container() {
+fn a_failure_is_remembered_after_the_kubelet_clears_the_last_state() {
     let crashed = restarted("Running", waiting("CrashLoopBackOff", ""), ended(137, "OOMKilled", 30));
     let without_last_state = restarted("Running", running(), json!({}));
     let versions = [crashed, without_last_state.clone(), deleted(without_last_state)];
-    let said = |versions: &[Value]| cause(&backoff(), &[followed(versions)]).to_string();
-    assert_eq!(said(&versions), "Container main was OOM-killed, memory limit 24Mi (2 failed attempts)");
-    assert_eq!(said(&versions[1..]), "The Pod was deleted before it finished (2 failed attempts)");
+    let message = |versions: &[Value]| cause(&backoff(), &[followed(versions)]).to_string();
+    assert_eq!(message(&versions), "Container main was OOM-killed, memory limit 24Mi (2 failed attempts)");
+    assert_eq!(message(&versions[1..]), "The Pod was deleted before it finished (2 failed attempts)");
 }
 
 #[test]
@@ -85,8 +87,8 @@ fn a_pod_that_had_ended_is_not_changed_by_its_deletion() {
 fn the_last_attempt_of_the_index_that_failed_first_counts() {
     let exit = |index, created, code, second| indexed(index, created, pod("Failed", ended(code, "Error", second)));
     let oom = indexed(1, 0, pod("Failed", ended(137, "OOMKilled", 3)));
-    let peers = [exit(0, 0, 1, 12), oom.clone(), exit(2, 0, 1, 12)];
-    assert_eq!(failed(&peers), "Container main was OOM-killed, memory limit 24Mi (index 1)");
+    let siblings = [exit(0, 0, 1, 12), oom.clone(), exit(2, 0, 1, 12)];
+    assert_eq!(failed(&siblings), "Container main was OOM-killed, memory limit 24Mi (index 1)");
     let retried = [exit(0, 0, 1, 12), oom.clone(), exit(1, 13, 7, 40), exit(0, 22, 1, 30)];
     assert_eq!(failed(&retried), "Container main exited with code 7 (index 1, 2 failed attempts)");
     let stopped = [deleted(exit(0, 0, 137, 42)), exit(1, 0, 5, 41)];
@@ -96,7 +98,7 @@ fn the_last_attempt_of_the_index_that_failed_first_counts() {
 }
 
 #[test]
-fn an_index_that_has_got_past_its_failure_is_not_the_cause() {
+fn an_index_that_has_recovered_is_not_the_cause() {
     let first = || indexed(0, 0, pod("Failed", ended(137, "OOMKilled", 3)));
     let second = || indexed(1, 0, pod("Failed", ended(5, "Error", 200)));
     let retry = |phase, state| indexed(0, 13, pod(phase, state));
@@ -149,7 +151,7 @@ fn a_drained_pod_that_exits_with_0_is_evicted() {
 }
 
 #[test]
-fn a_success_keeps_its_oom_kill_or_disruption_as_a_setback() {
+fn a_successful_job_reports_the_oom_kill_or_disruption_that_it_survived() {
     let (done, succeeded) = (|| pod("Succeeded", ended(0, "Completed", 9)), JobObject { progress: None, ..job(None) });
     let cases = [
         (
@@ -163,13 +165,13 @@ fn a_success_keeps_its_oom_kill_or_disruption_as_a_setback() {
     ];
     for (pods, kind) in cases {
         let findings = diagnose(&succeeded, &each(&pods), &[], at(50));
-        assert_eq!((findings.cause, findings.setback.map(|it| it.kind)), (None, kind), "{pods:?}");
+        assert_eq!((findings.cause, findings.survived_failure.map(|cause| cause.kind)), (None, kind), "{pods:?}");
     }
 }
 
 #[test]
 fn what_the_node_did_is_not_blamed_on_the_container() {
-    use Circumstance::{Disruption, PodMemoryLimit, StorageLimit};
+    use CauseDetail::{Disruption, PodMemoryLimit, StorageLimit};
     use FailureKind::{Evicted, OomKilled, PodFailed};
     let killed = || pod("Failed", ended(137, "Error", 5));
     let evicted =
@@ -192,9 +194,9 @@ fn what_the_node_did_is_not_blamed_on_the_container() {
         (disrupted(killed(), "DeletionByDeviceTaintManager", "taint"), Evicted, None),
         (shared, OomKilled, Some(PodMemoryLimit)),
     ];
-    for (pod, kind, circumstance) in cases {
+    for (pod, kind, detail) in cases {
         let cause = cause(&backoff(), &each(std::slice::from_ref(&pod)));
-        assert_eq!((cause.kind, cause.circumstance), (kind, circumstance), "{pod}");
+        assert_eq!((cause.kind, cause.detail), (kind, detail), "{pod}");
     }
     let lost = restarted("Failed", ended(137, "ContainerStatusUnknown", 5), ended(137, "ContainerStatusUnknown", 5));
     assert_eq!(attempt(&lost).failures, 2);
@@ -226,11 +228,11 @@ fn a_probe_is_the_cause_only_if_it_can_have_stopped_the_container() {
 }
 
 #[test]
-fn a_warning_about_the_setup_passes() {
+fn a_warning_about_pod_setup_expires_unless_it_is_repeated() {
     let creating = pod("Pending", waiting("ContainerCreating", ""));
     let ready = json!([{"type": "PodReadyToStartContainers", "status": "True"}]);
-    let kind = |pod: &Value, event: Arc<Event>, second| {
-        diagnose(&job(None), &each(std::slice::from_ref(pod)), &[event], at(second)).cause.map(|it| it.kind)
+    let kind = |pod: &Value, event: Arc<StoredEvent>, second| {
+        diagnose(&job(None), &each(std::slice::from_ref(pod)), &[event], at(second)).cause.map(|cause| cause.kind)
     };
     let missing = || event("pod", "FailedMount", "secret \"tls\" not found", 1);
     assert_eq!(kind(&creating, missing(), 20), Some(FailureKind::MissingSecret));
@@ -254,7 +256,7 @@ fn only_a_proxy_an_agent_or_an_injected_container_is_a_sidecar() {
     let text = |pod: Value, template: &str| {
         let mut job = job(None);
         job.progress.as_mut().unwrap().containers = template.into();
-        diagnose(&job, &each(&[pod]), &[], at(50)).cause.map(|it| it.to_string()).unwrap_or_default()
+        diagnose(&job, &each(&[pod]), &[], at(50)).cause.map(|cause| cause.to_string()).unwrap_or_default()
     };
     let lingers = |name| format!("Container {name} keeps the Pod running after the main container has finished");
     assert_eq!(text(both("prepare", 0, "work"), "prepare work"), "");
@@ -267,7 +269,7 @@ fn only_a_proxy_an_agent_or_an_injected_container_is_a_sidecar() {
 }
 
 #[test]
-fn the_pod_that_does_not_fit_speaks_for_its_gang() {
+fn the_pod_that_does_not_fit_is_the_cause_for_its_whole_gang() {
     let unscheduled = |index, message: &str| {
         let condition = json!([{"type": "PodScheduled", "status": "False", "message": message}]);
         indexed(index, 0, with(pod("Pending", json!({})), "status", "conditions", condition))
@@ -289,7 +291,8 @@ fn the_pod_that_does_not_fit_speaks_for_its_gang() {
 fn a_failure_that_the_job_ignores_is_not_the_cause() {
     let rule = json!({"action": "Ignore", "onExitCodes": {"operator": "In", "values": [75]}});
     let disruption = json!({"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]});
-    let text = json!({"metadata": {"uid": "job"}, "spec": {"podFailurePolicy": {"rules": [rule, disruption]}, "selector": {}, "template": {}},
+    let text = json!({"metadata": {"uid": "job"},
+        "spec": {"podFailurePolicy": {"rules": [rule, disruption]}, "selector": {}, "template": {}},
         "status": {"conditions": [{"type": "Failed", "status": "True"}]}})
     .to_string();
     let exit = |code, second| pod("Failed", ended(code, "Error", second));
@@ -302,31 +305,37 @@ fn a_failure_that_the_job_ignores_is_not_the_cause() {
 }
 
 #[test]
-fn a_success_keeps_a_setback_that_its_last_status_lacks() {
-    let setback = |pod, events: &[Arc<Event>]| {
-        diagnose(&JobObject { progress: None, ..job(None) }, &[pod], events, at(50)).setback.map(|it| it.kind)
+fn a_survived_failure_is_reported_although_the_last_status_lacks_it() {
+    let survived_failure = |pod, events: &[Arc<StoredEvent>]| {
+        diagnose(&JobObject { progress: None, ..job(None) }, &[pod], events, at(50))
+            .survived_failure
+            .map(|cause| cause.kind)
     };
     let done = pod("Succeeded", ended(0, "Completed", 9));
     let mut former = FormerPods::default();
     former.remember(followed(&[restarted("Running", running(), ended(137, "OOMKilled", 3)), done.clone()]));
     former.remember(followed(std::slice::from_ref(&done)));
-    assert_eq!(setback(former.with(Vec::new()).remove(0), &[]), Some(FailureKind::OomKilled));
+    assert_eq!(survived_failure(former.with(Vec::new()).remove(0), &[]), Some(FailureKind::OomKilled));
 
     let probed =
         || followed(&[with(done.clone(), "spec", "containers", json!([{"name": "main", "livenessProbe": {}}]))]);
     let failures = |count| [event("pod", "Unhealthy", "Liveness probe failed: refused", count)];
-    assert_eq!([2, 3].map(|count| setback(probed(), &failures(count))), [None, Some(FailureKind::ProbeFailed)]);
+    assert_eq!(
+        [2, 3].map(|count| survived_failure(probed(), &failures(count))),
+        [None, Some(FailureKind::ProbeFailed)]
+    );
     assert_eq!(probed().failure(&[]), None);
 }
 
 #[test]
-fn a_failed_hook_and_an_earlier_exit_come_before_what_follows() {
+fn a_failed_hook_or_an_earlier_exit_takes_precedence_over_later_failures() {
     let container = json!([{"name": "main", "lifecycle": {"postStart": {"exec": {}}}}]);
     let hooked = with(pod("Failed", ended(1, "Error", 3)), "spec", "containers", container);
     let text = sentence(Some("Failed"), &[hooked], &[event("pod", "FailedPostStartHook", "PostStartHook failed", 1)]);
     assert_eq!(text, "Container main was stopped because its postStart hook failed");
     for (second, kind) in [(5, FailureKind::OomKilled), (25, FailureKind::Exit)] {
-        let both = json!([{"name": "a", "state": ended(3, "Error", 3)}, {"name": "b", "state": ended(137, "OOMKilled", second)}]);
+        let both = json!([{"name": "a", "state": ended(3, "Error", 3)},
+            {"name": "b", "state": ended(137, "OOMKilled", second)}]);
         assert_eq!(attempt(&with(pod("Failed", json!({})), "status", "containerStatuses", both)).kind(), Some(kind));
     }
 }
@@ -353,7 +362,7 @@ fn the_first_container_of_the_template_is_a_sidecar_only_once_its_job_was_stoppe
 }
 
 #[test]
-fn an_obstacle_begins_when_the_watch_or_a_warning_first_shows_it() {
+fn a_pod_is_stuck_from_when_the_watch_or_a_warning_first_shows_it() {
     let scheduled = |status: &str, reason: &str, second| {
         let condition =
             json!({"type": "PodScheduled", "status": status, "reason": reason, "lastTransitionTime": time(second)});
@@ -363,7 +372,7 @@ fn an_obstacle_begins_when_the_watch_or_a_warning_first_shows_it() {
     let since = |versions: &[(u32, Value)]| {
         let mut attempt = None;
         for (second, pod) in versions {
-            attempt = Some(Attempt::of(&WirePod::decode(&pod.to_string()).unwrap(), attempt.as_ref(), at(*second)));
+            attempt = Some(PodAttempt::of(&WirePod::decode(&pod.to_string()).unwrap(), attempt.as_ref(), at(*second)));
         }
         attempt.unwrap().since.unwrap()
     };
@@ -378,7 +387,8 @@ fn an_obstacle_begins_when_the_watch_or_a_warning_first_shows_it() {
     ];
     assert_eq!(since(&retried), at(75));
 
-    let warning = Event { first: at(80), last: at(85), ..Arc::into_inner(event("pod", "Failed", "", 1)).unwrap() };
+    let warning =
+        StoredEvent { first: at(80), last: at(85), ..Arc::into_inner(event("pod", "Failed", "", 1)).unwrap() };
     let findings = diagnose(&job(None), &each(&[pulling("ErrImagePull")]), &[warning.into()], at(90));
     assert_eq!(findings.held_since, Some(at(80)));
 }

@@ -1,29 +1,29 @@
-//! Causes and notes that only a Warning shows.
+//! Tests of the causes and notes that only a Warning event shows, and not the Pod's status.
 
 use super::*;
 
 const MULTI_ATTACH: &str = "Multi-Attach error for volume \"pvc-1\" Volume is already used by pod(s) backup-1";
 
-fn warning(kind: &str, reason: &str, message: &str, second: u32) -> Arc<Event> {
+fn warning(kind: &str, reason: &str, message: &str, second: u32) -> Arc<StoredEvent> {
     let object = json!({"kind": kind, "uid": kind.to_lowercase()});
     let event = json!({"involvedObject": object, "type": "Warning", "reason": reason, "message": message,
         "firstTimestamp": time(second)});
-    Event::decode(&event.to_string()).unwrap().into()
+    StoredEvent::decode(&event.to_string()).unwrap().into()
 }
 
 fn creating() -> Value {
     pod("Pending", waiting("ContainerCreating", ""))
 }
 
-/// For an unfinished Job, an hour later.
-fn findings(pods: &[Value], events: &[Arc<Event>]) -> Findings {
+/// Diagnoses an unfinished Job one hour after its Pods were created.
+fn findings(pods: &[Value], events: &[Arc<StoredEvent>]) -> JobFindings {
     assert!(events.iter().all(|event| event.can_explain()));
     let pods: Vec<_> = pods.iter().map(attempt).map(Arc::new).collect();
     diagnose(&job(None), &pods, events, at(3600))
 }
 
 #[test]
-fn a_volume_that_another_node_has_is_the_cause_although_it_is_reported_once() {
+fn a_multi_attach_error_is_the_cause_although_it_is_reported_only_once() {
     let attach = warning("Pod", "FailedAttachVolume", MULTI_ATTACH, 1);
     let timeout = warning("Pod", "FailedMount", "Unable to attach or mount volumes: timed out", 3590);
     for events in [vec![attach.clone()], vec![timeout, attach.clone()]] {

@@ -1,9 +1,12 @@
-//! The engine under paused time, on a kind of object whose steps follow a script.
+//! Tests of the engine, and the helpers that they share.
+//!
+//! A `Fixture` has a supervisor whose `ScriptedReconciler` records every reconcile and returns what the test has
+//! scripted. Most tests run on tokio's paused time, with a wall clock that starts at noon.
 
+mod failover;
 mod lifecycle;
-mod news;
-mod takeover;
-mod wakeups;
+mod messages;
+mod requeues;
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -15,17 +18,18 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::place::{Place, Places};
+use super::permits::{Permit, Permits};
 use super::*;
 use crate::clock::Clock;
 use crate::model::WallTime;
 
+/// How long reconciles may take to finish during shutdown.
 const BUDGET: Duration = Duration::from_secs(30);
 
-/// The generation of an object of which nobody can tell when it is due.
-const UNTELLABLE: u32 = u32::MAX;
+/// A generation for which `Reconciler::due` panics.
+const PANICS_IN_DUE: u32 = u32::MAX;
 
-/// A key in two parts, as the engine's users have it; the engine itself knows none of theirs.
+/// A key like that of the real controllers, which the engine may not import.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct ObjectKey {
     namespace: Arc<str>,
@@ -44,49 +48,51 @@ impl ObjectKey {
     }
 }
 
-/// What the next step of any key does; without one it is done, or gone if there is no object.
+/// What the next reconcile, of any key, does. Without a script, it succeeds or reports that the object was deleted.
 #[derive(Clone)]
 enum Script {
     Return(Next),
     Panic,
-    /// Yields this often, then returns.
+    /// Yields this many times, then returns.
     Yield(u32, Next),
-    /// Waits to be told, then returns.
+    /// Waits until the test notifies it, then returns.
     Wait(Arc<Notify>, Next),
-    /// The same, with nothing urgent left.
+    /// Like `Wait`, but calls `give_way` first.
     GiveWay(Arc<Notify>, Next),
 }
 
-/// News: the object's generation, its deletion, or something else.
+/// A message to an actor. The mailbox holds the object's latest generation, or `None` once it is deleted.
 #[derive(Clone, Copy)]
-enum News {
+enum TestMessage {
     Generation(u32),
     Deleted,
-    Wants(Wake),
-    Poison,
+    /// Leaves the mailbox unchanged, and makes `fold` return this value.
+    Requests(Wake),
+    /// Makes `fold` panic.
+    Panic,
 }
 
-/// A step as it was seen.
+/// The record of one reconcile.
 #[derive(Clone, Debug, PartialEq)]
-struct Seen {
+struct Reconciled {
     key: ObjectKey,
     generation: Option<u32>,
-    /// How many steps this state has seen, this one included.
-    steps: u32,
+    /// How many reconciles have used the actor's current state, including this one.
+    count: u32,
     at: WallTime,
 }
 
 #[derive(Default)]
-struct Probe {
+struct ScriptedReconciler {
     script: Mutex<VecDeque<Script>>,
-    seen: Mutex<Vec<Seen>>,
-    /// States that panics left.
+    reconciles: Mutex<Vec<Reconciled>>,
+    /// The states that were discarded after panics.
     discarded: Mutex<Vec<u32>>,
 }
 
-impl Reconciler for Probe {
+impl Reconciler for ScriptedReconciler {
     type Key = ObjectKey;
-    type Message = News;
+    type Message = TestMessage;
     type Mailbox = Option<u32>;
     type Mail = Option<u32>;
     type State = u32;
@@ -95,38 +101,38 @@ impl Reconciler for Probe {
         stable_hash(&key.namespace)
     }
 
-    fn fold(&self, _key: &ObjectKey, mailbox: &mut Option<u32>, news: News, _now: WallTime) -> Wake {
-        match news {
-            News::Generation(generation) => *mailbox = Some(generation),
-            News::Deleted => *mailbox = None,
-            News::Wants(wake) => return wake,
-            News::Poison => panic!("on purpose"),
+    fn fold(&self, _key: &ObjectKey, mailbox: &mut Option<u32>, message: TestMessage, _now: WallTime) -> Wake {
+        match message {
+            TestMessage::Generation(generation) => *mailbox = Some(generation),
+            TestMessage::Deleted => *mailbox = None,
+            TestMessage::Requests(wake) => return wake,
+            TestMessage::Panic => panic!("on purpose"),
         }
         Wake::Now
     }
 
-    fn discard(&self, steps: u32) {
-        self.discarded.lock().unwrap().push(steps);
+    fn discard(&self, count: u32) {
+        self.discarded.lock().unwrap().push(count);
     }
 
     fn collect(&self, _key: &ObjectKey, mailbox: &Option<u32>) -> Option<u32> {
         *mailbox
     }
 
-    /// An object is due its generation after noon, in seconds; generation 0 never.
+    /// An object with generation `n` is due `n` seconds after noon. With generation 0 it is never due.
     fn due(&self, _key: &ObjectKey, generation: &Option<u32>, _now: WallTime) -> Option<WallTime> {
-        assert_ne!(*generation, Some(UNTELLABLE), "on purpose");
-        generation.filter(|generation| *generation > 0).and_then(|generation| World::at_s(generation.into()))
+        assert_ne!(*generation, Some(PANICS_IN_DUE), "on purpose");
+        generation.filter(|generation| *generation > 0).and_then(|generation| Fixture::at_s(generation.into()))
     }
 
     fn new_state(&self, _key: &ObjectKey) -> u32 {
         0
     }
 
-    async fn step(&self, key: &ObjectKey, steps: &mut u32, generation: Option<u32>, context: &StepContext) -> Next {
-        *steps += 1;
-        let (steps, at) = (*steps, context.now);
-        self.seen.lock().unwrap().push(Seen { key: key.clone(), generation, steps, at });
+    async fn step(&self, key: &ObjectKey, count: &mut u32, generation: Option<u32>, context: &StepContext) -> Next {
+        *count += 1;
+        let (count, at) = (*count, context.now);
+        self.reconciles.lock().unwrap().push(Reconciled { key: key.clone(), generation, count, at });
         let script = self.script.lock().unwrap().pop_front();
         match script {
             Some(Script::Return(next)) => next,
@@ -137,13 +143,13 @@ impl Reconciler for Probe {
                 }
                 next
             }
-            Some(Script::Wait(told, next)) => {
-                told.notified().await;
+            Some(Script::Wait(resume, next)) => {
+                resume.notified().await;
                 next
             }
-            Some(Script::GiveWay(told, next)) => {
+            Some(Script::GiveWay(resume, next)) => {
                 context.give_way();
-                told.notified().await;
+                resume.notified().await;
                 next
             }
             None if generation.is_some() => Next::done(None),
@@ -153,30 +159,30 @@ impl Reconciler for Probe {
 }
 
 /// A supervisor of scripted actors.
-struct World {
+struct Fixture {
     clock: Clock,
-    supervisor: Supervisor<Probe>,
+    supervisor: Supervisor<ScriptedReconciler>,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
         Self::on(Clock::starting_at(noon()))
     }
 
     fn on(clock: Clock) -> Self {
         let options = Options { shards: 2, concurrent_steps: 8, ..Options::new(clock.clone()) };
-        let supervisor = Supervisor::new(Probe::default(), options);
+        let supervisor = Supervisor::new(ScriptedReconciler::default(), options);
         Self { clock, supervisor, stop: CancellationToken::new(), tasks: TaskTracker::new() }
     }
 
-    /// Running and opened.
+    /// A fixture whose supervisor is running and open.
     fn opened() -> Self {
-        let world = Self::new();
-        world.supervisor.open();
-        world.run();
-        world
+        let fixture = Self::new();
+        fixture.supervisor.open();
+        fixture.run();
+        fixture
     }
 
     fn run(&self) -> JoinHandle<usize> {
@@ -184,29 +190,29 @@ impl World {
         self.tasks.spawn(async move { supervisor.run(stop, BUDGET).await })
     }
 
-    fn script(&self, steps: impl IntoIterator<Item = Script>) {
-        self.supervisor.reconciler().script.lock().unwrap().extend(steps);
+    fn script(&self, script: impl IntoIterator<Item = Script>) {
+        self.supervisor.reconciler().script.lock().unwrap().extend(script);
     }
 
-    fn send(&self, name: &str, news: News) {
-        self.supervisor.send(key(name), news);
+    fn send(&self, name: &str, message: TestMessage) {
+        self.supervisor.send(key(name), message);
     }
 
-    fn seen(&self) -> Vec<Seen> {
-        self.supervisor.reconciler().seen.lock().unwrap().clone()
+    fn reconciles(&self) -> Vec<Reconciled> {
+        self.supervisor.reconciler().reconciles.lock().unwrap().clone()
     }
 
-    /// Seconds after noon of each step so far, rounded down.
-    fn step_times_s(&self) -> Vec<i64> {
-        self.seen().iter().map(|seen| (seen.at - noon()).num_seconds()).collect()
+    /// The start of each reconcile so far, in whole seconds after noon.
+    fn reconcile_times_s(&self) -> Vec<i64> {
+        self.reconciles().iter().map(|reconcile| (reconcile.at - noon()).num_seconds()).collect()
     }
 
-    /// A place of its own, for a step without a supervisor.
-    fn place(&self) -> Place {
-        Places::new(1, 0).begin(0)
+    /// A permit for a reconcile that the test runs directly, without a worker.
+    fn permit(&self) -> Permit {
+        Permits::new(1, 0).acquire(0)
     }
 
-    /// Due this many seconds after noon.
+    /// A due time this many seconds after noon.
     fn at_s(seconds: i64) -> Option<WallTime> {
         Some(noon() + TimeDelta::seconds(seconds))
     }
@@ -220,7 +226,7 @@ fn key(name: &str) -> ObjectKey {
     ObjectKey::new("default", name)
 }
 
-/// Lets virtual time pass; whatever is due meanwhile happens.
-async fn pass(ms: u64) {
+/// Advances the paused time. Everything that becomes due in the meantime runs.
+async fn sleep_ms(ms: u64) {
     tokio::time::sleep(Duration::from_millis(ms)).await;
 }

@@ -1,51 +1,56 @@
-//! Own writes that the caches may not show yet: the Job and a Pod as the server returned them.
+//! The Job and the Pods as the API server returned them to the Job controller, and the comparisons that decide whether
+//! the watch caches have caught up with those responses.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 use crate::model::{BatchJob, Pod, WallTime, compare_versions, is_newer_than_cached};
 
-/// The Job as the server returned it last.
+/// The Job as the API server last returned it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct OwnJob {
     pub(super) job: Arc<BatchJob>,
-    /// The versions that it is known to be newer than.
-    pub(super) over: Vec<Box<str>>,
+    /// The resource versions that `job` is known to be newer than.
+    pub(super) supersedes: Vec<Box<str>>,
+    /// When the response arrived.
     pub(super) since: WallTime,
 }
 
-/// A Pod as the server returned it last.
+/// A Pod as the API server last returned it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct OwnPod {
-    /// `None`: it does not exist any more.
+    /// `None` if the Pod no longer exists.
     pub(super) pod: Option<Arc<Pod>>,
-    /// The version that the cache showed; `None` for a Pod that we created.
-    pub(super) over: Option<Box<str>>,
+    /// The resource version of the Pod before it was patched. `None` for a Pod that this actor created.
+    pub(super) supersedes: Option<Box<str>>,
+    /// When the response arrived.
     pub(super) since: WallTime,
 }
 
 impl OwnJob {
-    /// Whether the cache, which shows `cached`, is older than this.
+    /// Whether this copy is newer than the one in the cache.
     pub(super) fn is_newer_than(&self, cached: &BatchJob) -> bool {
-        is_newer_than_cached(&self.job.resource_version, &self.over, &cached.resource_version)
+        is_newer_than_cached(&self.job.resource_version, &self.supersedes, &cached.resource_version)
     }
 }
 
 impl OwnPod {
-    /// Whether the cache, which shows `shown` and is complete up to `version`, is older than this write.
-    pub(super) fn holds(&self, shown: Option<&Arc<Pod>>, version: Option<&str>) -> bool {
+    /// Whether this write is newer than the cache, which holds `cached` for this Pod and is complete up to `version`.
+    pub(super) fn is_newer_than(&self, cached: Option<&Arc<Pod>>, version: Option<&str>) -> bool {
         let own = self.pod.as_ref().map(|pod| &*pod.resource_version);
-        match (shown, own) {
+        match (cached, own) {
             (Some(_), None) => true,
-            (Some(shown), Some(own)) => match compare_versions(&shown.resource_version, own) {
-                Some(Ordering::Equal) => self.is_last_word(shown),
+            (Some(cached), Some(own)) => match compare_versions(&cached.resource_version, own) {
+                Some(Ordering::Equal) => self.removed_last_finalizer(cached),
                 Some(order) => order == Ordering::Less,
-                None => self.over.as_ref() == Some(&shown.resource_version),
+                None => self.supersedes.as_ref() == Some(&cached.resource_version),
             },
-            // What the cache showed before and does not show any more is gone; what only a list showed may still come.
-            (None, _) if self.over.is_some() => {
-                let order =
-                    version.zip(self.over.as_deref()).and_then(|(version, over)| compare_versions(version, over));
+            // A patched Pod that the cache lacks is gone, unless the cache has not yet reached the version that was
+            // patched. That happens if the Pod was known only from a list.
+            (None, _) if self.supersedes.is_some() => {
+                let order = version
+                    .zip(self.supersedes.as_deref())
+                    .and_then(|(version, supersedes)| compare_versions(version, supersedes));
                 order == Some(Ordering::Less)
             }
             (None, own) => {
@@ -55,13 +60,15 @@ impl OwnPod {
         }
     }
 
-    /// Whether this write made the Pod go: the server answers with what was asked for, under the version that stood before.
-    fn is_last_word(&self, shown: &Pod) -> bool {
-        shown.tracked && self.pod.as_ref().is_some_and(|own| !own.tracked)
+    /// Whether this write removed the last finalizer of a terminating Pod. The API server then deletes the Pod, and
+    /// responds with the patched object under the unchanged resource version.
+    fn removed_last_finalizer(&self, cached: &Pod) -> bool {
+        cached.tracked && self.pod.as_ref().is_some_and(|own| !own.tracked)
     }
 }
 
-/// The answer to a status write brings the template again; keep one copy of it.
+/// Makes `job` share the allocation of its Pod template with `base` if the two are equal. The response to each status
+/// write contains another copy of the template.
 pub(super) fn sharing_template(job: Arc<BatchJob>, base: &BatchJob) -> Arc<BatchJob> {
     if job.spec.template != base.spec.template || Arc::ptr_eq(&job.spec.template, &base.spec.template) {
         return job;

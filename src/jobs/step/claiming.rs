@@ -1,26 +1,27 @@
-//! Finding the Job's Pods.
+//! The first stages of a Job's reconcile: finding its Pods in the cache or in a list from the API server, and adopting
+//! and releasing Pods according to the selector.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::super::call::{Answer, PodList, StepError};
-use super::super::census::recorded;
-use super::super::claim::{Claim, adoption_hindrance, claim};
+use super::super::claim::{Claim, adoption_obstacle, claim};
+use super::super::pod_counts::recorded;
 use super::{Stage, Step, Task, job_of, list_of, patched_of};
 use crate::model::{Pod, Uid, compare_versions};
 
 impl Step<'_> {
-    /// Sorts the Pods that may be the Job's, and asks for what adopting and releasing needs.
+    /// Collects the Job's Pods, and returns the requests that releasing and adopting Pods need.
     pub(super) fn claim_pods(&mut self) -> Vec<Task> {
         let candidates = match self.listed.clone() {
             Some(list) => {
-                // Only here has the Job been read, too.
-                let has_news = self.tells_news(&list.pods);
-                self.memory.on_listed(list.resource_version, has_news);
+                // The list is recorded only here, once the GET of the Job has succeeded too.
+                let has_changes = self.list_differs(&list.pods);
+                self.memory.on_listed(list.resource_version, has_changes);
                 self.with_unselected(list.pods)
             }
-            None => self.shown(),
+            None => self.cached_pods(),
         };
         let mut tasks = Vec::new();
         self.pods.clear();
@@ -41,13 +42,14 @@ impl Step<'_> {
             tasks.push(Task::LiveJob);
             self.todo.push_front(Stage::Adopt);
         }
-        // What looks like nobody's Pod may have been adopted and counted by another leader.
-        if !tasks.is_empty() && self.must_ask() { self.ask() } else { tasks }
+        // A Pod that has no owner in the cache may have been adopted and counted by another leader.
+        if !tasks.is_empty() && self.needs_live_read() { self.read_live() } else { tasks }
     }
 
-    /// Whether the server listed a Pod of the Job that this step did not know of, or not as counted or uncounted as it is, or lacked one
-    /// that was not counted. Pods of others that the selector matches are in every list.
-    fn tells_news(&self, listed: &[Arc<Pod>]) -> bool {
+    /// Whether the list from the API server differs from the Pods that this reconcile had from the cache: it has
+    /// another Pod of the Job, shows another state of a finalizer, or lacks a tracked Pod. Pods of other owners that
+    /// match the selector are ignored, because they are in every list.
+    fn list_differs(&self, listed: &[Arc<Pod>]) -> bool {
         let matched = self.pods.iter().filter(|pod| self.job.spec.selector.matches(&pod.labels));
         let mut known: BTreeMap<&Uid, bool> = matched.map(|pod| (&pod.uid, pod.tracked)).collect();
         let is_new = |pod: &Arc<Pod>| match known.remove(&pod.uid) {
@@ -57,8 +59,9 @@ impl Step<'_> {
         listed.iter().any(is_new) || known.into_values().any(|tracked| tracked)
     }
 
-    /// What the server listed, by the Job's selector, and the Job's other Pods, which it releases, or frees if it is being deleted (rule
-    /// `going-job-frees-all`): those are known from the cache and own writes alone.
+    /// Adds the Pods that the Job controls but no longer selects to `listed`. The list uses the selector, so they are
+    /// known only from the cache and from own writes. The Job releases them, or removes their finalizers if it is being
+    /// deleted (rule `going-job-frees-all`).
     fn with_unselected(&self, mut listed: Vec<Arc<Pod>>) -> Vec<Arc<Pod>> {
         let known: BTreeSet<&Uid> = listed.iter().map(|pod| &pod.uid).collect();
         let is_left_out = |pod: &Arc<Pod>| !known.contains(&pod.uid) && !self.job.spec.selector.matches(&pod.labels);
@@ -68,37 +71,38 @@ impl Step<'_> {
         listed
     }
 
-    /// Whether it is one of those that a Job being deleted frees and that the cache alone shows, perhaps as it was before another leader
-    /// counted it.
+    /// Whether another leader may already have counted this Pod of a Job that is being deleted. The list could not
+    /// confirm its state, because it does not match the selector, and the cached copy may be stale.
     fn may_be_counted(&self, pod: &Pod) -> bool {
         let unlisted = self.listed.is_some() && !self.job.spec.selector.matches(&pod.labels);
         unlisted && pod.tracked && !recorded(&self.job.status).contains(&pod.uid)
     }
 
-    /// What the cache shows, with own writes; whether all of those were visible is settled here, before any Pod is looked at.
-    fn shown(&mut self) -> Vec<Arc<Pod>> {
+    /// The cached Pods that may belong to the Job, with own writes applied. Also determines whether the expectations
+    /// are satisfied, before any Pod is examined.
+    fn cached_pods(&mut self) -> Vec<Arc<Pod>> {
         self.cache_version = self.cache.version();
-        let mut shown = self.cache.owned(&self.job.uid);
-        shown.extend(self.cache.unowned(&self.job.key.namespace));
-        let view = self.memory.view(shown, self.cache_version.as_deref(), self.now);
-        self.satisfied = self.memory.is_satisfied();
+        let mut cached = self.cache.owned(&self.job.uid);
+        cached.extend(self.cache.unowned(&self.job.key.namespace));
+        let view = self.memory.view(cached, self.cache_version.as_deref(), self.now);
+        self.expectations_met = self.memory.expectations_met();
         view
     }
 
     pub(super) fn adopt_pods(&mut self) -> Vec<Task> {
         let adoptable = std::mem::take(&mut self.adoptable);
-        if let (Some(hindrance), Some(pod)) = (self.hindrance.take(), adoptable.first()) {
-            self.fail(StepError::new(format!("can't adopt Pod {} ({}): {hindrance}", pod.key, pod.uid)));
+        if let (Some(adoption_error), Some(pod)) = (self.adoption_error.take(), adoptable.first()) {
+            self.fail(StepError::new(format!("can't adopt Pod {} ({}): {adoption_error}", pod.key, pod.uid)));
             return Vec::new();
         }
         adoptable.into_iter().map(Task::Adopt).collect()
     }
 
     pub(super) fn on_live_job(&mut self, answer: Answer) {
-        self.hindrance = adoption_hindrance(&self.job, &job_of(answer));
+        self.adoption_error = adoption_obstacle(&self.job, &job_of(answer));
     }
 
-    /// An adopted Pod counts in this step as if it had always been one.
+    /// Handles the response to an adoption. From here on, the reconcile treats the Pod like the Job's other Pods.
     pub(super) fn on_adopted(&mut self, pod: &Pod, answer: Answer) {
         match patched_of(answer) {
             Ok(after) => {
@@ -112,9 +116,9 @@ impl Step<'_> {
     pub(super) fn on_released(&mut self, pod: &Pod, answer: Answer) {
         match patched_of(answer) {
             Ok(after) => self.memory.on_pod_patched(pod, after, self.now),
-            // A policy of the cluster keeps it as it is. It is none of the Job's all the same.
+            // Validation or an admission policy rejects the patch. The Pod is still not treated as one of the Job's.
             Err(failure) if failure.code == 422 => {}
-            // Others are adopted all the same, and nothing more is done.
+            // The adoptions still go ahead, and then the reconcile ends with this error.
             Err(failure) => {
                 self.outcome.error.get_or_insert_with(|| StepError::of("", &failure));
                 self.todo.retain(|stage| matches!(stage, Stage::Adopt));
@@ -122,13 +126,14 @@ impl Step<'_> {
         }
     }
 
-    /// A list older than the cache or own writes comes from a server that lags behind: it may lack Pods that run, and others would be made; or
-    /// show a finalizer that is gone, and the Pod would be counted again.
+    /// Handles the list of Pods. A list that is older than the cache or than own writes comes from a lagging API
+    /// server, and is rejected. It could lack running Pods, which would be created again, or show a finalizer that is
+    /// gone, so that the Pod would be counted again.
     pub(super) fn on_listed(&mut self, answer: Answer) {
-        let shown = self.cache_version.take();
+        let cached = self.cache_version.take();
         let is_old = |list: &PodList| {
-            let is_older = |shown: &str| compare_versions(&list.resource_version, shown).is_some_and(Ordering::is_lt);
-            shown.as_deref().is_some_and(is_older) || self.memory.is_ahead_of(&list.resource_version)
+            let is_older = |cached: &str| compare_versions(&list.resource_version, cached).is_some_and(Ordering::is_lt);
+            cached.as_deref().is_some_and(is_older) || self.memory.is_ahead_of(&list.resource_version)
         };
         match list_of(answer) {
             Ok(list) if is_old(&list) => {
@@ -139,7 +144,7 @@ impl Step<'_> {
         }
     }
 
-    /// The step begins again with the Job and the Pods as the server has them.
+    /// Handles the GET of the Job, and restarts the reconcile with the Job and the Pods from the API server.
     pub(super) fn on_read(&mut self, answer: Answer) {
         match job_of(answer) {
             Ok(live) if live.uid == self.base.uid => {

@@ -1,42 +1,45 @@
-//! The writes of the status, and the finalizers between them.
+//! The last stages of a Job's reconcile: the status write that records terminated Pods in `uncountedTerminatedPods`,
+//! the removal of their tracking finalizers, and the status write that counts them and may finish the Job.
 
 use std::sync::Arc;
 
-use super::super::accounting::{may_finish, record, settle, write_indexes};
+use super::super::accounting::{may_finish, record, update_counters, write_indexes};
 use super::super::call::{Answer, StepError};
 use super::super::index_set::IndexSet;
+use super::super::job_outcome::JobOutcome;
 use super::super::manage::MAX_PODS_PER_STEP;
 use super::super::names::reason;
 use super::super::orphans::kept_finalizer;
-use super::super::verdict::Verdict;
 use super::{Stage, Step, Task, job_of, patched_of};
 use crate::model::{ApiFailure, BatchJob, BatchJobStatus, EventType, Pod};
 
 impl Step<'_> {
-    /// A write of its own where Pods are deleted for the verdict: else their end could pass for a failure of the Job, and for another
-    /// verdict, once this step is cut off or fails (rule `verdict-before-deletions`).
-    pub(super) fn announce(&mut self) -> Vec<Task> {
-        self.announce_verdict();
+    /// Writes FailureTarget or SuccessCriteriaMet before Pods are deleted because of it. Otherwise, if this reconcile
+    /// were interrupted, the next could take the deleted Pods for failures and reach another outcome (rule
+    /// `verdict-before-deletions`).
+    pub(super) fn write_interim_condition(&mut self) -> Vec<Task> {
+        self.set_interim_condition();
         if self.job.status.conditions == self.base.status.conditions {
             return Vec::new();
         }
-        // They bear the verdict out.
-        write_indexes(&self.base, &self.census, &mut self.job.status);
-        vec![Task::Announce]
+        // Write the indexes too, so that the status supports the condition.
+        write_indexes(&self.base, &self.pod_counts, &mut self.job.status);
+        vec![Task::WriteInterimCondition]
     }
 
-    fn announce_verdict(&mut self) {
-        if let Some(verdict) = &self.verdict {
-            verdict.announce(&mut self.job.status.conditions, self.now);
+    fn set_interim_condition(&mut self) {
+        if let Some(job_outcome) = &self.job_outcome {
+            job_outcome.set_interim_condition(&mut self.job.status.conditions, self.now);
         }
     }
 
-    /// First write: what ended, and the condition that announces the verdict.
+    /// The first status write: the newly terminated Pods and, if the Job's outcome is decided, its interim condition.
     pub(super) fn record(&mut self) -> Vec<Task> {
         let status = &mut self.job.status;
-        settle(status, &self.tracked);
-        self.recorded = record(&self.base, &self.pods, &self.tracked, &self.census, self.verdict.as_ref(), status);
-        self.announce_verdict();
+        update_counters(status, &self.tracked);
+        self.recorded =
+            record(&self.base, &self.pods, &self.tracked, &self.pod_counts, self.job_outcome.as_ref(), status);
+        self.set_interim_condition();
         if self.ends_at_once() {
             (self.tracked, self.recorded.untrack) = Default::default();
             return Vec::new();
@@ -44,26 +47,28 @@ impl Step<'_> {
         if self.job.status == self.base.status { Vec::new() } else { vec![Task::Record] }
     }
 
-    /// Rule `finished-in-one-write`. A finished Job counts nothing again, so its last Pods need not wait in the uncounted
-    /// lists. The sweep of the finished Job removes their finalizers.
+    /// Whether the first write can be skipped, because the second finishes the Job (rule `finished-in-one-write`). A
+    /// finished Job never counts Pods again, so its last Pods need not pass through the uncounted lists. Their
+    /// finalizers are removed afterwards, as those of orphans.
     fn ends_at_once(&self) -> bool {
         let counted = BatchJobStatus { uncounted: None, ..self.job.status.clone() };
-        self.verdict.is_some()
+        self.job_outcome.is_some()
             && !self.recorded.capped
-            && self.census.active.is_empty()
+            && self.pod_counts.active.is_empty()
             && may_finish(&self.job, &counted)
     }
 
     pub(super) fn on_recorded(&mut self, answer: Answer) {
         let is_written = self.on_status_written("tracking status: adding uncounted pods to status: ", answer);
-        // Unless it is known what was recorded, the Pods tell.
+        // If the write failed, it is unknown what was recorded, so the next reconcile rebuilds the backoff from the
+        // Pods.
         self.memory.back_off = is_written.then_some(self.back_off);
     }
 
-    /// Takes off finalizers, portion by portion.
+    /// Removes the finalizers of the next batch of recorded Pods.
     pub(super) fn untrack(&mut self) -> Vec<Task> {
-        let portion = self.recorded.untrack.len().min(MAX_PODS_PER_STEP);
-        let tasks = self.recorded.untrack.drain(..portion).map(Task::Untrack).collect();
+        let batch_size = self.recorded.untrack.len().min(MAX_PODS_PER_STEP);
+        let tasks = self.recorded.untrack.drain(..batch_size).map(Task::Untrack).collect();
         if !self.recorded.untrack.is_empty() {
             self.todo.push_front(Stage::Untrack);
         }
@@ -89,41 +94,42 @@ impl Step<'_> {
         self.outcome.events.extend(kept_finalizer(pod, failure));
     }
 
-    /// Second write: what was recorded is counted, and the Job ends if nothing is left to count.
-    pub(super) fn settle(&mut self) -> Vec<Task> {
+    /// The second status write: counts the recorded Pods, and finishes the Job if its outcome is decided and no Pod
+    /// remains to be counted.
+    pub(super) fn update_counters(&mut self) -> Vec<Task> {
         self.outcome.tally.failures_by_action = std::mem::take(&mut self.recorded.failures_by_action);
-        settle(&mut self.job.status, &self.tracked);
+        update_counters(&mut self.job.status, &self.tracked);
         let whole = self.counting_error.is_none() && !self.recorded.capped;
         let finished = whole && may_finish(&self.job, &self.job.status) && self.end();
-        if self.job.status == self.base.status { Vec::new() } else { vec![Task::Settle { finished }] }
+        if self.job.status == self.base.status { Vec::new() } else { vec![Task::UpdateCounters { finished }] }
     }
 
-    /// Sets the last condition, if there is a verdict.
+    /// Sets the condition Complete or Failed if the Job's outcome is decided. Returns whether it is.
     fn end(&mut self) -> bool {
-        let Some(verdict) = &self.verdict else { return false };
+        let Some(job_outcome) = &self.job_outcome else { return false };
         let status = &mut self.job.status;
-        verdict.conclude(&mut status.conditions, self.now);
-        if verdict.success {
-            // Whoever wrote the start time may have had a faster clock (rule `end-not-before-start`).
+        job_outcome.set_final_condition(&mut status.conditions, self.now);
+        if job_outcome.success {
+            // The process that wrote `startTime` may have had a clock that was ahead (rule `end-not-before-start`).
             status.completion_time = status.start_time.max(Some(self.now));
         }
         true
     }
 
-    pub(super) fn on_settled(&mut self, finished: bool, answer: Answer) {
+    pub(super) fn on_counters_updated(&mut self, finished: bool, answer: Answer) {
         if self.on_status_written("tracking status: removing uncounted pods from status: ", answer)
             && finished
-            && let Some(verdict) = self.verdict.clone()
+            && let Some(job_outcome) = self.job_outcome.clone()
         {
-            self.tell_end(&verdict);
-            self.outcome.tally.finished = Some((verdict.success, verdict.reason));
+            self.emit_finished_events(&job_outcome);
+            self.outcome.tally.finished = Some((job_outcome.success, job_outcome.reason));
             self.memory.on_finished();
         }
     }
 
-    fn tell_end(&mut self, verdict: &Verdict) {
-        if !verdict.success {
-            self.emit(EventType::Warning, event_reason(&verdict.reason), verdict.message.to_string());
+    fn emit_finished_events(&mut self, job_outcome: &JobOutcome) {
+        if !job_outcome.success {
+            self.emit(EventType::Warning, event_reason(&job_outcome.reason), job_outcome.message.to_string());
             return;
         }
         if self.job.spec.completions.is_some_and(|completions| self.job.status.succeeded > completions) {
@@ -133,7 +139,8 @@ impl Step<'_> {
         self.emit(EventType::Normal, "Completed", "Job completed".to_owned());
     }
 
-    /// Goes on with what the server stored; whether it did.
+    /// Handles the response to a status write, and continues with the updated Job. Returns whether the write succeeded.
+    /// `what` is the prefix of the error message.
     pub(super) fn on_status_written(&mut self, what: &str, answer: Answer) -> bool {
         match job_of(answer) {
             Ok(stored) => {
@@ -153,6 +160,7 @@ impl Step<'_> {
         }
     }
 
+    /// Adds to the metrics what a status write has added to the Job's counters and indexes.
     fn count_pods(&mut self, stored: &BatchJob) {
         let (before, after) = (&self.base.status, &stored.status);
         let raised = |before: i32, after: i32| after.saturating_sub(before).max(0);
@@ -166,8 +174,9 @@ impl Step<'_> {
     }
 }
 
-/// The reason of a verdict as an event's. One that another controller wrote and we don't know is told as `Failed`.
-fn event_reason(verdict: &str) -> &'static str {
+/// The event reason for a Job that failed with this condition reason. An unknown one, which another controller may have
+/// written, becomes `Failed`.
+fn event_reason(condition_reason: &str) -> &'static str {
     let known = [
         reason::POD_FAILURE_POLICY,
         reason::BACKOFF_LIMIT_EXCEEDED,
@@ -175,5 +184,5 @@ fn event_reason(verdict: &str) -> &'static str {
         reason::MAX_FAILED_INDEXES_EXCEEDED,
         reason::FAILED_INDEXES,
     ];
-    known.into_iter().find(|known| *known == verdict).unwrap_or("Failed")
+    known.into_iter().find(|known| *known == condition_reason).unwrap_or("Failed")
 }

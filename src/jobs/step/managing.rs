@@ -1,44 +1,45 @@
-//! Creating and deleting Pods.
+//! The stages of a Job's reconcile that create and delete Pods, and that then update the Suspended condition and the
+//! numbers of active, ready and terminating Pods. To "untrack" a Pod is to remove its tracking finalizer.
 
 use std::sync::Arc;
 
 use super::super::call::{Action, Answer, CreationReason, StepError};
 use super::super::classify::{is_ready, replaces_only_ended};
 use super::super::conditions;
-use super::super::manage::{MAX_PODS_PER_STEP, Plan, plan};
+use super::super::job_outcome::{JobOutcome, is_complete};
+use super::super::manage::{MAX_PODS_PER_STEP, PodPlan, plan};
 use super::super::names::{condition, reason};
-use super::super::verdict::{Verdict, is_complete};
 use super::{BATCH_PERIOD, Stage, Step, Task, deleted_of, patched_of, pod_of};
 use crate::model::{ApiFailure, ConditionStatus, EventType, Pod};
 
 impl Step<'_> {
-    /// What is to be done about the number of Pods. Where nothing is, deletions that got only halfway are finished (rule
-    /// `uncounted-pod-goes`).
-    pub(super) fn plan(&mut self) -> Plan {
-        let half_deleted = self.memory.half_deleted(&self.census.active);
-        match plan(&self.job, &self.census, self.back_off, &self.memory.ahead, self.now) {
-            Plan::Keep { .. } if !half_deleted.is_empty() => Plan::Delete(half_deleted),
+    /// Plans which Pods to create or delete. If there are none, it retries the deletion of surplus Pods that have
+    /// already lost their finalizer (rule `uncounted-pod-goes`).
+    pub(super) fn plan(&mut self) -> PodPlan {
+        let half_deleted = self.memory.half_deleted(&self.pod_counts.active);
+        match plan(&self.job, &self.pod_counts, self.back_off, &self.memory.ahead, self.now) {
+            PodPlan::Keep { .. } if !half_deleted.is_empty() => PodPlan::Delete(half_deleted),
             other => other,
         }
     }
 
-    /// The stages that a plan needs.
-    pub(super) fn carry_out(&mut self, plan: Plan) -> Vec<Stage> {
+    /// Returns the stages that carry out `plan`, and requeues the Job for the end of a backoff.
+    pub(super) fn carry_out(&mut self, plan: PodPlan) -> Vec<Stage> {
         let (action, stages, wait) = match plan {
-            Plan::Keep { wait } => (Action::Tracking, Vec::new(), wait),
-            Plan::Delete(pods) => {
+            PodPlan::Keep { wait } => (Action::Tracking, Vec::new(), wait),
+            PodPlan::Delete(pods) => {
                 self.memory.on_surplus(&pods);
-                let portions = pods.chunks(MAX_PODS_PER_STEP).map(|pods| Stage::UntrackSurplus(pods.to_vec()));
-                (Action::PodsDeleted, portions.collect(), None)
+                let batches = pods.chunks(MAX_PODS_PER_STEP).map(|pods| Stage::UntrackSurplus(pods.to_vec()));
+                (Action::PodsDeleted, batches.collect(), None)
             }
-            Plan::Create { pods, wait } => {
+            PodPlan::Create { pods, wait } => {
                 self.to_create = pods.into();
                 (Action::PodsCreated, vec![Stage::Create], wait)
             }
         };
         self.outcome.tally.action = Some(action);
         if let Some(wait) = wait {
-            self.wake_in(wait.max(chrono::TimeDelta::from_std(BATCH_PERIOD).unwrap_or_default()));
+            self.requeue_in(wait.max(chrono::TimeDelta::from_std(BATCH_PERIOD).unwrap_or_default()));
         }
         stages
     }
@@ -53,11 +54,11 @@ impl Step<'_> {
         }
     }
 
-    /// A verdict must not take effect while Pods may run that this step did not delete: ones that could not be deleted, and ones
-    /// that were created and are not visible yet.
-    pub(super) fn uphold_verdict(&mut self) -> Vec<Task> {
-        if self.managing_error.is_some() || !self.satisfied {
-            self.verdict = None;
+    /// Postpones the Job's outcome while Pods may be running that this reconcile did not delete: Pods whose deletion
+    /// failed, and created Pods that are not in the cache yet.
+    pub(super) fn confirm_outcome(&mut self) -> Vec<Task> {
+        if self.managing_error.is_some() || !self.expectations_met {
+            self.job_outcome = None;
         }
         self.write_numbers();
         Vec::new()
@@ -82,12 +83,12 @@ impl Step<'_> {
                 }
             }
             Err(failure) => {
-                // The Job is over: its Pods stop, though their end may then count.
-                if self.verdict.is_some() {
+                // The Job's outcome is decided, so the Pod is deleted anyway, although it may then be counted.
+                if self.job_outcome.is_some() {
                     self.delete_next(pod);
                 } else if failure.is_conflict() {
-                    // It is not as we know it, and the cache may be late.
-                    self.memory.doubt();
+                    // The Pod has changed since it was read, so the cache may be stale.
+                    self.memory.mark_caches_stale();
                 }
                 if self.managing_error.is_none() {
                     self.report_kept_finalizer(pod, &failure);
@@ -115,7 +116,7 @@ impl Step<'_> {
     }
 
     fn note_not_deleted(&mut self, failure: &ApiFailure) {
-        self.emit_refusal("FailedDelete", "Error deleting", failure);
+        self.emit_failure("FailedDelete", "Error deleting", failure);
         self.managing_error.get_or_insert_with(|| StepError::of("", failure));
     }
 
@@ -128,14 +129,16 @@ impl Step<'_> {
         }
     }
 
-    /// Says that the server did not do `what`. A request that was not sent has not failed: whoever leads makes it.
-    fn emit_refusal(&mut self, reason: &'static str, what: &str, failure: &ApiFailure) {
+    /// Emits a Warning for a failed request. A request that was withheld because this replica is not the leader has not
+    /// failed: the leader will send it.
+    fn emit_failure(&mut self, reason: &'static str, what: &str, failure: &ApiFailure) {
         if !failure.is_withheld() {
             self.emit(EventType::Warning, reason, format!("{what}: {}", failure.message));
         }
     }
 
-    /// Slow start: one Pod, then two, then four, as long as all are created; so a quota or a webhook is not asked hundreds of times.
+    /// Creates Pods with a slow start: one, then two, then four, for as long as all succeed. So a quota or a webhook
+    /// that rejects them does not get hundreds of requests.
     pub(super) fn create_batch(&mut self) -> Vec<Task> {
         let batch = self.to_create.len().min(self.batch);
         self.batch = self.batch.saturating_mul(2);
@@ -157,13 +160,14 @@ impl Step<'_> {
             }
             Err(failure) => {
                 if failure.may_have_created() {
-                    self.memory.doubt();
+                    self.memory.mark_caches_stale();
                 }
                 self.outcome.tally.pods_not_created += 1;
                 self.to_create.clear();
-                // Nothing will be created here any more, and nobody needs to be told (rule `ending-namespace-creates-nothing`).
+                // A terminating namespace accepts no Pods, so there is neither an event nor a retry (rule
+                // `ending-namespace-creates-nothing`).
                 if !failure.namespace_terminating {
-                    self.emit_refusal("FailedCreate", "Error creating", &failure);
+                    self.emit_failure("FailedCreate", "Error creating", &failure);
                     self.managing_error.get_or_insert_with(|| StepError::of("", &failure));
                 }
             }
@@ -171,7 +175,7 @@ impl Step<'_> {
     }
 
     fn creation_reason(&self) -> CreationReason {
-        let (failed, terminating) = (self.census.failed > 0, !self.census.terminating.is_empty());
+        let (failed, terminating) = (self.pod_counts.failed > 0, !self.pod_counts.terminating.is_empty());
         if failed && replaces_only_ended(&self.job) {
             CreationReason::RecreateFailed
         } else if failed || terminating {
@@ -181,11 +185,12 @@ impl Step<'_> {
         }
     }
 
-    /// Completions reached? Otherwise the Suspended condition follows the spec. All Pods must be visible for it (rule
+    /// Decides that the Job succeeds if it has reached its completions, and otherwise updates the Suspended condition
+    /// from `spec.suspend`. Both require that the cache shows all created Pods (rule
     /// `completion-waits-for-expectations`).
-    pub(super) fn judge(&mut self) -> Vec<Task> {
-        if self.satisfied && is_complete(&self.job, self.census.succeeded, self.active) {
-            self.verdict = Some(Verdict::completed());
+    pub(super) fn check_completion(&mut self) -> Vec<Task> {
+        if self.expectations_met && is_complete(&self.job, self.pod_counts.succeeded, self.active) {
+            self.job_outcome = Some(JobOutcome::completed());
         } else if self.managed && self.job.spec.suspend {
             if self.set_suspended(ConditionStatus::True, reason::JOB_SUSPENDED, "Suspended", "Job suspended") {
                 self.job.status.start_time = None;
@@ -199,8 +204,9 @@ impl Step<'_> {
         Vec::new()
     }
 
-    /// Whether that suspended or resumed the Job. Somebody else's condition may say the same as ours in other words; and the server lets
-    /// nobody change the start time of a Job that was not suspended.
+    /// Sets the Suspended condition, and returns whether that suspended or resumed the Job. Rewording a False condition
+    /// that another client wrote is not a resume: the API server rejects a new `startTime` for a Job that was not
+    /// suspended.
     fn set_suspended(&mut self, status: ConditionStatus, reason: &str, event: &'static str, message: &str) -> bool {
         let was_suspended = self.job.status.is_true(condition::SUSPENDED);
         let transitions = was_suspended || status == ConditionStatus::True;

@@ -1,31 +1,32 @@
-//! The causes, the incident and the notifications in a run history, and the size limit that they have to keep.
+//! The parts of a run history that serve only reports: the causes of failures, the incident and the unsent
+//! notifications. Also reduces them so that the history annotation stays within its size limit.
 
 use std::sync::Arc;
 
 use super::History;
 use crate::model::{
     Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, KeepOutput, OutputLimits, RunRecord, SkippedRuns,
-    Stuck, WallTime,
+    Stuck, Suspension, WallTime,
 };
 
-/// Without the days and the output that `keep-output` adds.
+/// The size limit of the annotation. The daily counts, and the extra output that `keep-output` stores, do not count.
 const LONGEST_BYTES: usize = 2048;
-/// The entries that remain even if the record is too long.
+/// This many entries are kept even if the annotation is still too long.
 const FEWEST_RUNS: usize = 5;
-/// More notifications are held only in memory.
+/// How many unsent notifications are stored. Further ones are held only in memory.
 const MOST_UNSENT: usize = 10;
 
 impl History {
-    /// Whether the entry of `run` is a failure with no more than the Job's own reason.
+    /// Whether `run` is recorded as failed, with no more of a cause than the Job's own status gives.
     pub(crate) fn lacks_cause(&self, run: &FinishedRun) -> bool {
-        let is_vague = |old: &FinishedRun| old.cause.as_ref().is_none_or(|cause| !cause.is_specific());
-        self.finished().any(|old| old.is_same(run) && old.result == JobResult::Failed && is_vague(old))
+        self.finished().any(|old| old.is_same(run) && old.result == JobResult::Failed && !has_specific_cause(old))
     }
 
-    /// Gives the entry of `run` its cause.
+    /// Copies the cause of `run` into its existing entry.
     pub(crate) fn amend(&mut self, run: &FinishedRun) {
         for old in self.finished_mut().filter(|old| old.is_same(run)) {
-            (old.cause, old.start_s) = (run.cause.clone(), old.start_s.or(run.start_s));
+            old.cause = run.cause.clone();
+            old.start_s = old.start_s.or(run.start_s);
             old.was_stuck |= run.was_stuck && old.result == JobResult::Unknown;
         }
     }
@@ -38,41 +39,47 @@ impl History {
         })
     }
 
-    /// With the last failure.
+    /// The finished runs, followed by `last_failure`.
     fn finished_mut(&mut self) -> impl Iterator<Item = &mut FinishedRun> {
-        let entries =
-            self.runs.iter_mut().filter_map(|it| if let RunRecord::Finished(run) = it { Some(run) } else { None });
+        let entries = self.runs.iter_mut().filter_map(|record| match record {
+            RunRecord::Finished(run) => Some(run),
+            RunRecord::Skipped(_) => None,
+        });
         entries.chain(&mut self.last_failure)
     }
 
-    /// The run that was the last to fail with a termination message.
+    /// The last run that did not succeed and has a termination message.
     fn last_output(&self) -> Option<&FinishedRun> {
-        let has_output = |run: &&FinishedRun| run.cause.as_ref().is_some_and(|cause| cause.output_bytes() > 0);
-        self.finished()
-            .rev()
-            .chain(&self.last_failure)
-            .filter(has_output)
-            .find(|run| run.result != JobResult::Succeeded)
+        let mut newest_first = self.finished().rev().chain(&self.last_failure);
+        newest_first.find(|run| run.result != JobResult::Succeeded && has_output(run))
     }
 
-    /// A copy whose termination messages are within `limits`, unless they are already.
+    /// Returns a copy whose termination messages are cut to `limits`, or `None` if none is too long.
     pub(crate) fn with_output_within(&self, limits: OutputLimits) -> Option<Self> {
         let last = self.last_output();
-        let reduced = |run: &FinishedRun| {
-            let bytes = if last.is_some_and(|last| last.is_same(run)) { limits.last } else { limits.others };
-            run.cause.as_ref().filter(|it| it.output_bytes() > bytes).map(|it| Arc::new(it.with_output_within(bytes)))
+        let shortened_cause = |run: &FinishedRun| {
+            let is_last = last.is_some_and(|last| last.is_same(run));
+            with_shorter_output(run.cause.as_deref(), if is_last { limits.last } else { limits.others })
         };
-        let stuck_cause = self.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_ref());
-        let long_stuck_cause = stuck_cause.filter(|cause| cause.output_bytes() > limits.last);
-        if long_stuck_cause.is_none() {
-            self.finished().chain(&self.last_failure).find_map(reduced)?;
+        let stuck_cause = self.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_deref());
+        let shortened_stuck_cause = with_shorter_output(stuck_cause, limits.last);
+        let is_within_limits = shortened_stuck_cause.is_none()
+            && self.finished().chain(&self.last_failure).all(|run| shortened_cause(run).is_none());
+        if is_within_limits {
+            return None;
         }
+
         let mut copy = self.clone();
-        copy.finished_mut().for_each(|run| run.cause = reduced(run).or(run.cause.take()));
-        if let Some(cause) = long_stuck_cause
-            && let Some(stuck) = copy.incident.as_mut().and_then(|incident| incident.stuck.as_mut())
+        for run in copy.finished_mut() {
+            if let Some(cause) = shortened_cause(run) {
+                run.cause = Some(cause);
+            }
+        }
+        if let Some(cause) = shortened_stuck_cause
+            && let Some(incident) = &mut copy.incident
+            && let Some(stuck) = &mut incident.stuck
         {
-            stuck.cause = Some(Arc::new(cause.with_output_within(limits.last)));
+            stuck.cause = Some(cause);
         }
         Some(copy)
     }
@@ -81,15 +88,16 @@ impl History {
         self.incident.as_deref().unwrap_or(const { &Incident::NONE })
     }
 
-    /// The stored state of `job`, if it is stuck.
+    /// What the incident stores about the Job named `job`, if that is the stuck one.
     pub(crate) fn stuck(&self, job: &str) -> Option<&Stuck> {
         self.incident().stuck.as_ref().filter(|stuck| stuck.job.as_deref() == Some(job))
     }
 
-    /// Keeps what only `local` knows. A notification may so be sent again, but is not lost.
+    /// Adds the causes, notifications and incident that only `local` has. As a result a notification may be sent twice,
+    /// but none is lost.
     pub(super) fn merge_findings(&mut self, local: &Self) {
-        for run in local.finished().filter(|run| run.cause.as_ref().is_some_and(|cause| cause.is_specific())) {
-            if self.lacks_cause(run) {
+        for run in local.finished() {
+            if has_specific_cause(run) && self.lacks_cause(run) {
                 self.amend(run);
             }
         }
@@ -102,50 +110,54 @@ impl History {
         if local.incident().changed() >= self.incident().changed() {
             self.incident.clone_from(&local.incident);
         }
-        self.suspension =
-            self.suspension.into_iter().chain(local.suspension).max_by_key(|it| it.until.unwrap_or(it.since));
-        self.success_clock = local.success_clock.clone().or(self.success_clock.take());
+        let last_change = |suspension: Suspension| suspension.until.unwrap_or(suspension.since);
+        if local.suspension.map(last_change) >= self.suspension.map(last_change) {
+            self.suspension = local.suspension;
+        }
+        if local.success_clock.is_some() {
+            self.success_clock.clone_from(&local.success_clock);
+        }
         self.wrong_zone = local.wrong_zone.or(self.wrong_zone);
         self.observed = self.observed.or(local.observed);
     }
 
     /// Whether [`Self::fit`] keeps every unsent notification.
-    pub(crate) fn has_room_for_unsent(&self) -> bool {
+    pub(crate) fn can_store_all_unsent(&self) -> bool {
         self.unsent.len() <= MOST_UNSENT
     }
 
+    /// Whether the history has any of the parts whose size varies, so that it may need [`Self::fit`].
     pub(crate) fn may_need_fitting(&self) -> bool {
         self.incident.is_some()
             || !self.unsent.is_empty()
             || self.finished().chain(&self.last_failure).any(|run| run.cause.is_some())
     }
 
-    /// What [`LONGEST_BYTES`] applies to.
+    /// The part of the history that [`LONGEST_BYTES`] applies to.
     fn limited_part(&self) -> Self {
         let short = OutputLimits::new(KeepOutput::Unset, true);
         let part = self.with_output_within(short).unwrap_or_else(|| self.clone());
         Self { days: Days::NONE, ..part }
     }
 
-    /// Drops detail until `size` is within the limit: the messages of older causes, then all but their kinds, then the
-    /// oldest entries.
+    /// Drops detail until the serialized length, which `size` computes, is within the limit. The messages of older
+    /// causes go first, then everything in those causes but their kind, and then the oldest entries.
     pub(crate) fn fit(&mut self, size: impl Fn(&Self) -> usize) {
-        let without_messages = |it: &Diagnosis| Diagnosis { message: None, termination_message: None, ..it.clone() };
-        let reductions: [&dyn Fn(&Diagnosis) -> Diagnosis; 2] = [&without_messages, &|it| it.kind.into()];
-        // Successes matter least, and the newest changes of the incident most.
-        while self.unsent.len() > MOST_UNSENT {
-            let weight = |it: &Announcement| (it.to.is_some(), it.to.is_some() || it.kind.is_problem());
-            self.unsent.remove((0..self.unsent.len()).min_by_key(|index| weight(&self.unsent[*index])).unwrap_or(0));
-        }
-        let newest = [self.last_failure.as_ref(), self.last_output()].map(|run| run?.cause.clone());
-        let longest_bytes = LONGEST_BYTES + size(self).saturating_sub(size(&self.limited_part()));
+        self.drop_excess_unsent();
+        let last_failure_cause = self.last_failure.as_ref().and_then(|run| run.cause.clone());
+        let last_output_cause = self.last_output().and_then(|run| run.cause.clone());
+        let exempt_bytes = size(self).saturating_sub(size(&self.limited_part()));
+        let longest_bytes = LONGEST_BYTES + exempt_bytes;
+
+        let reductions: [fn(&Diagnosis) -> Diagnosis; 2] = [without_messages, only_kind];
         for reduce in reductions {
             for index in 0..self.runs.len() {
                 if size(self) <= longest_bytes {
                     return;
                 }
                 if let RunRecord::Finished(run) = &mut self.runs[index]
-                    && !newest.contains(&run.cause)
+                    && run.cause != last_failure_cause
+                    && run.cause != last_output_cause
                 {
                     run.cause = run.cause.as_deref().map(reduce).map(Arc::new);
                 }
@@ -155,4 +167,48 @@ impl History {
             self.trim(self.runs.len() - 1);
         }
     }
+
+    /// Drops the least important notifications beyond [`MOST_UNSENT`], the oldest first.
+    fn drop_excess_unsent(&mut self) {
+        while self.unsent.len() > MOST_UNSENT {
+            let least_important = (0..self.unsent.len()).min_by_key(|index| importance(&self.unsent[*index]));
+            self.unsent.remove(least_important.unwrap_or(0));
+        }
+    }
+}
+
+/// A change of the incident matters most, then a problem of a single run, and then any other outcome.
+fn importance(announcement: &Announcement) -> u8 {
+    if announcement.to.is_some() {
+        2
+    } else if announcement.kind.is_problem() {
+        1
+    } else {
+        0
+    }
+}
+
+fn has_specific_cause(run: &FinishedRun) -> bool {
+    run.cause.as_ref().is_some_and(|cause| cause.is_specific())
+}
+
+fn has_output(run: &FinishedRun) -> bool {
+    run.cause.as_ref().is_some_and(|cause| cause.output_bytes() > 0)
+}
+
+/// Returns a copy of `cause` with its termination message cut to `bytes`, or `None` if that is not too long.
+fn with_shorter_output(cause: Option<&Diagnosis>, bytes: usize) -> Option<Arc<Diagnosis>> {
+    let cause = cause?;
+    if cause.output_bytes() <= bytes {
+        return None;
+    }
+    Some(Arc::new(cause.with_output_within(bytes)))
+}
+
+fn without_messages(cause: &Diagnosis) -> Diagnosis {
+    Diagnosis { message: None, termination_message: None, ..cause.clone() }
+}
+
+fn only_kind(cause: &Diagnosis) -> Diagnosis {
+    cause.kind.into()
 }

@@ -1,10 +1,12 @@
-//! Drops the oldest entries of a run history. Their Jobs may still exist, and must not be recorded again.
+//! Drops the oldest entries of a run history. The Jobs of those entries may still exist, so the history keeps enough to
+//! recognize them and does not record them again.
 
 use super::History;
 use crate::model::{Days, FinishedRun, RunRecord, WallTime};
 
-/// The latest ends among the dropped entries. Each kind of run is recorded in the order of the ends, but after an outage
-/// the scheduled runs can be recorded, and dropped, before the others.
+/// The latest end times among the dropped entries. Scheduled and requested runs are each recorded in the order in which
+/// they end. They need separate times because, after an outage, the scheduled runs can be recorded and dropped before
+/// the requested ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TrimmedEnds {
     pub(crate) scheduled: Option<WallTime>,
@@ -22,7 +24,7 @@ impl TrimmedEnds {
         }
     }
 
-    /// The same without the times that a clock that was ahead has set.
+    /// Caps both times at `latest`. A later time was set while the clock was ahead.
     pub(crate) fn until(self, latest: WallTime) -> Self {
         Self { scheduled: self.scheduled.min(Some(latest)), requested: self.requested.min(Some(latest)) }
     }
@@ -42,17 +44,20 @@ impl History {
             self.trimmed_ends.add(&record);
             self.days.count(&record);
             if let RunRecord::Skipped(runs) = record
-                && !runs.cause.reason.is_deliberate()
+                && !runs.cause.reason.by_policy()
             {
                 self.last_miss = Some(Box::new(runs));
             }
         }
+        // `succeeded_through` includes `dropped_success`, so clear that to see what the remaining entries show.
         self.dropped_success = None;
-        self.dropped_success = succeeded.filter(|_| self.succeeded_through() < succeeded);
+        if self.succeeded_through() < succeeded {
+            self.dropped_success = succeeded;
+        }
         self.runs.shrink_to_fit();
     }
 
-    /// False if `run` may have had an entry that was dropped.
+    /// Returns false if `run` may have had an entry that was dropped.
     pub(crate) fn was_never_trimmed(&self, run: &FinishedRun) -> bool {
         let ends = self.known_trimmed_ends();
         match run.request {
@@ -61,7 +66,8 @@ impl History {
         }
     }
 
-    /// Releases up to 0.4.0 do not store them. What those dropped had ended before the oldest entry that is left.
+    /// Returns `trimmed_ends`, or an estimate for a history of release 0.4.0 or earlier, which lacks that field. The
+    /// entries that such a release dropped had ended before the oldest remaining one.
     fn known_trimmed_ends(&self) -> TrimmedEnds {
         let was_trimmed = self.trimmed_through.is_some() || self.days != Days::NONE;
         if self.trimmed_ends != TrimmedEnds::NONE || !was_trimmed {

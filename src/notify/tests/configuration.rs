@@ -1,5 +1,8 @@
+//! Tests of the validation of the `notifications` section, and of which receivers and kinds a CronJob is routed to.
+
 use super::*;
 
+/// What a CronJob's `notify` (`names`) and `notify-on` (`kinds`) annotations are parsed into.
 fn subscription(names: Option<&[&str]>, kinds: Option<&[NotificationKind]>) -> Subscription {
     Subscription {
         receivers: names.map(|names| names.iter().map(|name| Arc::from(*name)).collect()),
@@ -12,7 +15,7 @@ fn fields(errors: &[ConfigError]) -> Vec<&str> {
 }
 
 #[test]
-fn mistakes_are_reported_with_their_field() {
+fn errors_are_reported_with_their_field() {
     let errors = config(json!({
         "receivers": [
             {"name": "ok", "type": "cloudevents", "urlFile": "/a", "allOutcomes": true, "namespaces": ["shop"]},
@@ -65,10 +68,10 @@ async fn a_receiver_of_another_namespace_is_like_one_that_does_not_exist() {
     assert_eq!(unknown[0].to_string(), r#"namespace other has no receiver named "team""#);
     assert_eq!(directory.unknown("shop", &chosen), []);
     for subscription in [chosen, Subscription::default()] {
-        assert_eq!(rig.notifier.route("other", &subscription), Route::default());
+        assert_eq!(rig.notifier.route("other", &subscription), NotificationRoute::default());
         assert!(rig.notifier.route("shop", &subscription).0[0].changes.contains(Failed));
     }
-    assert_eq!(rig.notifier.route("shop", &subscription(Some(&[]), None)), Route::default());
+    assert_eq!(rig.notifier.route("shop", &subscription(Some(&[]), None)), NotificationRoute::default());
     assert_eq!(&serde_json::from_value::<Directory>(json!(directory)).unwrap(), directory);
 }
 
@@ -93,11 +96,13 @@ async fn the_type_and_the_subscription_decide_the_kinds() {
         [&[Failed, Recovered, Succeeded, Skipped][..], &[Failed, Recovered], &[]]
     );
     assert_eq!(kinds("archive", Some(&[Failed])), [all, changes, &[]]);
-    assert!(rig.notifier.route("shop", &Subscription::default()).0.iter().all(|it| &*it.name != "archive"));
+    assert!(
+        rig.notifier.route("shop", &Subscription::default()).0.iter().all(|recipient| &*recipient.name != "archive")
+    );
 }
 
 #[test]
-fn labels_that_prometheus_rejects_or_that_identify_an_alert_are_mistakes() {
+fn labels_that_prometheus_rejects_or_that_identify_an_alert_are_errors() {
     let labels = json!({"team": "example.com/team", "severity": "severity", "my-team": "a", "1st": "a", "__name__": "a",
         "namespace": "a", "tier": "not a key"});
     let errors = config(json!({"labels": labels})).validate();

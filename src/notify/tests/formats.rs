@@ -1,3 +1,5 @@
+//! Tests of what each receiver type sends: the content and size of its requests, Slack's digests, and test messages.
+
 use super::*;
 
 fn messages(rig: &Rig) -> Vec<String> {
@@ -21,7 +23,7 @@ async fn every_format_is_enough_to_act_on_and_has_the_termination_message_only_i
         let event = rig.event("shop/report", 4711, Failed);
         rig.notifier.set_alerts(&rig.route(&event), (event.flavor, &event.cronjob), &[alert(event.clone())], &[]);
         rig.submit(event);
-        pass(1).await;
+        sleep_secs(1).await;
         for receiver in types {
             let body = &rig.accepted(receiver)[0].request.body;
             let facts = ["shop/report", "2026-03-01T02:00:00Z", "Failed", "OOMKilled", "ran out of memory"];
@@ -38,7 +40,7 @@ async fn every_format_is_enough_to_act_on_and_has_the_termination_message_only_i
 async fn a_cloudevent_has_the_required_attributes() {
     let rig = Rig::new(receivers(&["cloudevents"]));
     rig.submit(Notification { flavor: Flavor::Volcano, ..rig.event("shop/report", 3, Failed) });
-    pass(1).await;
+    sleep_secs(1).await;
     let attempt = &rig.attempts()[0];
     assert_eq!(attempt.request.content_type, "application/cloudevents+json; charset=utf-8");
     let expected = json!({
@@ -63,7 +65,7 @@ async fn a_thousand_failures_in_a_minute_give_a_few_digests() {
         tokio::time::sleep(Duration::from_millis(59)).await;
     }
     rig.send("quiet/report", 1, Stuck);
-    pass(600).await;
+    sleep_secs(600).await;
     let messages = messages(&rig);
     let first = "CronJob `team-0/job-0` *failed*: `OOMKilled`\n\
         Scheduled time: 2026-03-01T02:00:00Z. Outcome: Failed. Failures in a row: 1.\n\
@@ -79,13 +81,13 @@ async fn a_thousand_failures_in_a_minute_give_a_few_digests() {
 async fn a_small_backlog_is_listed_in_full_and_a_storm_does_not_hide_another_namespace() {
     let rig = Rig::new(receivers(&["slack"]));
     (0..25).for_each(|index| _ = rig.send(&format!("shop/job-{index}"), 1, Failed));
-    pass(600).await;
+    sleep_secs(600).await;
     let all = messages(&rig).concat();
     assert!((0..25).all(|index| all.contains(&format!("`shop/job-{index}` *failed*"))), "{all}");
 
     (0..500).for_each(|index| _ = rig.send(&format!("busy/job-{index}"), 1, Failed));
     rig.send("quiet/report", 1, Stuck);
-    pass(600).await;
+    sleep_secs(600).await;
     let last = messages(&rig).pop().unwrap();
     assert!(last.contains("`quiet/report` *is stuck*") && last.contains(" failed in `busy`: `OOMKilled`"), "{last}");
 }
@@ -96,7 +98,7 @@ async fn slack_gets_a_repeated_skip_once_an_hour() {
     let skip = |run| Notification { to: Some(vec!["slack".into()]), ..rig.event("shop/report", run, Skipped) };
     for run in 1..=90 {
         assert_eq!(rig.submit(skip(run)), run != 1 && run != 61, "run {run}");
-        pass(60).await;
+        sleep_secs(60).await;
     }
     assert!(!rig.submit(Notification { cause: Some("Calendar".into()), ..skip(91) }));
 }
@@ -109,7 +111,7 @@ async fn text_of_users_stays_text_in_slack_and_within_the_limits_everywhere() {
         let event = rig.event(&format!("{}/{}{run}", "n".repeat(63), "j".repeat(252)), 1, Failed);
         let cause = Some(text.chars().take(200).collect());
         rig.submit(Notification { cause, message: Some(text.clone()), termination_message: Some(text), ..event });
-        pass(30).await;
+        sleep_secs(30).await;
     }
     let messages = messages(&rig);
     assert!(messages[0].contains("''' &lt;!channel&gt; &lt;https://example.com|click&gt; &amp;amp; '\\n*x*\\u001b"));
@@ -119,7 +121,7 @@ async fn text_of_users_stays_text_in_slack_and_within_the_limits_everywhere() {
         assert!(text.len() <= 2000 && !text.contains(['<', '>', '\u{1b}']), "{text}");
     }
     for (receiver, limit) in [("cloudevents", 64 * 1024), ("healthchecks", 10_000)] {
-        assert_eq!(rig.accepted(receiver).iter().filter(|it| it.request.body.len() < limit).count(), 3);
+        assert_eq!(rig.accepted(receiver).iter().filter(|attempt| attempt.request.body.len() < limit).count(), 3);
     }
 }
 
@@ -128,7 +130,7 @@ async fn check_ins_report_problems_as_failures_and_deliberate_skips_as_success()
     let rig = Rig::new(receivers(&["healthchecks"]));
     for kind in [Failed, Missed, Stuck, Recovered, Succeeded, Skipped] {
         rig.send("shop/report", 1, kind);
-        pass(20).await;
+        sleep_secs(20).await;
     }
     // printf shop/report | sha256sum
     let slug = "/shop_report-1d7479ffb5cd35e0";
@@ -149,12 +151,12 @@ async fn a_late_check_in_is_dropped_unless_it_changes_the_state() {
     rig.send("shop/a", 1, Succeeded);
     rig.send("shop/b", 2, Failed);
     rig.send("shop/c", 3, Recovered);
-    pass(290).await;
+    sleep_secs(290).await;
     assert_eq!(rig.counts("healthchecks"), [0, 0, 3]);
-    pass(20).await;
+    sleep_secs(20).await;
     rig.reply(|_| status(200));
     assert!(rig.submit(from_the_last_leader));
-    pass(600).await;
+    sleep_secs(600).await;
     assert_eq!(rig.counts("healthchecks"), [2, 2, 0]);
 }
 
@@ -181,9 +183,9 @@ async fn slack_drops_a_link_that_does_not_fit_and_keeps_the_others() {
     value["links"] = json!([link("first", 1), link("long", 1500), link("last", 2)]);
     let rig = Rig::new(value);
     rig.send("shop/report", 3, Failed);
-    pass(1).await;
+    sleep_secs(1).await;
     rig.send("shop/report", 4, Recovered);
-    pass(30).await;
+    sleep_secs(30).await;
     let messages = messages(&rig);
     assert!(messages[0].ends_with("`\n<https://h/x?report-3|first> · <https://h/xx?report-3|last>"), "{messages:?}");
     assert!(!messages[1].contains("https://"), "{messages:?}");

@@ -1,4 +1,4 @@
-//! The HTTP transport against scripted servers.
+//! Tests of the real HTTP transport against scripted servers on the loopback interface.
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -12,7 +12,8 @@ use tokio_rustls::rustls::{ServerConfig, crypto};
 
 use super::*;
 
-enum Step {
+/// What the server does on one connection after it has read the request.
+enum Behavior {
     Respond(String),
     /// Responds with a body that never ends.
     Stall,
@@ -20,14 +21,15 @@ enum Step {
     Reset,
 }
 
-fn respond(status: u16, headers: &str, body: &str) -> Step {
+fn respond(status: u16, headers: &str, body: &str) -> Behavior {
     let length = body.len();
-    Step::Respond(format!(
+    Behavior::Respond(format!(
         "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n{headers}\r\n{body}"
     ))
 }
 
-/// Follows its script, one step for each connection, and then responds with 200.
+/// An HTTP server that takes the next behavior from its script for each connection, and responds with 200 once the
+/// script is used up.
 pub(super) struct Server {
     pub(super) port: u16,
     requests: Arc<Mutex<Vec<String>>>,
@@ -39,20 +41,20 @@ impl Server {
         Self::start(vec![], None).await
     }
 
-    async fn start(script: Vec<Step>, tls: Option<TlsAcceptor>) -> Self {
+    async fn start(script: Vec<Behavior>, tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (port, requests) = (listener.local_addr().unwrap().port(), Arc::<Mutex<Vec<String>>>::default());
         let (log, mut script) = (Arc::clone(&requests), VecDeque::from(script));
         let task = TaskTracker::new().spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let step = script.pop_front().unwrap_or_else(|| respond(200, "", "ok"));
-                if matches!(step, Step::Reset) {
+                let behavior = script.pop_front().unwrap_or_else(|| respond(200, "", "ok"));
+                if matches!(behavior, Behavior::Reset) {
                     stream.set_zero_linger().unwrap();
                 }
                 let _ = match &tls {
-                    Some(tls) => async { serve(tls.accept(stream).await?, step, &log).await }.await,
-                    None => serve(stream, step, &log).await,
+                    Some(tls) => async { serve(tls.accept(stream).await?, behavior, &log).await }.await,
+                    None => serve(stream, behavior, &log).await,
                 };
             }
         });
@@ -70,7 +72,7 @@ impl Server {
 
 async fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    step: Step,
+    behavior: Behavior,
     log: &Mutex<Vec<String>>,
 ) -> std::io::Result<()> {
     let (mut stream, mut request) = (BufReader::new(stream), String::new());
@@ -78,16 +80,17 @@ async fn serve(
     let length = request.to_lowercase().lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     (&mut stream).take(length.unwrap_or(0)).read_to_string(&mut request).await?;
     log.lock().unwrap().push(request);
-    match step {
-        Step::Respond(response) => stream.write_all(response.as_bytes()).await?,
-        Step::Stall => stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nok").await?,
-        Step::Hang => {}
-        Step::Reset => return Ok(()),
+    match behavior {
+        Behavior::Respond(response) => stream.write_all(response.as_bytes()).await?,
+        Behavior::Stall => stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nok").await?,
+        Behavior::Hang => {}
+        Behavior::Reset => return Ok(()),
     }
     stream.flush().await?;
     stream.read_to_end(&mut Vec::new()).await.map(drop)
 }
 
+/// A temporary directory that stands for a mounted Secret.
 pub(super) struct Secret(TempDir);
 
 impl Secret {
@@ -99,7 +102,7 @@ impl Secret {
         self.0.path().join(name)
     }
 
-    /// Replaces the file in one step, as the kubelet does.
+    /// Replaces the file atomically, as the kubelet does.
     pub(super) fn write(&self, name: &str, content: &str) -> PathBuf {
         std::fs::write(self.path("new"), format!("{content}\n")).unwrap();
         std::fs::rename(self.path("new"), self.path(name)).unwrap();
@@ -114,12 +117,13 @@ impl Secret {
     }
 }
 
-async fn test(rig: &Rig) -> Result<Response, DeliveryError> {
+async fn send_test(rig: &Rig) -> Result<Response, DeliveryError> {
     rig.notifier.send_test("team", rig.clock.wall()).await
 }
 
-/// Delivers one notification to a server with this script. Returns the requests, the counts and the errors.
-async fn deliver(script: Vec<Step>) -> (usize, [usize; 3], usize) {
+/// Delivers one notification to a server with this script. Returns the number of requests, the result of `Rig::counts`,
+/// and the number of errors.
+async fn deliver(script: Vec<Behavior>) -> (usize, [usize; 3], usize) {
     let (server, secret) = (Server::start(script, None).await, Secret::new());
     secret.write("url", &server.url("/hook"));
     let rig = secret.rig("cloudevents", &["url"]);
@@ -132,7 +136,7 @@ async fn deliver(script: Vec<Step>) -> (usize, [usize; 3], usize) {
 
 #[tokio::test]
 async fn throttling_server_errors_resets_and_hangs_are_retried() {
-    let faults = [respond(429, "retry-after: 1\r\n", ""), respond(503, "", ""), Step::Reset, Step::Hang];
+    let faults = [respond(429, "retry-after: 1\r\n", ""), respond(503, "", ""), Behavior::Reset, Behavior::Hang];
     for result in futures::future::join_all(faults.map(|fault| deliver(vec![fault]))).await {
         assert_eq!(result, (2, [1, 0, 0], 1));
     }
@@ -140,7 +144,7 @@ async fn throttling_server_errors_resets_and_hangs_are_retried() {
 
 #[tokio::test]
 async fn a_response_whose_body_never_ends_counts_by_its_status() {
-    assert_eq!(deliver(vec![Step::Stall]).await, (1, [1, 0, 0], 0));
+    assert_eq!(deliver(vec![Behavior::Stall]).await, (1, [1, 0, 0], 0));
 }
 
 #[tokio::test]
@@ -161,7 +165,7 @@ async fn retry_after_is_seconds_or_a_date() {
     secret.write("url", &server.url(""));
     let rig = secret.rig("slack", &["url"]);
     for expected in [Some(120), Some(0), None] {
-        assert_eq!(test(&rig).await.unwrap().retry_after, expected.map(Duration::from_secs));
+        assert_eq!(send_test(&rig).await.unwrap().retry_after, expected.map(Duration::from_secs));
     }
 }
 
@@ -193,7 +197,7 @@ async fn the_path_of_the_format_is_appended_to_the_url() {
         ("slack", "/hook/", "/hook/"),
     ] {
         secret.write("url", &server.url(configured));
-        assert_eq!(test(&secret.rig(kind, &["url"])).await, Ok(Response::new(200, "ok")));
+        assert_eq!(send_test(&secret.rig(kind, &["url"])).await, Ok(Response::new(200, "ok")));
         assert_eq!(server.requests().pop().unwrap().split(' ').nth(1), Some(expected));
     }
 }
@@ -201,13 +205,13 @@ async fn the_path_of_the_format_is_appended_to_the_url() {
 #[tokio::test]
 async fn no_error_or_response_repeats_the_url_or_the_token() {
     let echo = respond(404, "", &format!("Cannot POST /secret-path with secret-token{}", ".".repeat(100_000)));
-    let (server, secret) = (Server::start(vec![echo, Step::Reset], None).await, Secret::new());
+    let (server, secret) = (Server::start(vec![echo, Behavior::Reset], None).await, Secret::new());
     secret.write("url", &server.url("/secret-path"));
     secret.write("token", "secret-token");
     let rig = secret.rig("slack", &["url", "token"]);
-    let body = test(&rig).await.unwrap().body;
+    let body = send_test(&rig).await.unwrap().body;
     assert!(body.starts_with("Cannot POST /[redacted] with [redacted]") && body.len() < 5000);
-    let error = test(&rig).await.unwrap_err();
+    let error = send_test(&rig).await.unwrap_err();
     assert!(matches!(error, DeliveryError::Connection(_)), "{error}");
     let shown = format!("{error} {error:?} {:?} {:?}", rig.notifier, rig.registry.encode(Exposition::OpenMetrics));
     assert!(!shown.contains("secret-") && !shown.contains("127.0.0.1"), "{shown}");
@@ -224,17 +228,18 @@ async fn tls_server() -> (Server, String) {
 }
 
 #[tokio::test]
-async fn tls_trusts_the_current_ca_file_and_no_stranger() {
-    let ((server, certificate), (_, stranger), secret) = (tls_server().await, tls_server().await, Secret::new());
+async fn tls_trusts_only_the_certificate_that_the_ca_file_currently_has() {
+    let ((server, certificate), (_, other_certificate), secret) =
+        (tls_server().await, tls_server().await, Secret::new());
     secret.write("url", &format!("https://127.0.0.1:{}/", server.port));
-    secret.write("ca", &stranger);
+    secret.write("ca", &other_certificate);
     let rig = secret.rig("slack", &["url", "ca"]);
     for rig in [&rig, &secret.rig("slack", &["url"])] {
-        let error = test(rig).await.unwrap_err().to_string();
+        let error = send_test(rig).await.unwrap_err().to_string();
         assert!(error.contains("certificate"), "{error}");
     }
     secret.write("ca", &certificate);
-    assert_eq!((test(&rig).await, server.requests().len()), (Ok(Response::new(200, "ok")), 1));
+    assert_eq!((send_test(&rig).await, server.requests().len()), (Ok(Response::new(200, "ok")), 1));
 }
 
 /// Runs itself again in a child process, since a test cannot safely change its own environment.
@@ -244,7 +249,7 @@ async fn proxies_and_system_certificates_come_from_the_environment() {
     let secret = Secret::new();
     if let Ok(url) = std::env::var(URL) {
         secret.write("url", &url);
-        return assert!(test(&secret.rig("slack", &["url"])).await.is_ok_and(|response| response.is_success()));
+        return assert!(send_test(&secret.rig("slack", &["url"])).await.is_ok_and(|response| response.is_success()));
     }
     let name = std::thread::current().name().unwrap().to_owned();
     let succeeds = async |url: &str, variables: &[(&str, &str)]| {
@@ -258,9 +263,9 @@ async fn proxies_and_system_certificates_come_from_the_environment() {
     assert!(succeeds(&plain, &[("HTTP_PROXY", &via)]).await);
     assert!(succeeds(&plain, &[("HTTP_PROXY", &via), ("NO_PROXY", "127.0.0.1")]).await);
     assert!(succeeds(&secure, &[("SSL_CERT_FILE", secret.write("ca", &certificate).to_str().unwrap())]).await);
-    let refusing = Server::start(vec![respond(403, "", "")], None).await;
-    assert!(!succeeds(&secure, &[("HTTPS_PROXY", &refusing.url(""))]).await);
+    let rejecting = Server::start(vec![respond(403, "", "")], None).await;
+    assert!(!succeeds(&secure, &[("HTTPS_PROXY", &rejecting.url(""))]).await);
     assert!(proxy.requests()[0].starts_with(&format!("POST {plain} ")));
-    assert!(refusing.requests()[0].starts_with(&format!("CONNECT 127.0.0.1:{} ", tls.port)));
+    assert!(rejecting.requests()[0].starts_with(&format!("CONNECT 127.0.0.1:{} ", tls.port)));
     assert_eq!([&proxy, &direct, &tls].map(|server| server.requests().len()), [1, 1, 1]);
 }

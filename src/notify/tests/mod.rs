@@ -1,4 +1,7 @@
-//! Tests of delivery: on paused time with a fake transport, and over real HTTP on loopback.
+//! Tests of notification delivery, and the helpers that they share.
+//!
+//! Most tests run a `Notifier` on tokio's paused time with a fake transport; begin with `Rig`. Those in `loopback` and
+//! `real_alertmanager` use real HTTP on the loopback interface.
 
 mod alerts;
 mod configuration;
@@ -20,14 +23,14 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use super::*;
 use crate::clock::Clock;
 use crate::model::NotificationKind::{self, Behind, Failed, Missed, Recovered, Skipped, Stuck, Succeeded};
-use crate::model::{Flavor, JobSpan, Notification, ObjectKey, Route, Subscription, WallTime};
+use crate::model::{Flavor, JobSpan, Notification, NotificationRoute, ObjectKey, Subscription, WallTime};
 use crate::telemetry::{Exposition, Registry};
 
 fn start() -> WallTime {
     "2026-03-01T02:00:00Z".parse().unwrap()
 }
 
-async fn pass(seconds: u64) {
+async fn sleep_secs(seconds: u64) {
     tokio::time::sleep(Duration::from_secs(seconds)).await;
 }
 
@@ -35,7 +38,7 @@ fn config(value: Value) -> NotificationConfig {
     serde_json::from_value(value).unwrap()
 }
 
-/// Default receivers, each named after its type.
+/// A configuration with one default receiver of each of these types, named after its type.
 fn receivers(types: &[&str]) -> Value {
     let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "/unused", "default": true});
     json!({"receivers": types.iter().map(receiver).collect::<Vec<_>>()})
@@ -54,20 +57,22 @@ fn status(status: u16) -> Reply {
     Some(Ok(Response::new(status, "")))
 }
 
-struct Fake {
+/// Records every request, and responds as the test's script decides.
+struct FakeTransport {
     clock: Clock,
     reply: Mutex<Script>,
-    attempts: Mutex<Vec<Attempt>>,
+    attempts: Mutex<Vec<SentRequest>>,
 }
 
+/// A request that the fake transport has received.
 #[derive(Clone, Debug, PartialEq)]
-struct Attempt {
+struct SentRequest {
     at_ms: i64,
     request: Request,
     accepted: bool,
 }
 
-impl Attempt {
+impl SentRequest {
     fn json(&self) -> Value {
         serde_json::from_str(&self.request.body).unwrap()
     }
@@ -77,12 +82,12 @@ impl Attempt {
     }
 }
 
-impl Transport for Fake {
+impl Transport for FakeTransport {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
         let reply = self.reply.lock().unwrap()(&request);
         let accepted = matches!(&reply, Some(Ok(response)) if response.is_success());
         let at_ms = (self.clock.wall() - start()).num_milliseconds();
-        self.attempts.lock().unwrap().push(Attempt { at_ms, request, accepted });
+        self.attempts.lock().unwrap().push(SentRequest { at_ms, request, accepted });
         match reply {
             Some(result) => Box::pin(std::future::ready(result)),
             None => Box::pin(std::future::pending()),
@@ -90,12 +95,13 @@ impl Transport for Fake {
     }
 }
 
-/// A running notifier.
+/// The test fixture: a running notifier with its clock, metrics and fake transport.
 struct Rig {
     notifier: Notifier,
-    fake: Arc<Fake>,
+    fake: Arc<FakeTransport>,
     clock: Clock,
     registry: Registry,
+    /// How often the progress callbacks were called.
     callbacks: Arc<AtomicUsize>,
     stop: CancellationToken,
     task: AbortOnDropHandle<()>,
@@ -110,9 +116,12 @@ impl Rig {
         Self::build(Clock::system(), |clock, _| Notifier::new(&config(value), clock, 7))
     }
 
-    fn build(clock: Clock, notifier: impl FnOnce(Clock, Arc<Fake>) -> Notifier) -> Self {
-        let fake =
-            Fake { clock: clock.clone(), reply: Mutex::new(Box::new(|_| status(200))), attempts: Mutex::default() };
+    fn build(clock: Clock, notifier: impl FnOnce(Clock, Arc<FakeTransport>) -> Notifier) -> Self {
+        let fake = FakeTransport {
+            clock: clock.clone(),
+            reply: Mutex::new(Box::new(|_| status(200))),
+            attempts: Mutex::default(),
+        };
         let (fake, registry, stop) = (Arc::new(fake), Registry::new(), CancellationToken::new());
         let notifier = notifier(clock.clone(), Arc::clone(&fake));
         notifier.register(&registry);
@@ -121,17 +130,19 @@ impl Rig {
         Self { notifier, fake, clock, registry, callbacks: Arc::default(), stop, task }
     }
 
+    /// Sets how the fake transport responds to later requests.
     fn reply(&self, reply: impl FnMut(&Request) -> Reply + Send + 'static) {
         *self.fake.reply.lock().unwrap() = Box::new(reply);
     }
 
-    /// The notification of run number `run` of the CronJob `namespace/name`.
+    /// The notification for run number `run` of `cronjob`, which is given as `namespace/name`.
     fn event(&self, cronjob: &str, run: u32, kind: NotificationKind) -> Notification {
         let (namespace, name) = cronjob.split_once('/').unwrap();
         let problem = kind.is_problem();
         let id: Arc<str> = format!("{cronjob}/{run}/{}", kind.as_str()).into();
         let route = self.notifier.route(namespace, &Subscription::default());
-        let to = route.0.iter().filter(|it| it.changes.contains(kind)).map(|it| it.name.clone());
+        let to =
+            route.0.iter().filter(|recipient| recipient.changes.contains(kind)).map(|recipient| recipient.name.clone());
         Notification {
             key: id.clone(),
             id,
@@ -168,7 +179,7 @@ impl Rig {
         }
     }
 
-    fn route(&self, notification: &Notification) -> Route {
+    fn route(&self, notification: &Notification) -> NotificationRoute {
         self.notifier.route(&notification.cronjob.namespace, &Subscription::default())
     }
 
@@ -178,10 +189,12 @@ impl Rig {
         self.notifier.submit(&self.route(&notification), &[Arc::new(notification)], on_settled)
     }
 
+    /// Submits a notification, and returns whether it is already settled.
     fn send(&self, cronjob: &str, run: u32, kind: NotificationKind) -> bool {
         self.submit(self.event(cronjob, run, kind))
     }
 
+    /// Fires an alert for the CronJob, or resolves it if `problem` is `None`.
     fn set_alert(&self, cronjob: &str, problem: Option<NotificationKind>) {
         let event = self.event(cronjob, 1, problem.unwrap_or(Recovered));
         let alerts = Vec::from_iter(problem.map(|_| alert(event.clone())));
@@ -198,11 +211,11 @@ impl Rig {
         self.callbacks.load(Ordering::Relaxed)
     }
 
-    fn attempts(&self) -> Vec<Attempt> {
+    fn attempts(&self) -> Vec<SentRequest> {
         self.fake.attempts.lock().unwrap().clone()
     }
 
-    fn accepted(&self, receiver: &str) -> Vec<Attempt> {
+    fn accepted(&self, receiver: &str) -> Vec<SentRequest> {
         self.attempts().into_iter().filter(|attempt| attempt.accepted && attempt.request.receiver == receiver).collect()
     }
 
@@ -212,7 +225,7 @@ impl Rig {
         value.unwrap_or_else(|| panic!("no {series} in {text}")).trim().parse().unwrap()
     }
 
-    /// Sent, dropped and queued.
+    /// How many notifications the metrics show as sent, dropped and queued.
     fn counts(&self, receiver: &str) -> [usize; 3] {
         let total =
             |result| self.metric(&format!(r#"cron_notifications_total{{receiver="{receiver}",result="{result}"}}"#));
@@ -225,7 +238,7 @@ impl Rig {
     }
 }
 
-/// Waits in real time, for tests with sockets.
+/// Polls in real time until the condition holds. This is for tests that use sockets.
 async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     for _ in 0..6000 {
         if holds().await {

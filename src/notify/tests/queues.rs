@@ -1,3 +1,7 @@
+//! Tests of the receivers' queues and workers: retries, fairness, overflow, failover, shutdown and the heartbeat.
+//!
+//! A notification is *settled* once each of its receivers has accepted it, or it was dropped for that receiver.
+
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -14,24 +18,24 @@ async fn a_notification_settles_once_when_all_its_receivers_have_it() {
     rig.reply(|request| if request.receiver == "slack" { None } else { status(202) });
     assert!(!rig.send("shop/report", 1, Failed));
     assert!(!rig.send("shop/report", 1, Failed));
-    pass(100).await;
-    assert_eq!(rig.accepted("cloudevents").iter().map(|it| it.at_ms).collect::<Vec<_>>(), [0]);
+    sleep_secs(100).await;
+    assert_eq!(rig.accepted("cloudevents").iter().map(|attempt| attempt.at_ms).collect::<Vec<_>>(), [0]);
     assert!(!rig.notifier.is_settled("shop/report/1/failed"));
     assert_eq!(rig.notifier.settled_receivers("shop/report/1/failed"), ["cloudevents".into()]);
 
     rig.reply(|_| status(200));
-    pass(100).await;
+    sleep_secs(100).await;
     assert!(rig.notifier.is_settled("shop/report/1/failed") && rig.send("shop/report", 1, Failed));
-    pass(100).await;
+    sleep_secs(100).await;
     assert_eq!((rig.callbacks(), rig.counts("slack"), rig.counts("cloudevents")), (2, [1, 0, 0], [1, 0, 0]));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_no_receiver_wants_is_settled_at_once() {
+async fn a_notification_without_receivers_is_settled_at_once() {
     for value in [receivers(&["slack"]), json!({})] {
         let rig = Rig::new(value);
         assert!(rig.send("shop/report", 1, Succeeded));
-        pass(60).await;
+        sleep_secs(60).await;
         assert_eq!((rig.attempts().len(), rig.callbacks()), (0, 0));
     }
 }
@@ -43,17 +47,17 @@ async fn temporary_failures_are_retried_for_a_day_and_others_are_not() {
         let rig = Rig::new(receivers(&["cloudevents"]));
         rig.reply(move |_| reply.clone());
         rig.send("shop/report", 1, Failed);
-        pass(24 * 3600).await;
+        sleep_secs(24 * 3600).await;
         assert_eq!(rig.counts("cloudevents"), [0, 0, 1]);
         assert!((1200..2000).contains(&rig.errors("cloudevents")), "{}", rig.errors("cloudevents"));
-        pass(2 * 3600).await;
+        sleep_secs(2 * 3600).await;
         assert_eq!((rig.counts("cloudevents"), rig.callbacks()), ([0, 1, 0], 1));
     }
     for code in [302, 400, 403, 410] {
         let rig = Rig::new(receivers(&["cloudevents"]));
         rig.reply(move |_| status(code));
         rig.send("shop/report", 1, Failed);
-        pass(600).await;
+        sleep_secs(600).await;
         assert_eq!((rig.attempts().len(), rig.counts("cloudevents"), rig.callbacks()), (1, [0, 1, 0], 1));
     }
 }
@@ -64,11 +68,14 @@ async fn retry_after_pauses_the_whole_receiver_for_at_most_an_hour() {
         let rig = Rig::new(receivers(&["cloudevents"]));
         rig.reply(move |_| Some(Ok(Response { retry_after: Some(asked), ..Response::new(429, "") })));
         rig.send("shop/a", 1, Failed);
-        pass(1).await;
+        sleep_secs(1).await;
         rig.reply(|_| status(200));
         rig.send("shop/b", 1, Failed);
-        pass(4000).await;
-        assert_eq!(rig.attempts().iter().map(|it| it.at_ms).collect::<Vec<_>>(), [0, expected_ms, expected_ms]);
+        sleep_secs(4000).await;
+        assert_eq!(
+            rig.attempts().iter().map(|attempt| attempt.at_ms).collect::<Vec<_>>(),
+            [0, expected_ms, expected_ms]
+        );
     }
 }
 
@@ -79,7 +86,7 @@ async fn a_burst_is_not_dropped_and_does_not_hold_up_another_namespace() {
         rig.send(&format!("busy/job-{index}"), 1, Failed);
     }
     rig.send("quiet/report", 1, Failed);
-    pass(1).await;
+    sleep_secs(1).await;
     assert_eq!(rig.attempts()[1].text("/subject"), "quiet/report");
     assert_eq!((rig.counts("cloudevents"), rig.callbacks()), ([10_001, 0, 0], 10_001));
 }
@@ -104,10 +111,10 @@ async fn a_notification_that_always_fails_holds_up_only_its_own_cronjob() {
     rig.reply(|request| status(if request.body.contains("shop/bad/1/") { 500 } else { 200 }));
     rig.send("shop/bad", 1, Failed);
     rig.send("shop/bad", 2, Recovered);
-    pass(600).await;
+    sleep_secs(600).await;
     for index in 0..100 {
         rig.send(&format!("shop/good-{index}"), 1, Failed);
-        pass(2).await;
+        sleep_secs(2).await;
         assert_eq!(rig.counts("cloudevents"), [index + 1, 0, 2]);
     }
     assert!(rig.errors("cloudevents") < 25, "{} attempts", rig.errors("cloudevents"));
@@ -125,9 +132,9 @@ async fn random_faults_lose_and_reorder_nothing_and_a_seed_repeats_them() {
         let cronjobs: Vec<String> = (0..12).map(|index| format!("team-{}/job-{index}", index % 3)).collect();
         for run in 1..=30 {
             cronjobs.iter().for_each(|cronjob| _ = rig.send(cronjob, run, Failed));
-            pass(30).await;
+            sleep_secs(30).await;
         }
-        pass(3600).await;
+        sleep_secs(3600).await;
         let ids = ids(&rig);
         for cronjob in &cronjobs {
             let received = ids.iter().filter(|id| id.starts_with(&format!("{cronjob}/"))).cloned();
@@ -139,17 +146,17 @@ async fn random_faults_lose_and_reorder_nothing_and_a_seed_repeats_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_next_term_can_send_what_the_last_one_forgot() {
+async fn the_next_leadership_term_can_send_what_the_previous_one_discarded() {
     let rig = Rig::new(receivers(&["cloudevents", "slack"]));
     rig.reply(|_| None);
     rig.send("shop/report", 1, Missed);
-    pass(1).await;
+    sleep_secs(1).await;
     rig.notifier.end_term();
     rig.reply(|_| status(200));
-    pass(600).await;
+    sleep_secs(600).await;
     assert_eq!((rig.counts("slack"), rig.counts("cloudevents"), rig.callbacks()), ([0; 3], [0; 3], 0));
     assert!(!rig.send("shop/report", 1, Missed));
-    pass(1).await;
+    sleep_secs(1).await;
     assert_eq!((rig.counts("slack"), rig.counts("cloudevents"), rig.callbacks()), ([1, 0, 0], [1, 0, 0], 2));
 }
 
@@ -158,7 +165,7 @@ async fn shutdown_flushes_and_does_not_wait_for_a_hanging_receiver() {
     let mut rig = Rig::new(receivers(&["cloudevents", "slack"]));
     rig.reply(|request| if request.receiver == "slack" { status(200) } else { None });
     rig.send("shop/a", 1, Failed);
-    pass(3).await;
+    sleep_secs(3).await;
     rig.send("shop/b", 1, Failed);
     rig.stop.cancel();
     (&mut rig.task).await.unwrap();
@@ -166,19 +173,19 @@ async fn shutdown_flushes_and_does_not_wait_for_a_hanging_receiver() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_heartbeat_follows_the_beats_at_most_once_a_minute() {
+async fn the_heartbeat_url_is_pinged_at_most_once_a_minute_and_only_after_a_beat() {
     let rig = Rig::new(json!({"heartbeat": {"urlFile": "/unused"}}));
-    pass(100).await;
+    sleep_secs(100).await;
     for beat in 0..15 {
         rig.reply(move |_| status(if beat == 6 { 500 } else { 200 }));
         rig.notifier.beat();
-        pass(10).await;
+        sleep_secs(10).await;
     }
-    pass(600).await;
+    sleep_secs(600).await;
     rig.notifier.beat();
     rig.notifier.end_term();
-    pass(600).await;
-    assert_eq!(rig.attempts().iter().map(|it| it.at_ms / 1000).collect::<Vec<_>>(), [100, 160, 220]);
+    sleep_secs(600).await;
+    assert_eq!(rig.attempts().iter().map(|attempt| attempt.at_ms / 1000).collect::<Vec<_>>(), [100, 160, 220]);
     assert_eq!(rig.accepted(HEARTBEAT).len(), 2);
     assert_eq!(rig.metric(r#"cron_heartbeats_total{result="failed"}"#), 1);
 }

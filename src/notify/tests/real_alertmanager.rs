@@ -1,4 +1,5 @@
-//! A real Alertmanager on loopback, which forwards to a webhook of the test.
+//! A test against a real Alertmanager process on the loopback interface, which forwards its alerts to a webhook that
+//! the test serves. It is skipped if the program is not installed.
 
 use std::process::Stdio;
 
@@ -15,11 +16,11 @@ const PROGRAM: &str = "prometheus-alertmanager";
 /// If set to 1, the test fails instead of being skipped.
 const REQUIRE: &str = "CRONJOB_REQUIRE_ALERTMANAGER";
 
-/// Go's parser rejects each of them as it is written.
+/// Link templates that Go's URL parser, and so Alertmanager, would reject if they were sent as written.
 const ODD_LINKS: [&str; 3] =
     ["https://wiki.example#${cronJob}", "https://wiki.example/100%", "https://wiki.example:x/"];
 
-/// The alert with this name and status, if Alertmanager has forwarded it. That of the test CronJob is left out.
+/// The alert with this name and status, if Alertmanager has forwarded it. The sample alert of `notify test` is ignored.
 fn forwarded(webhook: &Server, name: &str, status: &str) -> Option<Value> {
     let alerts = |request: String| {
         let body: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();

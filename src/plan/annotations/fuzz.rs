@@ -1,13 +1,15 @@
-//! The body of the fuzz target `annotations`.
+//! The body of the fuzz target `annotations`. It parses arbitrary annotations, and checks the reported problems and the
+//! first scheduled times.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{MOST_REQUESTS, MOST_WARNINGS, PREFIX};
+use super::{MAX_REQUESTS, MAX_WARNINGS, PREFIX};
 use crate::model::{CronJob, CronJobSpec, CronJobStatus, ObjectKey, Policy, WallTime};
-use crate::plan::{Moment, RunPolicy, Times};
+use crate::plan::{RunPolicy, Times, UserTime};
 use crate::schedule::{MissedCount, Schedule, Zone};
 
+/// A minimal CronJob with this schedule. The unit tests use it too.
 pub(super) fn cronjob(schedule: &str, time_zone: Option<&str>) -> CronJob {
     let spec = CronJobSpec {
         schedule: schedule.into(),
@@ -23,7 +25,10 @@ pub(super) fn cronjob(schedule: &str, time_zone: Option<&str>) -> CronJob {
     CronJob { key, uid: "u".into(), resource_version: "1".into(), creation_time: None, deleting: false, spec, status }
 }
 
-/// `data` has lines of `KEY=VALUE`: annotations without their prefix, and `.schedule`, `.zone` and `.from`.
+/// Panics if the result for `data` breaks an invariant.
+///
+/// `data` has lines of `KEY=VALUE`. A key is an annotation without its prefix, `.schedule` for `spec.schedule`, `.zone`
+/// for `spec.timeZone`, or `.from` for a time at which to start searching.
 pub(crate) fn run(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let lines: BTreeMap<_, _> = text.lines().filter_map(|line| line.split_once('=')).collect();
@@ -33,7 +38,7 @@ pub(crate) fn run(data: &[u8]) {
     let annotations: Vec<_> = annotations.map(|(key, value)| (format!("{PREFIX}{key}"), *value)).collect();
     let annotations = annotations.iter().map(|(key, value)| (&**key, *value));
     let policy = RunPolicy::parse(&cronjob, annotations).unwrap_or_default();
-    assert!(policy.warnings.len() <= MOST_WARNINGS && policy.requests.len() <= MOST_REQUESTS);
+    assert!(policy.warnings.len() <= MAX_WARNINGS && policy.requests.len() <= MAX_REQUESTS);
     for (problems, holds_runs) in [(&policy.errors, true), (&policy.warnings, false)] {
         for problem in problems {
             assert_eq!(problem.holds_runs(), holds_runs, "{problem}");
@@ -44,15 +49,18 @@ pub(crate) fn run(data: &[u8]) {
 
     let zone = get(".zone").and_then(|name| Zone::load(name, Zone::UTC).ok()).unwrap_or(Zone::UTC);
     let ranges = policy.requests.iter().filter_map(|request| request.range).flat_map(<[_; 2]>::from);
-    let from = get(".from").and_then(|text| Moment::parse(text).ok());
-    let moments = [from, policy.pause_until, policy.not_before, policy.not_after].into_iter().flatten().chain(ranges);
+    let from = get(".from").and_then(|text| UserTime::parse(text).ok());
+    let user_times =
+        [from, policy.pause_until, policy.not_before, policy.not_after].into_iter().flatten().chain(ranges);
     let Ok(times) = Times::of(&policy, || Schedule::parse(&cronjob.spec.schedule), Some(zone), zone) else { return };
     let default = WallTime::from_timestamp(1_800_000_000, 0);
-    for start in moments.map(|moment| moment.resolve(zone)).chain(default).take(3) {
+    for start in user_times.map(|user_time| user_time.resolve(zone)).chain(default).take(3) {
         check_times(&policy, &times, start, zone);
     }
 }
 
+/// Checks that the first scheduled times after `start` increase, that jitter delays no run past the next one, and that
+/// different ways to find them agree.
 fn check_times(policy: &RunPolicy, times: &Times, start: WallTime, zone: Zone) {
     let mut last = start;
     for (count, at) in (1..=4).zip(times.after(start, zone)) {
@@ -61,7 +69,7 @@ fn check_times(policy: &RunPolicy, times: &Times, start: WallTime, zone: Zone) {
             let offset = jitter.offset(Some(at - last));
             assert!(offset <= jitter.max && offset < at - last, "{offset} between {last} and {at}");
         }
-        // The upstream search can depend on where it starts.
+        // This does not hold for `Times::Upstream`, whose result can depend on where the search starts.
         if matches!(times, Times::Matching { .. }) {
             let middle = last + (at - last) / 2;
             assert_eq!(times.next(middle, zone), Some(at), "from {middle}");

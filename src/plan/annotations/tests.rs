@@ -1,8 +1,11 @@
+//! Tests of parsing annotations into a `RunPolicy`: accepted spellings, errors, warnings and their advice.
+
 use chrono::TimeDelta;
 
 use super::fuzz;
 use crate::plan::*;
 
+/// Parses annotations whose keys are given without the prefix.
 fn parse(annotations: &[(&str, &str)]) -> RunPolicy {
     let full: Vec<_> = annotations.iter().map(|(key, value)| (format!("{PREFIX}{key}"), *value)).collect();
     RunPolicy::parse(&fuzz::cronjob("@hourly", None), full.iter().map(|(key, value)| (&**key, *value))).unwrap()
@@ -101,7 +104,29 @@ fn each_problem_has_its_kind_and_a_fix() {
     ] {
         let RunPolicy { errors, warnings, .. } = policy(key, value);
         let problems = [errors, warnings].concat();
-        assert!(matches!(&problems[..], [it] if it.kind == kind && it.mistake.fix.contains(fix)), "{problems:?}");
+        let [problem] = &problems[..] else { panic!("{problems:?}") };
+        assert!(problem.kind == kind && problem.mistake.fix.contains(fix), "{problem:?}");
+    }
+}
+
+#[test]
+fn the_kind_of_an_annotation_decides_how_it_is_treated() {
+    let too_long = "x".repeat(5000);
+    for (key, value, is_policy, is_set, holds_runs) in [
+        ("jitter", "1m", true, true, true),
+        ("missed-runs-limit", "5", true, false, true),
+        ("resume", "1", false, true, true),
+        ("job-controller", "built-in", false, false, true),
+        ("run.a", "now", false, false, false),
+        ("succeed-within", "1h", false, false, false),
+        ("notify", "team", false, false, false),
+    ] {
+        assert_eq!(is_policy_key(&format!("{PREFIX}{key}")), is_policy, "{key}");
+        assert_eq!(policy(key, value).is_set, is_set, "{key}");
+        let invalid = policy(key, &too_long);
+        let counts = (invalid.errors.len(), invalid.warnings.len());
+        assert_eq!(counts, if holds_runs { (1, 0) } else { (0, 1) }, "{key}");
+        assert!(!invalid.is_set, "{key}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! What one `VEVENT` excludes.
+//! Reads one `VEVENT` of an iCalendar file into an [`Event`], which says on which days it occurs and how long it lasts.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -15,35 +15,41 @@ use crate::plan::exclusions::Rule;
 use crate::plan::list;
 use crate::schedule::Zone;
 
+/// The properties with which some vendors mark an event that has times as an all-day event.
 const ALL_DAY_FLAGS: [&str; 3] =
     ["X-MICROSOFT-CDO-ALLDAYEVENT", "X-MICROSOFT-MSNCALENDAR-ALLDAYEVENT", "X-FUNAMBOL-ALLDAY"];
-/// RFC 5545 advises against more than one.
-const MOST_RULES: usize = 2;
+/// How many `RRULE`s of one event are read. RFC 5545 advises against having more than one.
+const MAX_RULES: usize = 2;
 
 pub(super) struct Event {
     pub(super) title: String,
+    /// The day of the first occurrence, from `DTSTART`.
     pub(super) first: NaiveDate,
     pub(super) extent: Extent,
-    /// That of `DTSTART`, or else that of the calendar.
+    /// The time zone of `DTSTART`, or else that of the calendar.
     zone: Option<Zone>,
+    /// The recurrence rules, from `RRULE`.
     pub(super) rules: Vec<Recurrence>,
-    /// `RDATE`.
+    /// Additional occurrences, from `RDATE`.
     pub(super) added: Vec<(NaiveDate, Extent)>,
-    /// `EXDATE`.
+    /// The days without an occurrence, from `EXDATE`.
     removed: BTreeSet<NaiveDate>,
-    /// The `RECURRENCE-ID`s of the other events with its `UID`.
+    /// The days whose occurrence is moved or cancelled by another event with the same `UID` and a `RECURRENCE-ID`.
     pub(super) replaced: Option<Rc<BTreeSet<NaiveDate>>>,
 }
 
+/// The state while one event is read.
 struct Reader<'a, 'b> {
     component: &'b Component<'a>,
     zone: Option<Zone>,
+    /// Whether one of [`ALL_DAY_FLAGS`] is set.
     is_flagged: bool,
     omitted: BTreeSet<Omission>,
 }
 
 impl Event {
-    /// `zone` is that of the calendar. `None`: the event is meant to exclude nothing.
+    /// Reads an event, and adds its warnings to `omissions`. `zone` is the time zone of the calendar. Returns
+    /// `Ok(None)` if the event is not meant to exclude anything, because it is cancelled or marks a working day.
     pub(super) fn read(
         component: &Component<'_>,
         zone: Option<Zone>,
@@ -66,11 +72,12 @@ impl Event {
         self.extent.day(stamp, self.zone)
     }
 
-    /// The rule for the occurrence on `day`, unless that is an exception.
+    /// The exclusion for the occurrence on `day`, or `None` if that day is one of the [`Self::exceptions`].
     pub(super) fn on(&self, day: NaiveDate, extent: Extent) -> Option<Rule> {
         (!self.exceptions().any(|days| days.contains(&day))).then(|| extent.on(day))
     }
 
+    /// The sets of days on which the event does not occur, even if a rule matches them.
     pub(super) fn exceptions(&self) -> impl Iterator<Item = &BTreeSet<NaiveDate>> {
         [&self.removed].into_iter().chain(self.replaced.as_deref())
     }
@@ -98,10 +105,10 @@ impl Reader<'_, '_> {
         self.note(Omission::Zone, is_period && component.first("DTSTART").into_iter().chain(end).any(has_unknown_zone));
         self.note(Omission::Title, title.contains(char::REPLACEMENT_CHARACTER));
         self.note(Omission::Exception, component.first("EXRULE").is_some());
-        self.note(Omission::Rule, component.all("RRULE").nth(MOST_RULES).is_some());
+        self.note(Omission::Rule, component.all("RRULE").nth(MAX_RULES).is_some());
         let (rules, added, removed) = Default::default();
         let mut event = Event { title, first, extent, zone, rules, added, removed, replaced: None };
-        for rule in component.all("RRULE").take(MOST_RULES) {
+        for rule in component.all("RRULE").take(MAX_RULES) {
             match Recurrence::parse(rule.value, first, extent, |until| extent.last_day(until, start, zone)) {
                 Some(rule) => event.rules.push(rule),
                 None => _ = self.omitted.insert(Omission::Rule),
@@ -126,7 +133,7 @@ impl Reader<'_, '_> {
         Ok(Some(event))
     }
 
-    /// A date, or a period: `START/END` or `START/DURATION`.
+    /// Parses one value of `RDATE`: a date, or a period written as `START/END` or `START/DURATION`.
     fn added(&mut self, text: &str, own_zone: Option<Zone>, extent: Extent) -> Option<(NaiveDate, Extent)> {
         let (start, end) = text.split_once('/').map_or((text, None), |(start, end)| (start, Some(end)));
         let start = Stamp::parse(start, own_zone)?;
@@ -140,6 +147,7 @@ impl Reader<'_, '_> {
         Some((extent.day(start, self.zone), extent))
     }
 
+    /// Like [`Extent::of`], but an all-day event with an invalid end lasts one day and gets a warning.
     fn extent(&mut self, start: Stamp, end: Option<End>) -> Result<Extent, Omission> {
         let zone = if let Stamp::Local(_, own) = start { own.or(self.zone) } else { self.zone };
         match Extent::of(start, end, zone, self.is_flagged) {
@@ -151,6 +159,7 @@ impl Reader<'_, '_> {
         }
     }
 
+    /// Records the warning `omission` if `applies` is true.
     fn note(&mut self, omission: Omission, applies: bool) {
         self.omitted.extend(applies.then_some(omission));
     }

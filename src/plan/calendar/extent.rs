@@ -1,32 +1,39 @@
-//! How long an event lasts: whole days, or a period of a day or more.
+//! Determines how long an iCalendar event lasts: a number of whole days, or an exact period of at least a day. Shorter
+//! events are left out.
+//!
+//! Calendar programs write all-day events in many ways, including times in UTC, so [`Extent::of`] has to recognize
+//! them.
 
 use chrono::{NaiveDate, NaiveTime, TimeDelta};
 use jiff::{Span, SpanRelativeTo};
 
 use super::omission::Omission;
 use super::stamp::Stamp;
-use crate::plan::Moment;
+use crate::plan::UserTime;
 use crate::plan::exclusions::{Rule, midnight_s};
 use crate::schedule::Zone;
 
 pub(super) const DAY: TimeDelta = TimeDelta::days(1);
-/// A day with a clock change, as UTC shows it.
+/// The length of a day on which the clocks go forward.
 const SHORT_DAY: TimeDelta = TimeDelta::hours(23);
-const LONGEST: TimeDelta = TimeDelta::days(10_000 * 366);
+/// Limits a `DURATION`, so that date arithmetic cannot overflow.
+const MAX_DURATION: TimeDelta = TimeDelta::days(10_000 * 366);
 
-/// What an occurrence excludes, from the day on which it starts.
+/// What one occurrence of an event excludes, relative to the day on which it starts.
 #[derive(Clone, Copy)]
 pub(super) enum Extent {
-    /// These dates, in the time zone of the CronJob.
+    /// This many whole days, in the time zone of the CronJob.
     Days(TimeDelta),
-    /// `start` and `length` are by the clocks of `zone`, or else by those of the CronJob.
+    /// A period from the time of day `start`. `start` and `length` are in the local time of `zone`, or of the CronJob
+    /// if `zone` is `None`.
     Period { start: NaiveTime, length: TimeDelta, zone: Option<Zone> },
 }
 
+/// The end of an event: its `DTEND` or its `DURATION`.
 #[derive(Clone, Copy)]
 pub(super) enum End {
     At(Stamp),
-    /// The days follow the clock, and the time elapses.
+    /// A duration. `days` are calendar days, whose length a clock change affects, and `time` is elapsed time.
     After {
         days: TimeDelta,
         time: TimeDelta,
@@ -34,24 +41,25 @@ pub(super) enum End {
 }
 
 impl End {
+    /// The end of an event that has neither `DTEND` nor `DURATION`.
     pub(super) const AT_START: Self = Self::After { days: TimeDelta::zero(), time: TimeDelta::zero() };
 
-    /// A time or a duration.
+    /// Parses a date, a date with a time, or a duration such as `P2DT16H`.
     pub(super) fn parse(text: &str, zone: Option<Zone>) -> Option<Self> {
         Stamp::parse(text, zone).map(Self::At).or_else(|| {
             let span = text.parse::<Span>().ok()?;
             let total = TimeDelta::try_seconds(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_secs())?;
             let days = TimeDelta::try_days(7 * i64::from(span.get_weeks()) + i64::from(span.get_days()))?;
-            let [days, time] = [days, total - days].map(|part| part.clamp(-LONGEST, LONGEST));
+            let [days, time] = [days, total - days].map(|part| part.clamp(-MAX_DURATION, MAX_DURATION));
             Some(Self::After { days, time })
         })
     }
 
-    /// The length without regard to clock changes, unless it is negative.
+    /// The length of an event from `start` to this end, ignoring clock changes. `None` if it is negative.
     fn nominal_length(self, start: Stamp, zone: Option<Zone>) -> Option<TimeDelta> {
         let from = start.as_written();
         let to = match (start, self) {
-            // Only the end is in UTC.
+            // Only the end is in UTC, so convert it to the local date at whose start the event ends.
             (Stamp::Date(_) | Stamp::Local(..), Self::At(end @ Stamp::Utc(_))) => {
                 Stamp::Date(end.day(zone) + TimeDelta::days((end.rounded_up() != end).into()))
             }
@@ -63,7 +71,8 @@ impl End {
 }
 
 impl Extent {
-    /// `zone` is that of the event, and `is_flagged` whether it is marked as all-day.
+    /// The extent of an event. `end` is `None` if it is invalid, `zone` is the time zone of the event, and `is_flagged`
+    /// is whether a vendor's property marks the event as all-day.
     pub(super) fn of(start: Stamp, end: Option<End>, zone: Option<Zone>, is_flagged: bool) -> Result<Self, Omission> {
         let in_days = |length: TimeDelta| Ok(Self::Days(TimeDelta::days(length.num_days().max(1))));
         let starts_day = start.as_written().time() == NaiveTime::MIN;
@@ -82,10 +91,11 @@ impl Extent {
         }
     }
 
+    /// The extent of an event that does not consist of whole days. It is an error if it lasts less than a day.
     fn period(start: Stamp, end: End, zone: Option<Zone>) -> Result<Self, Omission> {
         let is_utc = matches!(start, Stamp::Utc(_));
         let (from, zone) = (start.as_written(), if is_utc { Some(Zone::UTC) } else { zone });
-        let resolve = |at| Moment::Local(at).resolve(zone.unwrap_or(Zone::UTC));
+        let resolve = |at| UserTime::Local(at).resolve(zone.unwrap_or(Zone::UTC));
         let to = match end {
             End::At(end) => end.in_zone(zone),
             End::After { days, time } => Stamp::Utc((resolve(from + days) + time).naive_utc()).in_zone(zone),
@@ -107,13 +117,13 @@ impl Extent {
             Self::Days(length) => Rule::Local(midnight_s(day), midnight_s(day) + length.num_seconds()),
             Self::Period { start, length, zone } => {
                 let [from, to] = [day.and_time(start), day.and_time(start) + length]
-                    .map(|at| Moment::Local(at).resolve(zone.unwrap_or(Zone::UTC)).timestamp());
+                    .map(|at| UserTime::Local(at).resolve(zone.unwrap_or(Zone::UTC)).timestamp());
                 if zone.is_some() { Rule::Exact(from, to) } else { Rule::Local(from, to) }
             }
         }
     }
 
-    /// The day of the occurrence that starts at `stamp`. `zone` is that of the event.
+    /// The day of the occurrence that starts at `stamp`. `zone` is the time zone of the event.
     pub(super) fn day(self, stamp: Stamp, zone: Option<Zone>) -> NaiveDate {
         match self {
             Self::Days(_) => stamp.day(zone),
@@ -121,14 +131,16 @@ impl Extent {
         }
     }
 
-    /// The last day on which `UNTIL` lets an occurrence start. `first` is `DTSTART`.
+    /// The last day on which the `UNTIL` of a recurrence rule lets an occurrence start. `first` is the event's
+    /// `DTSTART`.
     pub(super) fn last_day(self, until: Stamp, first: Stamp, zone: Option<Zone>) -> NaiveDate {
         match (self, first, until) {
             (_, _, Stamp::Date(day)) => day,
             (Self::Period { start, zone, .. }, ..) => (until.in_zone(zone) - (start - NaiveTime::MIN)).date(),
             (_, Stamp::Local(_, own @ Some(_)), _) => until.in_zone(own).date(),
             (_, Stamp::Utc(at), _) if at.time() == NaiveTime::MIN => until.as_written().date(),
-            // After a date, many programs write the last day with a time of 00:00 or 23:59 in UTC.
+            // If `DTSTART` is a date, many programs write the last day with a time of 00:00 or 23:59 in UTC. Only other
+            // times are converted to the zone of the event.
             (_, Stamp::Date(_) | Stamp::Local(..), _) if zone.is_some() && !until.is_midnight(None) => {
                 until.in_zone(zone).date()
             }

@@ -1,8 +1,9 @@
-//! The body of the fuzz target `calendar`.
+//! The body of the fuzz target `calendar`. It parses an arbitrary calendar, and checks its warnings and that different
+//! look-ups of its exclusions agree.
 
 use chrono::TimeDelta;
 
-use super::{Calendar, MOST_WARNINGS};
+use super::{Calendar, MAX_WARNINGS};
 use crate::model::{ObjectKey, WallTime};
 use crate::plan::{Exclusions, stable_hash};
 use crate::schedule::Zone;
@@ -11,7 +12,7 @@ use crate::schedule::Zone;
 pub(crate) fn run(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let calendar = Calendar::parse(ObjectKey::new("ns", "days"), text.split('\0').map(|text| ("value", text)));
-    assert!(calendar.warnings.len() <= 2 * MOST_WARNINGS);
+    assert!(calendar.warnings.len() <= 2 * MAX_WARNINGS);
     assert!(calendar.warnings.iter().all(|warning| !warning.holds_runs()));
     for problem in calendar.warnings.iter().chain(calendar.exclusions.as_ref().err()) {
         let line = problem.to_string();

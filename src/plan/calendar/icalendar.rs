@@ -1,5 +1,7 @@
-//! The lines and components of an iCalendar file (RFC 5545), as loosely as real programs write them.
-//! A line that cannot be read affects only its own event. Components that are not closed are an error.
+//! Reads the events of an iCalendar file (RFC 5545), and tolerates the deviations that real programs write.
+//!
+//! A line that cannot be parsed affects only its own event. A component that is not closed makes the whole file
+//! invalid.
 
 use std::borrow::Cow;
 
@@ -10,6 +12,7 @@ use super::series;
 use super::stamp::zone_named;
 use crate::plan::{Mistake, list, quoted};
 
+/// Whether the first line that is not blank or a comment is `BEGIN:VCALENDAR`.
 pub(super) fn is_icalendar(text: &str) -> bool {
     let first = list::lines(text).find(|line| !line.starts_with('#')).and_then(Property::parse);
     first.is_some_and(|line| {
@@ -17,13 +20,15 @@ pub(super) fn is_icalendar(text: &str) -> bool {
     })
 }
 
-/// The events that exclude days. It is an error if there are events and a fault leaves out every one.
+/// Returns the events that exclude something, and adds the warnings to `omissions`. It is an error if the file has
+/// events and every one of them is left out because it cannot be used.
 pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, Mistake> {
     let broken = |what: String| Mistake::new(format!("the iCalendar file {what}"), "export or download it again");
     let lines = unfold(text);
     let (mut open, mut component, mut components) = (Vec::<&str>::new(), Component::default(), Vec::new());
     let (mut zone, mut events) = (None, Vec::new());
-    // `cat` joins the last line of one file and the first of the next if no line break ends the former.
+    // If files were concatenated and one lacks its final line break, its last line is joined with the first line of the
+    // next. Separate them again.
     let joined = lines.iter().flat_map(|line| match line.strip_prefix("END:VCALENDAR") {
         Some(rest) => ["END:VCALENDAR", rest],
         None => [line, ""],
@@ -71,13 +76,14 @@ pub(super) fn read(text: &str, omissions: &mut Omissions) -> Result<Vec<Event>, 
     }
 }
 
-/// Joins each line with the lines after it that start with a space or a tab.
+/// Undoes the line folding of iCalendar: a line that starts with a space or a tab continues the previous line.
 fn unfold(text: &str) -> Vec<Cow<'_, str>> {
     let (mut lines, mut is_indented) = (Vec::<Cow<'_, str>>::new(), false);
     let begins = |line: &str| line.trim_start().get(..6).is_some_and(|start| start.eq_ignore_ascii_case("BEGIN:"));
     for line in text.split(['\r', '\n']).filter(|line| !line.is_empty()) {
         if let (Some(rest), Some(last)) = (line.strip_prefix([' ', '\t']), lines.last_mut()) {
-            // An indented property after `BEGIN` shows that the file is indented for reading.
+            // An indented property right after `BEGIN` shows that the file is indented for readability. From then on,
+            // an indented line that is a property is not a continuation.
             let is_property = || Property::parse(rest).is_some();
             is_indented = is_indented || (is_property() && begins(last.get(..32).unwrap_or(last)));
             if !(is_indented && is_property()) {

@@ -1,10 +1,11 @@
-//! What is left out of an iCalendar file: one warning for each cause, with a count and an example.
+//! The warnings about events of an iCalendar file that are left out or not read exactly as written. A file gets one
+//! warning for each cause, with the number of events and one example.
 
 use std::collections::BTreeMap;
 
 use crate::plan::Mistake;
 
-/// The most serious first.
+/// Why an event is left out or not read exactly. The most serious cause comes first. [`Self::words`] explains each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Omission {
     NoStart,
@@ -22,14 +23,17 @@ pub(super) enum Omission {
     WorkingDay,
 }
 
+/// For each cause in one file, the number of affected events and the name of the first.
 #[derive(Default)]
 pub(super) struct Omissions(BTreeMap<Omission, (usize, String)>);
 
 impl Omissions {
+    /// Counts an event. `example` names it, and is called only for the first event with this cause.
     pub(super) fn add(&mut self, omission: Omission, example: impl FnOnce() -> String) {
         self.0.entry(omission).or_insert_with(|| (0, example())).0 += 1;
     }
 
+    /// One warning for each cause, the most serious first.
     pub(super) fn mistakes(&self) -> impl Iterator<Item = (Omission, Mistake)> {
         self.0.iter().map(|(omission, (count, example))| {
             let (problem, fix) = omission.words();
@@ -40,6 +44,7 @@ impl Omissions {
 }
 
 impl Omission {
+    /// The text that follows "the event NAME" in the warning, and the advice.
     fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::NoStart => ("is left out because it has no valid DTSTART", "write a date as in DTSTART:20261225"),

@@ -1,4 +1,5 @@
-//! The content lines of an iCalendar file, and the components that they make up.
+//! The building blocks of an iCalendar file: a [`Property`] is one content line, and a [`Component`] has the properties
+//! of one event.
 
 use chrono::NaiveDate;
 
@@ -15,11 +16,13 @@ pub(super) struct Property<'a> {
 }
 
 impl<'a> Property<'a> {
+    /// Returns `None` if `line` is not a content line.
     pub(super) fn parse(line: &'a str) -> Option<Self> {
         let line = line.trim_start_matches('\u{feff}').trim();
         let (name, rest) = line.split_at(line.bytes().position(|c| !c.is_ascii_alphanumeric() && c != b'-')?);
         let rest = Some(rest.trim_start()).filter(|rest| rest.starts_with([':', ';']))?;
-        // Outlook's zone names contain a colon, as in `(UTC+01:00) Berlin`, and not always in quotes.
+        // Find the colon before the value, skipping those in quotes or parentheses. Outlook's zone names contain a
+        // colon, as in `(UTC+01:00) Berlin`, and are not always quoted.
         let mut closing = None;
         let colon = rest.bytes().position(|c| {
             closing = match (closing, c) {
@@ -42,10 +45,12 @@ impl<'a> Property<'a> {
         pairs.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_matches('"'))
     }
 
+    /// The zone that the `TZID` parameter names, if it is a known one.
     pub(super) fn zone(&self) -> Option<Zone> {
         zone_named(self.parameter("TZID")?)
     }
 
+    /// The value as a date or a date with a time.
     pub(super) fn stamp(&self) -> Option<Stamp> {
         Stamp::parse(self.value, self.zone())
     }
@@ -64,7 +69,7 @@ impl<'a> Component<'a> {
         self.all(name).next()
     }
 
-    /// Empty if the property is absent.
+    /// The value of the first property called `name`, or an empty string if there is none.
     pub(super) fn value(&self, name: &'static str) -> &'a str {
         self.first(name).map_or("", |property| property.value)
     }
@@ -82,7 +87,7 @@ impl<'a> Component<'a> {
     }
 }
 
-/// How a message names an event.
+/// Names an event in a message, by its title and its first day as far as they are known.
 pub(super) fn name(title: &str, start: Option<NaiveDate>) -> String {
     match (title, start) {
         ("", None) => "without a title".to_owned(),

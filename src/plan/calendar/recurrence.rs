@@ -1,5 +1,8 @@
-//! `RRULE`s. Those that repeat each week or on one date of the year stay endless. The `rrule` crate expands the others
-//! up to a fixed horizon, since parsing has no clock, and all rules of a calendar share one budget.
+//! Expands the recurrence rules (`RRULE`) of iCalendar events into exclusions. Begin with [`expand`].
+//!
+//! A rule that repeats every week or on one date of the year becomes an exclusion without an end. The `rrule` crate
+//! lists the occurrences of the other rules up to a fixed date, because parsing does not know the current time. All
+//! rules of a calendar share one budget of work, so that no calendar takes long to parse.
 
 use chrono::{Datelike, NaiveDate, NaiveTime, TimeDelta, Timelike, Weekday};
 use rrule::{Frequency, NWeekday, RRule, RRuleSet, Tz, Unvalidated};
@@ -12,22 +15,27 @@ use super::stamp::Stamp;
 use crate::plan::exclusions::{Days, Rule};
 use crate::plan::list;
 
+/// The last day for which occurrences are listed.
 const HORIZON: NaiveDate = NaiveDate::from_ymd_opt(2099, 12, 31).unwrap();
-/// `rrule` searches for a next occurrence up to the year 10000, whatever `UNTIL` says. The calendar repeats every 400
-/// years, so moving all dates ahead shortens a search that finds nothing.
+/// `rrule` searches for the next occurrence up to the year 10000, regardless of `UNTIL`. Moving all dates ahead by this
+/// many years shortens a search that finds nothing. It is a multiple of 400, after which the Gregorian calendar
+/// repeats.
 const SHIFT_YEARS: i32 = 7600;
+/// The real date at which a search by `rrule` ends, given [`SHIFT_YEARS`].
 const LAST_SEARCHED: NaiveDate = NaiveDate::from_ymd_opt(10_000 - SHIFT_YEARS, 12, 31).unwrap();
-/// The unit of work is one day that `rrule` tests.
+/// The work allowed for one calendar. The unit, also of the costs below, is one day that `rrule` tests.
 const BUDGET: i64 = 4_000_000;
 const RULE_COST: i64 = 400;
 const OCCURRENCE_COST: i64 = 40;
-const LONGEST_RULE_BYTES: usize = 400;
+const MAX_RULE_BYTES: usize = 400;
 const FIRST_YEAR: i32 = 1900;
 
+/// One parsed `RRULE`.
 pub(super) struct Recurrence {
-    /// Without `COUNT`, `UNTIL` and times of day.
+    /// The rule without `COUNT`, `UNTIL` and times of day.
     rule: RRule<Unvalidated>,
     count: Option<usize>,
+    /// The last day on which an occurrence can start.
     until: Option<NaiveDate>,
     ambiguity: Ambiguity,
 }
@@ -41,15 +49,17 @@ enum Ambiguity {
     Always,
 }
 
+/// Why a rule was not expanded completely.
 enum Stop {
     /// The rule is invalid or matches no day.
     Invalid,
-    /// The budget ended on this day.
+    /// The budget ran out, so the occurrences after this day are missing.
     After(NaiveDate),
 }
 
 impl Recurrence {
-    /// `last_day` reads `UNTIL`.
+    /// Parses the rule of an event that starts on the day `first`. `last_day` converts the value of `UNTIL` to a day.
+    /// Returns `None` if the rule is invalid or not supported.
     pub(super) fn parse(
         text: &str,
         first: NaiveDate,
@@ -57,7 +67,7 @@ impl Recurrence {
         last_day: impl Fn(Stamp) -> NaiveDate,
     ) -> Option<Self> {
         let text =
-            Some(text).filter(|text| text.len() <= LONGEST_RULE_BYTES)?.to_ascii_uppercase().replace([' ', '\\'], "");
+            Some(text).filter(|text| text.len() <= MAX_RULE_BYTES)?.to_ascii_uppercase().replace([' ', '\\'], "");
         let (mut kept, mut count, mut until) = (Vec::new(), None, None);
         let start = if let Extent::Period { start, .. } = extent { Some(start) } else { None };
         for part in list::split(&text, ';') {
@@ -89,14 +99,16 @@ impl Recurrence {
         kept.sort_unstable();
         kept.dedup();
         let rule: RRule<Unvalidated> = Some(kept.join(";")).filter(|text| text.is_ascii())?.parse().ok()?;
-        // `rrule` finds only the days that both kinds have in common.
+        // A rule that mixes weekdays with and without a number, as in `BYDAY=MO,1TU`, is not supported: `rrule` finds
+        // only the days that both kinds have in common.
         let weekdays = rule.get_by_weekday();
         let plain = weekdays.iter().filter(|day| matches!(day, NWeekday::Every(_))).count();
         let has_positions = !rule.get_by_set_pos().is_empty();
         let is_valid = rule.get_interval() > 0
             && (plain == 0 || plain == weekdays.len())
             && !(has_positions && rule.get_freq() == Frequency::Daily);
-        // Some count DTSTART as an occurrence, and some take the fourth Thursday of a year for that of its month.
+        // Some programs count DTSTART as an occurrence even if the rule does not match it, and some read the fourth
+        // Thursday of a year as that of DTSTART's month.
         let ambiguity = if is_ambiguous {
             Ambiguity::Always
         } else if count.is_some() || (is_within_year && plain < weekdays.len()) {
@@ -107,7 +119,7 @@ impl Recurrence {
         is_valid.then_some(Self { rule, count, until, ambiguity })
     }
 
-    /// The days that the rule excludes for ever, if [`Days`] can express them.
+    /// If the rule has no end and [`Days`] can express it, the days that it excludes and the length of one occurrence.
     fn endless(&self, event: &Event) -> Option<(Vec<Days>, TimeDelta)> {
         let (rule, first) = (&self.rule, event.first);
         let Extent::Days(length) = event.extent else { return None };
@@ -122,7 +134,8 @@ impl Recurrence {
                 if months.iter().all(|month| u32::from(*month) == first.month())
                     && days.iter().all(|day| u32::try_from(*day) == Ok(first.day())) =>
             {
-                // Such days have other dates in a leap year.
+                // An event that lasts beyond the end of February covers different dates in a leap year, so a yearly
+                // range cannot express it.
                 let is_end_of_february = |day: NaiveDate| day.month() == 2 && day.day() >= 28;
                 if first
                     .iter_days()
@@ -144,7 +157,7 @@ impl Recurrence {
         Some((days, length))
     }
 
-    /// The work of searching `days` days.
+    /// The estimated work for `rrule` to search through `days` days.
     fn cost(&self, days: i64) -> i64 {
         let rule = &self.rule;
         let period_days = match rule.get_freq() {
@@ -160,7 +173,8 @@ impl Recurrence {
         days * period_cost / period_days / i64::from(rule.get_interval()) + days / 30
     }
 
-    /// The work of starting. `rrule` lists a whole month or year at once, even if only one occurrence is taken.
+    /// The estimated work to start a search. `rrule` lists a whole month or year at once, even if only one occurrence
+    /// is taken.
     fn fixed_cost(&self) -> i64 {
         let rule = &self.rule;
         let months = match (rule.get_freq(), rule.get_by_month().len()) {
@@ -173,18 +187,20 @@ impl Recurrence {
         RULE_COST + 2 * OCCURRENCE_COST * days.min(366) as i64
     }
 
+    /// The rule for `rrule`, starting [`SHIFT_YEARS`] after `first`.
     fn build(&self, first: NaiveDate) -> Option<RRuleSet> {
         let first = Some(first).filter(|first| first.year() >= FIRST_YEAR)?;
         let start = first.with_year(first.year() + SHIFT_YEARS)?.and_time(NaiveTime::MIN);
         Some(self.rule.clone().build(start.and_local_timezone(Tz::UTC).single()?).ok()?.limit())
     }
 
-    /// Adds the occurrences after the first, and takes their cost from `share`. One search may overdraw it.
-    /// Returns whether programs disagree about them.
+    /// Adds the occurrences after the first to `rules`, and subtracts their cost from `share`, this rule's part of the
+    /// budget. The last search may make `share` negative. Returns whether calendar programs disagree about the
+    /// occurrences.
     fn expand(&self, event: &Event, share: &mut i64, rules: &mut Vec<Rule>) -> Result<bool, Stop> {
         let (first, mut last) = (event.first, self.until.map_or(HORIZON, |until| until.min(HORIZON)));
         if let Some((days, length)) = self.endless(event) {
-            // Up to the last exception, the occurrences are listed.
+            // The endless exclusion begins after the last exception. The occurrences before that are listed one by one.
             let exception = event.exceptions().filter_map(|days| days.range(..=HORIZON).next_back()).max();
             let since = exception.filter(|day| **day >= first).map_or(first, |day| *day + length);
             rules.extend(days.into_iter().map(|days| Rule::whole(days, since)));
@@ -230,9 +246,10 @@ pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule
             }));
         }
     }
-    // Short rules go first. What they leave is shared equally, so that no rule loses its nearest years to another.
+    // Short rules go first. The budget that they leave is shared equally, so that an expensive rule cannot cost another
+    // rule its nearest years.
     pending.sort_unstable();
-    // Parsing the rules was work too.
+    // The work of parsing the rules is deducted too.
     let mut budget = (BUDGET - 2 * RULE_COST * pending.len() as i64).max(BUDGET / 8);
     for (left, (_, file, index, number)) in (1..=pending.len() as i64).rev().zip(pending) {
         let (events, omissions) = &mut files[file];

@@ -1,4 +1,7 @@
-//! The events of one `VCALENDAR` that share a `UID`: revisions, and occurrences that are moved or cancelled.
+//! Resolves the events of one `VCALENDAR` that share a `UID`.
+//!
+//! An event with a higher `SEQUENCE` is a revision that replaces the earlier one. An event with a `RECURRENCE-ID` moves
+//! or cancels one occurrence of a recurring event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -8,7 +11,8 @@ use super::omission::{Omission, Omissions};
 use super::property::{Component, Property};
 use crate::schedule::Zone;
 
-/// The result of [`Event::read`] for each component that no revision replaces. `zone` is that of the calendar.
+/// Reads each of the `VEVENT` `components` that no revision replaces, with [`Event::read`]. `zone` is the time zone of
+/// the calendar.
 pub(super) fn read(
     components: &[Component<'_>],
     zone: Option<Zone>,
@@ -21,7 +25,8 @@ pub(super) fn read(
             moved.entry(component.value("UID")).or_default().push(start);
         }
     }
-    // The days are found once for each UID, because a feed may give the same one to thousands of events.
+    // The replaced days are computed once for each UID and shared, because a feed may give the same UID to thousands of
+    // events.
     let mut replaced = BTreeMap::<_, Rc<BTreeSet<_>>>::new();
     let read = |component: &Component<'_>| {
         let Some(mut event) = Event::read(component, zone, omissions)? else { return Ok(None) };
@@ -35,7 +40,8 @@ pub(super) fn read(
     current.into_iter().map(read).collect()
 }
 
-/// All that share the highest `SEQUENCE` are kept, since some feeds use one `UID` for different events.
+/// The components that no revision replaces. All that share the highest `SEQUENCE` are kept, because some feeds use one
+/// `UID` for different events.
 fn last_revisions<'a, 'b>(components: &'b [Component<'a>], omissions: &mut Omissions) -> Vec<&'b Component<'a>> {
     let key = |component: &Component<'a>| (component.value("UID"), component.value("RECURRENCE-ID"));
     let revision =

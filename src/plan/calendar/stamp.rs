@@ -1,25 +1,28 @@
-//! The dates and times of iCalendar.
+//! Parses the `DATE` and `DATE-TIME` values of iCalendar, and converts them between time zones.
 
 use chrono::{NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike};
 use windows_timezones::WindowsTimezone;
 
-use crate::plan::{Moment, offset};
+use crate::plan::{UserTime, offset};
 use crate::schedule::Zone;
 
-/// The Chatham Islands in summer. Midnight there and in New Zealand is also midnight in thinly settled zones to the
-/// east of the date line, and the former are assumed.
+/// The UTC offset of the Chatham Islands in summer, which is the largest one assumed when a UTC time stands for the
+/// midnight of an unknown zone. Midnight there and in New Zealand is also midnight, one day earlier, in sparsely
+/// populated zones east of the date line. The former zones are assumed.
 const LARGEST_OFFSET: TimeDelta = TimeDelta::minutes(13 * 60 + 45);
 
+/// A `DATE` or `DATE-TIME` value, such as that of `DTSTART`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stamp {
     Date(NaiveDate),
-    /// With the zone of its `TZID`, if it has a known one.
+    /// A local time, with the zone of its `TZID` parameter if that names a known zone.
     Local(NaiveDateTime, Option<Zone>),
     Utc(NaiveDateTime),
 }
 
 impl Stamp {
-    /// `20261225`, `20261225T180000` or `20261225T180000Z`, also with dashes and colons or without seconds.
+    /// Parses `20261225`, `20261225T180000` or `20261225T180000Z`, also with dashes and colons or without seconds.
+    /// `zone` is the zone of the `TZID` parameter.
     pub(super) fn parse(text: &str, zone: Option<Zone>) -> Option<Self> {
         let text = text.trim();
         let (rest, is_utc) = text.strip_suffix(['Z', 'z']).map_or((text, false), |rest| (rest, true));
@@ -42,6 +45,7 @@ impl Stamp {
         Some(if is_utc { Self::Utc(at) } else { Self::Local(at, zone) })
     }
 
+    /// The date and time without any conversion between zones. A date alone means its midnight.
     pub(super) fn as_written(self) -> NaiveDateTime {
         match self {
             Self::Date(date) => date.and_time(NaiveTime::MIN),
@@ -49,17 +53,19 @@ impl Stamp {
         }
     }
 
-    /// What the clocks in `zone` show. As written, if either zone is unknown.
+    /// The local time in `zone`. If the value's own zone or `zone` is unknown, it is the time as written.
     pub(super) fn in_zone(self, zone: Option<Zone>) -> NaiveDateTime {
         let (at, zone) = match (self, zone) {
             (Self::Utc(at), Some(zone)) => (at.and_utc(), zone),
-            (Self::Local(at, Some(own)), Some(zone)) if own != zone => (Moment::Local(at).resolve(own), zone),
+            (Self::Local(at, Some(own)), Some(zone)) if own != zone => (UserTime::Local(at).resolve(own), zone),
             _ => return self.as_written(),
         };
         at.naive_utc() + offset(zone, at)
     }
 
-    /// The next minute for a time that may be 23:59 or 23:59:59, with which many programs end a day.
+    /// Many programs end a day at 23:59 or 23:59:59. This rounds a time that could be such an end up to the next
+    /// minute. In UTC that can be the minute before any quarter of an hour, depending on the offset of the author's
+    /// zone.
     pub(super) fn rounded_up(self) -> Self {
         let rounded = |at: NaiveDateTime| at + TimeDelta::seconds(60 - i64::from(at.second()));
         match self {
@@ -69,14 +75,16 @@ impl Stamp {
         }
     }
 
-    /// Whether a day starts or ends here, as written or in `zone`.
+    /// Whether a day starts or ends at this time, either as written or in `zone`.
     pub(super) fn is_midnight(self, zone: Option<Zone>) -> bool {
         let boundary = self.rounded_up();
         [boundary.as_written(), boundary.in_zone(zone)].iter().any(|at| at.time() == NaiveTime::MIN)
     }
 
-    /// The day that starts here, or ends here at `:59`. Programs write the midnight of their user in UTC: that is
-    /// midnight in `zone` if it fits, or else in the zone where it does.
+    /// The day that starts at this time, or that ends at it if it is a time such as 23:59.
+    ///
+    /// Programs write their user's midnight in UTC. Such a time is read in `zone` if it is midnight there, and
+    /// otherwise in the zone where it is midnight.
     pub(super) fn day(self, zone: Option<Zone>) -> NaiveDate {
         let Self::Utc(at) = self else { return self.as_written().date() };
         let boundary = self.rounded_up();
@@ -89,7 +97,8 @@ impl Stamp {
     }
 }
 
-/// The zone of a `TZID`: an IANA name, also after a prefix such as `/example.org/2024/`, or a name of Windows.
+/// The zone that a `TZID` names: an IANA name, which may follow a prefix such as `/example.org/2024/`, or a Windows
+/// time zone name.
 pub(super) fn zone_named(name: &str) -> Option<Zone> {
     let name = name.parse().map_or(name, |zone: WindowsTimezone| zone.tzdb_id());
     let ends = name.rmatch_indices('/').take(3).map(|(index, _)| &name[index + 1..]);
@@ -97,7 +106,7 @@ pub(super) fn zone_named(name: &str) -> Option<Zone> {
     zones.last()
 }
 
-/// The number that up to eight digits make, and how many they are.
+/// Parses up to eight digits, ignoring `separator`. Returns their value and their count.
 fn digits(text: &str, separator: char) -> Option<(u32, usize)> {
     text.chars().filter(|c| *c != separator).try_fold((0, 0), |(number, count), c| {
         Some((Some(number).filter(|_| count < 8)? * 10 + c.to_digit(10)?, count + 1))

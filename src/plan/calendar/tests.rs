@@ -1,3 +1,5 @@
+//! Tests of calendars, mostly of which days an iCalendar file excludes and which warnings it gets.
+
 mod against_rrule;
 mod periods;
 
@@ -7,7 +9,7 @@ use crate::model::{ObjectKey, WallTime};
 use crate::plan::{Calendar, Exclusions};
 use crate::schedule::Zone;
 
-/// Events whose lines are separated by `|`.
+/// An iCalendar file with these events. In each event, `|` stands for a line break.
 fn file(events: &[&str]) -> String {
     let events = events.iter().map(|event| format!("BEGIN:VEVENT|{event}|END:VEVENT|"));
     format!("BEGIN:VCALENDAR|{}END:VCALENDAR|", events.collect::<String>()).replace('|', "\r\n")
@@ -33,6 +35,7 @@ fn days(calendar: &Calendar) -> String {
     dates.map(|date| date.format("%y%m%d").to_string()).collect::<Vec<_>>().join(" ")
 }
 
+/// Checks that each case excludes the expected [`days`] without a warning. In a case, ` + ` separates events.
 fn assert_days(cases: &[(&str, &str)]) {
     for (events, expected) in cases {
         let calendar = calendar(&file(&events.split(" + ").collect::<Vec<_>>()));
@@ -154,7 +157,7 @@ fn a_rule_that_programs_read_differently_gets_a_warning() {
 }
 
 #[test]
-fn titles_tell_working_days_from_days_off() {
+fn titles_distinguish_working_days_from_days_off() {
     let working = "上班;補上班;春节补班;【班】国庆节;班;元旦 班;调休工作日;Рабочий день;РАБОЧАЯ СУББОТА;Working Day;\
                    Spring Festival (working day);Make up workday;Working Saturday;Áthelyezett munkanap";
     let off = "不上班;停止上班上課;非工作日;国庆放假，8日上班;補假;值班表;Нерабочий день;Не рабочий день;Non-working day;\
@@ -168,7 +171,7 @@ fn titles_tell_working_days_from_days_off() {
 }
 
 #[test]
-fn weekly_and_same_date_rules_outlast_the_horizon() {
+fn weekly_and_same_date_rules_apply_beyond_2099() {
     for (rule, last, beyond, is_endless) in [
         ("FREQ=YEARLY|EXDATE:20280104", "2099-01-04", "2500-01-04", true),
         ("FREQ=WEEKLY;BYDAY=MO,TU", "2099-01-05", "2500-01-04", true),
@@ -202,7 +205,7 @@ fn what_is_left_out_gets_one_warning_with_a_count() {
 }
 
 #[test]
-fn an_empty_file_and_a_doubtful_list_get_a_warning() {
+fn an_empty_file_and_an_entry_in_a_comment_get_a_warning() {
     for (text, words) in [("\n", "data.a.ics: the file is empty"), ("12-24 # or 12-25", "inside a comment")] {
         assert!(calendar(text).warnings[0].to_string().contains(words), "{text}");
     }
@@ -244,7 +247,7 @@ fn files_are_read_however_they_were_saved() {
 }
 
 #[test]
-fn a_file_of_which_nothing_can_be_trusted_is_an_error() {
+fn an_unusable_file_is_an_error() {
     let whole = file(&["DTSTART:20270402"]);
     for (text, words) in [
         ("<!DOCTYPE html>\n<html>", "web page"),

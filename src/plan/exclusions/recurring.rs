@@ -1,7 +1,11 @@
-//! Recurring rules, as three tables: by date, by day of the year and by weekday.
+//! Merges the exclusions that repeat from day to day, such as `Sat,Sun` or `Mon..Fri 22:00..06:00`, for fast look-up.
 //!
-//! The ends of all windows cut a day into slots. A row has one bit for each slot, and applies to a range of days in
-//! which no rule starts or ends. A day excludes the union of its three rows and what the day before reaches into it.
+//! The rules are kept in three tables: by date, by day of the year and by weekday. The starts and ends of all windows
+//! divide a day into *slots*. A *row* of a table has one bit for each slot, and applies to a range of days in which no
+//! rule starts or ends. What is excluded on a day is the union of its three rows, plus the windows of the day before
+//! that last past midnight.
+//!
+//! Times are local, in seconds since 1970, and a `day` is a number of days since 1970.
 
 use chrono::{Datelike, NaiveDate};
 
@@ -17,21 +21,21 @@ pub(super) struct Recurring {
     weekly: Table,
 }
 
-/// Rows by their first day. The first row has no start, and neighbours differ.
+/// Rows, each with the first day that it applies to. The first row starts at `-FOREVER`, and adjacent rows differ.
 #[derive(Debug, PartialEq, Eq)]
 struct Table(Box<[(i64, Row)]>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Row {
-    /// Without trailing zeros.
+    /// One bit for each slot, set if the slot is excluded. There are no trailing zero words.
     bits: Vec<u64>,
     /// The seconds that are excluded at the start of the following day.
     overnight_s: i64,
-    /// From this day on, the days of the row are excluded as a whole.
+    /// From this day on, the days of the row are excluded entirely. [`FOREVER`] if they never are.
     whole_since: i64,
 }
 
-/// A part of the days from the first number up to the second.
+/// A rule within one table: its first day, the day after its last, and what it excludes of each.
 type Entry = (i64, i64, Part);
 
 const EMPTY: Row = Row { bits: Vec::new(), overnight_s: 0, whole_since: FOREVER };
@@ -49,7 +53,8 @@ impl Recurring {
                 Days::Yearly(first, last) => (&mut yearly, 366, [first, last].map(day_of_year)),
                 Days::Weekly(first, last) => (&mut weekly, 7, [first, last].map(|day| day as i64)),
             };
-            // The first and the last row of a cycle are open, so that a rule for all its days makes a single row.
+            // A range that touches the start or end of the week or year is left open there, so that a rule for all days
+            // results in a single row.
             let first_or_open = if length > 0 && first == 0 { -FOREVER } else { first };
             let end_or_open = if length > 0 && last + 1 == length { FOREVER } else { last + 1 };
             if first <= last {
@@ -64,13 +69,15 @@ impl Recurring {
         Self { slots: slots.into(), dated, yearly, weekly }
     }
 
-    /// If `local` is excluded, a later time up to which everything is. Each further day takes one of `steps`.
+    /// If the time `local` is excluded, a later time up to which everything is. Each further day that the search
+    /// examines uses up one of `steps`.
     pub(super) fn end_after(&self, local: i64, steps: &mut usize) -> Option<i64> {
         let first = day_of(local);
         let (mut day, mut end_s) = (first, self.end_within(first, local - first * DAY_S)?);
         while end_s == DAY_S && *steps > 0 {
             *steps -= 1;
-            // Until the dated or yearly row changes, each week excludes at least what the week before did.
+            // A whole week is excluded. Until the dated or the yearly row changes, each week excludes at least what the
+            // week before did, so the search can skip to that change.
             if day == first + 7
                 && let Some(change) = self.next_change(first).filter(|change| *change > day + 1)
             {
@@ -85,22 +92,25 @@ impl Recurring {
         Some(day * DAY_S + end_s).filter(|end| *end > local)
     }
 
+    /// Whether any part of `date` is excluded.
     pub(super) fn touches(&self, date: NaiveDate) -> bool {
         let day = day_of(midnight_s(date));
         self.overnight_s(day) > 0 || self.rows(date).iter().any(|row| row.whole_since <= day || !row.bits.is_empty())
     }
 
+    /// Whether there is a weekly or yearly rule.
     pub(super) fn is_endless(&self) -> bool {
         self.yearly.0.iter().chain(&self.weekly.0).any(|(_, row)| *row != EMPTY)
     }
 
-    /// A second in the first and one in the last day of the dated rules.
+    /// A second in the first day, and one in the last day, that the rules with dates exclude.
     pub(super) fn bounds(&self) -> Option<(i64, i64)> {
         let [.., (_, last), (end, _)] = &*self.dated.0 else { return None };
         Some((self.dated.0.get(1)?.0 * DAY_S, end * DAY_S + last.overnight_s - 1))
     }
 
-    /// The first second of `day` from `from_s` on that is not excluded, or the end of the day.
+    /// The first second of `day` from `from_s` on that is not excluded, counted from midnight. It is [`DAY_S`] if the
+    /// rest of the day is excluded.
     fn end_within(&self, day: i64, from_s: i64) -> Option<i64> {
         let rows = self.rows(date_of(day)?);
         let from_s = from_s.max(self.overnight_s(day));
@@ -116,6 +126,7 @@ impl Recurring {
         Some(from_s.max(*self.slots.get(free)?))
     }
 
+    /// How many seconds at the start of `day` are excluded by windows of the day before.
     fn overnight_s(&self, day: i64) -> i64 {
         let rows = date_of(day - 1).into_iter().flat_map(|date| self.rows(date));
         rows.map(|row| row.overnight_s).max().unwrap_or(0)
@@ -126,7 +137,7 @@ impl Recurring {
         [self.dated.find(day).0, self.yearly.find(day_of_year(date)).0, self.weekly.find(weekday).0]
     }
 
-    /// A day after `day` before which the dated and the yearly row stay the same.
+    /// A day up to which the dated and the yearly row of `day` stay the same.
     fn next_change(&self, day: i64) -> Option<i64> {
         let position = day_of_year(date_of(day)?);
         // One day less, since the year may lack 29 February.
@@ -155,7 +166,8 @@ impl Table {
     }
 }
 
-/// Appends the rows between `bounds`. By halving them, an entry is added to O(log n) rows, not to each that it covers.
+/// Appends a row for each range of days between two adjacent `bounds`. `row` has the entries that cover all of them.
+/// The bounds are halved recursively, so an entry is added to O(log n) rows instead of to each row that it covers.
 fn fill(rows: &mut Vec<(i64, Row)>, bounds: &[i64], entries: &[Entry], mut row: Row, slots: &[i64]) {
     let [first, .., end] = *bounds else { return };
     let mut partial = Vec::new();
@@ -188,7 +200,7 @@ impl Row {
     }
 }
 
-/// The bits of `word` for the slots from `first` up to `end`.
+/// The bits that stand for the slots `first..end` in the 64-bit word with the index `word`.
 fn mask(word: usize, first: usize, end: usize) -> u64 {
     let from = |slot: usize| u64::MAX.unbounded_shl(slot.saturating_sub(word * 64).min(64) as u32);
     from(first) & !from(end)

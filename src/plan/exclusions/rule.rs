@@ -1,4 +1,6 @@
-//! One exclusion, before it is merged. Times are seconds, and days are days, since 1970.
+//! [`Rule`]: one exclusion as it was parsed, before it is merged with the others.
+//!
+//! Times are counted in seconds since 1970, and days in days since 1970.
 
 use chrono::{Datelike, NaiveDate, NaiveTime, Weekday};
 
@@ -6,14 +8,15 @@ pub(super) const DAY_S: i64 = 86_400;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::plan) enum Rule {
-    /// A period in UTC, without its end.
+    /// A period in UTC. Its end is not included.
     Exact(i64, i64),
-    /// A period in the time zone of the CronJob, without its end.
+    /// A period in the time zone of the CronJob. Its end is not included.
     Local(i64, i64),
+    /// The same part of each of several days, in the time zone of the CronJob.
     Recurring(Days, Part),
 }
 
-/// Both ends are included. Yearly and weekly ranges may wrap around.
+/// A range of days, with both ends included. Yearly and weekly ranges may wrap around.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::plan) enum Days {
     Dates(NaiveDate, NaiveDate),
@@ -25,13 +28,15 @@ pub(in crate::plan) enum Days {
 /// What a recurring rule excludes of each of its days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::plan) enum Part {
-    /// All of it, from this day on.
+    /// The whole day, but only from the day `since` on.
     Whole { since: i64 },
-    /// Seconds from midnight, without the end. It starts on the day or at its end, and may end on the following day.
+    /// The start and the end in seconds from midnight; the end is not included. The window starts within the day or at
+    /// 24:00, and may end on the following day.
     Window(i64, i64),
 }
 
 impl Rule {
+    /// A rule that excludes `days` entirely, from the date `since` on.
     pub(in crate::plan) fn whole(days: Days, since: NaiveDate) -> Self {
         match days {
             Days::Dates(first, last) => Self::Local(midnight_s(first.max(since)), midnight_s(last) + DAY_S),
@@ -39,6 +44,7 @@ impl Rule {
         }
     }
 
+    /// A rule that excludes a window, in seconds from midnight, on each of `days`.
     pub(super) fn window(days: Days, (from, to): (i64, i64)) -> Self {
         match days {
             Days::Dates(first, last) if first == last => Self::Local(midnight_s(first) + from, midnight_s(first) + to),
@@ -59,7 +65,8 @@ pub(super) fn date_of(day: i64) -> Option<NaiveDate> {
     NaiveDate::from_epoch_days(day.try_into().ok()?)
 }
 
-/// From 0 to 365, as in a leap year.
+/// The position of `date` in the year, from 0 to 365. Every year is counted like a leap year, so that a month and day
+/// always have the same position.
 pub(super) fn day_of_year(date: NaiveDate) -> i64 {
     i64::from(date.ordinal0() + u32::from(!date.leap_year() && date.month() > 2))
 }

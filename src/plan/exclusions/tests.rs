@@ -1,3 +1,6 @@
+//! Tests of the annotation `exclude`: its syntax, its limits, and a comparison of the merged rules with a direct
+//! evaluation of random entries.
+
 use chrono::{Datelike, NaiveDate, NaiveDateTime, TimeDelta, Weekday};
 use proptest::prelude::*;
 
@@ -14,9 +17,10 @@ fn zone(name: &str) -> Zone {
     Zone::load(name, Zone::UTC).unwrap()
 }
 
+/// Parses a list that must be valid and must not get a warning.
 fn parsed(text: &str) -> Exclusions {
     let (exclusions, warnings) = Exclusions::parse(text).unwrap();
-    // Random yearly ranges may wrap around.
+    // The one exception is for the property test, whose random yearly ranges may wrap around.
     assert!(warnings.iter().all(|warning| warning.message.contains("wraps around")), "{text}");
     exclusions
 }
@@ -76,7 +80,7 @@ fn what_has_two_meanings_is_rejected() {
 }
 
 #[test]
-fn doubtful_entries_keep_their_meaning_and_get_a_warning() {
+fn misleading_entries_keep_their_meaning_and_get_a_warning() {
     for (text, meaning, word) in [
         ("2027-01-04, Tue 22:00..23:00", "2027-01-04 22:00..23:00; Tue 22:00..23:00", "every listed day"),
         ("Sat,Sun, Mon..Fri 22:00..06:00", "22:00..06:00", "every listed day"),
@@ -94,7 +98,7 @@ fn doubtful_entries_keep_their_meaning_and_get_a_warning() {
 }
 
 #[test]
-fn one_look_up_reaches_the_end_of_the_stretch() {
+fn one_look_up_reaches_the_end_of_the_excluded_period() {
     let time = |minute: u32| format!("{:02}:{:02}", minute / 60, minute % 60);
     let minutes = |days: fn(u32) -> String| {
         (0..960).map(|minute| format!("{} {}..{};", days(minute), time(minute), time(minute + 1))).collect::<String>()
@@ -137,12 +141,13 @@ fn days_are_counted_over_all_lists() {
     assert_eq!(days, ExcludedDays { whole: 9, partly: 6 });
 }
 
-/// An entry, and a direct evaluation of it.
+/// A random entry. `text` writes it as a user would, and `excludes` evaluates it without the code under test.
 #[derive(Clone, Copy, Debug)]
 struct Naive {
+    /// 0 is a range of dates, 1 a yearly range, 2 a range of weekdays, 3 a period in local time and 4 a period in UTC.
     kind: u8,
     days: [NaiveDate; 2],
-    /// In half hours.
+    /// The start and the end, in half hours from midnight.
     window: Option<[i64; 2]>,
 }
 
@@ -190,7 +195,7 @@ impl Naive {
     }
 }
 
-/// Days around a new year, the end of February and clock changes, in a common year and a leap year.
+/// Generates days around a new year, the end of February and clock changes, in a common year and a leap year.
 fn day() -> impl Strategy<Value = NaiveDate> {
     let centres = ["2027-02-28", "2027-03-28", "2027-10-31", "2028-01-01", "2028-02-29", "2028-04-02"];
     (prop::sample::select(centres.to_vec()), -9..9_i64)
@@ -220,7 +225,8 @@ proptest! {
                 let until = exclusions.excluded_until(at, zone);
                 prop_assert_eq!(until.is_some(), naive(&at), "at {}", at);
                 prop_assert_eq!(exclusions.contains(at, zone), naive(&at), "at {}", at);
-                let Some(until) = until.map(|until| until.min(at + TimeDelta::days(450))).filter(|_| at >= checked) else { continue };
+                let until = until.map(|until| until.min(at + TimeDelta::days(450)));
+                let Some(until) = until.filter(|_| at >= checked) else { continue };
                 prop_assert_eq!(halves(at).take_while(|at| *at < until).find(|at| !naive(at)), None, "from {}", at);
                 prop_assert!(!naive(&until) || until - at > TimeDelta::days(7), "{} to {} ends early", at, until);
                 checked = until;

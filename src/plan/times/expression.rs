@@ -1,10 +1,13 @@
-//! One expression of `schedules`: five fields or a descriptor, and optionally years.
+//! Parses one cron expression of the annotation `schedules`: five fields or a descriptor such as `@daily`, and
+//! optionally a sixth field for the years. It also warns about spellings that mean something else in other cron
+//! dialects.
 
 use super::field::{self, DAY, Field, MONTH, MONTHS, WEEKDAY, WEEKDAYS, number, on_weekdays, span, without_plus};
 use crate::plan::{Mistake, PREFIX, quoted};
-use crate::schedule::pattern::{Pattern, YEARS};
+use crate::schedule::pattern::{CronPattern, YEARS};
 use crate::schedule::{Fields, STAR, descriptor_fields, is_frequent};
 
+/// The index of the optional field for the years.
 const YEAR: usize = 5;
 /// For each field: its name, and what to write in it.
 const ADVICE: [(&str, &str); 6] = [
@@ -16,8 +19,8 @@ const ADVICE: [(&str, &str); 6] = [
     ("year", "a year up to 2199, as in 2027 or 2027-2030"),
 ];
 
-/// The pattern, and a warning if it may not mean what its author meant.
-pub(super) fn parse(text: &str) -> Result<(Pattern, Option<Mistake>), Mistake> {
+/// Compiles the expression. Also returns a warning if it may not mean what its author meant.
+pub(super) fn parse(text: &str) -> Result<(CronPattern, Option<Mistake>), Mistake> {
     let invalid = |why: &str, fix: &str| Mistake::new(format!("{} is not valid: {why}", quoted(text)), fix);
     let mut words: Vec<&str> = text.split_whitespace().collect();
     if text.contains("TZ=") {
@@ -44,6 +47,7 @@ pub(super) fn parse(text: &str) -> Result<(Pattern, Option<Mistake>), Mistake> {
         };
         return Err(invalid(&why, fix));
     }
+    // An expression that is only valid after `repaired` is accepted with a warning, so that it keeps running.
     let (pattern, warning) = compile(&words).map(|pattern| (pattern, None)).or_else(|(index, item)| {
         let repaired: Vec<String> = words.iter().enumerate().map(|(index, word)| repaired(index, word)).collect();
         let pattern = compile(&repaired.iter().map(String::as_str).collect::<Vec<_>>()).ok();
@@ -62,7 +66,8 @@ pub(super) fn parse(text: &str) -> Result<(Pattern, Option<Mistake>), Mistake> {
     Ok((pattern, warning.or_else(|| signed_weekday(words[WEEKDAY])).or_else(|| foreign_weekday(&words))))
 }
 
-/// Days of the week that their author probably counts in another way.
+/// A warning about a day-of-week field that its author probably meant differently: a range with `#` or `L`, or a number
+/// in an expression that looks as if it came from Quartz or EventBridge.
 fn foreign_weekday(words: &[&str]) -> Option<Mistake> {
     let (word, is_relative) = (words[WEEKDAY], |item: &str| item.contains('#') || item.ends_with(['L', 'l']));
     if let Some(item) = word.split(',').find(|item| is_relative(item) && item.contains('-')) {
@@ -80,7 +85,7 @@ fn foreign_weekday(words: &[&str]) -> Option<Mistake> {
     })
 }
 
-/// `MON #1` ends in a comment.
+/// A warning if `line` has a space before the `#` of a week, as in `MON #1`, where the `#` begins a comment.
 pub(super) fn detached_week(line: &str) -> Option<Mistake> {
     let is_week = |word: &&str| matches!(word.trim_end_matches(';').as_bytes(), [b'#', b'1'..=b'5' | b'L']);
     let word = line
@@ -94,7 +99,7 @@ pub(super) fn detached_week(line: &str) -> Option<Mistake> {
     ))
 }
 
-/// Other dialects read `+1` like `+MON`.
+/// A warning about a day-of-week field such as `+1`. Other dialects read it like `+MON`, but here the `+` is a sign.
 fn signed_weekday(word: &str) -> Option<Mistake> {
     (word.starts_with('+') && without_plus(word).is_none()).then(|| {
         let message =
@@ -103,8 +108,8 @@ fn signed_weekday(word: &str) -> Option<Mistake> {
     })
 }
 
-/// The error is the index of a field and its invalid item.
-fn compile<'a>(words: &[&'a str]) -> Result<Pattern, (usize, &'a str)> {
+/// Compiles the five or six fields in `words`. The error is the index of a field and its invalid item.
+fn compile<'a>(words: &[&'a str]) -> Result<CronPattern, (usize, &'a str)> {
     let parse = |index| field::parse(index, words[index]).map_err(|item| (index, item));
     let (minute, hour, day, month, weekday) = (parse(0)?, parse(1)?, parse(DAY)?, parse(MONTH)?, parse(WEEKDAY)?);
     let years = words.get(YEAR).map(|word| years(word)).transpose().map_err(|item| (YEAR, item))?;
@@ -116,10 +121,10 @@ fn compile<'a>(words: &[&'a str]) -> Result<Pattern, (usize, &'a str)> {
     };
     let fields = Fields { minute: minute.set, hour: hour.set, day_of_month: 0, month: month.set, day_of_week: 0 };
     let has_year = |year| years.as_ref().is_none_or(|years| years[(year - YEARS.start()) as usize]);
-    Ok(Pattern::new(fields, is_frequent(words[0], words[1]), days, has_year))
+    Ok(CronPattern::new(fields, is_frequent(words[0], words[1]), days, has_year))
 }
 
-/// For each of [`YEARS`], whether the field has it. The error is the first invalid item.
+/// Parses the field for the years into one flag for each of [`YEARS`]. The error is the first invalid item.
 fn years(text: &str) -> Result<Vec<bool>, &str> {
     let mut years = vec![false; YEARS.count()];
     for item in text.split(',').filter(|item| !item.is_empty()) {
@@ -132,7 +137,8 @@ fn years(text: &str) -> Result<Vec<bool>, &str> {
     Ok(years)
 }
 
-/// A field as release 0.2.0 read it, which took any name for its number and overlooked stray letters.
+/// Rewrites a field to what release 0.2.0 understood by it. That release replaced any name by its number, in whichever
+/// field it stood, and ignored stray letters.
 fn repaired(index: usize, word: &str) -> String {
     if index < DAY {
         return word.to_owned();

@@ -1,3 +1,6 @@
+//! Tests of the annotations `schedules` and `dst`: the extended cron syntax, and the scheduled times around clock
+//! changes.
+
 use chrono::{Datelike, NaiveDateTime, Timelike};
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -15,16 +18,18 @@ fn at(text: &str) -> WallTime {
     format!("{text}:00Z").parse().unwrap()
 }
 
+/// The times of a CronJob whose annotation `schedules` is `text`.
 fn annotated(text: &str, dst: Dst, zone: Zone) -> Result<Times, Mistake> {
     let policy = RunPolicy { schedules: Some(Expressions::parse(text)?.0), dst, ..RunPolicy::default() };
     Ok(Times::of(&policy, || Err(ParseError::Empty), Some(zone), Zone::UTC).unwrap())
 }
 
+/// The times of a CronJob whose `spec.schedule` is `text`.
 fn from_spec(text: &str, dst: Dst, zone: Zone) -> Times {
     Times::of(&RunPolicy { dst, ..RunPolicy::default() }, || Schedule::parse(text), None, zone).unwrap()
 }
 
-/// The first matching days from Friday, 1 January 2027 on.
+/// The first `count` days from Friday, 1 January 2027 on that match `text`, an expression without minute and hour.
 fn days(text: &str, count: usize) -> String {
     let times = annotated(&format!("0 12 {text}"), Dst::Upstream, Zone::UTC).expect(text);
     let format = |at: WallTime| at.format(if at.year() == 2027 { "%m-%d" } else { "%F" }).to_string();
@@ -103,7 +108,7 @@ fn mistakes_that_a_release_accepted_keep_their_meaning_and_get_a_warning() {
     }
 }
 
-/// An upstream field with values in `min..=max`.
+/// Generates a field in the syntax of `spec.schedule`, with values in `min..=max`.
 fn ordinary(min: u32, max: u32, names: &'static [&'static str]) -> impl Strategy<Value = String> {
     let item = (0..8, min..=max, min..=max, 1..5, any::<bool>()).prop_map(move |(form, one, other, step, by_name)| {
         let name = |value: u32| names.get((value - min) as usize).filter(|_| by_name).map(|name| name[..3].to_owned());
@@ -155,7 +160,7 @@ proptest! {
     }
 }
 
-/// An expression, the clock readings that it matches, and whether they are fixed times.
+/// An expression, a test for the local times that it matches, and whether it means fixed times of the day.
 type Case = (&'static str, fn(NaiveDateTime) -> bool, bool);
 
 const CASES: [Case; 13] = [
@@ -174,7 +179,8 @@ const CASES: [Case; 13] = [
     ("@hourly", |t| t.minute() == 0, false),
 ];
 
-/// Watches the clock minute by minute. An expression that runs once is due for the readings not yet reached before.
+/// Computes the expected times by checking the local time in each minute. An expression that runs only once in a
+/// repeated hour is due when the clock reaches or passes a matching local time for the first time.
 fn oracle(cases: &[Case], dst: Dst, zone: Zone, start: WallTime, minutes: i32) -> Vec<WallTime> {
     let reading = |at: WallTime| at.naive_utc() + TimeDelta::seconds(zone.offset_s(at).into());
     let mut highest = reading(start);
@@ -196,7 +202,7 @@ fn clock_changes_agree_with_a_clock_watched_minute_by_minute() {
         let first = zone.next_change(at("2027-01-01T00:00")).unwrap();
         [(zone, first), (zone, zone.next_change(first).unwrap())]
     });
-    // Samoa left out a whole day.
+    // Samoa skipped a whole day in 2011.
     for (zone, change) in changes.chain([(zone("Pacific/Apia"), at("2011-12-30T10:00"))]) {
         let (start, minutes) = (change - TimeDelta::hours(26), 52 * 60);
         let lists = CASES.chunks(1).chain([&CASES[4..7], &CASES[..]]);
@@ -230,7 +236,7 @@ fn a_distant_time_obeys_the_clock_change_that_it_falls_in() {
 }
 
 #[test]
-fn only_once_pauses_and_only_a_frequent_expression_in_the_repeated_hour() {
+fn only_a_frequent_expression_with_dst_once_pauses_in_the_repeated_hour() {
     for (text, dst, name, expected) in [
         ("*/5 * * * *", Dst::Once, "Europe/Berlin", true),
         ("@hourly", Dst::Once, "Australia/Sydney", true),

@@ -1,3 +1,5 @@
+//! Tests of the annotation `after`. An upstream is a CronJob that another one, the dependent, waits for.
+
 use super::*;
 use crate::model::{
     CronJob, CronJobSpec, CronJobStatus, Cutoff, FinishedRun, History, JobResult, ObjectKey, SkippedRuns, StoredHistory,
@@ -5,10 +7,12 @@ use crate::model::{
 use crate::plan::{CronJobObject, RunPolicy};
 use crate::schedule::Zone;
 
+/// A time in March 2026, written as `DDTHH:MM`.
 fn at(time: &str) -> WallTime {
     format!("2026-03-{time}:00Z").parse().unwrap()
 }
 
+/// The plan of an upstream that was created on 1 March, as of 20 March.
 fn plan(schedule: &str, exclude: Option<&str>, last_run: Option<&str>, history: History) -> Plan {
     let spec = CronJobSpec {
         schedule: schedule.into(),
@@ -29,7 +33,7 @@ fn plan(schedule: &str, exclude: Option<&str>, last_run: Option<&str>, history: 
         spec,
         status: CronJobStatus { last_schedule_time: last_run.map(at), ..CronJobStatus::default() },
     };
-    let policy = RunPolicy::parse(&cronjob, exclude.map(|it| ("cronjob-controller.dev/exclude", it)).into_iter());
+    let policy = RunPolicy::parse(&cronjob, exclude.map(|value| ("cronjob-controller.dev/exclude", value)).into_iter());
     let (policy, history) = (policy.map(Arc::new), StoredHistory::Valid(history.into()));
     Plan::of(
         CronJobObject { policy, history, ..CronJobObject::plain(cronjob.into()) }.into(),
@@ -39,6 +43,7 @@ fn plan(schedule: &str, exclude: Option<&str>, last_run: Option<&str>, history: 
     )
 }
 
+/// A history of finished runs, each given as its time, the id of its request if it has one, and its result.
 fn finished(runs: &[(&str, Option<&str>, JobResult)]) -> History {
     let mut history = History::default();
     for (time, request, result) in runs {
@@ -49,12 +54,12 @@ fn finished(runs: &[(&str, Option<&str>, JobResult)]) -> History {
 }
 
 #[test]
-fn the_needed_time_is_the_newest_that_a_walk_through_the_schedule_finds() {
+fn the_needed_time_is_the_newest_scheduled_time_up_to_the_dependent_run() {
     for schedule in ["* * * * *", "0 2 * * *", "*/7 3-5 * * MON", "* * 1 * *", "0 0 29 2 *"] {
         let plan = plan(schedule, None, None, History::default());
         for time in ["02T02:00", "02T01:59", "09T04:31", "19T23:59"].map(at) {
             let from = time - TimeDelta::days(if schedule.contains("29") { 1500 } else { 20 });
-            let walked = plan.timetable().unwrap().times_after(from).take_while(|it| *it <= time).last();
+            let walked = plan.pending_runs().unwrap().times_after(from).take_while(|next| *next <= time).last();
             assert_eq!(plan.needed_for(time), walked, "{schedule} {time}");
         }
     }
@@ -65,28 +70,33 @@ fn the_needed_time_is_the_newest_that_a_walk_through_the_schedule_finds() {
 #[test]
 fn only_a_success_for_the_needed_time_or_a_later_one_counts() {
     use JobResult::{Failed, Succeeded};
-    let supply = |history| plan("0 2 * * *", None, Some("05T02:00"), history).supply(at("05T03:00"), []);
-    assert_eq!(supply(finished(&[("05T02:00", None, Failed), ("04T02:00", None, Succeeded)])), Supply::Awaited);
-    assert_eq!(supply(finished(&[("05T01:59", Some("early"), Succeeded)])), Supply::Awaited);
+    let upstream_state =
+        |history| plan("0 2 * * *", None, Some("05T02:00"), history).upstream_state(at("05T03:00"), []);
+    assert_eq!(
+        upstream_state(finished(&[("05T02:00", None, Failed), ("04T02:00", None, Succeeded)])),
+        UpstreamState::Awaited
+    );
+    assert_eq!(upstream_state(finished(&[("05T01:59", Some("early"), Succeeded)])), UpstreamState::Awaited);
     for run in [("05T02:00", None), ("06T02:00", None), ("05T02:30", Some("repair"))] {
         let mut history = finished(&[(run.0, run.1, Succeeded), ("07T02:00", None, Failed)]);
-        assert_eq!(supply(history.clone()), Supply::Succeeded);
+        assert_eq!(upstream_state(history.clone()), UpstreamState::Succeeded);
         history.trim(1);
-        assert_eq!(supply(history), Supply::Succeeded, "after its entry was dropped");
+        assert_eq!(upstream_state(history), UpstreamState::Succeeded, "after its entry was dropped");
     }
 }
 
 #[test]
-fn a_deliberate_skip_passes_on_and_any_other_is_awaited() {
+fn a_skip_by_policy_skips_the_dependent_and_any_other_makes_it_wait() {
     let skipped = |reason: Reason| {
         let mut history = History::default();
         history.add_skipped(SkippedRuns::one(at("05T02:00"), reason.into()), None);
-        plan("0 2 * * *", None, None, history).supply(at("05T03:00"), [])
+        plan("0 2 * * *", None, None, history).upstream_state(at("05T03:00"), [])
     };
-    assert_eq!([Reason::Calendar, Reason::UpstreamSkipped].map(skipped), [Supply::Skipped; 2]);
-    assert_eq!([Reason::Failures, Reason::Forbid, Reason::Dependency].map(skipped), [Supply::Awaited; 3]);
-    let excluded = |last| plan("0 2 * * *", Some("2026-03-05"), last, History::default()).supply(at("05T03:00"), []);
-    assert_eq!([None, Some("05T02:00")].map(excluded), [Supply::Skipped, Supply::Awaited]);
+    assert_eq!([Reason::Calendar, Reason::UpstreamSkipped].map(skipped), [UpstreamState::Skipped; 2]);
+    assert_eq!([Reason::Failures, Reason::Forbid, Reason::Dependency].map(skipped), [UpstreamState::Awaited; 3]);
+    let excluded =
+        |last| plan("0 2 * * *", Some("2026-03-05"), last, History::default()).upstream_state(at("05T03:00"), []);
+    assert_eq!([None, Some("05T02:00")].map(excluded), [UpstreamState::Skipped, UpstreamState::Awaited]);
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Replays what a real kubelet, Job controller and Volcano have written. `tests/live` records it.
+//! Replays the watch events of failing runs from a real kubelet, Job controller and Volcano, and checks their
+//! diagnoses. `tests/live` makes the recordings. Each recorded CronJob has the expected results in its annotations.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::{BufRead, BufReader};
@@ -10,17 +11,17 @@ use crate::api::pod::WirePod;
 use crate::diagnosis::FormerPods;
 use crate::model::{ObjectKey, Uid};
 
-/// What a controller knows that has watched from the start. The CronJobs have no run history.
+/// What a controller would know after watching from the start. The CronJobs have no run history.
 #[derive(Default)]
 struct Replay {
     cronjobs: Vec<Value>,
-    /// The last state of each, and whether it is deleted.
+    /// The last state of each Job, and whether it has been deleted.
     jobs: BTreeMap<ObjectKey, (Arc<JobObject>, bool)>,
-    pods: BTreeMap<ObjectKey, Arc<Attempt>>,
+    pods: BTreeMap<ObjectKey, Arc<PodAttempt>>,
     /// The last version of each Pod.
     objects: BTreeMap<ObjectKey, Value>,
     former: HashMap<Uid, FormerPods>,
-    events: BTreeMap<ObjectKey, Arc<Event>>,
+    events: BTreeMap<ObjectKey, Arc<StoredEvent>>,
     now: WallTime,
 }
 
@@ -45,7 +46,7 @@ impl Replay {
             }
             "Pod" => {
                 let wire = WirePod::decode(&text).unwrap();
-                let pod = Arc::new(Attempt::of(
+                let pod = Arc::new(PodAttempt::of(
                     &wire,
                     self.pods.remove(&wire.metadata.key()).as_deref(),
                     WallTime::UNIX_EPOCH,
@@ -57,7 +58,7 @@ impl Replay {
                 }
             }
             _ => {
-                let event = Event::decode(&text).unwrap();
+                let event = StoredEvent::decode(&text).unwrap();
                 self.now = self.now.max(event.last);
                 if event.can_explain() || &*event.object_kind == "PodGroup" {
                     self.events.insert(event.key.clone(), event.into());
@@ -74,11 +75,16 @@ impl Replay {
         let current = self.pods.values().filter(|pod| pod.job == job.uid).cloned().collect();
         evidence.add_pods(&job.uid, self.former.get(&job.uid).cloned().unwrap_or_default().with(current));
         evidence.add_events(self.events.values().cloned().collect());
-        let subject =
-            Subject { cronjob: record, jobs: Some(vec![job.clone()]), calendar: None, leader: None, neighbours: None };
+        let snapshot = CronJobSnapshot {
+            cronjob: record,
+            jobs: Some(vec![job.clone()]),
+            calendar: None,
+            leader: None,
+            neighbours: None,
+        };
         // The last event may be older than the end of the recording.
         let now = self.now + TimeDelta::seconds(30);
-        let explanation = subject.explain(AsOf { now, local: Zone::UTC }, None, &evidence);
+        let explanation = snapshot.explain(AsOf { now, local: Zone::UTC }, None, &evidence);
         let (run, context) = (explanation.run.as_ref().unwrap(), format!("{explanation:#?}"));
         let expected = |what| cronjob["metadata"]["annotations"][format!("expected/{what}")].as_str().unwrap();
         assert_eq!(run.cause_kind().unwrap_or_default(), expected("cause"), "{context}");

@@ -1,7 +1,10 @@
+//! Tests of the messages and the health of runs that wait: for an upstream CronJob (annotation `after`), for a slot in
+//! a pool (annotation `pool`), or for the API server. The CronJobs are hourly, and the current time is 09:30.
+
 use super::*;
 use crate::model::{Announcement, NotificationKind};
 
-/// A CronJob of ours that last started at 08:00 and is named `name`.
+/// A CronJob that this controller runs, with this `history` and a successful run at 08:00.
 fn named(name: &str, mut history: Value) -> Case {
     let mut case = Case::run_by(FIELD_MANAGER);
     (case.cronjob["metadata"]["name"], case.cronjob["metadata"]["uid"]) = (name.into(), name.into());
@@ -11,6 +14,7 @@ fn named(name: &str, mut history: Value) -> Case {
     case.annotated("history", &history.to_string())
 }
 
+/// A CronJob whose run of 09:00 waits for `upstream`.
 fn waiting(name: &str, upstream: &str) -> Case {
     let blocked = json!({"at": at("09:00"), "reason": "Dependency", "after": upstream});
     named(name, json!({"blocked": blocked})).annotated("after", upstream)
@@ -33,13 +37,13 @@ fn oom_killed() -> Case {
     started(named("extract", history), "09:00", false)
 }
 
-/// The first of `cases` among all of them.
-fn first_of(cases: &[Case]) -> Subject {
-    cases[0].subject().among(&Snapshot::new(cases.iter().map(Case::subject), true))
+/// The snapshot of the first of `cases`, with all of them in its namespace.
+fn first_of(cases: &[Case]) -> CronJobSnapshot {
+    cases[0].snapshot().among(&NamespaceSnapshot::new(cases.iter().map(Case::snapshot), true))
 }
 
-fn assessed(subject: &Subject) -> crate::health::Assessment {
-    subject
+fn assessed(snapshot: &CronJobSnapshot) -> crate::health::Assessment {
+    snapshot
         .review(
             as_of("09:30"),
             &Evidence::default(),
@@ -55,19 +59,23 @@ fn summary(cases: &[Case]) -> (Health, String) {
 
 #[test]
 fn a_chain_is_followed_to_its_root_cause() {
-    let subject = first_of(&[waiting("load", "clean"), waiting("clean", "extract"), oom_killed()]);
-    let Explanation { cron_job, run, advice, .. } = subject.explain(as_of("09:30"), None, &Evidence::default());
+    let snapshot = first_of(&[waiting("load", "clean"), waiting("clean", "extract"), oom_killed()]);
+    let Explanation { cron_job, run, advice, .. } = snapshot.explain(as_of("09:30"), None, &Evidence::default());
     let message = cron_job.message.unwrap();
     assert!(message.starts_with("load waits for clean, which waits for extract, which failed: "), "{message}");
     assert!(message.contains("OOM"), "{message}");
     assert_eq!((cron_job.health, cron_job.cause.as_deref()), (Health::Blocked, Some("OOMKilled")));
     assert_eq!(run.unwrap().waits_for, ["clean", "extract"].map(Arc::from));
-    assert!(advice.iter().any(|it| it.command.as_ref().is_some_and(|it| it.starts_with("trigger extract"))));
+    assert!(
+        advice
+            .iter()
+            .any(|advice| advice.command.as_ref().is_some_and(|command| command.starts_with("trigger extract")))
+    );
 
     let (evidence, time) = (Evidence::default(), at("09:30"));
-    let assessment = assessed(&subject);
+    let assessment = assessed(&snapshot);
     let stuck = Announcement::new(NotificationKind::Stuck, crate::model::RunKey::scheduled(at("09:00")), 0, time);
-    let notification = subject.notifications(as_of("09:30"), &evidence, &assessment)(&stuck);
+    let notification = snapshot.notifications(as_of("09:30"), &evidence, &assessment)(&stuck);
     assert_eq!((notification.message, notification.cause.as_deref()), (Some(message), Some("OOMKilled")));
 }
 
@@ -79,7 +87,7 @@ fn a_wait_for_a_running_upstream_is_routine_also_without_a_stored_cause() {
         assert_eq!(summary(&cases), (Health::Waiting, "load waits for extract, which is still running".into()));
         assert!(assessed(&first_of(&cases)).stuck.is_none());
     }
-    let alone = waiting("load", "extract").subject().summary(as_of("09:30"), &Evidence::default());
+    let alone = waiting("load", "extract").snapshot().summary(as_of("09:30"), &Evidence::default());
     assert_eq!(alone.message.as_deref(), Some("The run is waiting for CronJob extract to succeed"));
 }
 
@@ -97,14 +105,15 @@ fn a_long_chain_is_shortened_and_a_broken_one_is_invalid() {
 
 #[test]
 fn a_skipped_run_names_the_run_that_it_waited_for() {
-    let skip = json!({"at": at("09:00"), "result": "skipped", "reason": "Superseded", "waited": "Dependency", "after": "extract"});
+    let skip = json!({"at": at("09:00"), "result": "skipped", "reason": "Superseded",
+        "waited": "Dependency", "after": "extract"});
     let (health, message) =
         summary(&[named("load", json!({"runs": [skip]})).annotated("after", "extract"), oom_killed()]);
     assert!(health == Health::Missed && message.starts_with("load waited for extract, which failed: "), "{message}");
 }
 
 #[test]
-fn a_waiter_knows_its_place_and_is_blocked_only_by_stuck_holders() {
+fn a_wait_for_a_pool_shows_the_queue_position_and_is_blocked_only_by_stuck_jobs() {
     let waiter = |name, since| {
         let history = json!({"blocked": {"at": at("09:00"), "reason": "Pool"}, "queued": at(since)});
         named(name, history).annotated("pool", "db=2")
@@ -125,7 +134,7 @@ fn a_waiter_knows_its_place_and_is_blocked_only_by_stuck_holders() {
 }
 
 #[test]
-fn a_run_that_waits_for_its_backlog_is_blocked_and_one_that_is_lost_to_it_is_missed() {
+fn a_run_that_waits_for_the_api_server_is_blocked_and_one_skipped_for_that_is_missed() {
     let waiting = named("load", json!({"blocked": {"at": at("09:00"), "reason": "Backlog"}}));
     let (health, message) = summary(&[waiting]);
     assert!(health == Health::Blocked && message.contains("is waiting for the API server"), "{health}: {message}");

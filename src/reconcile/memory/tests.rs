@@ -1,3 +1,6 @@
+//! Tests of [`Memory`]: how a CronJob actor's own writes override stale caches and expire, and how it tracks edits of
+//! the schedule. `at(n)` is `n` minutes after 10:00.
+
 use chrono::TimeDelta;
 
 use super::*;
@@ -6,6 +9,7 @@ use crate::reconcile::JobCache;
 use crate::reconcile::fixtures::{at, child, cronjob};
 use crate::schedule::Zone;
 
+/// A Job cache: its Jobs, and the resource version up to which it is complete.
 struct Cache(Vec<Arc<Job>>, Option<&'static str>);
 
 impl JobCache for Cache {
@@ -33,7 +37,7 @@ fn memory() -> Memory {
 }
 
 #[test]
-fn an_own_status_is_believed_until_the_watch_is_as_new() {
+fn a_written_status_overrides_the_cache_until_it_catches_up() {
     let mut memory = memory();
     memory.on_written(&versioned("9"), versioned("10"), at(0));
     assert_eq!(&*memory.newest(&versioned("9"), at(1)).unwrap().resource_version, "10");
@@ -42,8 +46,8 @@ fn an_own_status_is_believed_until_the_watch_is_as_new() {
 }
 
 #[test]
-fn an_own_status_that_the_watch_never_reaches_is_believed_for_ten_minutes() {
-    // Data restored from a backup: versions begin again below those that were seen.
+fn a_written_status_overrides_the_cache_for_at_most_ten_minutes() {
+    // After etcd is restored from a backup, resource versions restart below those that were seen.
     let mut memory = memory();
     memory.on_written(&versioned("1000"), versioned("1001"), at(0));
     assert_eq!(&*memory.newest(&versioned("500"), at(9)).unwrap().resource_version, "1001");
@@ -51,20 +55,20 @@ fn an_own_status_that_the_watch_never_reaches_is_believed_for_ten_minutes() {
 }
 
 #[test]
-fn a_success_is_said_until_a_status_tells_of_it_and_may_be_corrected_then() {
+fn a_success_is_remembered_until_a_status_records_it() {
     let of = |success| CronJobStatus { last_successful_time: success, ..Default::default() };
     let written = |success| object(CronJob { status: of(success), ..cronjob() });
-    let reminded = |memory: &Memory| memory.writes.unwritten_success();
+    let unwritten = |memory: &Memory| memory.writes.unwritten_success();
     let mut memory = memory();
     memory.writes.on_unwritten_success(Some(at(5)));
     memory.on_written(&cronjob(), written(Some(at(0))), at(6));
-    assert_eq!(reminded(&memory), Some(at(5)));
+    assert_eq!(unwritten(&memory), Some(at(5)));
     memory.on_written(&cronjob(), written(Some(at(5))), at(7));
-    assert_eq!(reminded(&memory), None);
+    assert_eq!(unwritten(&memory), None);
 }
 
 #[test]
-fn a_record_that_somebody_sets_back_behind_a_run_that_lies_ahead_is_heeded() {
+fn a_user_can_reset_a_last_schedule_time_that_is_in_the_future() {
     let recorded = |last| {
         let status = CronJobStatus { last_schedule_time: Some(last), ..Default::default() };
         object(CronJob { status, ..cronjob() })
@@ -72,16 +76,16 @@ fn a_record_that_somebody_sets_back_behind_a_run_that_lies_ahead_is_heeded() {
     let mut memory = memory();
     memory.runs.apply(at(60), Observation::Started { running: false });
     memory.accept_reset(Some(at(0)), at(1));
-    assert_eq!(memory.started(), Some(at(60)), "nobody could write it yet");
+    assert_eq!(memory.started(), Some(at(60)), "no status has recorded the run yet");
     memory.on_written(&cronjob(), recorded(at(60)), at(1));
     memory.accept_reset(Some(at(0)), at(61));
-    assert_eq!(memory.started(), Some(at(60)), "it has come: it never starts again");
+    assert_eq!(memory.started(), Some(at(60)), "a run in the past never starts again");
     memory.accept_reset(Some(at(0)), at(1));
     assert_eq!(memory.started(), None);
 }
 
 #[test]
-fn versions_without_an_order_are_settled_by_what_was_written_over() {
+fn with_opaque_versions_a_write_overrides_only_the_version_it_was_based_on() {
     let mut memory = memory();
     memory.on_written(&versioned("x"), versioned("y"), at(0));
     assert_eq!(&*memory.newest(&versioned("x"), at(1)).unwrap().resource_version, "y");
@@ -103,7 +107,7 @@ fn a_created_job_is_a_child_until_the_cache_shows_it_or_must_have_seen_it() {
 }
 
 #[test]
-fn the_server_is_asked_about_a_created_job_that_the_cache_does_not_show_for_ten_minutes() {
+fn a_created_job_is_looked_up_if_the_cache_lacks_it_for_ten_minutes() {
     for version in [None, Some("49")] {
         let job = Job { resource_version: "50".into(), scheduled_time: Some(at(0)), ..child("a", 1) };
         let mut memory = memory();
@@ -115,7 +119,7 @@ fn the_server_is_asked_about_a_created_job_that_the_cache_does_not_show_for_ten_
 
 #[test]
 fn a_created_job_that_the_watch_shows_while_the_cache_is_read_is_a_child_all_the_same() {
-    /// Shows the Job from the first reading on.
+    /// A cache that is empty when its Jobs are listed, and then advances to the version of the created Job.
     struct Moving(std::sync::atomic::AtomicBool);
     impl JobCache for Moving {
         fn children(&self, _: &Uid) -> Vec<Arc<Job>> {
@@ -136,7 +140,7 @@ fn a_created_job_that_the_watch_shows_while_the_cache_is_read_is_a_child_all_the
 }
 
 #[test]
-fn who_is_gone_on_the_server_is_gone_in_each_copy_from_before() {
+fn a_deleted_cronjob_hides_all_cached_versions_from_before_its_deletion() {
     let mut memory = memory();
     memory.on_written(&versioned("9"), versioned("10"), at(0));
     memory.on_gone(&versioned("9"), at(1));
@@ -175,7 +179,7 @@ fn a_job_that_is_deleted_before_the_cache_shows_it_stays_deleted_when_it_does() 
     );
     memory.writes.children(&Cache(vec![], Some("51")), &cronjob(), at(0));
     assert_eq!(memory, Memory { uid: memory.uid.clone(), ..Memory::default() });
-    // One that the cache skips is forgotten as well, and no server is asked for it.
+    // A Job that the cache never shows is forgotten too, without a lookup on the API server.
     memory.writes.on_created(job.clone(), at(0));
     memory.writes.on_deleted(&job.uid);
     memory.writes.children(&Cache(vec![], None), &cronjob(), at(10));
@@ -239,6 +243,6 @@ fn a_cutoff_from_a_clock_that_was_ahead_does_not_come_back() {
 }
 
 #[test]
-fn it_is_small() {
+fn memory_is_at_most_280_bytes() {
     assert!(size_of::<Memory>() <= 280, "{}", size_of::<Memory>());
 }

@@ -1,29 +1,31 @@
-//! `status.active` while a step edits it: in order, and found by uid without a search.
+//! [`ActiveList`], a CronJob's `status.active` while a reconcile edits it.
 //!
-//! Invariants
-//! - Order is that of the status and of additions; of a uid that stands several times all entries go together, as in the peers.
-//! - A lookup, an addition and a removal do not depend on the length once there are many, so that a step over thousands of Jobs is no
-//!   square.
+//! Invariants:
+//! - The entries keep the order of the status, followed by the additions. If a uid occurs several times, all its
+//!   entries are removed together, as in the upstream controllers.
+//! - In a long list, a lookup, an addition and a removal take constant time, so that a reconcile with thousands of Jobs
+//!   is not quadratic.
 
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::model::{ObjectReference, Uid};
 
-/// Up to here entries are searched one by one: mostly there is one, and thousands of steps may wait with it.
-const FEW: usize = 16;
+/// Lists up to this length are searched linearly and have no index. Most lists have one entry, and thousands of waiting
+/// reconciles may each hold one.
+const MAX_UNINDEXED: usize = 16;
 
 /// Indexes in [`ActiveList::entries`].
-type Places = SmallVec<[usize; 1]>;
+type Indexes = SmallVec<[usize; 1]>;
 
-/// The list. Entries that were taken out leave a gap.
+/// An ordered list of Job references with lookup by uid. A removed entry leaves a `None`, so that indexes stay valid.
 #[derive(Debug, Default)]
 pub(super) struct ActiveList {
     entries: Vec<Option<ObjectReference>>,
-    /// How many entries are not taken out.
+    /// The number of entries that have not been removed.
     len: usize,
-    /// Where the entries of each uid stand; nothing before there have been more than a few.
-    places: FxHashMap<Uid, Places>,
+    /// The indexes of the entries of each uid. Empty until the list is longer than [`MAX_UNINDEXED`].
+    indexes: FxHashMap<Uid, Indexes>,
 }
 
 impl ActiveList {
@@ -41,11 +43,11 @@ impl ActiveList {
     }
 
     pub(super) fn holds(&self, uid: &Uid) -> bool {
-        if self.is_indexed() { self.places.contains_key(uid) } else { self.iter().any(|entry| entry.uid == *uid) }
+        if self.is_indexed() { self.indexes.contains_key(uid) } else { self.iter().any(|entry| entry.uid == *uid) }
     }
 
     fn is_indexed(&self) -> bool {
-        self.entries.len() > FEW
+        self.entries.len() > MAX_UNINDEXED
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &ObjectReference> {
@@ -54,39 +56,39 @@ impl ActiveList {
 
     pub(super) fn push(&mut self, entry: ObjectReference) {
         if self.entries.is_empty() {
-            // Mostly it stays alone, and room for four is kept as long as a step waits for its turn.
+            // Most lists keep one entry. `push` would allocate for four, and hold that while the reconcile waits.
             self.entries.reserve_exact(1);
         }
         self.entries.push(Some(entry));
         self.len += 1;
         if self.is_indexed() {
-            let is_first = self.entries.len() == FEW + 1;
+            let is_first = self.entries.len() == MAX_UNINDEXED + 1;
             self.index_from(if is_first { 0 } else { self.entries.len() - 1 });
         }
     }
 
     fn index_from(&mut self, first: usize) {
-        for (place, entry) in self.entries.iter().enumerate().skip(first) {
+        for (index, entry) in self.entries.iter().enumerate().skip(first) {
             if let Some(entry) = entry {
-                self.places.entry(entry.uid.clone()).or_default().push(place);
+                self.indexes.entry(entry.uid.clone()).or_default().push(index);
             }
         }
     }
 
-    /// Takes out all entries of a uid.
+    /// Removes all entries with this uid.
     pub(super) fn remove(&mut self, uid: &Uid) {
-        for place in self.take_places(uid) {
-            let taken = self.entries.get_mut(place).and_then(Option::take);
+        for index in self.take_indexes(uid) {
+            let taken = self.entries.get_mut(index).and_then(Option::take);
             self.len -= usize::from(taken.is_some());
         }
     }
 
-    fn take_places(&mut self, uid: &Uid) -> Places {
+    fn take_indexes(&mut self, uid: &Uid) -> Indexes {
         if self.is_indexed() {
-            return self.places.remove(uid).unwrap_or_default();
+            return self.indexes.remove(uid).unwrap_or_default();
         }
         let is_of_uid = |entry: &Option<ObjectReference>| entry.as_ref().is_some_and(|entry| entry.uid == *uid);
-        self.entries.iter().enumerate().filter(|(_, entry)| is_of_uid(entry)).map(|(place, _)| place).collect()
+        self.entries.iter().enumerate().filter(|(_, entry)| is_of_uid(entry)).map(|(index, _)| index).collect()
     }
 
     pub(super) fn to_vec(&self) -> Vec<ObjectReference> {
@@ -109,8 +111,8 @@ mod tests {
     }
 
     #[test]
-    fn many_entries_are_found_as_few_are() {
-        for count in 1..=3 * FEW {
+    fn long_and_short_lists_behave_alike() {
+        for count in 1..=3 * MAX_UNINDEXED {
             let mut list = ActiveList::default();
             for number in 0..count {
                 list.push(entry(&(number % 5).to_string(), &number.to_string()));
@@ -127,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn all_entries_of_a_uid_go_and_the_others_keep_their_order() {
+    fn remove_drops_all_entries_of_a_uid_and_keeps_the_order() {
         let mut list = ActiveList::new(vec![entry("1", "a"), entry("2", "b"), entry("1", "c"), entry("3", "d")]);
         list.remove(&"1".into());
         list.remove(&"unknown".into());

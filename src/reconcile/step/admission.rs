@@ -1,14 +1,16 @@
-//! Whether the pending scheduled run starts now: the scheduling policy, the deadline and the concurrency policy.
+//! Decides whether a CronJob's pending scheduled run starts now, given the policy annotations, the starting deadline
+//! and the concurrency policy. A run that does not start is recorded as blocked or skipped.
 
-use super::{PATIENCE, Reconcile, Task};
-use crate::model::{Cause, EventType, ObjectReference, Policy, Reason, WallTime, job_name};
-use crate::plan::{Agenda, Budget, MissedRuns, RunId};
+use super::{Reconcile, TOLERATED_DELAY, Task};
+use crate::model::{EventType, ObjectReference, Policy, Reason, SkipCause, WallTime, job_name};
+use crate::plan::{Budget, MissedRuns, PendingRuns, RunId};
 use crate::reconcile::ledger::Observation;
 use crate::schedule::{Missed, MissedKind};
 
 impl Reconcile<'_> {
-    pub(super) fn on_due(&mut self, agenda: &Agenda, due: Missed) {
-        match self.admit(agenda, due) {
+    /// Queues the creation of a Job for one of the `due` runs, or ends the reconcile if none may start.
+    pub(super) fn on_due(&mut self, pending_runs: &PendingRuns, due: Missed) {
+        match self.admit(pending_runs, due) {
             Some(at) => {
                 self.todo.push_front(Task::Create(RunId::Scheduled(at)));
                 self.replace_active();
@@ -17,86 +19,92 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Returns the run to start, and records what happens to the others.
-    fn admit(&mut self, agenda: &Agenda, due: Missed) -> Option<WallTime> {
+    /// Returns the scheduled time of the run to start, and records what happens to the other pending runs.
+    fn admit(&mut self, pending_runs: &PendingRuns, due: Missed) -> Option<WallTime> {
         let missed_runs = self.base.policy().missed_runs;
-        if self.base.policy.is_some() && self.skip_on_purpose(agenda) {
+        if self.base.policy.is_some() && self.skip_by_policy(pending_runs) {
             self.end_block();
             return None;
         }
         let Some(newest) = due.newest else {
-            self.report_miss(agenda);
+            self.report_miss(pending_runs);
             self.end_block();
             return None;
         };
         if due.kind == MissedKind::Many && missed_runs == MissedRuns::Latest {
             self.observe(newest, Observation::ManyMissed);
         }
-        let at = agenda.oldest_owed(&mut Budget::full()).unwrap_or(newest);
-        if self.is_recorded(at) || agenda.is_taken(at) {
+        let at = pending_runs.oldest_to_catch_up(&mut Budget::full()).unwrap_or(newest);
+        if self.is_recorded(at) || pending_runs.is_taken(at) {
             return None;
         }
-        self.skip_before(agenda, at);
-        if !self.follows_upstreams(agenda, at) {
+        self.skip_before(pending_runs, at);
+        if !self.follows_upstreams(pending_runs, at) {
             return None;
         }
         let blocker = self.at_capacity();
-        // A blocked run waits anyway, unless it is skipped at once: its blocker may have ended, with the status still queued.
-        if (blocker.is_none() || missed_runs == MissedRuns::Skip) && self.waits_for_backlog(agenda, at) {
+        // A blocked run waits anyway, unless `missed-runs: skip` would skip it at once. In that case the Job that
+        // blocks it may already have ended, with its status write still queued in the Job controller.
+        if (blocker.is_none() || missed_runs == MissedRuns::Skip) && self.waits_for_backlog(pending_runs, at) {
             return None;
         }
         if let Some(cause) = blocker {
             self.observe(at, Observation::Blocked(cause));
             if missed_runs == MissedRuns::Skip {
-                self.close(agenda, at);
+                self.close(pending_runs, at);
             }
             return None;
         }
         let replaces = self.base.spec.policy == Policy::Replace && !self.active.is_empty();
-        let can_wait = |until: &WallTime| agenda.deadline_of(at).is_none_or(|expiry| expiry > *until + PATIENCE);
+        let can_wait =
+            |until: &WallTime| pending_runs.deadline_of(at).is_none_or(|expiry| expiry > *until + TOLERATED_DELAY);
+        // After a failover, do not replace a Job that may have finished during the outage, if the deadline allows a
+        // wait.
         if let Some(until) = self.job_status_stale_until().filter(|until| replaces && can_wait(until)) {
-            self.revisit(Some(until));
+            self.requeue_by(Some(until));
             return None;
         }
         let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest);
         (may_start && self.has_slot(&RunId::Scheduled(at))).then_some(at)
     }
 
-    /// Returns whether the policy skips the newest pending run.
-    fn skip_on_purpose(&mut self, agenda: &Agenda) -> bool {
-        let Some(newest) = agenda.newest().filter(|at| !agenda.is_taken(*at)) else { return false };
-        let Some(reason) = self.policy_reason(agenda, newest) else { return false };
-        match agenda.oldest_owed(&mut Budget::full()).filter(|_| reason != Reason::Failures) {
+    /// Returns whether a policy annotation, such as an exclusion or a pause, skips the newest pending run.
+    fn skip_by_policy(&mut self, pending_runs: &PendingRuns) -> bool {
+        let Some(newest) = pending_runs.newest().filter(|at| !pending_runs.is_taken(*at)) else { return false };
+        let Some(reason) = self.policy_reason(pending_runs, newest) else { return false };
+        match pending_runs.oldest_to_catch_up(&mut Budget::full()).filter(|_| reason != Reason::Failures) {
             // Skips are recorded in order, so this one has to wait for the older runs.
-            Some(owed) => self.skip_before(agenda, owed),
-            None => self.close(agenda, newest),
+            Some(owed) => self.skip_before(pending_runs, owed),
+            None => self.close(pending_runs, newest),
         }
         true
     }
 
     /// Skips the runs up to `at` for good, even if the policy is removed later.
-    pub(super) fn close(&mut self, agenda: &Agenda, at: WallTime) {
-        self.skip_through(agenda, at);
+    pub(super) fn close(&mut self, pending_runs: &PendingRuns, at: WallTime) {
+        self.skip_through(pending_runs, at);
         self.observe(at, Observation::Closed);
     }
 
-    /// Under `missed-runs: all`, each run is recorded before the next starts, so that a crash leaves at most one
-    /// unrecorded. Replace takes effect when a new scheduled time arrives; otherwise the backlog would replace itself.
+    /// Whether the next run may start under `missed-runs: all`. Each run is recorded in the status before the next
+    /// starts, so that a crash leaves at most one unrecorded. Under Replace, a Job that was created since the `newest`
+    /// scheduled time is not replaced; otherwise the missed runs would replace each other.
     fn may_catch_up(&self, newest: WallTime) -> bool {
         let is_recent = self.children.iter().any(|job| self.is_active(&job.uid) && job.creation_time >= Some(newest));
         self.status.last_schedule_time == self.base.status.last_schedule_time
             && !(self.base.spec.policy == Policy::Replace && is_recent)
     }
 
-    pub(super) fn at_capacity(&self) -> Option<Cause> {
+    /// Why the active Jobs block another run (Forbid or `max-active`), if they do.
+    pub(super) fn at_capacity(&self) -> Option<SkipCause> {
         self.plan.blocker(self.active.iter().map(|entry| &*entry.name))
     }
 
-    /// Rule `miss-speaks`: all pending runs are past their deadline. The newest is reported as missed, unless active
-    /// Jobs blocked it.
-    fn report_miss(&mut self, agenda: &Agenda) {
-        let Some(at) = agenda.newest().filter(|at| !agenda.is_taken(*at)) else { return };
-        self.skip_through(agenda, at);
+    /// Handles pending runs that are all past their deadline. The newest is reported as missed, unless active Jobs
+    /// blocked it (rule `miss-speaks`).
+    fn report_miss(&mut self, pending_runs: &PendingRuns) {
+        let Some(at) = pending_runs.newest().filter(|at| !pending_runs.is_taken(*at)) else { return };
+        self.skip_through(pending_runs, at);
         let recorded = self.memory.runs.journal.history().skipped_at(at).map(|runs| runs.cause.clone());
         let blocked = self
             .at_capacity()
@@ -105,7 +113,8 @@ impl Reconcile<'_> {
         self.observe(at, blocked.map_or(Observation::Expired, Observation::Blocked));
     }
 
-    /// No run is pending. A failed creation still counts as a block, because only the next run can show that it is over.
+    /// Clears the recorded reason why runs are blocked, because no run is waiting. A concurrency limit stays while it
+    /// is still reached. A failed creation stays too, because only the next run can show that the problem is over.
     fn end_block(&mut self) {
         let blocked = self.memory.runs.journal.history().blocked.as_ref();
         let remains =
@@ -115,19 +124,20 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Whether the status has this run, by the name of its Job or by its scheduled time.
+    /// Whether the status already records this run, in `active` or in `lastScheduleTime`.
     fn is_recorded(&self, at: WallTime) -> bool {
         let name = job_name(&self.base.key.name, at);
         let is_its_job = |entry: &ObjectReference| *entry.name == *name && *entry.namespace == *self.base.key.namespace;
         self.active.iter().any(is_its_job) || self.status.last_schedule_time >= Some(at)
     }
 
-    /// Under Replace, the Jobs that are active now are fetched and deleted first (rule `snapshot-iteration`).
+    /// Under Replace, queues a GET and a deletion for each Job that is active now, ahead of the other tasks (rule
+    /// `snapshot-iteration`).
     pub(super) fn replace_active(&mut self) {
         if self.base.spec.policy != Policy::Replace || self.active.is_empty() {
             return;
         }
-        if let Some((reason, message)) = self.profile.words.replacing {
+        if let Some((reason, message)) = self.profile.texts.replacing {
             self.emit(EventType::Warning, reason, message.to_owned());
         }
         for entry in self.active.to_vec().into_iter().rev() {

@@ -1,25 +1,26 @@
-//! Replacing active Jobs, creating the Job of a run, and what the server may answer.
+//! The part of a CronJob's reconcile that starts a run: deleting active Jobs under Replace, creating the Job, and
+//! handling the responses, including `AlreadyExists` and results that are unknown.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Reconcile, Task, is_child, job_of};
 use crate::model::{
-    ApiFailure, Cause, EventType, Job, JobResult, KeepOutput, NewJob, ObjectKey, ObjectReference, Policy, Reason,
-    RunResult, WallTime,
+    ApiFailure, EventType, Job, JobResult, KeepOutput, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult,
+    SkipCause, WallTime,
 };
 use crate::plan::{RunId, load_zone};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::{Protection, Response};
+use crate::reconcile::request::{Protection, ReconcileResponse};
 
-/// How often a creation is tried again whose name a Job holds that the cache does not show.
+/// The retry interval for a creation whose name is taken by a Job that is not in the cache.
 const UNSEEN_JOB_RETRY: Duration = Duration::from_secs(10);
 
 impl Reconcile<'_> {
-    /// The active Job that a run replaces was fetched: it is deleted if it is this CronJob's. Anybody may have written the entry, and
-    /// named somebody else's (rule `only-own-deleted`).
-    pub(super) fn on_replaced_job(&mut self, reference: &ObjectReference, response: Response) {
+    /// Handles the GET of an active Job that the run replaces. The Job is deleted only if this CronJob controls it,
+    /// because any client that can write the status could have listed another owner's Job (rule `only-own-deleted`).
+    pub(super) fn on_replaced_job(&mut self, reference: &ObjectReference, response: ReconcileResponse) {
         match job_of(response) {
             Ok(job) if !self.controls(&job) => {
                 self.report_stale_entry(format!("Active job {} is not of this CronJob, and not replaced", job.key));
@@ -27,12 +28,13 @@ impl Reconcile<'_> {
                 self.drop_active(&reference.uid);
             }
             Ok(job) => self.todo.push_front(Task::DeleteReplaced(job)),
-            // Whose it is, and whether it runs, nobody can tell: it is neither deleted nor passed over.
+            // The Job cannot be decoded, so its owner and state are unknown. Neither delete it nor start a run next to
+            // it.
             Err(failure) if failure.is_unreadable() => {
                 self.report_unreadable(failure);
                 self.stop_with_timer();
             }
-            // Rule `delete-notfound-ok`.
+            // A Job that is already gone counts as deleted (rule `delete-notfound-ok`).
             Err(failure) if failure.is_not_found() => {
                 self.memory.writes.on_deleted(&reference.uid);
                 self.observe_entry_gone(reference);
@@ -45,7 +47,7 @@ impl Reconcile<'_> {
         }
     }
 
-    pub(super) fn on_replaced_deleted(&mut self, job: &Job, response: Response) {
+    pub(super) fn on_replaced_deleted(&mut self, job: &Job, response: ReconcileResponse) {
         match self.on_deleted(job, response) {
             Ok(()) => {
                 self.has_replaced = true;
@@ -60,7 +62,8 @@ impl Reconcile<'_> {
 
     pub(super) fn new_job(&self, run: &RunId) -> NewJob {
         let (at, request) = (run.time().unwrap_or(self.now), self.request_of(run));
-        // The annotation shows UTC where no zone is set, whatever zone the schedule runs in.
+        // The annotation with the scheduled time uses UTC if `spec.timeZone` is unset, even if the schedule runs in
+        // another zone.
         let zone = load_zone(self.base.spec.time_zone.as_deref(), self.local).ok().flatten();
         let job = NewJob {
             finalizer: self.protection == Protection::Finalizer,
@@ -80,7 +83,8 @@ impl Reconcile<'_> {
         ObjectKey::new(self.base.key.namespace.clone(), run.job_name(&self.base))
     }
 
-    pub(super) fn on_created(&mut self, run: RunId, response: Response) {
+    /// Handles the response to the create request for `run`.
+    pub(super) fn on_created(&mut self, run: RunId, response: ReconcileResponse) {
         self.report_creation(&response);
         let failure = match (job_of(response), &run) {
             (Ok(job), RunId::Scheduled(at)) => return self.on_new_job(*at, job),
@@ -93,11 +97,13 @@ impl Reconcile<'_> {
                 self.record_requested(&run, &job);
                 return self.memory.writes.on_created(job, self.now);
             }
-            // The run did not fail: the next leader starts it.
+            // The request was not sent, because this replica is not the leader. The run has not failed: the next leader
+            // starts it.
             (Err(failure), _) if failure.is_withheld() => return self.fail(StepError::of(&failure)),
             (Err(failure), _) => failure,
         };
-        // Until a Job of that name is read, it may be the run's own: an earlier creation may have been applied late.
+        // After `AlreadyExists`, the Job may be this run's own until a GET shows otherwise: an earlier create request
+        // may have been applied late.
         let is_unconfirmed = failure.may_have_created() || failure.is_already_exists();
         match run {
             RunId::Scheduled(at) if is_unconfirmed => _ = self.observe(at, Observation::Unconfirmed),
@@ -112,7 +118,7 @@ impl Reconcile<'_> {
             RunId::Manual(id) | RunId::Backfill(id, _) => {
                 let message = format!("Cannot create the Job for request {id}: {}", failure.message);
                 self.emit(EventType::Warning, "FailedCreate", message);
-                // Unless it may have a Job, the scheduled runs go on.
+                // The scheduled runs go on, unless the requested run may have got a Job after all.
                 let error = StepError::of(&failure);
                 if is_unconfirmed { self.fail(error) } else { self.outcome.left_over = Some(error) }
             }
@@ -120,24 +126,26 @@ impl Reconcile<'_> {
     }
 
     fn on_create_failed(&mut self, at: WallTime, failure: &ApiFailure) {
-        let words = &self.profile.words;
+        let texts = &self.profile.texts;
         if failure.namespace_terminating {
-            if let Some(terminating) = words.namespace_terminating {
+            if let Some(terminating) = texts.namespace_terminating {
                 let (reason, message) = terminating(&self.base.key.namespace);
                 self.emit(EventType::Warning, reason, message);
             }
-            self.note(RunResult::Failed);
+            self.count_result(RunResult::Failed);
             self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
             // The CronJob is about to be deleted, and the watch event of a write would trigger another attempt.
             self.writes_history = false;
             let error = StepError { retry: Retry::NextDue, ..StepError::of(failure) };
             return self.fail(error);
         }
-        self.note(RunResult::Failed);
-        let message = (words.failed_create)(&failure.message);
-        // Each run has its reason told once, whatever its repetitions use up of what may be told of the CronJob.
+        self.count_result(RunResult::Failed);
+        let message = (texts.failed_create)(&failure.message);
+        // The first failure of each run is emitted as an event about that run, so that it is not dropped when the
+        // retries have used up the CronJob's event budget.
         let is_first = self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
-        // An unreachable webhook gives 500. Other failures pass, or would make the write of the history fail too.
+        // Store permanent errors, and a repeated 500, which is what an unreachable webhook gives. Other errors are
+        // transient, or would make the write of the run history fail too.
         if !failure.is_retriable() || failure.code == 500 && !is_first {
             self.memory.runs.journal.set_create_error(at, &failure.message);
         }
@@ -152,39 +160,42 @@ impl Reconcile<'_> {
     fn on_new_job(&mut self, at: WallTime, job: Arc<Job>) {
         if self.profile.checks_returned_owner && !self.controls(&job) {
             self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
-            return self.todo.push_front(Task::Disown(job));
+            return self.todo.push_front(Task::DeleteUnowned(job));
         }
         self.outcome.skew_s =
             job.creation_time.map(|created| created.signed_duration_since(self.start_time(at)).num_seconds());
         let key = &self.base.key;
-        let message = (self.profile.words.created)(&key.namespace, &key.name, &job.key.name);
+        let message = (self.profile.texts.created)(&key.namespace, &key.name, &job.key.name);
         self.emit(EventType::Normal, "SuccessfulCreate", message);
-        self.note(if self.has_replaced { RunResult::Replaced } else { RunResult::Created });
+        self.count_result(if self.has_replaced { RunResult::Replaced } else { RunResult::Created });
         self.record(at, job);
     }
 
-    /// A Job without our owner reference would never be seen again; whether or not its deletion succeeded, the run failed.
-    pub(super) fn on_disowned(&mut self) {
-        self.note(RunResult::Failed);
+    /// Fails the run whose Job was created without our owner reference, whether or not that Job could be deleted. The
+    /// controller would never see it again.
+    pub(super) fn on_unowned_deleted(&mut self) {
+        self.count_result(RunResult::Failed);
         self.fail(StepError::new("created job missing owner reference", Retry::Backoff));
     }
 
-    /// The Job that has the run's name already: ours (the run was started before, and its record lost), or foreign.
-    pub(super) fn on_existing(&mut self, at: WallTime, response: Response) {
+    /// Handles the GET after `AlreadyExists`. The Job is either this CronJob's own, from an earlier start of the run
+    /// that was not recorded, or it belongs to another owner.
+    pub(super) fn on_existing(&mut self, at: WallTime, response: ReconcileResponse) {
         let job = match job_of(response) {
             Ok(job) => job,
             Err(failure) if failure.is_unreadable() => {
-                self.rule_out(at);
+                self.mark_looked_up(at);
                 self.report_unreadable(failure);
                 return self.stop_with_timer();
             }
             Err(failure) => {
-                let text = (self.profile.words.existing_not_fetched)(failure.is_not_found(), &failure.message);
+                let text = (self.profile.texts.existing_not_fetched)(failure.is_not_found(), &failure.message);
                 return self.fail(StepError { text: text.into(), ..StepError::of(&failure) });
             }
         };
-        self.rule_out(at);
-        // One that is no child would be in `active` for ever: nobody hears of its end.
+        self.mark_looked_up(at);
+        // Another owner's Job would stay in `status.active` forever, because its watch events do not enqueue this
+        // CronJob.
         if !is_child(&job, &self.base, self.profile) {
             self.report_foreign(at, &job);
             return self.stop_with_timer();
@@ -200,20 +211,22 @@ impl Reconcile<'_> {
         self.record(at, job);
     }
 
-    /// A creation that was not answered, or with 5xx, may have made its Job all the same. No other run starts before that is known,
-    /// lest Forbid overlook it; the Job is taken up if it is ours (rule `own-run-readopted`).
-    pub(super) fn on_lookup(&mut self, at: WallTime, response: Response) {
+    /// Handles the GET for a run that may have a Job, for example because its create request timed out or got a 5xx. No
+    /// other run starts before that is known, or Forbid could overlook the Job. If the Job exists and is ours, it is
+    /// recorded (rule `own-run-readopted`).
+    pub(super) fn on_lookup(&mut self, at: WallTime, response: ReconcileResponse) {
         match job_of(response) {
-            Ok(job) if is_child(&job, &self.base, self.profile) => self.take_up(at, job),
-            Ok(_) => return self.rule_out(at),
-            Err(failure) if failure.is_not_found() => return self.rule_out(at),
+            Ok(job) if is_child(&job, &self.base, self.profile) => self.recover_run(at, job),
+            Ok(_) => return self.mark_looked_up(at),
+            Err(failure) if failure.is_not_found() => return self.mark_looked_up(at),
             Err(failure) if failure.is_unreadable() => {
                 self.report_unreadable(failure);
-                // Without the Job no entry of `active` can hold back what must not run beside it.
+                // The Job cannot be decoded, so it cannot be listed in `status.active`, where Forbid and Replace would
+                // see it.
                 if self.base.spec.policy != Policy::Allow {
                     return self.stop_with_timer();
                 }
-                self.know_run(at);
+                self.mark_started(at);
             }
             Err(failure) => return self.fail(StepError::of(&failure)),
         }
@@ -226,13 +239,13 @@ impl Reconcile<'_> {
         self.observe(at, if settles_all { Observation::Found } else { Observation::LookedUp });
     }
 
-    fn rule_out(&mut self, at: WallTime) {
+    fn mark_looked_up(&mut self, at: WallTime) {
         self.observe(at, Observation::LookedUp);
     }
 
-    /// A run of ours that was started and not recorded, asked for by the name of the run of `at`.
-    fn take_up(&mut self, at: WallTime, job: Arc<Job>) {
-        // Several instants of a minute share a name; the Job says which was its own.
+    /// Records a Job of this CronJob that the status lacks. It was found under the name for the scheduled time `at`.
+    fn recover_run(&mut self, at: WallTime, job: Arc<Job>) {
+        // All scheduled times in one minute share a Job name, so take the exact time from the Job's annotation.
         let at = job.run_of(&self.base.key.name).unwrap_or(at);
         match job.finish {
             None if !self.is_active(&job.uid) => {
@@ -242,18 +255,19 @@ impl Reconcile<'_> {
             // It may be gone before the cache shows it.
             Some(finish) => {
                 if self.status.last_schedule_time < Some(at) {
-                    self.know_run(at);
+                    self.mark_started(at);
                 }
-                self.note_finished(&job, finish);
+                self.on_job_finished(&job, finish);
             }
             None => {}
         }
     }
 
-    /// Rule `foreign-requeues`: said by both controllers, and the timer is kept. Where the cache does not show that Job, it may never show its
-    /// end either, which is to wake us (rule `freed-name-wakes`): then we come back by ourselves.
+    /// Reports that another owner's Job has the name of the run (rule `foreign-requeues`). Normally the deletion of
+    /// that Job enqueues the CronJob (rule `freed-name-wakes`). If the Job is not in the cache, the watch may never
+    /// show its deletion, so the creation is retried periodically.
     fn report_foreign(&mut self, at: WallTime, job: &Job) {
-        let cause = Cause::with_job(Reason::NameTaken, Some(job.key.name.clone()));
+        let cause = SkipCause::with_job(Reason::NameTaken, Some(job.key.name.clone()));
         if self.observe(at, Observation::Blocked(cause)) {
             let owner = job.controller.as_ref().map_or("none", |owner| &*owner.name);
             let name = &job.key.name;
@@ -267,7 +281,7 @@ impl Reconcile<'_> {
         }
     }
 
-    /// The run has its Job: into `active`, with its instant.
+    /// Records the Job of the run scheduled at `at` in the status, and ends the reconcile.
     fn record(&mut self, at: WallTime, job: Arc<Job>) {
         self.add_active(&job, at);
         self.memory.writes.on_created(job, self.now);

@@ -1,4 +1,5 @@
-//! The entries of `status.active`: those that refer to something are taken over, and those whose Job is no child are checked.
+//! Validates the entries of a CronJob's `status.active`. Malformed entries are dropped, and entries that match none of
+//! the CronJob's cached Jobs (its "children") are checked against the cache or the API server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,15 +8,15 @@ use super::active::ActiveList;
 use super::{Reconcile, job_of};
 use crate::model::{ApiFailure, EventType, Job, ObjectKey, ObjectReference, Uid};
 use crate::reconcile::call::StepError;
-use crate::reconcile::request::{Request, Response};
+use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 use crate::schedule::quote;
 
 impl Reconcile<'_> {
-    /// Takes `active` from the copy decided on, but for entries that can refer to nothing (rule `nameless-entry-dropped`): to ask for
-    /// a Job without a name is to ask for all of them.
+    /// Initializes `active` from the status of `base`. Entries without a name or a uid are dropped, because a GET
+    /// without a name would list all Jobs (rule `nameless-entry-dropped`).
     pub(super) fn list_active(&mut self) {
         let mut entries = self.base.status.active.clone();
-        // The status that was to say that they are gone may have been refused.
+        // The status write that removed the entries of deleted Jobs may have failed.
         entries.retain(|entry| !self.memory.writes.has_deleted(&entry.uid));
         self.changed |= entries.len() < self.base.status.active.len();
         if entries.iter().any(|entry| entry.name.is_empty()) {
@@ -25,13 +26,14 @@ impl Reconcile<'_> {
         let (entries, nameless): (Vec<_>, Vec<_>) = entries.into_iter().partition(refers);
         self.active = ActiveList::new(entries);
         for entry in nameless {
-            self.report_stale_entry((self.profile.words.gone_from_active)(&entry));
+            self.report_stale_entry((self.profile.texts.gone_from_active)(&entry));
             self.changed = true;
         }
     }
 
-    /// Puts the Job back into `active` whose run no status tells of yet. Whatever is written next tells of the run, and without its entry it
-    /// would pass for one that has ended, so that whoever leads next starts another beside it.
+    /// Puts the Job of the last run back into `active` if no stored status records that run yet. The next write
+    /// advances `lastScheduleTime`. Without the entry, the run would then look finished, and the next leader could
+    /// start another one next to it.
     pub(super) fn list_unrecorded(&mut self) {
         let Some(at) = self.memory.runs.unpersisted_active() else { return };
         let is_run = |job: &&Arc<Job>| job.finish.is_none() && self.run_of(job) == Some(at);
@@ -41,7 +43,8 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Gives entries that have lost their name that of the child with their uid: it runs, whatever the status calls it.
+    /// Fills in the name of each entry that has none, if a child has its uid. That Job exists, however the status
+    /// refers to it.
     fn name_children(&mut self, entries: &mut [ObjectReference]) {
         let names: BTreeMap<&Uid, &str> = self.children.iter().map(|job| (&job.uid, &*job.key.name)).collect();
         for entry in entries.iter_mut().filter(|entry| entry.name.is_empty()) {
@@ -52,21 +55,21 @@ impl Reconcile<'_> {
         }
     }
 
-    /// An entry of `active` that is no child: on the server, or in the cache, is it still there? Nobody is asked about a Job whose end
-    /// the watch has shown.
-    pub(super) fn check_reference(&mut self, reference: &ObjectReference) -> Option<Request> {
+    /// Checks whether the Job of an entry that matches no child still exists. Returns a GET if the cache cannot decide
+    /// that. No request is needed if the watch has shown that the Job is gone.
+    pub(super) fn check_reference(&mut self, reference: &ObjectReference) -> Option<ReconcileRequest> {
         let key = self.key_of(reference);
-        let asks = self.profile.asks_live_about_active;
-        let cached = if asks { None } else { self.memory.writes.job(self.cache, &key) };
+        let gets_live = self.profile.gets_active_jobs_live;
+        let cached = if gets_live { None } else { self.memory.writes.job(self.cache, &key) };
         if let Some(job) = cached.as_ref().filter(|job| job.uid == reference.uid) {
             self.end_if_disowned(job);
             return None;
         }
-        // Rule `late-cache-asks`: the Job that a late cache shows under the name may be an earlier one. A cache that never tells how new it
-        // is must be believed.
-        let may_ask = asks || self.cache.version().is_some();
-        if may_ask && !self.cache.knows_gone(&key, &reference.uid, &reference.resource_version) {
-            return Some(Request::GetJob { key });
+        // A stale cache may lack the Job, or have an earlier Job with the same name (rule `late-cache-asks`). A cache
+        // that does not report its version has to be trusted.
+        let may_get = gets_live || self.cache.version().is_some();
+        if may_get && !self.cache.knows_gone(&key, &reference.uid, &reference.resource_version) {
+            return Some(ReconcileRequest::GetJob { key });
         }
         match cached.map(|job| job.uid.clone()) {
             None => self.drop_missing(reference),
@@ -83,12 +86,14 @@ impl Reconcile<'_> {
         None
     }
 
-    /// Gone, or its name belongs to another uid by now (rule `same-name-other-uid`): the entry is dropped.
-    pub(super) fn on_referenced_job(&mut self, reference: &ObjectReference, response: Response) {
+    /// Handles the GET of an entry's Job. The entry is dropped if the Job is gone, or if a Job with another uid has its
+    /// name (rule `same-name-other-uid`).
+    pub(super) fn on_referenced_job(&mut self, reference: &ObjectReference, response: ReconcileResponse) {
         let found = match job_of(response) {
             Ok(job) => Some(job),
             Err(failure) if failure.is_not_found() => None,
-            // Rule `unreadable-job-stays`: it is there, and how it fares nobody can tell; the runs of others must not wait for it.
+            // The Job exists but cannot be decoded. Its entry stays, and the reconcile goes on (rule
+            // `unreadable-job-stays`).
             Err(failure) if failure.is_unreadable() => return self.report_unreadable(failure),
             Err(failure) => return self.fail(StepError::of(&failure)),
         };
@@ -102,34 +107,34 @@ impl Reconcile<'_> {
     fn end_if_disowned(&mut self, job: &Job) {
         let is_disowned = job.key.namespace == self.base.key.namespace && !self.controls(job);
         if let Some(finish) = job.finish.filter(|_| is_disowned && self.own_run(job).is_some()) {
-            self.note_finished(job, finish);
+            self.on_job_finished(job, finish);
         }
     }
 
-    /// Returns whether the watch showed the Job finish before it was deleted.
+    /// Records that the Job of an entry is gone. Returns whether the watch showed it finish before it was deleted.
     pub(super) fn observe_entry_gone(&mut self, reference: &ObjectReference) -> bool {
         self.scheduled_time(reference).is_some_and(|at| self.observe_gone(at))
     }
 
-    /// Rule `unreadable-job-stays`: a Job is there, and its message says what is wrong with it.
+    /// Emits the Warning for a Job that exists but cannot be decoded (rule `unreadable-job-stays`).
     pub(super) fn report_unreadable(&mut self, failure: ApiFailure) {
         self.emit(EventType::Warning, "UnreadableObject", failure.message.into());
     }
 
     fn drop_missing(&mut self, reference: &ObjectReference) {
         if !self.observe_entry_gone(reference) {
-            self.report_stale_entry((self.profile.words.gone_from_active)(reference));
+            self.report_stale_entry((self.profile.texts.gone_from_active)(reference));
         }
         self.drop_active(&reference.uid);
     }
 
-    /// An entry of `active` is dropped; `message` says why.
+    /// Emits the event for an entry that is dropped from `status.active`.
     pub(super) fn report_stale_entry(&mut self, message: String) {
-        let (event_type, reason) = self.profile.words.stale_entry;
+        let (event_type, reason) = self.profile.texts.stale_entry;
         self.emit_upkeep(event_type, reason, message);
     }
 
-    /// Where the Job of a reference is. One without a namespace is sought in the CronJob's (rule `get-in-namespace`).
+    /// The key of the Job that an entry refers to. The namespace defaults to the CronJob's (rule `get-in-namespace`).
     pub(super) fn key_of(&self, reference: &ObjectReference) -> ObjectKey {
         let namespace = match &*reference.namespace {
             "" => self.base.key.namespace.clone(),

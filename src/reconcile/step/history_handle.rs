@@ -1,5 +1,6 @@
-//! What the monitor gets of a reconcile: it reads the CronJob and edits the run history. It cannot reach the tasks, the
-//! status or the requests.
+//! [`HistoryHandle`], the restricted view of a reconcile that the monitor (`crate::monitor`) gets. Through it the
+//! monitor reads the CronJob and edits the run history annotation. It cannot reach the tasks, the status or the
+//! requests, so reporting cannot change a run.
 
 use std::sync::Arc;
 
@@ -65,9 +66,9 @@ impl HistoryHandle<'_, '_> {
         if self.0.base.spec.suspend || self.history().paused.is_some() {
             return None;
         }
-        let timetable = self.0.effective_timetable()?;
-        let next = timetable.next_run(&mut self.0.budget)?;
-        Some(timetable.start_time(next))
+        let pending_runs = self.0.effective_pending_runs()?;
+        let next = pending_runs.next_run(&mut self.0.budget)?;
+        Some(pending_runs.start_time(next))
     }
 
     pub(crate) fn has_invalid_annotations(&self) -> bool {
@@ -92,20 +93,21 @@ impl HistoryHandle<'_, '_> {
         self.0.can_store_history()
     }
 
-    /// For changes that can wait for the next write.
+    /// The run history, for changes that can wait for the next write.
     pub(crate) fn edit_lazily(&mut self) -> &mut History {
-        self.0.memory.runs.journal.edit()
+        self.0.memory.runs.journal.edit_lazily()
     }
 
-    /// For changes that need a write.
+    /// The run history, for changes that need a write of their own.
     pub(crate) fn edit_and_flush(&mut self) -> &mut History {
-        self.0.memory.runs.journal.change()
+        self.0.memory.runs.journal.edit_and_flush()
     }
 
-    /// Records a run that a user or another controller has started.
-    pub(crate) fn record_end(&mut self, run: FinishedRun, job: &Job, is_news: bool) {
+    /// Records the end of a run that a user or another controller has started. `is_reportable` is false for a Job that
+    /// ended before the run history began.
+    pub(crate) fn record_end(&mut self, run: FinishedRun, job: &Job, is_reportable: bool) {
         self.0.record_unstored_start(&run, job);
-        self.0.record_end(run, Some(job), is_news);
+        self.0.record_end(run, Some(job), is_reportable);
     }
 
     /// Records runs that another controller has not started. `previous` is the scheduled time before them.

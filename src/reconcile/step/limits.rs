@@ -1,4 +1,5 @@
-//! The policies `max-duration` and `pause-after-failures`.
+//! Enforces two policy annotations of a CronJob: `max-duration`, which deletes Jobs that run too long, and
+//! `pause-after-failures`, which stops starting runs after consecutive failures.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use super::{Reconcile, Task, job_of};
 use crate::model::{Job, JobResult, StoredHistory, Uid, unix_minutes};
 use crate::plan::PREFIX;
 use crate::reconcile::call::StepError;
-use crate::reconcile::request::Response;
+use crate::reconcile::request::ReconcileResponse;
 
 impl Reconcile<'_> {
     /// Plans the deletion of the active Jobs that exceed `max-duration`.
@@ -26,7 +27,7 @@ impl Reconcile<'_> {
             let end = job.creation_time.and_then(|created| created.checked_add_signed(limit + TimeDelta::seconds(1)));
             match end.map(|end| self.job_status_stale_until().map_or(end, |until| until.max(end))) {
                 Some(end) if end <= self.now => self.todo.push_front(Task::CheckOverdue(job)),
-                end => self.revisit(end),
+                end => self.requeue_by(end),
             }
         }
     }
@@ -44,8 +45,8 @@ impl Reconcile<'_> {
         job.deleting && has_outcome()
     }
 
-    /// The Job was read from the API server, because it may have finished since the cache showed it.
-    pub(super) fn on_overdue_checked(&mut self, uid: &Uid, response: Response) {
+    /// Handles the GET that precedes the deletion of an overdue Job, which may have finished since the cache showed it.
+    pub(super) fn on_overdue_checked(&mut self, uid: &Uid, response: ReconcileResponse) {
         match job_of(response) {
             Ok(job) if job.uid == *uid && job.finish.is_none() && self.controls(&job) && !self.is_stopping(&job) => {
                 self.todo.push_front(Task::DeleteOverdue(job));
@@ -55,7 +56,7 @@ impl Reconcile<'_> {
         }
     }
 
-    pub(super) fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: Response) {
+    pub(super) fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
         if let Err(failure) = self.report_deletion(job, response) {
             self.outcome.left_over = Some(StepError::of(&failure));
             return;
@@ -64,7 +65,8 @@ impl Reconcile<'_> {
         self.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
     }
 
-    /// This actor has found no history, and has rebuilt what the Jobs show. Warns if that may have ended a pause.
+    /// Warns if the loss of the run history may have ended a pause. It is called when the actor has found no stored
+    /// history and has rebuilt what it can from the Jobs.
     pub(super) fn report_lost_pause(&mut self) {
         let status = &self.base.status;
         let may_have_failed = match self.base.history {
@@ -77,7 +79,7 @@ impl Reconcile<'_> {
             return;
         }
         self.update_pause();
-        if self.memory.runs.journal.change().paused.is_none() {
+        if self.memory.runs.journal.edit_and_flush().paused.is_none() {
             let message = format!(
                 "The run history is missing, copied or unreadable. If {PREFIX}pause-after-failures had paused this \
                  CronJob, that pause has ended. Set spec.suspend to stop its runs"
@@ -93,7 +95,7 @@ impl Reconcile<'_> {
             return;
         }
         if policy.resume.is_some() && policy.resume != journal.history().resume {
-            let history = journal.change();
+            let history = journal.edit_and_flush();
             (history.resume, history.paused, history.consecutive_failures) = (policy.resume, None, 0);
         }
         let history = journal.history();
@@ -101,7 +103,7 @@ impl Reconcile<'_> {
             history.paused.or((history.consecutive_failures >= limit).then(|| self.now.trunc_subsecs(0)))
         });
         if paused != history.paused {
-            journal.change().paused = paused;
+            journal.edit_and_flush().paused = paused;
         }
     }
 }

@@ -1,25 +1,27 @@
-//! The reconcile of a CronJob that another controller runs, and the gate for its writes.
+//! The reconcile of an observed CronJob: one that another controller runs, and whose run history this one records.
 //!
-//! Any write of ours wakes that controller and makes its next status write conflict. If it has just created a Job, it
-//! never records that Job. If its Job is rejected, it tries again and doubles its backoff. So the history waits while that
-//! controller has something to write (rule `observer-waits`), and a Job that is lost all the same is recorded for it
-//! (rule `lost-job-recorded`).
+//! Each write to the CronJob enqueues it in the other controller, and makes that controller's next status write
+//! conflict. If it has just created a Job, it then never records that Job. If its Job was rejected, it retries and
+//! doubles its backoff. So a gate delays the write of the run history while the other controller has something to write
+//! (rule `observer-waits`). If a Job goes unrecorded all the same, this controller adds it to the status (rule
+//! `lost-job-recorded`).
 
 use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::rehearsal::{UpstreamWrite, upstream_write};
+use super::dry_run::{UpstreamWrite, upstream_write};
 use super::{ActiveList, Reconcile, Settings, Task, cronjob_of, is_child};
 use crate::model::{EventType, Job, WallTime};
-use crate::reconcile::request::{Request, Response, Validity};
+use crate::reconcile::request::{CronJobValidity, ReconcileRequest, ReconcileResponse};
 use crate::reconcile::unrecorded::{record_run, scheduled_run};
 
-/// How far the gate looks ahead. A write that takes longer is given up.
+/// How far ahead the gate predicts the other controller's writes. A write of ours that takes longer is cancelled.
 pub(super) const HORIZON: TimeDelta = TimeDelta::seconds(10);
-/// Upkeep that takes longer may never come, as when a policy rejects it. A conflict only makes the controller repeat it.
+/// The longest wait for the other controller to update the status or delete an old Job. That may never happen, as when
+/// an admission policy rejects it, and a conflict only makes the controller repeat it.
 const UPKEEP_WITHIN: TimeDelta = TimeDelta::minutes(1);
-/// For a gate that opens without a watch event, such as at a starting deadline.
+/// When to check a closed gate again. It can open without a watch event, such as at a starting deadline.
 const TRY_AGAIN_AFTER: TimeDelta = TimeDelta::minutes(1);
 /// How long the other controller gets to record its Job. `creationTimestamp` is rounded down, so two to three seconds.
 const RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(3);
@@ -27,22 +29,23 @@ const RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(3);
 /// What the gate of one CronJob keeps between reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::reconcile) struct GateState {
-    /// Since when a write has waited for upkeep alone.
+    /// Since when a write has waited only for the other controller's upkeep (a status update or a deletion).
     upkeep_since: Option<WallTime>,
-    /// When the history was last sent.
+    /// When the run history was last sent.
     sent_at: Option<WallTime>,
 }
 
 impl Reconcile<'_> {
-    /// There is nothing to decide.
+    /// Prepares the reconcile of an observed CronJob. It starts no run, and only lets the monitor update the run
+    /// history.
     pub(super) fn observe_only(&mut self) {
         self.report_problems();
         self.memory.runs.forget_open();
-        self.validity = Validity::Valid;
+        self.validity = CronJobValidity::Valid;
         self.active = ActiveList::new(self.base.status.active.clone());
         let journal = &mut self.memory.runs.journal;
         if journal.history().observed.is_none_or(|since| since > self.now) {
-            let history = journal.change();
+            let history = journal.edit_and_flush();
             (history.observed, history.paused) = (Some(self.now.trunc_subsecs(0)), None);
         }
         self.todo = [Task::Assess, Task::WriteHistory].into();
@@ -51,7 +54,8 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Whether the history may be written now. The write carries the version of the CronJob that is judged here.
+    /// Whether the run history may be written now. The write is conditional on the version of the CronJob that is
+    /// checked here.
     pub(super) fn pass_write_gate(&mut self) -> bool {
         let (settings, now) = (Settings { flavor: self.profile.flavor, local_zone: self.local }, self.time);
         let expected = upstream_write(settings, &self.base.cronjob, self.cache, now, now + HORIZON);
@@ -69,7 +73,7 @@ impl Reconcile<'_> {
         if closed_until.is_none() {
             gate.sent_at = Some(now);
         }
-        self.revisit(closed_until);
+        self.requeue_by(closed_until);
         closed_until.is_none()
     }
 
@@ -86,19 +90,20 @@ impl Reconcile<'_> {
             if self.now >= created + RECORDED_WITHIN {
                 return Some(job);
             }
-            self.revisit(Some(created + RECORDED_WITHIN));
+            self.requeue_by(Some(created + RECORDED_WITHIN));
         }
         None
     }
 
-    /// It does not wait at the gate, because without it the next run may overlap `job`.
-    pub(super) fn record_lost(&self, job: &Job) -> Option<Request> {
+    /// The status patch that records `job`. It does not wait at the gate, because without it the next run may overlap
+    /// `job`.
+    pub(super) fn record_lost(&self, job: &Job) -> Option<ReconcileRequest> {
         let mut status = self.base.status.clone();
         record_run(&mut status, self.profile.flavor, job, scheduled_run(&self.base, job)?);
-        Some(Request::PatchStatus { base: self.base.cronjob.clone(), status, history: None })
+        Some(ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history: None })
     }
 
-    pub(super) fn on_lost_recorded(&mut self, job: &Job, response: Response) {
+    pub(super) fn on_lost_recorded(&mut self, job: &Job, response: ReconcileResponse) {
         let lost =
             format!("Job {}, which its controller did not record after a write of the run history", job.key.name);
         match cronjob_of(response) {
@@ -112,7 +117,7 @@ impl Reconcile<'_> {
                 self.memory.gate = None;
                 self.warn("FailedRecordJob", format!("Cannot add to the status: {lost}: {}", failure.brief()), None);
             }
-            Err(_) => self.revisit(Some(self.time + RECORDED_WITHIN)),
+            Err(_) => self.requeue_by(Some(self.time + RECORDED_WITHIN)),
         }
     }
 }

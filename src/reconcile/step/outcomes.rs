@@ -1,4 +1,5 @@
-//! Feeds the run ledger with the ends of Jobs, and reports its transitions.
+//! Records what happened to the runs of a CronJob. The reconcile passes its observations, such as the end of a Job, to
+//! the run ledger (`ledger.rs`), and turns the resulting transitions into events, metrics and notices for the monitor.
 
 use std::sync::Arc;
 
@@ -34,9 +35,9 @@ impl Reconcile<'_> {
                 self.emit_for_run(EventType::Warning, "TooManyMissedTimes", message.to_owned(), at);
             }
             Transition::Blocked(Reason::Forbid) => {
-                let (event_type, reason, message) = self.profile.words.forbidden;
+                let (event_type, reason, message) = self.profile.texts.forbidden;
                 self.emit_for_run(event_type, reason, message.to_owned(), at);
-                self.note(RunResult::SkippedForbid);
+                self.count_result(RunResult::SkippedForbid);
             }
             Transition::Blocked(Reason::MaxActive) => {
                 let message =
@@ -44,13 +45,13 @@ impl Reconcile<'_> {
                 self.emit_for_run(EventType::Normal, "MaxActiveReached", message, at);
             }
             Transition::Blocked(Reason::Pool | Reason::Dependency) => self.report_wait(at),
-            // The caller has the response that the event quotes.
+            // The caller emits the event, if there is one, because it has the API response to quote.
             Transition::Blocked(_) => {}
             Transition::Expired => {
                 let message = format!("Missed scheduled time to start a job: {}", at.format(MISS_TIME));
                 self.emit_for_run(EventType::Warning, "MissSchedule", message, at);
                 if self.outcome.missed.is_some() {
-                    self.note(RunResult::MissedDeadline);
+                    self.count_result(RunResult::MissedDeadline);
                 }
             }
             Transition::Final(record) => {
@@ -63,7 +64,8 @@ impl Reconcile<'_> {
         true
     }
 
-    /// Returns whether an earlier leader has counted the runs. That includes runs before one that it started.
+    /// Emits the event for skipped runs, or counts them as missed. Returns whether an earlier leader has already
+    /// counted them, which includes all runs before one that it started.
     fn report_skipped(&mut self, runs: &SkippedRuns, previous: Option<WallTime>) -> bool {
         let counted_before = self.memory.runs.was_counted_before(runs.last)
             || self.role() == Role::Runs && Some(runs.last) < self.status.last_schedule_time;
@@ -78,7 +80,7 @@ impl Reconcile<'_> {
             }
             (Reason::ScheduleChanged, _) => "the schedule was edited and no longer includes that time".to_owned(),
             _ => {
-                if !counted_before && !runs.cause.reason.is_wanted() {
+                if !counted_before && !runs.cause.reason.by_user() {
                     self.count_missed(runs.count);
                 }
                 return counted_before;
@@ -89,7 +91,7 @@ impl Reconcile<'_> {
             1 => format!("Skipped the run scheduled at {first}: {why}"),
             _ => format!("Skipped the runs scheduled from {first} to {last}: {why}"),
         };
-        // The event is named after the minute, which a short `@every` repeats.
+        // The event's name contains only the minute, which several runs of a short `@every` share.
         if self.role() == Role::Runs && previous.map(unix_minutes) != Some(unix_minutes(runs.last)) {
             self.warn("RunSkipped", message, Some(runs.last));
         }
@@ -117,25 +119,25 @@ impl Reconcile<'_> {
         let is_listed = self.is_active(&job.uid) || runs.active().any(|active| active == at);
         let is_known = || !history.lacks(&run) || Some(at) <= history.trimmed_through;
         if is_listed || !is_known() && self.own_run(job).is_some() {
-            let is_news = is_listed || Some(at) > self.base.status.last_schedule_time || runs.journal.is_stored();
-            self.record_end(run, Some(job), is_news);
+            let is_reportable = is_listed || Some(at) > self.base.status.last_schedule_time || runs.journal.is_stored();
+            self.record_end(run, Some(job), is_reportable);
         } else if history.lacks_cause(&run) {
             self.notices.push(Notice::LacksCause { run, job: Arc::new(job.clone()) });
         }
     }
 
-    /// `is_news` is false for a Job that ended before the history began.
-    pub(super) fn record_end(&mut self, run: FinishedRun, job: Option<&Job>, is_news: bool) {
+    /// Adds a finished run to the run history. `is_reportable` is false for a Job that ended before the history began.
+    pub(super) fn record_end(&mut self, run: FinishedRun, job: Option<&Job>, is_reportable: bool) {
         if let Some(job) = job
             && self.history().lacks(&run)
         {
             self.notices.push(Notice::Recorded { run: run.clone(), job: Arc::new(job.clone()) });
         }
-        self.observe(run.at, Observation::Ended { run, is_news });
+        self.observe(run.at, Observation::Ended { run, is_reportable });
     }
 
-    /// Rule `read-job-counts`: the watch may never show the end that a response has shown. This reconcile goes on as
-    /// upstream would, and the next one writes `lastSuccessfulTime`.
+    /// Records the end of a Job that came in a response, because the watch may never show it (rule `read-job-counts`).
+    /// This reconcile goes on as upstream would, and the next one writes `lastSuccessfulTime`.
     pub(super) fn on_job_read(&mut self, job: &Job) {
         if job.finish.is_none() || self.role() != Role::Runs || !is_child(job, &self.base, self.profile) {
             return;
@@ -143,7 +145,7 @@ impl Reconcile<'_> {
         self.observe_end(job);
         if job.succeeded && job.completion_time > self.status.last_successful_time {
             self.memory.writes.on_unwritten_success(job.completion_time);
-            self.revisit(Some(self.now));
+            self.requeue_by(Some(self.now));
         }
     }
 
@@ -160,7 +162,8 @@ impl Reconcile<'_> {
         self.end_run(&run, at, Some(job), Some(result));
     }
 
-    /// Records the outcome of a run: that of its `job` if it has finished. `deleted_as`: this reconcile has deleted it.
+    /// Records the outcome of a run. If `job` has finished, that is its outcome. Otherwise it is `deleted_as` if this
+    /// reconcile has deleted the Job, and else unknown.
     pub(super) fn end_run(&mut self, id: &RunId, at: WallTime, job: Option<&Job>, deleted_as: Option<JobResult>) {
         let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
         let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
@@ -169,12 +172,12 @@ impl Reconcile<'_> {
         self.record_end(FinishedRun { request: id.request().cloned(), job: name, ..run }, job, true);
     }
 
-    /// Records that the Job of a run is gone. If the watch showed it finish, that counts (rule `deleted-job-counts`).
-    /// Returns whether it did.
+    /// Records that the Job of a run is gone. If the watch showed it finish, that is the run's outcome (rule
+    /// `deleted-job-counts`). Returns whether the watch did.
     pub(super) fn observe_gone(&mut self, at: WallTime) -> bool {
         let last = self.cache.last_state(&self.job_key(&RunId::Scheduled(at))).filter(|job| self.controls(job));
         if let Some((job, finish)) = last.as_ref().and_then(|job| Some((job, job.finish?))) {
-            self.note_finished(job, finish);
+            self.on_job_finished(job, finish);
             return true;
         }
         self.end_run(&RunId::Scheduled(at), at, last.as_deref(), None);

@@ -1,4 +1,5 @@
-//! The last requests of a reconcile: the status, and the run history (rule `run-history`).
+//! The last requests of a CronJob's reconcile, which write the status and the run history annotation (rule
+//! `run-history`). Where the API allows it, one status patch carries both.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,21 +8,23 @@ use super::{Reconcile, Task, cronjob_of};
 use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
-use crate::reconcile::request::{Request, Response};
+use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
 impl Reconcile<'_> {
+    /// Queues the status write, or only the write of the run history if the status is unchanged.
     pub(super) fn plan_writes(&mut self) {
         self.settle_queue();
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
         (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
-        // The commands know of a pause only from the stored history.
+        // The CLI knows of a pause only from the stored history.
         let is_pause_stored = self.memory.runs.journal.history().paused == self.base.history.get().paused;
         if !self.requests_are_stored() || !is_pause_stored {
-            self.memory.runs.journal.change();
+            self.memory.runs.journal.edit_and_flush();
         }
         let runs = &self.memory.runs;
         if runs.unpersisted_active().is_some_and(|at| runs.needs_lookup(at)) {
-            // The reconcile failed before the lookup. Without an entry in `active`, the run would pass for finished.
+            // The reconcile failed before it looked up the run's Job. Advancing `lastScheduleTime` without an entry in
+            // `status.active` would make the run look finished.
             self.status.last_schedule_time = self.base.status.last_schedule_time;
         }
         let task = match self.changed {
@@ -32,26 +35,28 @@ impl Reconcile<'_> {
         self.todo.push_back(task);
     }
 
+    /// Copies the cutoff from the last edit of the schedule into the run history.
     pub(super) fn store_cutoff(&mut self) {
         let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
         let is_valid =
-            || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_timetable().is_some());
+            || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_pending_runs().is_some());
         if self.role() == Role::Observes || is_valid() {
             self.memory.runs.journal.set_cutoff(cutoff);
         }
-        // This actor knows of the edits, so its copy of the history must not suggest one that is not stored.
+        // This actor has seen every edit. An outdated fingerprint would make a reader of the history assume an edit
+        // whose cutoff was not stored.
         let schedule = self.history().observed_schedule.map(|_| fingerprint(&self.base));
         if schedule != self.history().observed_schedule {
-            self.memory.runs.journal.change().observed_schedule = schedule;
+            self.memory.runs.journal.edit_and_flush().observed_schedule = schedule;
         }
     }
 
-    pub(super) fn write_status(&self, history: Option<Arc<History>>) -> Request {
+    pub(super) fn write_status(&self, history: Option<Arc<History>>) -> ReconcileRequest {
         let status = CronJobStatus { active: self.active.to_vec(), ..self.status };
-        Request::PatchStatus { base: self.base.cronjob.clone(), status, history }
+        ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history }
     }
 
-    pub(super) fn on_status_written(&mut self, with_history: bool, response: Response) {
+    pub(super) fn on_status_written(&mut self, with_history: bool, response: ReconcileResponse) {
         match cronjob_of(response) {
             Ok(cronjob) => {
                 self.on_patched(cronjob, with_history);
@@ -73,8 +78,8 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Writes what no status write has carried.
-    pub(super) fn write_history(&mut self) -> Option<Request> {
+    /// Returns a patch for changes of the run history that no status write has carried.
+    pub(super) fn write_history(&mut self) -> Option<ReconcileRequest> {
         self.memory.runs.journal.trim(History::KEPT);
         if !self.memory.runs.journal.needs_write() {
             return None;
@@ -83,14 +88,15 @@ impl Reconcile<'_> {
         if self.role() == Role::Observes && !self.pass_write_gate() {
             return None;
         }
-        Some(Request::PatchHistory { history, base: self.base.cronjob.clone() })
+        Some(ReconcileRequest::PatchHistory { history, base: self.base.cronjob.clone() })
     }
 
-    pub(super) fn on_history_written(&mut self, response: Response) {
+    pub(super) fn on_history_written(&mut self, response: ReconcileResponse) {
         match cronjob_of(response) {
             Ok(cronjob) => self.on_patched(cronjob, true),
             Err(failure) if failure.is_permanent() => self.on_history_rejected(&failure.message),
-            // After a conflict the history waits for the watch. A GET could delay the next run.
+            // After a conflict, the retry waits for the watch to deliver the newer version. A GET could delay the next
+            // run.
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 self.memory.runs.journal.on_write_failed(false, self.time);
@@ -98,7 +104,7 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Brings a history within its size limit.
+    /// Returns a function that shrinks a run history to its size limit.
     fn fitter(&self) -> impl Fn(&mut History) + use<> {
         let (size, base) = (self.history_size, self.base.clone());
         move |history| {
@@ -113,9 +119,9 @@ impl Reconcile<'_> {
             return None;
         }
         let next = self
-            .effective_timetable()
+            .effective_pending_runs()
             .filter(|_| !self.base.spec.suspend)
-            .and_then(|timetable| timetable.next_run(&mut self.budget));
+            .and_then(|pending_runs| pending_runs.next_run(&mut self.budget));
         let observed_schedule = (self.role() == Role::Observes).then(|| fingerprint(&self.base));
         let (marked, fit) = (self.is_beside_built_in(), self.fitter());
         self.memory.runs.journal.snapshot(next, marked, observed_schedule, fit)

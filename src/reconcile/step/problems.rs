@@ -1,4 +1,5 @@
-//! The problems in the configuration of a CronJob that users have to fix.
+//! Emits Warning events for the problems in a CronJob's configuration that a user has to fix, such as invalid
+//! annotations.
 
 use std::hash::BuildHasher;
 
@@ -7,24 +8,25 @@ use rustc_hash::FxBuildHasher;
 
 use super::Reconcile;
 use crate::model::{Adoption, Role};
-use crate::plan::{PREFIX, Problem, ProblemKind};
+use crate::plan::{PREFIX, PolicyProblem, ProblemKind};
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
-use crate::reconcile::request::Validity;
+use crate::reconcile::request::CronJobValidity;
 
 /// Events expire after an hour, so a problem that lasts is reported again.
 const REPEAT: TimeDelta = TimeDelta::minutes(50);
 const MOST_WARNINGS: usize = 5;
 
 impl Reconcile<'_> {
-    /// Leaves the CronJob to the built-in controller. What this actor knows of its runs would become outdated.
-    pub(super) fn let_go(&mut self) {
+    /// Leaves the CronJob to the built-in controller, and forgets its runs, whose state would become outdated.
+    pub(super) fn ignore_cronjob(&mut self) {
         self.report_problems();
         (self.memory.runs, self.memory.schedule) = (RunLedger::default(), ScheduleState::default());
-        self.validity = Validity::Valid;
+        self.validity = CronJobValidity::Valid;
         self.todo.clear();
     }
 
+    /// Emits the Warnings if the problems have changed, or if they were last emitted in an earlier [`REPEAT`] period.
     pub(super) fn report_problems(&mut self) {
         let mut problems = self.problems();
         let unknown = std::mem::take(&mut self.unknown_receivers);
@@ -35,7 +37,7 @@ impl Reconcile<'_> {
             self.memory.reported_problems = 0;
             return;
         }
-        self.revisit(self.now.checked_add_signed(REPEAT));
+        self.requeue_by(self.now.checked_add_signed(REPEAT));
         let age = self.now.signed_duration_since(self.base.creation_time.unwrap_or_default());
         let mark = (FxBuildHasher.hash_one((&problems, age.num_seconds() / REPEAT.num_seconds())) as u16).max(1);
         if std::mem::replace(&mut self.memory.reported_problems, mark) != mark {
@@ -43,7 +45,7 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Event reasons and messages.
+    /// The reason and message of the event for each problem.
     fn problems(&self) -> Vec<(&'static str, String)> {
         if self.role() != Role::Runs {
             let ignores = self.base.policy().is_set && self.base.adoption == Adoption::LabelOnly;
@@ -55,7 +57,7 @@ impl Reconcile<'_> {
                 .policy()
                 .warnings
                 .iter()
-                .filter(|it| self.role() == Role::Observes && it.is_about_notifications());
+                .filter(|problem| self.role() == Role::Observes && problem.is_about_notifications());
             return half.into_iter().chain(warnings.take(MOST_WARNINGS).map(warning)).collect();
         }
         let (policy, history) = (self.base.policy(), self.memory.runs.journal.history());
@@ -63,7 +65,7 @@ impl Reconcile<'_> {
             .plan
             .errors()
             .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
-        let warnings = self.plan.warnings().take(MOST_WARNINGS).map(|it| warning(&it));
+        let warnings = self.plan.warnings().take(MOST_WARNINGS).map(|problem| warning(&problem));
         let mut problems: Vec<_> = errors.chain(warnings).chain(self.limit_conflict()).collect();
         if history.paused.is_some() {
             let message = format!(
@@ -90,7 +92,7 @@ impl Reconcile<'_> {
     }
 }
 
-fn warning(problem: &Problem) -> (&'static str, String) {
+fn warning(problem: &PolicyProblem) -> (&'static str, String) {
     let reason = match problem.kind {
         ProblemKind::Doubtful => "AmbiguousAnnotation",
         ProblemKind::IncompleteCalendar(_) | ProblemKind::WorkingDay(_) => "IncompleteCalendar",

@@ -1,4 +1,5 @@
-//! Makes sure that a reconcile starts from a CronJob that is new enough: after a failover, and after a conflict.
+//! Makes sure that a reconcile starts from a copy of the CronJob that is new enough, after a leader failover and after
+//! a 409 Conflict.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -7,10 +8,10 @@ use chrono::TimeDelta;
 
 use super::{Reconcile, cronjob_of};
 use crate::model::{Policy, Reason, Role, WallTime, unix_minutes};
-use crate::plan::{Agenda, Budget, CronJobObject, stable_hash};
+use crate::plan::{Budget, CronJobObject, PendingRuns, stable_hash};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::{Failover, Request, Response};
+use crate::reconcile::request::{Failover, ReconcileRequest, ReconcileResponse};
 use crate::reconcile::writes::BELIEVED_FOR;
 
 /// Number of recent scheduled times whose Jobs a new leader looks up.
@@ -20,19 +21,20 @@ const RECENT_LOOKUPS: usize = 3;
 const RECOVERED_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
 impl Reconcile<'_> {
-    /// The previous leader may have started and recorded a run that the cache still shows as pending. This is checked
-    /// once for each CronJob, as soon as it has such a run.
-    pub(super) fn recover(&mut self, failover: &Failover) -> Option<Request> {
+    /// Returns a GET of the CronJob if the previous leader may have started and recorded a run that the cache still
+    /// shows as pending. This is checked once for each CronJob, as soon as it has such a run.
+    pub(super) fn recover(&mut self, failover: &Failover) -> Option<ReconcileRequest> {
         // If its clock was ahead, the previous leader may also have started runs that are due after the failover.
         let latest = failover.at.checked_add_signed(BELIEVED_FOR).unwrap_or(failover.at);
         self.first_unrecorded(self.now.clamp(failover.at, latest))?;
         if !failover.cache_is_current {
-            return Some(Request::GetCronJob { key: self.base.key.clone() });
+            return Some(ReconcileRequest::GetCronJob { key: self.base.key.clone() });
         }
         self.on_recovered(failover);
         None
     }
 
+    /// Records which missed runs the previous leader has already counted, and which runs need a lookup of their Job.
     pub(super) fn on_recovered(&mut self, failover: &Failover) {
         self.memory.recovered = true;
         let deadline = self.base.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
@@ -57,21 +59,24 @@ impl Reconcile<'_> {
         {
             return Vec::new();
         }
-        let newest = |until| self.timetable_until(until)?.newest();
+        let newest = |until| self.pending_runs_until(until)?.newest();
         let minute_before = |at: &WallTime| WallTime::from_timestamp(unix_minutes(*at).saturating_mul(60) - 1, 0);
         let recent = std::iter::successors(newest(until), |at| newest(minute_before(at)?)).take(RECENT_LOOKUPS);
         recent
             .chain(first)
-            .chain(self.timetable_until(until).and_then(|timetable| timetable.oldest_owed(&mut Budget::full())))
+            .chain(
+                self.pending_runs_until(until)
+                    .and_then(|pending_runs| pending_runs.oldest_to_catch_up(&mut Budget::full())),
+            )
             .collect()
     }
 
     fn first_unrecorded(&self, until: WallTime) -> Option<WallTime> {
-        self.timetable_until(until)?.first_unrecorded().filter(|at| *at <= until)
+        self.pending_runs_until(until)?.first_unrecorded().filter(|at| *at <= until)
     }
 
-    fn timetable_until(&self, until: WallTime) -> Option<Agenda> {
-        Some(self.valid_timetable().filter(|_| !self.base.spec.suspend)?.until(until))
+    fn pending_runs_until(&self, until: WallTime) -> Option<PendingRuns> {
+        Some(self.valid_pending_runs().filter(|_| !self.base.spec.suspend)?.until(until))
     }
 
     /// Rule `outage-spares-jobs`: until this time, no Job is deleted for being unfinished.
@@ -79,18 +84,20 @@ impl Reconcile<'_> {
         self.failover?.job_status_stale_until().filter(|until| *until > self.now)
     }
 
-    /// After a conflict, the same cached version would repeat all its requests and conflict again.
-    pub(super) fn refresh(&mut self) -> Option<Request> {
+    /// Returns a GET of the CronJob if the cache still has the version that caused a conflict. Reconciling that version
+    /// would repeat all requests and conflict again.
+    pub(super) fn refresh(&mut self) -> Option<ReconcileRequest> {
         self.memory.conflicted = self.memory.conflicted.filter(|version| Some(*version) == self.cached_version());
-        self.memory.conflicted.is_some().then(|| Request::GetCronJob { key: self.base.key.clone() })
+        self.memory.conflicted.is_some().then(|| ReconcileRequest::GetCronJob { key: self.base.key.clone() })
     }
 
+    /// A hash of the cached CronJob's `resourceVersion`.
     pub(super) fn cached_version(&self) -> Option<NonZeroU32> {
         NonZeroU32::new(stable_hash([&*self.cached.resource_version]))
     }
 
     /// Continues with the CronJob from the API server. Returns false if that is not possible and the reconcile ends.
-    pub(super) fn on_refreshed(&mut self, response: Response) -> bool {
+    pub(super) fn on_refreshed(&mut self, response: ReconcileResponse) -> bool {
         match cronjob_of(response) {
             Ok(live) if live.uid == self.base.uid => {
                 self.memory.conflicted = None;
@@ -114,7 +121,7 @@ impl Reconcile<'_> {
         self.load_base();
     }
 
-    /// Takes in the status times, the stored history and the schedule of `base`.
+    /// Loads the status times, the stored run history and the schedule of `base`.
     pub(super) fn load_base(&mut self) {
         let base = self.base.clone();
         if self.memory.runs.journal.is_contested(&base.history, self.now) {

@@ -1,18 +1,20 @@
-//! Manual runs and backfills.
+//! Starts the runs that a user has requested with a `run.ID` annotation on the CronJob: manual runs, and backfills of a
+//! range of scheduled times. "Request" in this file means such an annotation, not an API request.
 //!
-//! The history stores how far each request has come. Until it does, the Job's name keeps a run from starting twice, and
-//! the Job is kept from deletion. So one requested run starts at a time, and only after the previous one is stored.
+//! The run history annotation stores the progress of each request. Until that is written, only the Job's name keeps a
+//! run from starting twice, so the Job is protected from deletion. Therefore one requested run starts at a time, and
+//! only after the previous one is stored.
 
 use std::sync::Arc;
 
 use chrono::SubsecRound;
 
 use super::{Reconcile, Task, cronjob_of, job_of};
-use crate::model::{FinishedRun, Job, Policy, Progress, StoredHistory, WallTime};
+use crate::model::{FinishedRun, Job, Policy, RunRequestProgress, StoredHistory, WallTime};
 use crate::plan::{Budget, PREFIX, Rejection, RunId, RunRequest};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::Response;
+use crate::reconcile::request::ReconcileResponse;
 
 /// The runs of one backfill that may be active at once.
 const MOST_ACTIVE: usize = 10;
@@ -23,7 +25,7 @@ impl Reconcile<'_> {
         for (run, _) in self.open_requested() {
             let job = self.child_of(&run).filter(|job| job.finish.is_none() && !job.deleting);
             if let Some(job) = job.filter(|job| !self.is_active(&job.uid)) {
-                self.list(&job);
+                self.push_active(&job);
             }
         }
         self.requested = self.next_requested().into();
@@ -36,7 +38,7 @@ impl Reconcile<'_> {
         }
     }
 
-    pub(super) fn on_requested_lookup(&mut self, run: &RunId, response: Response) {
+    pub(super) fn on_requested_lookup(&mut self, run: &RunId, response: ReconcileResponse) {
         match job_of(response) {
             Ok(job) if self.controls(&job) => {
                 self.record_requested(run, &job);
@@ -50,21 +52,22 @@ impl Reconcile<'_> {
         }
     }
 
-    /// The requested run has its Job.
+    /// Records that the requested run has a Job.
     pub(super) fn record_requested(&mut self, run: &RunId, job: &Job) {
         let Some(request) = self.request_of(run).cloned() else { return };
         let at = run.time().or(job.creation_time).unwrap_or(self.now.trunc_subsecs(0));
-        let backfill = request.range.zip(self.plan.timetable().ok());
-        let is_last =
-            backfill.is_none_or(|(range, it)| it.next_backfill(range, Some(at), &mut self.budget) == Ok(None));
+        let backfill = request.range.zip(self.plan.pending_runs().ok());
+        let is_last = backfill.is_none_or(|(range, pending_runs)| {
+            pending_runs.next_backfill(range, Some(at), &mut self.budget) == Ok(None)
+        });
         self.observe(at, Observation::RequestStarted { request, is_last });
         if job.finish.is_none() && !self.is_active(&job.uid) {
-            self.list(job);
+            self.push_active(job);
         }
     }
 
-    /// If the CronJob was released before the history had the start of `run`, this records it. Otherwise the Job would
-    /// keep its finalizer, and the next adoption would take the request up again.
+    /// Records the start of a requested run if the CronJob was released to the built-in controller before the history
+    /// had it. Otherwise the Job would keep its finalizer, and the request would run again after the next adoption.
     pub(super) fn record_unstored_start(&mut self, run: &FinishedRun, job: &Job) {
         let requests = &self.base.policy().requests;
         let Some(request) = requests.iter().find(|request| Some(&request.id) == run.request.as_ref()).cloned() else {
@@ -86,7 +89,7 @@ impl Reconcile<'_> {
         self.base.policy().requests.iter().find(|request| Some(&request.id) == run.request())
     }
 
-    fn progress_of(&self, run: &RunId) -> Option<&Progress> {
+    fn progress_of(&self, run: &RunId) -> Option<&RunRequestProgress> {
         self.memory.runs.journal.history().progress(run.request()?)
     }
 
@@ -102,7 +105,7 @@ impl Reconcile<'_> {
     /// The requested run without an outcome whose Job has this name.
     pub(super) fn requested_run(&self, job: &str) -> Option<(RunId, WallTime)> {
         RunId::open_in(self.memory.runs.journal.history())
-            .find(|(run, _)| run.names(&self.base).iter().any(|it| it == job))
+            .find(|(run, _)| run.names(&self.base).iter().any(|name| name == job))
     }
 
     /// Records the requested runs whose Jobs have finished or are gone.
@@ -119,7 +122,8 @@ impl Reconcile<'_> {
     /// Whether the history on the API server has the progress of all requests.
     pub(super) fn requests_are_stored(&self) -> bool {
         let stored = self.base.history.get();
-        let is_stored = |own: &Progress| stored.progress(&own.id).is_some_and(|stored| stored.through == own.through);
+        let is_stored =
+            |own: &RunRequestProgress| stored.progress(&own.id).is_some_and(|stored| stored.through == own.through);
         self.memory.runs.journal.history().requests.iter().all(is_stored)
     }
 
@@ -160,13 +164,14 @@ impl Reconcile<'_> {
     }
 
     fn check_backfill(&self, run: &RunId, budget: &mut Budget) -> Result<(), Rejection> {
-        let backfill = self.request_of(run).and_then(|request| request.range).zip(self.plan.timetable().ok());
+        let backfill = self.request_of(run).and_then(|request| request.range).zip(self.plan.pending_runs().ok());
         let through = self.progress_of(run).and_then(|progress| progress.through);
-        backfill.map_or(Ok(()), |(range, timetable)| timetable.backfill_times(range, through, budget).map(drop))
+        backfill.map_or(Ok(()), |(range, pending_runs)| pending_runs.backfill_times(range, through, budget).map(drop))
     }
 
-    /// A stale cache could show a request as open whose Job has come and gone, so the CronJob was read first.
-    pub(super) fn on_request_confirmed(&mut self, run: RunId, response: Response) {
+    /// Handles the GET of the CronJob that precedes a requested run. A stale cache could show a request as open
+    /// although its Job has already run and been deleted.
+    pub(super) fn on_request_confirmed(&mut self, run: RunId, response: ReconcileResponse) {
         match cronjob_of(response) {
             Ok(live) if live.resource_version == self.base.resource_version => {
                 let force = self.is_forced(&run);
@@ -181,7 +186,8 @@ impl Reconcile<'_> {
         }
     }
 
-    /// The next run of each open request, as far as the budget lasts. The others get their turn as these end.
+    /// The next run of each open request, as far as the search budget lasts. The other requests are handled once these
+    /// end.
     fn next_requested(&mut self) -> Vec<RunId> {
         let (base, mut runs) = (self.base.clone(), Vec::new());
         let requests = &base.policy().requests;
@@ -193,26 +199,27 @@ impl Reconcile<'_> {
         // A new backfill is rejected at once, even if it has to wait.
         runs.retain(|run| {
             self.progress_of(run).is_some()
-                || self.with_budget(run, |it, budget| it.check_backfill(run, budget)).is_ok()
+                || self.with_budget(run, |reconcile, budget| reconcile.check_backfill(run, budget)).is_ok()
         });
         runs.retain(|run| run.time() <= Some(self.now));
         runs
     }
 
-    /// Closes the request if it cannot be carried out.
+    /// The next run of `request`. Closes the request if it has no further run or cannot be carried out.
     fn next_of(&mut self, request: &RunRequest) -> Option<RunId> {
         let (journal, id) = (&self.memory.runs.journal, RunId::Manual(request.id.clone()));
         let progress = journal.history().progress(&request.id);
         let is_lost =
             !journal.is_stored() && matches!(self.base.history, StoredHistory::Copied | StoredHistory::Corrupt(_));
         let why = match (request.range, progress) {
-            (_, Some(Progress { done: true, .. })) => return None,
+            (_, Some(RunRequestProgress { done: true, .. })) => return None,
             _ if is_lost => "the history annotation was copied or is unreadable, so it may have run already".to_owned(),
             (None, None) => return Some(id),
             (None, Some(_)) => "it began as a backfill".to_owned(),
             (Some(range), _) => {
-                let (through, timetable) = (progress.and_then(|it| it.through), self.plan.timetable().ok()?.clone());
-                match self.with_budget(&id, |_, budget| timetable.next_backfill(range, through, budget)).ok()?? {
+                let (through, pending_runs) =
+                    (progress.and_then(|progress| progress.through), self.plan.pending_runs().ok()?.clone());
+                match self.with_budget(&id, |_, budget| pending_runs.next_backfill(range, through, budget)).ok()?? {
                     Some(at) => return Some(RunId::Backfill(request.id.clone(), at)),
                     None if through.is_none() => Rejection::Empty.to_string(),
                     None => {
@@ -226,7 +233,8 @@ impl Reconcile<'_> {
         None
     }
 
-    /// Searches for the request of `run`, and rejects it on an error. `Ok(None)`: other searches have used up the budget.
+    /// Runs a schedule `search` on the shared budget, and rejects the request of `run` if it fails. Returns `Ok(None)`
+    /// if it ran out only because other searches had used part of the budget.
     fn with_budget<T>(
         &mut self,
         run: &RunId,

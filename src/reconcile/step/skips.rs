@@ -1,11 +1,15 @@
-//! Finds the scheduled times that can no longer start, and the cause for each (rule `skips-reported`).
+//! Finds the scheduled times of a CronJob whose runs can no longer start, and records them in the run history as ranges
+//! of skipped runs, each with its cause (rule `skips-reported` in `docs/parity.md`).
+//!
+//! `PendingRuns` has the scheduled times since the last run. Its `window` is the latest time that is past the starting
+//! deadline. `observe` hands a result to the code that updates the history, the events and the metrics.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Reconcile;
-use crate::model::{Cause, Policy, Reason, SkippedRuns, WallTime, job_name, unix_minutes};
-use crate::plan::{Agenda, MissedRuns};
+use crate::model::{Policy, Reason, SkipCause, SkippedRuns, WallTime, job_name, unix_minutes};
+use crate::plan::{MissedRuns, PendingRuns};
 use crate::reconcile::ledger::Observation;
 
 /// The number of scheduled times that one reconcile examines. The rest of a longer outage joins the last range.
@@ -13,25 +17,26 @@ const EXAMINED: usize = 1500;
 
 impl Reconcile<'_> {
     /// Records the pending runs before the minute of `at` as skipped.
-    pub(super) fn skip_before(&mut self, timetable: &Agenda, at: WallTime) {
+    pub(super) fn skip_before(&mut self, pending_runs: &PendingRuns, at: WallTime) {
         if let Some(until) = WallTime::from_timestamp(unix_minutes(at) * 60 - 1, 0) {
-            self.skip_through(timetable, until);
+            self.skip_through(pending_runs, until);
         }
     }
 
     /// Records the pending runs up to `until` as skipped, except those that have an outcome or may have a Job.
-    pub(super) fn skip_through(&mut self, timetable: &Agenda, until: WallTime) {
+    pub(super) fn skip_through(&mut self, pending_runs: &PendingRuns, until: WallTime) {
         let (mut previous, until) = (self.skipped_through(), until.min(self.now));
-        let mut times = timetable.pending_times(previous).take_while(|at| *at <= until).peekable();
+        let mut times = pending_runs.pending_times(previous).take_while(|at| *at <= until).peekable();
         if times.peek().is_none() {
             return;
         }
-        previous = previous.max(timetable.last_run());
+        previous = previous.max(pending_runs.last_run());
         let started = self.started_minutes();
         let mut ranges: Vec<(SkippedRuns, Option<WallTime>)> = Vec::new();
         for at in times.by_ref().take(EXAMINED) {
             if !started.contains(&unix_minutes(at)) {
-                let run = SkippedRuns::one(at, self.cause(timetable, at));
+                let run = SkippedRuns::one(at, self.cause(pending_runs, at));
+                // Runs that the previous leader has counted in its metrics do not share a range with the others.
                 let counted = |at| self.memory.runs.was_counted_before(at);
                 match ranges.last_mut().filter(|(range, _)| Some(range.last) == previous) {
                     Some((range, _)) if range.cause == run.cause && counted(range.last) == counted(at) => {
@@ -43,7 +48,7 @@ impl Reconcile<'_> {
             previous = Some(at);
         }
         if let (Some(_), Some((range, _))) = (times.next(), ranges.last_mut()) {
-            (range.last, range.at_least) = (timetable.until(until).newest().unwrap_or(until), true);
+            (range.last, range.at_least) = (pending_runs.until(until).newest().unwrap_or(until), true);
         }
         for (runs, previous) in ranges {
             self.observe(runs.last, Observation::Skipped { runs, previous });
@@ -54,7 +59,9 @@ impl Reconcile<'_> {
     pub(super) fn skip_replaced_schedule(&mut self) {
         let Some(old) = self.memory.schedule.take_replaced() else { return };
         let old = old.after_run(self.status.last_schedule_time);
+        // A time in the minute of the last run could not have started: its Job's name is taken.
         let Some(at) = old.newest().filter(|at| !old.is_taken(*at)) else { return };
+        // The newest pending run still starts if the new schedule has its time too.
         let is_kept = self.memory.schedule.cutoff().is_some_and(|cutoff| cutoff.pending == Some(at));
         if !is_kept && Some(at) <= old.window() {
             return self.skip_through(&old, at);
@@ -71,8 +78,8 @@ impl Reconcile<'_> {
     pub(super) fn unskip(&mut self, at: WallTime) {
         let Some(range) = self.memory.runs.journal.history().skipped_at(at) else { return };
         let mut times = vec![range.first];
-        if let Some(timetable) = self.timetable() {
-            times.extend(timetable.times_after(range.first).take(EXAMINED).take_while(|time| *time <= range.last));
+        if let Some(pending_runs) = self.pending_runs() {
+            times.extend(pending_runs.times_after(range.first).take(EXAMINED).take_while(|time| *time <= range.last));
         }
         let part = |times: &[WallTime]| {
             let (first, last, count) = (*times.first()?, *times.last()?, times.len().try_into().ok()?);
@@ -85,7 +92,7 @@ impl Reconcile<'_> {
 
     /// The first pending run that has no outcome.
     pub(super) fn first_unsettled(&self) -> Option<WallTime> {
-        self.valid_timetable()?.pending_times(self.skipped_through()).next()
+        self.valid_pending_runs()?.pending_times(self.skipped_through()).next()
     }
 
     /// Skips up to this scheduled time are recorded.
@@ -93,37 +100,44 @@ impl Reconcile<'_> {
         self.memory.runs.journal.history().skipped_through(self.now)
     }
 
+    /// The minutes of the runs that have or had a Job, or whose creation got no response and is still looked up.
     fn started_minutes(&self) -> BTreeSet<i64> {
         let (runs, jobs) = (&self.memory.runs, self.children.iter().filter_map(|job| self.run_of(job)));
         let finished = runs.journal.history().scheduled().map(|run| run.at);
         jobs.chain(finished).chain(runs.lookups()).chain(runs.last_started()).map(unix_minutes).collect()
     }
 
-    fn cause(&self, timetable: &Agenda, at: WallTime) -> Cause {
-        let late = if Some(at) <= timetable.window() { Reason::Deadline } else { Reason::Superseded };
-        let late = Cause { no_leader_since: self.no_leader_since(at), ..late.into() };
-        self.policy_reason(timetable, at).map(Cause::from).or_else(|| self.obstacle(at)).unwrap_or(late)
+    /// Why the run scheduled at `at` was skipped: an annotation, something that blocked it, or else that it was too
+    /// late: past its deadline, or superseded by a newer scheduled time.
+    fn cause(&self, pending_runs: &PendingRuns, at: WallTime) -> SkipCause {
+        let late = if Some(at) <= pending_runs.window() { Reason::Deadline } else { Reason::Superseded };
+        let late = SkipCause { no_leader_since: self.no_leader_since(at), ..late.into() };
+        self.policy_reason(pending_runs, at).map(SkipCause::from).or_else(|| self.obstacle(at)).unwrap_or(late)
     }
 
-    /// When the outage began that the scheduled time `at` falls into.
+    /// If there was no leader at the scheduled time `at`, when that outage began.
     pub(super) fn no_leader_since(&self, at: WallTime) -> Option<WallTime> {
         self.failover?.no_leader_since(at)
     }
 
-    /// Why the policy skips the pending run at `at`, if it does.
-    pub(super) fn policy_reason(&self, timetable: &Agenda, at: WallTime) -> Option<Reason> {
+    /// Why the CronJob's annotations skip the pending run at `at`, if they do.
+    pub(super) fn policy_reason(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<Reason> {
+        // Set by the annotation `pause-after-failures`.
         let paused = self.memory.runs.journal.history().paused.map(|_| Reason::Failures);
-        // A run that is late for another reason does not start either, but it is missed.
+        // Under `missed-runs: skip`, only a run that fell into a suspension is skipped by policy. A run that is late
+        // for another reason does not start either, but counts as missed.
         let was_suspended = || self.obstacle(at).is_some_and(|cause| cause.reason == Reason::Suspended);
         let skips_late_runs = self.base.policy().missed_runs == MissedRuns::Skip;
         let late = || (skips_late_runs && was_suspended()).then_some(Reason::NoCatchUp);
-        paused.or_else(|| timetable.exclusion(at)).or_else(late)
+        paused.or_else(|| pending_runs.exclusion(at)).or_else(late)
     }
 
     /// What kept the run at `at` from starting.
-    fn obstacle(&self, at: WallTime) -> Option<Cause> {
+    fn obstacle(&self, at: WallTime) -> Option<SkipCause> {
         let runs = &self.memory.runs;
         let blocked = runs.journal.history().blocked.as_ref();
+        // A stored reason applies to all later runs. But a wait for another object does not explain a run that was due
+        // while there was no leader.
         let lasts = |reason: Reason| reason.is_hold() || reason.is_wait() && self.no_leader_since(at).is_none();
         let held = blocked.filter(|blocked| lasts(blocked.cause.reason) && blocked.since <= at);
         // During an outage a Job can look active only because no Job controller finished it.
@@ -131,8 +145,9 @@ impl Reconcile<'_> {
         runs.blocked_by(at).or(held.map(|blocked| &blocked.cause)).cloned().or_else(overlap)
     }
 
-    /// Under Forbid, the earlier run that was active at `at`. This does not depend on which replica led at the time.
-    fn overlap(&self, at: WallTime) -> Option<Cause> {
+    /// The Job that was active at `at` and blocked that run. Under Forbid it is derived from the status and the run
+    /// history, so the result does not depend on which replica was the leader at the time.
+    fn overlap(&self, at: WallTime) -> Option<SkipCause> {
         if self.base.spec.policy != Policy::Forbid {
             return self.at_capacity();
         }
@@ -141,6 +156,6 @@ impl Reconcile<'_> {
             let run = self.memory.runs.journal.history().scheduled().find(|run| run.at < at && run.end() > Some(at))?;
             Some(job_name(&self.base.key.name, run.at).into())
         })?;
-        Some(Cause::with_job(Reason::Forbid, Some(job)))
+        Some(SkipCause::with_job(Reason::Forbid, Some(job)))
     }
 }

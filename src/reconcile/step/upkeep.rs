@@ -1,4 +1,5 @@
-//! The upkeep before the decision: history and children.
+//! The upkeep that a CronJob's reconcile does before it decides whether to start a run. It deletes finished Jobs beyond
+//! the history limits, and brings the status in line with the Jobs that the CronJob controls (its "children").
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,22 +12,22 @@ use crate::plan::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::CLOCKS_DIFFER_BY;
 use crate::reconcile::profile::Stage;
-use crate::reconcile::request::{Request, Response};
+use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
-/// An idle built-in controller deletes a Job beyond the history limits at once, and warns if it is already gone. A busy
-/// one must not be left this work: its other CronJobs would wait behind it. `completionTime` is rounded down, so this is
-/// one to two seconds.
+/// How long the built-in controller, if it is running too, gets to delete a Job beyond the history limits. When idle,
+/// it does so at once, and emits a Warning if the Job is already gone. When busy, it must not be left this work,
+/// because its other CronJobs would wait behind it. `completionTime` is rounded down, so this is one to two seconds.
 const HEAD_START: TimeDelta = TimeDelta::seconds(2);
 
 impl Reconcile<'_> {
-    /// Puts the tasks of a stage in front of what is still to do.
+    /// Queues the tasks of a stage ahead of the remaining ones.
     pub(super) fn start_stage(&mut self, stage: Stage) {
         let tasks: Vec<Task> = match stage {
             Stage::History => {
                 let mut beyond = self.beyond_limits();
                 self.memory.cleanup.put_failed_last(&mut beyond);
                 if !beyond.is_empty() {
-                    self.portion.heed(self.first_due());
+                    self.deletion_budget.set_due(self.first_due());
                 }
                 beyond.into_iter().map(Task::DeleteOld).collect()
             }
@@ -45,8 +46,8 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Finished children beyond the history limits, oldest first, successful ones before failed ones. Volcano's Terminated ones
-    /// count as failed (rule `terminated-is-failed`).
+    /// The finished Jobs to delete for the history limits: the successful ones, then the failed ones, each oldest
+    /// first. Volcano Jobs in phase Terminated count as failed (rule `terminated-is-failed`).
     fn beyond_limits(&mut self) -> Vec<Arc<Job>> {
         let limits = [self.base.spec.successful_limit, self.base.spec.failed_limit];
         let (mut beyond, mut grace_ends) = (Vec::new(), Vec::new());
@@ -57,7 +58,7 @@ impl Reconcile<'_> {
             let excess = jobs.len().saturating_sub(usize::try_from(limit).unwrap_or(0));
             if excess > 0 {
                 jobs.sort_by(|a, b| self.history_order(a).cmp(&self.history_order(b)));
-                // A Job exceeds the limit from when the Job `limit` places after it finished.
+                // A Job exceeds the limit from the moment at which the Job `limit` positions after it finished.
                 let in_grace = jobs.iter().skip(jobs.len() - excess).enumerate().find_map(|(index, job)| {
                     let end =
                         job.completion_time.filter(|_| self.is_beside_built_in())?.checked_add_signed(HEAD_START)?;
@@ -70,12 +71,13 @@ impl Reconcile<'_> {
                 beyond.extend(jobs.into_iter().cloned());
             }
         }
-        self.revisit(grace_ends.into_iter().min());
+        self.requeue_by(grace_ends.into_iter().min());
         beyond
     }
 
-    /// Rule `own-run-recorded`: first the status, then the deletion, lest a crash between them start the run again. That happens to
-    /// the newest run alone, so that a status that cannot be written keeps one Job and not all.
+    /// Whether `job` must be kept until its run is stored (rule `own-run-recorded`). If it were deleted first, a crash
+    /// before the write would start the run again. Only the newest scheduled run can be repeated, so a status that
+    /// cannot be written keeps one Job and not all of them.
     fn must_be_recorded(&self, job: &Job) -> bool {
         if job.scheduled_time.is_none() {
             return !self.requests_are_stored();
@@ -84,38 +86,41 @@ impl Reconcile<'_> {
         self.unrecorded_run(job, self.base.status.last_schedule_time).is_some_and(|at| newest <= Some(at))
     }
 
-    /// When this CronJob may be due, or has been since.
+    /// When the next run is due, which may be in the past. `None` if the CronJob is suspended or being deleted.
     pub(super) fn first_due(&self) -> Option<WallTime> {
         if self.base.deleting || self.base.spec.suspend {
             return None;
         }
-        self.timetable()?.first_due()
+        self.pending_runs()?.first_due()
     }
 
-    /// Jobs without the time that orders history are the newest; ties are settled by name.
+    /// The sort key for the history limits. Jobs without a time count as the newest, and the name breaks ties.
     fn history_order<'j>(&self, job: &'j Job) -> (bool, Option<WallTime>, &'j str) {
         let time = (self.profile.history_key)(job);
         (time.is_none(), time, &job.key.name)
     }
 
-    /// A child beyond its limit was to be deleted (rule `history-retried`).
-    pub(super) fn on_old_deleted(&mut self, job: &Job, response: Response) {
-        // The step may fail before it notes the end, and the Job be gone whatever the answer was.
+    /// Handles the response to the deletion of a Job beyond the history limits. A transient failure is retried without
+    /// failing the reconcile (rule `history-retried`).
+    pub(super) fn on_old_deleted(&mut self, job: &Job, response: ReconcileResponse) {
+        // Remember a success now: the reconcile may fail before it records it, and the Job may be gone even if the
+        // response is an error.
         self.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
-        // Rule `no-empty-status`: after the head start, nothing else changes the status in this reconcile.
+        // Next to the built-in controller, the deletion alone must not cause a status write (rule `no-empty-status`).
+        // That controller has had its head start to update the status.
         let is_unchanged = self.is_beside_built_in() && !self.changed && !self.is_active(&job.uid);
         let result = self.on_deleted(job, response);
         self.changed &= !is_unchanged;
         let Err(failure) = result else { return };
-        self.portion.on_failure();
+        self.deletion_budget.on_failure();
         if failure.is_retriable() {
             self.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));
         }
         self.memory.cleanup.on_failed_deletion();
     }
 
-    /// Takes a Job out of `active` after a background deletion.
-    pub(super) fn on_deleted(&mut self, job: &Job, response: Response) -> Result<(), ApiFailure> {
+    /// Handles the response to a background deletion, and removes the Job from `active` if it is gone.
+    pub(super) fn on_deleted(&mut self, job: &Job, response: ReconcileResponse) -> Result<(), ApiFailure> {
         self.report_deletion(job, response)?;
         self.memory.writes.on_deleted(&job.uid);
         self.drop_active(&job.uid);
@@ -139,65 +144,67 @@ impl Reconcile<'_> {
     }
 
     /// Emits the event for a deletion. A Job that was already gone is no error.
-    pub(super) fn report_deletion(&mut self, job: &Job, response: Response) -> Result<(), ApiFailure> {
-        let words = &self.profile.words;
+    pub(super) fn report_deletion(&mut self, job: &Job, response: ReconcileResponse) -> Result<(), ApiFailure> {
+        let texts = &self.profile.texts;
         let by_us = match deleted_of(response) {
             Ok(()) => true,
-            // Rule `delete-notfound-ok`.
+            // A Job that is already gone counts as deleted (rule `delete-notfound-ok`).
             Err(failure) if failure.is_not_found() => false,
-            // The one that was meant is gone, and another has its name (rule `only-own-deleted`).
+            // The uid precondition failed: the Job is gone, and another has its name (rule `only-own-deleted`).
             Err(failure) if failure.is_other_uid() => false,
-            // The deletion did not fail: whoever leads comes back to it.
+            // The request was not sent, because this replica is not the leader. The leader will delete the Job.
             Err(failure) if failure.is_withheld() => return Err(failure),
             Err(failure) => {
-                let message = (words.failed_delete)(&job.key.name, &failure.message);
+                let message = (texts.failed_delete)(&job.key.name, &failure.message);
                 self.emit(EventType::Warning, "FailedDelete", message);
                 return Err(failure);
             }
         };
         if by_us {
-            self.emit(EventType::Normal, "SuccessfulDelete", (words.deleted)(&job.key.name));
+            self.emit(EventType::Normal, "SuccessfulDelete", (texts.deleted)(&job.key.name));
         }
         Ok(())
     }
 
-    /// One child: a finished one is noted at once; an unfinished one missing from `active` needs the live CronJob, which is read once for
-    /// all of them (rule `strangers-read-once`).
-    pub(super) fn look_at_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<Request> {
+    /// Compares one child with the status. A finished Job is recorded at once. For an unfinished Job that `active`
+    /// lacks, the CronJob is read from the API server, once for all such Jobs (rule `strangers-read-once`).
+    pub(super) fn check_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<ReconcileRequest> {
         match job.finish {
-            Some(finish) if finished => self.note_finished(job, finish),
-            // A requested run that this controller has deleted, and that its finalizer still holds.
+            Some(finish) if finished => self.on_job_finished(job, finish),
+            // The Job of a manual run or a backfill that this controller has deleted, and that its finalizer still
+            // holds.
             None if job.deleting && job.scheduled_time.is_none() && !self.base.policy().requests.is_empty() => {}
             None if unknown && !self.is_active(&job.uid) => match self.live.clone() {
-                Some(live) => self.look_for_child(job, live),
+                Some(live) => self.resolve_unlisted_child(job, live),
                 None if self.own_run(job).is_none() && self.memory.writes.was_checked(&job.uid) => {}
-                None => return Some(Request::GetCronJob { key: self.base.key.clone() }),
+                None => return Some(ReconcileRequest::GetCronJob { key: self.base.key.clone() }),
             },
             _ => {}
         }
         None
     }
 
-    pub(super) fn note_finished(&mut self, job: &Job, finish: Finish) {
+    /// Records a finished Job in the run history and in the status.
+    pub(super) fn on_job_finished(&mut self, job: &Job, finish: Finish) {
         self.observe_end(job);
         if self.is_active(&job.uid) {
             self.drop_active(&job.uid);
-            self.emit_upkeep(EventType::Normal, "SawCompletedJob", (self.profile.words.saw_completed)(job, finish));
+            self.emit_upkeep(EventType::Normal, "SawCompletedJob", (self.profile.texts.saw_completed)(job, finish));
         }
         let unrecorded = self.unrecorded_run(job, self.status.last_schedule_time);
         if let Some(at) = unrecorded.and_then(|_| self.own_run(job)) {
-            self.know_run(at);
+            self.mark_started(at);
         }
         let last = self.status.last_successful_time;
-        // An unset time counts as changed even if the Job brings none, as in the peers.
+        // As upstream, an unset `lastSuccessfulTime` counts as changed even if the Job has no `completionTime`.
         if job.succeeded && (last.is_none() || job.completion_time > last) {
             self.status.last_successful_time = job.completion_time;
             self.changed = true;
         }
     }
 
-    /// The live CronJob was read for the sake of a child.
-    pub(super) fn on_live_cronjob(&mut self, job: &Arc<Job>, response: Response) {
+    /// Handles the GET of the CronJob that was sent because `active` lacks the unfinished `job`.
+    pub(super) fn on_live_cronjob(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
         let live = match cronjob_of(response) {
             Ok(live) => live,
             Err(failure) => {
@@ -218,34 +225,34 @@ impl Reconcile<'_> {
             return self.todo.clear();
         }
         self.live = Some(live.clone());
-        self.look_for_child(job, live);
+        self.resolve_unlisted_child(job, live);
     }
 
-    /// The live CronJob knows the Job (then the cached copy was stale), or the Job is a run of ours that the status forgot, or it
-    /// is nobody's.
-    fn look_for_child(&mut self, job: &Arc<Job>, live: Arc<CronJobObject>) {
+    /// Handles an unfinished Job that `active` lacks. If the live CronJob lists it, the cached one was stale. Otherwise
+    /// the Job is either a run of ours that the status has lost, or an unexpected Job, which gets a Warning.
+    fn resolve_unlisted_child(&mut self, job: &Arc<Job>, live: Arc<CronJobObject>) {
         if live.status.active.iter().any(|reference| reference.uid == job.uid) {
-            self.adopt(live);
+            self.switch_to_live(live);
         } else if let Some(at) = self.own_run(job) {
             if self.memory.writes.was_checked(&job.uid) {
                 self.add_active(job, at);
             } else {
-                self.todo.push_front(Task::Forgotten(job.clone()));
+                self.todo.push_front(Task::CheckUnlisted(job.clone()));
             }
         } else if self.memory.writes.on_checked(&job.uid) {
-            let (reason, message) = (self.profile.words.unknown_job)(job);
+            let (reason, message) = (self.profile.texts.unknown_job)(job);
             self.emit_upkeep(EventType::Warning, reason, message);
         }
     }
 
-    /// The server was asked, once, for a run that the status does not list, since the cache may be late: one that has ended was rightly
-    /// taken out of `active`, and holds back no other.
-    pub(super) fn on_forgotten_run(&mut self, job: &Arc<Job>, response: Response) {
+    /// Handles the GET of a run's Job that `active` lacks, and lists it again if it is still running. The GET is needed
+    /// because the Job cache may be stale: a Job that has finished was rightly removed, and must not block other runs.
+    pub(super) fn on_unlisted_run_read(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
         let Some(at) = self.own_run(job) else { return };
         let found = match job_of(response) {
             Ok(found) => Some(found).filter(|found| found.uid == job.uid),
             Err(failure) if failure.is_not_found() => None,
-            // Rule `unreadable-job-stays`.
+            // The Job exists but cannot be decoded, so use the cached copy (rule `unreadable-job-stays`).
             Err(failure) if failure.is_unreadable() => {
                 self.report_unreadable(failure);
                 Some(job.clone())
@@ -254,7 +261,7 @@ impl Reconcile<'_> {
         };
         match found {
             Some(run) => match run.finish {
-                Some(finish) => self.note_finished(&run, finish),
+                Some(finish) => self.on_job_finished(&run, finish),
                 None => {
                     self.memory.writes.on_checked(&job.uid);
                     self.add_active(&run, at);
@@ -263,35 +270,39 @@ impl Reconcile<'_> {
             None => {
                 self.memory.writes.on_deleted(&job.uid);
                 if self.status.last_schedule_time < Some(at) {
-                    self.know_run(at);
+                    self.mark_started(at);
                     self.observe_gone(at);
                 }
             }
         }
     }
 
-    /// The due instant of a Job that we may well have created (rules `own-run-readopted`, `own-run-recorded`). An instant that
-    /// no clock of a replica can have shown was never due, whatever the Job says: to record it would hold back runs. What
-    /// this actor started itself under a clock that was further ahead stays its own.
+    /// The scheduled time of a Job that this controller may have created (rules `own-run-readopted` and
+    /// `own-run-recorded`). A time further in the future than any clock skew explains is ignored, because recording it
+    /// would suppress all runs until then. The exception is a run that this actor itself started while its clock was
+    /// ahead.
     pub(super) fn own_run(&self, job: &Job) -> Option<WallTime> {
         let latest = self.memory.started().max(self.now.checked_add_signed(CLOCKS_DIFFER_BY));
         self.run_of(job).filter(|at| Some(*at) <= latest)
     }
 
-    /// The due instant named by a child. A webhook may have given another name to the Job of a run that this actor has tried to start.
+    /// The scheduled time of a child, if it is a scheduled run. Its name must match that time, unless this actor has
+    /// tried to start the run: a webhook may have renamed the Job.
     pub(super) fn run_of(&self, job: &Job) -> Option<WallTime> {
         let renamed = || job.scheduled_time.filter(|at| self.memory.runs.may_be_unrecorded(*at));
         job.run_of(&self.base.key.name).or_else(renamed)
     }
 
-    /// The due instant named by a Job if the status, as of `last`, does not know of it. To be kept from history: if it is a run of a
-    /// leader whose clock is ahead of ours, its instant is still to come, and its Job must then hold the name.
+    /// The scheduled time of a Job, if it is later than `last`, a value of `lastScheduleTime`. Unlike [`Self::own_run`]
+    /// this includes future times. The Job may come from a leader whose clock was ahead, and must then survive the
+    /// history limits so that its name keeps the run from starting again.
     fn unrecorded_run(&self, job: &Job, last: Option<WallTime>) -> Option<WallTime> {
         job.scheduled_time.filter(|at| last < Some(*at)).and_then(|_| self.run_of(job))
     }
 
-    /// Goes on with the live copy (rule `consistent-live-copy`): what this step did to the status so far is done to it too.
-    fn adopt(&mut self, live: Arc<CronJobObject>) {
+    /// Continues with the CronJob from a GET, and reapplies the status changes that this reconcile has made so far
+    /// (rule `consistent-live-copy`).
+    fn switch_to_live(&mut self, live: Arc<CronJobObject>) {
         let earlier = self.status.clone();
         let added = self.added();
         let before = self.base.status.last_schedule_time;
@@ -311,7 +322,7 @@ impl Reconcile<'_> {
         }
     }
 
-    /// Runs taken back into `active` in this step.
+    /// The entries that this reconcile has added to `active`.
     fn added(&self) -> Vec<ObjectReference> {
         let original: BTreeSet<&Uid> = self.base.status.active.iter().map(|reference| &reference.uid).collect();
         self.active.iter().filter(|reference| !original.contains(&reference.uid)).cloned().collect()

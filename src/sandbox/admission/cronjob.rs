@@ -5,7 +5,8 @@ use serde_json::Value;
 use super::{Causes, at, child, job, job_rules, metadata, pod, set_default, text, time_zone};
 use crate::schedule::{Schedule, Zone};
 
-/// Job names add `-` and the minute (up to ten digits) to the CronJob's name and must stay within 63.
+/// The maximum length of a CronJob's name. Job names append `-` and the scheduled minute (up to ten digits), and may
+/// have 63 characters.
 const MAX_NAME: usize = 52;
 
 pub(super) fn default(object: &mut Value) {
@@ -14,7 +15,7 @@ pub(super) fn default(object: &mut Value) {
     set_default(spec, "suspend", false);
     set_default(spec, "successfulJobsHistoryLimit", 3);
     set_default(spec, "failedJobsHistoryLimit", 1);
-    // Of the Job template only the parts below the Job's own fields get defaults.
+    // In the Job template, only the Pod failure policy and the Pod template get defaults. The Job's own fields do not.
     let Some(template) = child(spec, "jobTemplate") else { return };
     set_default(template, "metadata", serde_json::Map::new());
     if let Some(job) = child(template, "spec") {
@@ -50,7 +51,7 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes)
     }
 }
 
-/// A zone inside the schedule is tolerated only where it has been before.
+/// Validates `spec.schedule`. `TZ` or `CRON_TZ` in it is accepted only if the stored schedule already had one.
 fn validate_schedule(spec: &Value, old: Option<&Value>, has_zone: bool, causes: &mut Causes) {
     let value = at(spec, &["schedule"]);
     let schedule = value.as_str().unwrap_or_default();
@@ -106,7 +107,7 @@ pub(super) fn warn(object: &Value, old: Option<&Value>, warnings: &mut Vec<Strin
     if old.is_none() {
         metadata::warn_pod_name(text(object, &["metadata", "name"]), warnings);
     } else if text(object, &["spec", "schedule"]).contains("TZ") {
-        // The doubled `spec.spec` is the real server's.
+        // The doubled `spec.spec` is also in kube-apiserver's message.
         warnings.push(
             "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details"
                 .to_owned(),

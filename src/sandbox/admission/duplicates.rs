@@ -1,4 +1,5 @@
-//! Fields that stand twice in the text of an object. A tree does not know any more, so the text is read once for this alone.
+//! Finds duplicate fields in a request body, for `fieldValidation`. A parsed `Value` keeps only one of them, so the raw
+//! JSON is parsed separately here.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -10,24 +11,26 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use crate::schema::join;
 
-/// Paths of fields that stand more than once in an object's JSON, in the order of the text. Empty for what is not JSON.
+/// Returns the paths of the fields that occur more than once in a JSON object, in the order of the text. Scanning stops
+/// at the first syntax error.
 pub fn duplicate_fields(text: &[u8]) -> Vec<String> {
     let found = RefCell::default();
     let mut reader = serde_json::Deserializer::from_slice(text);
-    // What cannot be read is told by whoever reads it for good.
-    let _ = Place { at: At::Root, found: &found }.deserialize(&mut reader);
+    // Syntax errors are reported by the code that parses the body into a `Value`.
+    let _ = Scanner { at: FieldPath::Root, found: &found }.deserialize(&mut reader);
     found.into_inner().paths
 }
 
-/// Where a value stands. Spelt out only for a field that stands twice: every write is read here.
+/// The path of a value, as a linked list. It is formatted only for a duplicate, because this code runs for every create
+/// and update.
 #[derive(Clone, Copy)]
-enum At<'a> {
+enum FieldPath<'a> {
     Root,
-    Field(&'a At<'a>, &'a str),
-    Item(&'a At<'a>, usize),
+    Field(&'a FieldPath<'a>, &'a str),
+    Item(&'a FieldPath<'a>, usize),
 }
 
-impl At<'_> {
+impl FieldPath<'_> {
     fn path(&self) -> String {
         match self {
             Self::Root => String::new(),
@@ -37,29 +40,30 @@ impl At<'_> {
     }
 }
 
-/// A value, and where it stands.
-struct Place<'a> {
-    at: At<'a>,
-    found: &'a RefCell<Found>,
+/// A serde visitor that scans the value at `at` for duplicate fields.
+struct Scanner<'a> {
+    at: FieldPath<'a>,
+    found: &'a RefCell<Duplicates>,
 }
 
-/// What stands twice, each once; the first hundred, as in the real server, and no more than so many bytes are spelt out for it.
+/// The distinct paths of the duplicates. As in kube-apiserver, only the first 100 are kept. The total length of the
+/// paths that are formatted is limited too.
 #[derive(Default)]
-struct Found {
+struct Duplicates {
     paths: Vec<String>,
-    spelt: usize,
+    formatted_bytes: usize,
 }
 
 const MAX_FOUND: usize = 100;
-const MAX_SPELT: usize = 8 << 20;
+const MAX_FORMATTED_BYTES: usize = 8 << 20;
 
-impl Found {
-    fn add(&mut self, at: &At<'_>) {
-        if self.paths.len() >= MAX_FOUND || self.spelt >= MAX_SPELT {
+impl Duplicates {
+    fn add(&mut self, at: &FieldPath<'_>) {
+        if self.paths.len() >= MAX_FOUND || self.formatted_bytes >= MAX_FORMATTED_BYTES {
             return;
         }
         let path = at.path();
-        self.spelt += path.len();
+        self.formatted_bytes += path.len();
         if !self.paths.contains(&path) {
             self.paths.push(path);
         }
@@ -70,7 +74,7 @@ impl Found {
 #[derive(Deserialize)]
 struct Name<'text>(#[serde(borrow)] Cow<'text, str>);
 
-impl<'de> DeserializeSeed<'de> for Place<'_> {
+impl<'de> DeserializeSeed<'de> for Scanner<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -78,7 +82,7 @@ impl<'de> DeserializeSeed<'de> for Place<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Place<'_> {
+impl<'de> Visitor<'de> for Scanner<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -88,11 +92,11 @@ impl<'de> Visitor<'de> for Place<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
         let mut seen: FxHashSet<Cow<'de, str>> = FxHashSet::default();
         while let Some(Name(name)) = fields.next_key()? {
-            let at = At::Field(&self.at, &name);
+            let at = FieldPath::Field(&self.at, &name);
             if seen.contains(&*name) {
                 self.found.borrow_mut().add(&at);
             }
-            fields.next_value_seed(Place { at, found: self.found })?;
+            fields.next_value_seed(Scanner { at, found: self.found })?;
             seen.insert(name);
         }
         Ok(())
@@ -100,7 +104,7 @@ impl<'de> Visitor<'de> for Place<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
         let mut index = 0;
-        while items.next_element_seed(Place { at: At::Item(&self.at, index), found: self.found })?.is_some() {
+        while items.next_element_seed(Scanner { at: FieldPath::Item(&self.at, index), found: self.found })?.is_some() {
             index += 1;
         }
         Ok(())
@@ -136,22 +140,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hundred_are_told_and_no_endless_name_is_spelt_out_again_and_again() {
+    fn the_number_and_the_total_length_of_duplicate_paths_are_limited() {
         let twice = |names: &mut dyn Iterator<Item = String>| {
             let members: Vec<String> = names.map(|name| format!("\"{name}\":0,\"{name}\":0")).collect();
             format!("{{{}}}", members.join(","))
         };
         let many = twice(&mut (0..500).map(|number| format!("k{number}")));
         assert_eq!(duplicate_fields(many.as_bytes()).len(), MAX_FOUND);
-        // A path ends where it becomes endless, so these are all the same; and after the ten thousandth nobody looks any more.
+        // Very long paths are truncated, so these duplicates all have the same path. Formatting it repeatedly exhausts
+        // the byte limit, so `b` is not reported.
         let again = "\"a\":0,".repeat(10_000);
         let long = format!("{{\"{}\":{{{again}\"a\":0}},\"b\":0,\"b\":0}}", "x".repeat(1 << 20));
-        let told = duplicate_fields(long.as_bytes());
-        assert!(told.len() == 1 && told[0].len() < 2_000, "{}", told.len());
+        let reported = duplicate_fields(long.as_bytes());
+        assert!(reported.len() == 1 && reported[0].len() < 2_000, "{}", reported.len());
     }
 
     #[test]
-    fn fields_that_stand_twice_are_named_by_their_paths() {
+    fn duplicate_fields_are_reported_by_path() {
         let text = br#"{"a":{"b":1,"b":2,"b":3},"l":[{"x":1},{"x":1,"x":null}],"a":{}}"#;
         assert_eq!(duplicate_fields(text), ["a.b", "l[1].x", "a"]);
         assert!(duplicate_fields(b"{nope").is_empty() && duplicate_fields(b"").is_empty());

@@ -1,4 +1,5 @@
-//! Events, in their stored form: what holds for those of core/v1, and what more for those of events.k8s.io/v1.
+//! Defaulting and validation of Events. `events.k8s.io/v1` has stricter rules than core/v1, but both are checked in the
+//! stored core/v1 form.
 
 use serde_json::Value;
 
@@ -10,8 +11,9 @@ const MAX_WORD: usize = 128;
 /// Longest `message`, in bytes.
 const MAX_MESSAGE: usize = 1024;
 
-/// What never changes of an event of events.k8s.io/v1, in the order in which the server looks; it looks at the reason twice.
-const FIXED: [&str; 14] = [
+/// The immutable fields of an `events.k8s.io/v1` Event, in the order in which kube-apiserver checks them. It checks
+/// `reason` twice.
+const IMMUTABLE_FIELDS: [&str; 14] = [
     "involvedObject",
     "reason",
     "message",
@@ -28,7 +30,7 @@ const FIXED: [&str; 14] = [
     "related",
 ];
 
-/// Fields that are there even if they say nothing: times as `null`, texts empty.
+/// Adds the fields that are serialized even if they are unset: timestamps as `null`, and the others as empty values.
 pub(super) fn default(object: &mut Value) {
     let Some(fields) = object.as_object_mut() else { return };
     for time in ["eventTime", "firstTimestamp", "lastTimestamp"] {
@@ -40,11 +42,11 @@ pub(super) fn default(object: &mut Value) {
     fields.entry("source").or_insert_with(|| serde_json::json!({}));
 }
 
-/// The rules for an event of either view.
+/// Validates the rules that apply to both Event APIs.
 pub(super) fn validate(object: &Value, causes: &mut Causes) {
     let namespace = text(object, &["metadata", "namespace"]);
     if at(object, &["eventTime"]).is_null() {
-        // It lives in the namespace of what it is about; what has none is told of in `default`.
+        // An Event must be in the namespace of its involved object, or in `default` if that object is cluster-scoped.
         let about = text(object, &["involvedObject", "namespace"]);
         if namespace != if about.is_empty() { "default" } else { about } {
             causes.invalid("involvedObject.namespace", &about.into(), "does not match event.namespace");
@@ -70,8 +72,8 @@ pub(super) fn validate(object: &Value, causes: &mut Causes) {
     }
 }
 
-/// The rules for an event of events.k8s.io/v1.
-pub(super) fn validate_new(object: &Value, old: Option<&Value>, causes: &mut Causes) {
+/// Validates an Event written through `events.k8s.io/v1`.
+pub(super) fn validate_events_v1(object: &Value, old: Option<&Value>, causes: &mut Causes) {
     validate(object, causes);
     let series = at(object, &["series"]);
     if !series.is_null() && at(series, &["count"]).as_i64().unwrap_or_default() < 2 {
@@ -87,7 +89,7 @@ pub(super) fn validate_new(object: &Value, old: Option<&Value>, causes: &mut Cau
         }
         return;
     };
-    for field in FIXED {
+    for field in IMMUTABLE_FIELDS {
         let stored = if field == "reportingController" { "reportingComponent" } else { field };
         let new = at(object, &[stored]);
         if new != at(old, &[stored]) {

@@ -1,8 +1,8 @@
-//! Fields that a kind does not have: found, told, and dropped, as decoding into the kind's type does. Times and quantities
-//! come out in the one form that the server keeps.
+//! Simulates decoding an object into its kind's Go type: unknown fields are reported and dropped, and timestamps and
+//! quantities are rewritten in canonical form.
 //!
-//! For built-in kinds the generated types of k8s-openapi are the list of known fields: what a round trip through them loses
-//! was unknown. Custom kinds have a schema of their own.
+//! For built-in kinds, the types of k8s-openapi define the known fields: a field that is lost in a round trip through
+//! them is unknown. Custom resources are pruned by their own schemas.
 
 use k8s_openapi::api::{batch::v1 as batch, coordination::v1 as coordination, core::v1 as core, events::v1 as events};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -18,15 +18,15 @@ use crate::schema::{self, quantity, volcano};
 pub enum FieldValidation {
     /// Drop unknown fields silently.
     Ignore,
-    /// Drop them and warn: what the server does when not asked.
+    /// Drop them and return warnings. This is the default.
     #[default]
     Warn,
-    /// Refuse the object.
+    /// Reject the object.
     Strict,
 }
 
 impl FieldValidation {
-    /// Reads the query parameter; `None` for a value that the server refuses.
+    /// Parses the query parameter. Returns `None` for an unsupported value.
     pub fn parse(text: &str) -> Option<Self> {
         match text {
             "" | "Warn" => Some(Self::Warn),
@@ -37,17 +37,17 @@ impl FieldValidation {
     }
 }
 
-/// An object that cannot be read as one of its kind.
+/// The error for an object that cannot be decoded as its kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Undecodable(pub String);
 
-/// Drops fields that the kind does not have, and what built-in kinds leave out when it is empty. `duplicates` are paths of
-/// fields that the text of the object had twice. Returns the warnings.
+/// Drops unknown fields, and the empty values that built-in kinds omit. `duplicates` are the paths of the fields that
+/// the request body had more than once. Returns the warnings.
 ///
 /// # Errors
-/// If a field has the wrong type or is no quantity where one belongs, or with [`FieldValidation::Strict`] if one is unknown or
-/// stands twice.
+/// If a field has the wrong type or an invalid quantity. With [`FieldValidation::Strict`], also if a field is unknown
+/// or duplicated.
 pub fn decode(
     resource: &'static Resource,
     validation: FieldValidation,
@@ -67,14 +67,14 @@ pub fn decode(
     }
 }
 
-/// Times with microseconds have exactly six digits of them.
+/// Checks that each `MicroTime` field has exactly six fractional digits.
 fn check_micro_times(resource: &Resource, object: &Value) -> Result<(), Undecodable> {
-    let places: &[&str] = match resource.plural {
+    let pointers: &[&str] = match resource.plural {
         "leases" => &["/spec/acquireTime", "/spec/renewTime"],
         "events" => &["/eventTime", "/series/lastObservedTime"],
         _ => &[],
     };
-    for text in places.iter().filter_map(|place| object.pointer(place)?.as_str()) {
+    for text in pointers.iter().filter_map(|pointer| object.pointer(pointer)?.as_str()) {
         let fraction = text.get(19..).unwrap_or_default();
         let digits = fraction.strip_prefix('.').and_then(|rest| rest.get(..6));
         if !digits.is_some_and(|digits| digits.bytes().all(|b| b.is_ascii_digit()))
@@ -88,7 +88,7 @@ fn check_micro_times(resource: &Resource, object: &Value) -> Result<(), Undecoda
     Ok(())
 }
 
-/// Removes what the kind does not have and returns the paths of it.
+/// Removes the unknown fields and returns their paths.
 fn unknown_fields(resource: &Resource, object: &mut Value) -> Result<Vec<String>, serde_json::Error> {
     match (resource.group, resource.plural) {
         ("", "namespaces") => typed::<core::Namespace>(object),
@@ -116,61 +116,62 @@ fn unknown_fields(resource: &Resource, object: &mut Value) -> Result<Vec<String>
 fn typed<T: DeserializeOwned + Serialize>(object: &mut Value) -> Result<Vec<String>, serde_json::Error> {
     let mut unknown = Vec::new();
     let known = serde_json::to_value(schema::typed::decode::<T>(object, "", &mut unknown)?)?;
-    let mut found = Found { built_in: true, ..Found::default() };
-    prune(object, &known, &mut found);
-    found.no_quantity.map_or(Ok(unknown), |why| Err(serde_json::Error::custom(why)))
+    let mut state = PruneState { built_in: true, ..PruneState::default() };
+    prune(object, &known, &mut state);
+    state.quantity_error.map_or(Ok(unknown), |why| Err(serde_json::Error::custom(why)))
 }
 
-/// Prunes `value`, which stands at `path` of a custom kind, to the fields of `T`. Its quantities stay as they were written.
+/// Prunes `value`, which is at `path` in a custom resource, to the fields of `T`. Quantities are not canonicalized.
 fn prune_as<T: DeserializeOwned + Serialize>(
     value: &mut Value,
     path: &str,
     unknown: &mut Vec<String>,
 ) -> Result<(), serde_json::Error> {
     let known = serde_json::to_value(schema::typed::decode::<T>(value, path, unknown)?)?;
-    prune(value, &known, &mut Found::default());
+    prune(value, &known, &mut PruneState::default());
     Ok(())
 }
 
-/// What a walk through an object comes upon.
+/// The mode and the result of a [`prune`] traversal.
 #[derive(Default)]
-struct Found {
+struct PruneState {
     /// In a built-in kind, quantities are canonicalized and `null` becomes the zero value.
     built_in: bool,
     /// What is wrong with an invalid quantity.
-    no_quantity: Option<&'static str>,
+    quantity_error: Option<&'static str>,
 }
 
-fn prune(value: &mut Value, known: &Value, found: &mut Found) {
+/// Removes from `value` every field that is not in `known`, the result of a round trip through the typed struct.
+fn prune(value: &mut Value, known: &Value, state: &mut PruneState) {
     match (value, known) {
         (Value::Object(fields), Value::Object(known)) => {
             fields.retain(|name, value| match known.get(name) {
                 Some(known) => {
-                    prune(value, known, found);
-                    if found.built_in
+                    prune(value, known, state);
+                    if state.built_in
                         && known.is_object()
                         && let Err(why) = rewrite_quantities(name, value)
                     {
-                        found.no_quantity = Some(why);
+                        state.quantity_error = Some(why);
                     }
-                    !is_left_out(name, value)
+                    !is_omitted(name, value)
                 }
                 None => false,
             });
         }
-        (value @ Value::Null, known) if found.built_in => value.clone_from(known),
-        // A time in the one form that times are stored in; other texts come back as they went.
+        (value @ Value::Null, known) if state.built_in => value.clone_from(known),
+        // Take the decoded string, in which a timestamp has its canonical form. Other strings are unchanged.
         (Value::String(text), Value::String(known)) => text.clone_from(known),
         (Value::Array(items), Value::Array(known)) => {
             for (item, known) in items.iter_mut().zip(known) {
-                prune(item, known, found);
+                prune(item, known, state);
             }
         }
         _ => {}
     }
 }
 
-/// Writes the quantities that stand right in the object `value` of the field `name` as the server keeps them.
+/// Canonicalizes the quantities that are direct members of `value`, the object in the field `name`.
 fn rewrite_quantities(name: &str, value: &mut Value) -> Result<(), &'static str> {
     let field = match name {
         "limits" | "requests" | "hard" | "used" | "capacity" | "overhead" | "allocatedResources" => {
@@ -190,7 +191,7 @@ fn rewrite_quantity(value: &mut Value, finest: i64) -> Result<(), &'static str> 
     Ok(())
 }
 
-/// Maps that are left out when they are empty; structures such as `emptyDir` are not.
+/// The map fields, which are omitted when they are empty. Empty structs such as `emptyDir` are kept.
 const MAPS: [&str; 10] = [
     "labels",
     "annotations",
@@ -204,11 +205,11 @@ const MAPS: [&str; 10] = [
     "used",
 ];
 
-/// Whether the real server leaves such a value out: nothing, an empty list, an empty map.
-fn is_left_out(name: &str, value: &Value) -> bool {
+/// Whether kube-apiserver omits this value when it serializes the object: `null`, an empty list or an empty map.
+fn is_omitted(name: &str, value: &Value) -> bool {
     match value {
         Value::Null => true,
-        // A Pod's containers are refused instead.
+        // An empty `containers` list is kept, and validation rejects it.
         Value::Array(items) => items.is_empty() && name != "containers",
         Value::Object(fields) => fields.is_empty() && MAPS.contains(&name),
         _ => false,

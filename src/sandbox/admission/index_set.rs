@@ -1,12 +1,13 @@
-//! Sets of indexes as Jobs write them: `1,3-5,7`. What the server accepts is stricter than what a controller would read.
+//! Validates the index sets of Indexed Jobs, such as `1,3-5,7` in `status.completedIndexes`. The API server is stricter
+//! about their syntax than a controller that reads them.
 
 use super::Causes;
 use crate::schedule::quote;
 
-/// How many indexes a text names; all below `completions`, strictly increasing. The empty text names none.
+/// Counts the indexes in `text`. They must be strictly increasing and below `completions`. An empty string has none.
 ///
 /// # Errors
-/// What is wrong first, in the server's words.
+/// kube-apiserver's message for the first error.
 pub(super) fn count(text: &str, completions: i64) -> Result<i64, String> {
     let mut last: Option<i64> = None;
     let mut total = 0;
@@ -21,7 +22,7 @@ pub(super) fn count(text: &str, completions: i64) -> Result<i64, String> {
     Ok(total)
 }
 
-/// The first index that both texts name; what cannot be read is skipped, since [`count`] tells of it.
+/// Returns the first index that is in both sets. Invalid intervals are skipped, because [`count`] reports them.
 pub(super) fn overlap(completed: &str, failed: &str, completions: i64) -> Option<i64> {
     let read = |text| parts(text).filter_map(|part| interval(part, completions).ok()).collect::<Vec<_>>();
     let (completed, failed) = (read(completed), read(failed));
@@ -35,7 +36,7 @@ pub(super) fn overlap(completed: &str, failed: &str, completions: i64) -> Option
     None
 }
 
-/// Notes what is wrong with the set `text` of the field called `name`.
+/// Records an error at the path `field` if `text` is not a valid index set. `name` is the field's name in the message.
 pub(super) fn validate(text: &str, completions: i64, field: &str, name: &str, causes: &mut Causes) {
     if let Err(why) = count(text, completions) {
         causes.invalid(field, &text.into(), &format!("error parsing {name}: {why}"));
@@ -46,7 +47,7 @@ fn parts(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').filter(move |_| !text.is_empty())
 }
 
-/// First and last index of one part.
+/// Parses an index or a range, and returns its first and last index.
 fn interval(part: &str, completions: i64) -> Result<(i64, i64), String> {
     let limits: Vec<&str> = part.split('-').collect();
     let index = |text: &str| match text.parse::<i64>() {
@@ -76,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn indexes_are_counted_and_what_is_wrong_first_is_said() {
+    fn indexes_are_counted_and_the_first_error_is_reported() {
         let of = |text| count(text, 10);
         for (text, indexes) in [("", 0), ("0", 1), ("0,2-4,9", 5), ("1-2,3", 3), ("+1", 1)] {
             assert_eq!(of(text), Ok(indexes), "{text}");
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_index_in_both_is_found_past_what_cannot_be_read() {
+    fn overlap_finds_the_first_common_index_and_skips_invalid_intervals() {
         for (completed, failed, index) in [
             ("", "1", None),
             ("0-2,5", "3-4", None),

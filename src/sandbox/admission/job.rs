@@ -1,20 +1,21 @@
-//! batch/v1 Job: defaults, the generated selector, warnings.
+//! Defaulting of `batch/v1` Jobs, including the generated selector and labels, and the warnings about them.
 
 use serde_json::Value;
 
 use super::{Operation, at, child, items_mut, metadata, pod, set_default, text};
 
-/// The two names of each generated label: today's and the one from before labels had prefixes.
+/// Each generated label has two keys: the current one, and the legacy one without a prefix.
 pub(super) const UID_LABELS: [&str; 2] = ["batch.kubernetes.io/controller-uid", "controller-uid"];
 pub(super) const NAME_LABELS: [&str; 2] = ["batch.kubernetes.io/job-name", "job-name"];
 
-/// What stands before every check: defaults, and on create the generated selector.
+/// Runs before validation: sets the defaults and, on create, generates the selector.
 pub(super) fn prepare(operation: Operation, object: &mut Value) {
     match operation {
         Operation::Create => {
             default(object);
-            // The real server lets the Job's labels be those of the template, not a copy: what is generated is added to both,
-            // and looked at in both. Labels that are all generated come to the Job only when it is read.
+            // In kube-apiserver, a Job without labels shares its template's label map instead of copying it, so the
+            // generated labels are added to both and validated in both. If the template had no labels either, the Job
+            // gets the generated ones only after validation.
             let shared = at(object, &["spec", "template", "metadata", "labels"]).is_object();
             let own = at(object, &["metadata", "labels"]).is_object();
             generate_selector(object);
@@ -33,7 +34,7 @@ pub(super) fn prepare(operation: Operation, object: &mut Value) {
 /// Defaults of the spec and of its Pod template.
 fn default(object: &mut Value) {
     let Some(spec) = child(object, "spec") else { return };
-    // A Job with only `parallelism` is a work queue: its completions stay open.
+    // A Job with only `parallelism` is a work queue Job, and its `completions` stays unset.
     if at(spec, &["completions"]).is_null() && at(spec, &["parallelism"]).is_null() {
         set_default(spec, "completions", 1);
     }
@@ -51,10 +52,10 @@ fn default(object: &mut Value) {
     }
 }
 
-/// Conditions in a Pod failure policy are about status `True` unless they say otherwise.
+/// Sets the defaults of `podFailurePolicy`: the `status` of a Pod condition pattern defaults to `True`.
 pub(super) fn default_policies(spec: &mut Value) {
     if let Some(policy) = spec.get_mut("podFailurePolicy").and_then(Value::as_object_mut) {
-        // A list that is always printed.
+        // `rules` is always serialized, even if it is unset.
         policy.entry("rules").or_insert(Value::Null);
     }
     let rules = spec.pointer_mut("/podFailurePolicy/rules").and_then(Value::as_array_mut);
@@ -95,7 +96,7 @@ pub(super) fn warn(object: &Value, old: Option<&Value>, warnings: &mut Vec<Strin
     if old.is_none() {
         metadata::warn_pod_name(text(object, &["metadata", "name"]), warnings);
     }
-    // A change of anything but the spec is none that anybody needs to be warned about.
+    // An update that leaves the spec unchanged causes no warnings.
     if old.is_some_and(|old| at(old, &["spec"]) == at(object, &["spec"])) {
         return;
     }

@@ -1,14 +1,15 @@
-//! batch/v1 Job: what of a spec never changes after creation, and what changes only at rest.
+//! Validation of updates to a `batch/v1` Job: which fields of the spec are immutable, and which may change only while
+//! the Job is suspended.
 
 use serde_json::{Map, Value};
 
 use super::{Causes, at, child, items, job_policies, text};
 
 const IMMUTABLE: &str = "field is immutable";
-/// Parts of a template's Pod spec that tell where Pods run.
+/// The fields of a Pod spec that control scheduling, apart from `affinity`.
 const SCHEDULING: [&str; 3] = ["nodeSelector", "tolerations", "schedulingGates"];
 
-/// The rules for the change from `old`, the whole Job, to `spec`.
+/// Validates the change from the Job `old` to the new `spec`.
 pub(super) fn validate(spec: &Value, old: &Value, causes: &mut Causes) {
     let old_spec = at(old, &["spec"]);
     let changed = |field: &str| at(spec, &[field]) != at(old_spec, &[field]);
@@ -30,7 +31,7 @@ pub(super) fn validate(spec: &Value, old: &Value, causes: &mut Causes) {
     }
 }
 
-/// Indexes may come and go as long as all of them may run at once.
+/// Allows `completions` to change only in an Indexed Job, and only if it then equals `parallelism`.
 fn validate_completions(spec: &Value, changed: bool, causes: &mut Causes) {
     let completions = at(spec, &["completions"]);
     if !changed {
@@ -43,28 +44,29 @@ fn validate_completions(spec: &Value, changed: bool, causes: &mut Causes) {
     }
 }
 
-/// A suspended Job may be re-aimed and resized while none of its Pods is active. Only its Pod spec is compared then: other
-/// metadata of the template slips through, as on the real server.
+/// The template is immutable, except that its scheduling fields and resources may change while the Job is suspended and
+/// has no active Pods. In that case only the Pod spec is compared, so changes to the template's metadata pass, as they
+/// do in kube-apiserver.
 fn validate_template(template: &Value, old: &Value, causes: &mut Causes) {
     let old_template = at(old, &["spec", "template"]);
-    if !at_rest(old) {
+    if !is_suspended_and_idle(old) {
         if template != old_template {
             causes.invalid("spec.template", template, IMMUTABLE);
         }
         return;
     }
     let (mut allowed, new) = (at(old_template, &["spec"]).clone(), at(template, &["spec"]));
-    SCHEDULING.iter().for_each(|field| take(&mut allowed, new, field));
-    take_node_affinity(&mut allowed, new);
-    take_resources(&mut allowed, new, "containers");
-    take_resources(&mut allowed, new, "initContainers");
+    SCHEDULING.iter().for_each(|field| copy_field(&mut allowed, new, field));
+    copy_node_affinity(&mut allowed, new);
+    copy_resources(&mut allowed, new, "containers");
+    copy_resources(&mut allowed, new, "initContainers");
     if &allowed != new {
         causes.invalid("spec.template.spec", new, IMMUTABLE);
     }
 }
 
-/// Suspended, never started or seen to be suspended, and nothing active.
-fn at_rest(old: &Value) -> bool {
+/// Whether the Job is suspended and has no active Pods, and either never started or has the `Suspended` condition.
+fn is_suspended_and_idle(old: &Value) -> bool {
     let mut conditions = items(at(old, &["status"]), "conditions").iter();
     let suspended = conditions.any(|c| text(c, &["type"]) == "Suspended" && text(c, &["status"]) == "True");
     at(old, &["spec", "suspend"]) == &Value::Bool(true)
@@ -72,8 +74,8 @@ fn at_rest(old: &Value) -> bool {
         && at(old, &["status", "active"]).as_i64().unwrap_or_default() == 0
 }
 
-/// Makes `field` in `to` what it is in `from`, absent if it is absent there.
-fn take(to: &mut Value, from: &Value, field: &str) {
+/// Copies `field` from `from` to `to`, or removes it from `to` if `from` lacks it.
+fn copy_field(to: &mut Value, from: &Value, field: &str) {
     let Some(fields) = to.as_object_mut() else { return };
     match from.get(field) {
         Some(value) => drop(fields.insert(field.to_owned(), value.clone())),
@@ -81,27 +83,27 @@ fn take(to: &mut Value, from: &Value, field: &str) {
     }
 }
 
-/// An affinity may come or go with nothing but a node affinity in it.
-fn take_node_affinity(to: &mut Value, from: &Value) {
+/// Copies `affinity.nodeAffinity`. The `affinity` object may be added or removed if it contains nothing else.
+fn copy_node_affinity(to: &mut Value, from: &Value) {
     let new = from.get("affinity");
     if new.is_none() && to.get("affinity").is_none() {
         return;
     }
     let Some(affinity) = child(to, "affinity") else { return };
-    take(affinity, new.unwrap_or(&Value::Null), "nodeAffinity");
+    copy_field(affinity, new.unwrap_or(&Value::Null), "nodeAffinity");
     let empty = affinity.as_object().is_none_or(Map::is_empty);
     if empty && new.is_none() {
-        take(to, &Value::Null, "affinity");
+        copy_field(to, &Value::Null, "affinity");
     }
 }
 
-/// Resources may change where the containers stay the same, one by one.
-fn take_resources(to: &mut Value, from: &Value, list: &str) {
+/// Copies each container's `resources`, provided that the lists have the same length and the names match by position.
+fn copy_resources(to: &mut Value, from: &Value, list: &str) {
     let new = items(from, list);
     let Some(old) = to.get_mut(list).and_then(Value::as_array_mut).filter(|old| old.len() == new.len()) else { return };
     for (old, new) in old.iter_mut().zip(new) {
         if at(old, &["name"]) == at(new, &["name"]) {
-            take(old, new, "resources");
+            copy_field(old, new, "resources");
         }
     }
 }

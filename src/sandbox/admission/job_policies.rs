@@ -1,4 +1,4 @@
-//! batch/v1 Job: `podFailurePolicy`, `successPolicy` and `podReplacementPolicy`.
+//! Validation of a `batch/v1` Job's `podFailurePolicy`, `successPolicy` and `podReplacementPolicy`.
 
 use std::collections::HashSet;
 
@@ -16,7 +16,7 @@ const ACTIONS: [&str; 4] = ["Count", "FailIndex", "FailJob", "Ignore"];
 const OPERATORS: [&str; 2] = ["In", "NotIn"];
 const STATUSES: [&str; 3] = ["False", "True", "Unknown"];
 
-/// What may be replaced when: without a failure policy the user chooses.
+/// Validates `podReplacementPolicy`. With a `podFailurePolicy`, only `Failed` is allowed.
 pub(super) fn validate_replacement(spec: &Value, field: &str, causes: &mut Causes) {
     let policies: &[&str] =
         if at(spec, &["podFailurePolicy"]).is_null() { &["Failed", "TerminatingOrFailed"] } else { &["Failed"] };
@@ -26,7 +26,7 @@ pub(super) fn validate_replacement(spec: &Value, field: &str, causes: &mut Cause
     }
 }
 
-/// Which failed Pods count, if the Job says.
+/// Validates `podFailurePolicy`, if it is set.
 pub(super) fn validate_failure(spec: &Value, field: &str, causes: &mut Causes) {
     let policy = at(spec, &["podFailurePolicy"]);
     if policy.is_null() {
@@ -45,7 +45,7 @@ pub(super) fn validate_failure(spec: &Value, field: &str, causes: &mut Causes) {
     }
 }
 
-/// `containers` are the names of those in the template.
+/// Validates one rule of a `podFailurePolicy`. `containers` holds the container names of the Pod template.
 fn validate_failure_rule(spec: &Value, rule: &Value, containers: &HashSet<&Value>, field: &str, causes: &mut Causes) {
     let action = at(rule, &["action"]);
     if action == "FailIndex" {
@@ -62,9 +62,11 @@ fn validate_failure_rule(spec: &Value, rule: &Value, containers: &HashSet<&Value
     validate_conditions(conditions, &format!("{field}.onPodConditions"), causes);
     match (codes.is_null(), conditions.is_empty()) {
         (false, false) => {
-            causes.broken(field, "specifying both OnExitCodes and OnPodConditions is not supported");
+            causes.invalid_without_value(field, "specifying both OnExitCodes and OnPodConditions is not supported");
         }
-        (true, true) => causes.broken(field, "specifying one of OnExitCodes and OnPodConditions is required"),
+        (true, true) => {
+            causes.invalid_without_value(field, "specifying one of OnExitCodes and OnPodConditions is required")
+        }
         _ => {}
     }
 }
@@ -112,7 +114,7 @@ fn validate_conditions(patterns: &[Value], field: &str, causes: &mut Causes) {
     }
 }
 
-/// A value that must be there and be one of `allowed`.
+/// Checks that a required value is set and is one of `allowed`.
 fn one_of(value: &Value, field: &str, allowed: &[&str], causes: &mut Causes) {
     match value.as_str().unwrap_or_default() {
         "" => {
@@ -124,7 +126,7 @@ fn one_of(value: &Value, field: &str, allowed: &[&str], causes: &mut Causes) {
     }
 }
 
-/// When an Indexed Job has succeeded before all of it has, if the Job says.
+/// Validates `successPolicy`, if it is set.
 pub(super) fn validate_success(spec: &Value, field: &str, causes: &mut Causes) {
     let policy = at(spec, &["successPolicy"]);
     if policy.is_null() {
@@ -142,7 +144,7 @@ pub(super) fn validate_success(spec: &Value, field: &str, causes: &mut Causes) {
     if rules.len() > MAX_RULES {
         causes.too_many(&*field, rules.len(), MAX_RULES);
     }
-    // Indexed without completions is refused for that.
+    // A missing `completions` in an Indexed Job is reported elsewhere.
     let Some(completions) = at(spec, &["completions"]).as_i64() else { return };
     for (index, rule) in rules.iter().enumerate() {
         validate_success_rule(rule, completions, &format!("{field}[{index}]"), causes);
@@ -176,12 +178,13 @@ fn validate_success_rule(rule: &Value, completions: i64, field: &str, causes: &m
     }
 }
 
-/// A success policy as the server prints it: its internal type, with every field, in the order of that type.
+/// Formats a `successPolicy` as kube-apiserver prints it in errors: with every field of its internal Go type, in that
+/// type's order.
 pub(super) fn go_success(policy: &Value) -> String {
     go_rules(policy, |rule| go_members(rule, &["succeededIndexes", "succeededCount"], Value::to_string))
 }
 
-/// A failure policy, the same way.
+/// Formats a `podFailurePolicy` as kube-apiserver prints it in errors.
 pub(super) fn go_failure(policy: &Value) -> String {
     let codes = |codes: &Value| go_members(codes, &["containerName", "operator", "values"], Value::to_string);
     let pattern = |pattern: &Value| go_members(pattern, &["type", "status"], Value::to_string);
@@ -208,7 +211,7 @@ fn go_list(items: &[Value], item: impl Fn(&Value) -> String) -> String {
     format!("[{}]", items.iter().map(item).collect::<Vec<_>>().join(","))
 }
 
-/// `{"Name":value,...}`: fields of the internal type are named as in Go.
+/// Formats the named fields as `{"Name":value,...}`, capitalized as in the internal Go type.
 fn go_members(object: &Value, names: &[&str], print: impl Fn(&Value) -> String) -> String {
     let member = |name: &&str| {
         let (first, rest) = name.split_at(1);

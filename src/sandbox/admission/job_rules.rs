@@ -1,4 +1,5 @@
-//! batch/v1 Job: what a valid spec is. [`job_change`] says what of it never changes, [`job_policies`] what its policies may say.
+//! Validation of the spec of a `batch/v1` Job. The rules for updates are in [`job_change`], and those for the failure,
+//! success and replacement policies in [`job_policies`].
 
 use serde_json::{Map, Value};
 
@@ -17,15 +18,16 @@ const COUNTS: [&str; 7] = [
 ];
 const MAX_PARALLELISM: i64 = 100_000;
 const MAX_FAILED_INDEXES: i64 = 100_000;
-/// From here on a Job with limits per index has narrower bounds: its status must not outgrow the store.
+/// Above this many completions, a Job with `backoffLimitPerIndex` has lower limits, so that its status stays small
+/// enough to store.
 const MANY_COMPLETIONS: i64 = 100_000;
 const MAX_OF_MANY: i64 = 10_000;
-/// Bytes of `managedBy`.
+/// The maximum length of `managedBy`, in bytes.
 const MAX_MANAGER: usize = 63;
 const PATH_FORM: &str = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+";
-const PATH_SIGNS: &[u8] = b"/-._~%!$&'()*+,;=:";
+const PATH_SYMBOLS: &[u8] = b"/-._~%!$&'()*+,;=:";
 
-/// The rules for a Job, with those for changes if there is an old one.
+/// Validates a Job and, if there is an `old` one, the update.
 pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes) {
     let spec = at(object, &["spec"]);
     if old.is_none() && at(spec, &["manualSelector"]) != &Value::Bool(true) && !at(spec, &["selector"]).is_null() {
@@ -39,7 +41,7 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes)
     }
 }
 
-/// The rules for `spec.jobTemplate` of a CronJob; `field` is its path. Its metadata is not looked at.
+/// Validates the `spec.jobTemplate` of a CronJob, whose path is `field`. The template's metadata is not validated.
 pub(super) fn validate_template(template: &Value, field: &str, causes: &mut Causes) {
     let spec = at(template, &["spec"]);
     let field = format!("{field}.spec");
@@ -54,7 +56,7 @@ pub(super) fn validate_template(template: &Value, field: &str, causes: &mut Caus
     }
 }
 
-/// The generated labels name this Job.
+/// Checks that the generated labels hold this Job's uid and name, and that the selector matches them.
 fn validate_generated(object: &Value, causes: &mut Causes) {
     let labels = at(object, &["spec", "template", "metadata", "labels"]);
     let mut expected = Map::new();
@@ -102,14 +104,14 @@ fn validate_spec(spec: &Value, field: &str, causes: &mut Causes) {
     }
 }
 
-/// Another controller is named by a domain and a path.
+/// Checks that `managedBy` is a domain-prefixed path.
 fn validate_manager(manager: &Value, field: &str, causes: &mut Causes) {
     let Some(name) = manager.as_str() else { return };
     match name.split_once('/') {
         _ if name.is_empty() => causes.required(field, ""),
         Some((host, path)) if !host.is_empty() && !path.is_empty() => {
             names::dns_subdomain(host).iter().for_each(|why| causes.invalid(field, &host.into(), why));
-            if !path.bytes().all(|b| b.is_ascii_alphanumeric() || PATH_SIGNS.contains(&b)) {
+            if !path.bytes().all(|b| b.is_ascii_alphanumeric() || PATH_SYMBOLS.contains(&b)) {
                 let why = format!("Invalid path (regex used for validation is '{PATH_FORM}')");
                 causes.invalid(field, &path.into(), &why);
             }
@@ -121,7 +123,7 @@ fn validate_manager(manager: &Value, field: &str, causes: &mut Causes) {
     }
 }
 
-/// Indexed Jobs have completions and bounds; what needs indexes is refused without them.
+/// Validates `completionMode`: the limits of an Indexed Job, or the absence of per-index fields in any other.
 fn validate_mode(spec: &Value, field: &str, causes: &mut Causes) {
     let mode = at(spec, &["completionMode"]);
     match mode.as_str() {
@@ -190,7 +192,7 @@ fn validate_selector(spec: &Value, causes: &mut Causes) {
     }
 }
 
-/// The Pod of the last index must still have a valid name.
+/// Checks that the Pod of an Indexed Job's highest index gets a valid hostname.
 fn validate_pod_names(object: &Value, causes: &mut Causes) {
     let name = at(object, &["metadata", "name"]);
     let completions = at(object, &["spec", "completions"]).as_i64().unwrap_or_default();

@@ -1,7 +1,8 @@
-//! batch/v1 Job: what a status may say. The server has refused contradictions since Jobs may be managed from outside.
+//! Validation of writes to the `/status` of a `batch/v1` Job. kube-apiserver rejects inconsistent statuses, because
+//! `spec.managedBy` lets external controllers write them.
 //!
-//! Most rules look only at what a write changes, so that a status which was bad before does not block other writes
-//! (`getStatusValidationOptions` of the real server decides the same way). Messages come in the order of the real server.
+//! Most rules apply only to the fields that a write changes, so that an already invalid status does not block other
+//! writes. kube-apiserver's `getStatusValidationOptions` does the same. Errors are reported in kube-apiserver's order.
 
 use std::collections::HashSet;
 
@@ -11,7 +12,7 @@ use super::{Causes, at, index_set, items, text};
 
 const CONDITIONS: &str = "status.conditions";
 
-/// Counts that are left out when there is nothing to count.
+/// Removes the zero counts and the empty `completedIndexes`, which kube-apiserver omits.
 pub(super) fn default(object: &mut Value) {
     let Some(status) = object.get_mut("status").and_then(Value::as_object_mut) else { return };
     status.retain(|name, value| {
@@ -21,33 +22,33 @@ pub(super) fn default(object: &mut Value) {
     });
 }
 
-/// The rules for a status, and for its change from that of `old`.
+/// Validates a Job's status, and its change from the status of `old`.
 pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes) {
-    let change = Change {
+    let change = StatusUpdate {
         spec: at(object, &["spec"]),
         new: at(object, &["status"]),
         old: old.map_or(&Value::Null, |old| at(old, &["status"])),
     };
     validate_counts(change.new, causes);
-    change.validate_verdict(causes);
-    change.validate_end(causes);
+    change.validate_terminal_conditions(causes);
+    change.validate_finished(causes);
     change.validate_indexes(causes);
     change.validate_pods(causes);
     change.validate_criteria(causes);
-    change.validate_steps(causes);
+    change.validate_transition(causes);
 }
 
-fn holds(status: &Value, kind: &str) -> bool {
-    is(status, kind, "True")
+fn is_true(status: &Value, kind: &str) -> bool {
+    has_status(status, kind, "True")
 }
 
-fn is(status: &Value, kind: &str, value: &str) -> bool {
-    let is_it = |condition: &Value| text(condition, &["type"]) == kind && text(condition, &["status"]) == value;
-    items(status, "conditions").iter().any(is_it)
+fn has_status(status: &Value, kind: &str, value: &str) -> bool {
+    let is_match = |condition: &Value| text(condition, &["type"]) == kind && text(condition, &["status"]) == value;
+    items(status, "conditions").iter().any(is_match)
 }
 
 fn finished(status: &Value) -> bool {
-    holds(status, "Complete") || holds(status, "Failed")
+    is_true(status, "Complete") || is_true(status, "Failed")
 }
 
 fn count(status: &Value, name: &str) -> i64 {
@@ -75,39 +76,44 @@ fn uncounted<'a>(status: &'a Value, list: &str) -> &'a [Value] {
     items(at(status, &["uncountedTerminatedPods"]), list)
 }
 
-/// A write of a status.
-struct Change<'a> {
+/// The new and the old status of a write, with the Job's spec.
+struct StatusUpdate<'a> {
     spec: &'a Value,
     new: &'a Value,
     old: &'a Value,
 }
 
-impl Change<'_> {
+impl StatusUpdate<'_> {
     fn changes(&self, field: &str) -> bool {
         at(self.new, &[field]) != at(self.old, &[field])
     }
 
-    fn turns(&self, kind: &str) -> bool {
-        holds(self.new, kind) != holds(self.old, kind)
+    fn condition_changes(&self, kind: &str) -> bool {
+        is_true(self.new, kind) != is_true(self.old, kind)
     }
 
-    fn ends(&self) -> bool {
+    fn finished_changes(&self) -> bool {
         finished(self.new) != finished(self.old)
     }
 
-    /// Both at once is refused if either was not so before.
-    fn refuse_both(&self, first: &str, second: &str, causes: &mut Causes) {
-        if (self.turns(first) || self.turns(second)) && holds(self.new, first) && holds(self.new, second) {
-            causes.broken(CONDITIONS, &format!("cannot set {first}=True and {second}=true conditions"));
+    /// Rejects a status in which both conditions are true, unless both already were.
+    fn reject_both(&self, first: &str, second: &str, causes: &mut Causes) {
+        if (self.condition_changes(first) || self.condition_changes(second))
+            && is_true(self.new, first)
+            && is_true(self.new, second)
+        {
+            causes.invalid_without_value(CONDITIONS, &format!("cannot set {first}=True and {second}=true conditions"));
         }
     }
 
-    fn validate_verdict(&self, causes: &mut Causes) {
-        self.refuse_both("Complete", "Failed", causes);
-        self.refuse_both("Complete", "FailureTarget", causes);
-        let (complete, end) = (holds(self.new, "Complete"), at(self.new, &["completionTime"]));
+    /// Checks that the terminal conditions are consistent with each other, with the interim conditions and with
+    /// `completionTime`.
+    fn validate_terminal_conditions(&self, causes: &mut Causes) {
+        self.reject_both("Complete", "Failed", causes);
+        self.reject_both("Complete", "FailureTarget", causes);
+        let (complete, end) = (is_true(self.new, "Complete"), at(self.new, &["completionTime"]));
         let field = "status.completionTime";
-        if self.turns("Complete") || self.changes("completionTime") {
+        if self.condition_changes("Complete") || self.changes("completionTime") {
             match (end.is_null(), complete) {
                 (false, false) => {
                     causes.invalid(field, end, "cannot set completionTime when there is no Complete=True condition");
@@ -116,39 +122,46 @@ impl Change<'_> {
                 _ => {}
             }
         }
-        // Times in one form compare as texts do.
+        // The timestamps have the same format, so comparing them as strings is correct.
         if let (Some(start), Some(ended)) = (at(self.new, &["startTime"]).as_str(), end.as_str())
             && (self.changes("startTime") || self.changes("completionTime"))
             && ended < start
         {
             causes.invalid(field, end, "must be equal to or after `startTime`");
         }
-        let without = |end: &str, leads_there: &str| {
-            let missing = holds(self.new, end) && !holds(self.new, leads_there);
-            missing.then(|| format!("cannot set {end}=True condition without the {leads_there}=true condition"))
+        let without = |end: &str, interim: &str| {
+            let missing = is_true(self.new, end) && !is_true(self.new, interim);
+            missing.then(|| format!("cannot set {end}=True condition without the {interim}=true condition"))
         };
-        if self.turns("Failed") || self.changes("failedIndexes") {
-            without("Failed", "FailureTarget").iter().for_each(|why| causes.broken(CONDITIONS, why));
+        if self.condition_changes("Failed") || self.changes("failedIndexes") {
+            without("Failed", "FailureTarget").iter().for_each(|why| causes.invalid_without_value(CONDITIONS, why));
         }
-        if self.turns("Complete") || self.turns("SuccessCriteriaMet") {
-            without("Complete", "SuccessCriteriaMet").iter().for_each(|why| causes.broken(CONDITIONS, why));
+        if self.condition_changes("Complete") || self.condition_changes("SuccessCriteriaMet") {
+            without("Complete", "SuccessCriteriaMet")
+                .iter()
+                .for_each(|why| causes.invalid_without_value(CONDITIONS, why));
         }
     }
 
-    /// Nothing goes on after the end, and what has ended has begun.
-    fn validate_end(&self, causes: &mut Causes) {
+    /// Checks that a finished Job has a `startTime`, and no active or uncounted Pods.
+    fn validate_finished(&self, causes: &mut Causes) {
         if !finished(self.new) {
             return;
         }
-        if (self.ends() || self.changes("active")) && count(self.new, "active") > 0 {
+        if (self.finished_changes() || self.changes("active")) && count(self.new, "active") > 0 {
             causes.invalid("status.active", at(self.new, &["active"]), "active>0 is invalid for finished job");
         }
         let nothing_to_do = at(self.spec, &["suspend"]) == &Value::Bool(true) && at(self.spec, &["completions"]) == 0;
-        if (self.ends() || self.changes("startTime")) && !nothing_to_do && at(self.new, &["startTime"]).is_null() {
+        if (self.finished_changes() || self.changes("startTime"))
+            && !nothing_to_do
+            && at(self.new, &["startTime"]).is_null()
+        {
             causes.required("status.startTime", "startTime is required for finished job");
         }
         let lists = [uncounted(self.new, "succeeded"), uncounted(self.new, "failed")];
-        if (self.ends() || self.changes("uncountedTerminatedPods")) && lists.iter().any(|list| !list.is_empty()) {
+        if (self.finished_changes() || self.changes("uncountedTerminatedPods"))
+            && lists.iter().any(|list| !list.is_empty())
+        {
             causes.invalid_text(
                 "status.uncountedTerminatedPods",
                 &go_uncounted(lists),
@@ -190,7 +203,10 @@ impl Change<'_> {
 
     fn validate_pods(&self, causes: &mut Causes) {
         let (terminating, ready) = (at(self.new, &["terminating"]), at(self.new, &["ready"]));
-        if (self.ends() || self.changes("terminating")) && finished(self.new) && count(self.new, "terminating") > 0 {
+        if (self.finished_changes() || self.changes("terminating"))
+            && finished(self.new)
+            && count(self.new, "terminating") > 0
+        {
             causes.invalid("status.terminating", terminating, "terminating>0 is invalid for finished job");
         }
         let more = ready.as_i64().is_some_and(|ready| ready > count(self.new, "active"));
@@ -199,28 +215,29 @@ impl Change<'_> {
         }
     }
 
-    /// These hold whatever the write changes.
+    /// Validates the `SuccessCriteriaMet` condition. These rules apply even if the write does not change it.
     fn validate_criteria(&self, causes: &mut Causes) {
-        let met = holds(self.new, "SuccessCriteriaMet");
+        let met = is_true(self.new, "SuccessCriteriaMet");
         for failure in ["Failed", "FailureTarget"] {
-            if met && holds(self.new, failure) {
+            if met && is_true(self.new, failure) {
                 let why = format!("cannot set SuccessCriteriaMet=True and {failure}=true conditions");
-                causes.broken(CONDITIONS, &why);
+                causes.invalid_without_value(CONDITIONS, &why);
             }
         }
-        if !at(self.spec, &["successPolicy"]).is_null() && !met && holds(self.new, "Complete") {
+        if !at(self.spec, &["successPolicy"]).is_null() && !met && is_true(self.new, "Complete") {
             let why = "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True";
-            causes.broken(CONDITIONS, why);
+            causes.invalid_without_value(CONDITIONS, why);
         }
     }
 
-    /// What only the step from the old status shows.
-    fn validate_steps(&self, causes: &mut Causes) {
-        let lost = |kind: &str| holds(self.old, kind) && !holds(self.new, kind);
+    /// Validates the transition from the old status: terminal conditions stay, counters do not decrease, and timestamps
+    /// that are set do not change.
+    fn validate_transition(&self, causes: &mut Causes) {
+        let lost = |kind: &str| is_true(self.old, kind) && !is_true(self.new, kind);
         for kind in ["Failed", "Complete", "FailureTarget"].into_iter().filter(|kind| lost(kind)) {
-            causes.broken(CONDITIONS, &format!("cannot disable the terminal {kind}=True condition"));
+            causes.invalid_without_value(CONDITIONS, &format!("cannot disable the terminal {kind}=True condition"));
         }
-        // An elastic Job forgets what was beyond its new end.
+        // `succeeded` may decrease in an elastic Indexed Job, because scaling it down drops the higher indexes.
         let elastic = text(self.spec, &["completionMode"]) == "Indexed"
             && at(self.spec, &["completions"]) == at(self.spec, &["parallelism"]);
         for name in ["failed", "succeeded"] {
@@ -233,7 +250,7 @@ impl Change<'_> {
         if ended.iter().all(|time| !time.is_null()) && ended[0] != ended[1] {
             causes.invalid("status.completionTime", ended[0], "field is immutable");
         }
-        let resumes = is(self.old, "Suspended", "True") && is(self.new, "Suspended", "False");
+        let resumes = has_status(self.old, "Suspended", "True") && has_status(self.new, "Suspended", "False");
         if !at(self.old, &["startTime"]).is_null()
             && self.changes("startTime")
             && !resumes
@@ -243,19 +260,19 @@ impl Change<'_> {
             causes.invalid("status.startTime", at(self.new, &["startTime"]), why);
         }
         if lost("SuccessCriteriaMet") {
-            causes.broken(CONDITIONS, "cannot disable the SuccessCriteriaMet=True condition");
+            causes.invalid_without_value(CONDITIONS, "cannot disable the SuccessCriteriaMet=True condition");
         }
-        if holds(self.old, "Complete")
-            && !holds(self.old, "SuccessCriteriaMet")
-            && holds(self.new, "SuccessCriteriaMet")
+        if is_true(self.old, "Complete")
+            && !is_true(self.old, "SuccessCriteriaMet")
+            && is_true(self.new, "SuccessCriteriaMet")
         {
             let why = "cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions";
-            causes.broken(CONDITIONS, why);
+            causes.invalid_without_value(CONDITIONS, why);
         }
     }
 }
 
-/// The lists as the server prints them: its internal type, in the order of its fields.
+/// Formats `uncountedTerminatedPods` as kube-apiserver prints its internal Go type.
 fn go_uncounted([succeeded, failed]: [&[Value]; 2]) -> String {
     let list = |list: &[Value]| if list.is_empty() { "null".to_owned() } else { Value::from(list).to_string() };
     format!("{{\"Succeeded\":{},\"Failed\":{}}}", list(succeeded), list(failed))

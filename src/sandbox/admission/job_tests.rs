@@ -1,4 +1,5 @@
-//! The rules for Jobs, one line each: what is written, and what is said about it. `tests/live/conformance` asks the real server.
+//! Table-driven tests of Job validation. Each case is a write and its expected error message, which is empty if the
+//! write is valid. `tests/live/conformance` compares the sandbox with a real API server.
 
 use super::*;
 use crate::sandbox::resources::find;
@@ -27,7 +28,7 @@ fn messages(result: Result<Vec<String>, Invalid>) -> Vec<String> {
     all
 }
 
-fn of_spec(spec: Value) -> Vec<String> {
+fn spec_errors(spec: Value) -> Vec<String> {
     let mut object = job(json!({}), json!({}));
     object["spec"]["selector"] = Value::Null;
     object["spec"]["podReplacementPolicy"] = Value::Null;
@@ -35,8 +36,8 @@ fn of_spec(spec: Value) -> Vec<String> {
     messages(admit(jobs(), Operation::Create, &mut object, None))
 }
 
-/// What is said to the change of a status from `old` by the merge patch `patch`.
-fn of_status(spec: Value, old: Value, patch: Value) -> Vec<String> {
+/// Applies the merge patch `patch` to the status `old`, and returns the validation errors.
+fn status_errors(spec: Value, old: Value, patch: Value) -> Vec<String> {
     let old = job(spec, old);
     let mut new = old.clone();
     json_patch::merge(&mut new["status"], &patch);
@@ -48,7 +49,7 @@ fn conditions(kinds: &[&str]) -> Value {
 }
 
 #[test]
-fn a_spec_is_told_what_is_wrong_with_it() {
+fn an_invalid_spec_is_rejected_with_the_expected_message() {
     let indexed = |more: Value| {
         let mut spec = json!({"completionMode": "Indexed", "completions": 3});
         json_patch::merge(&mut spec, &more);
@@ -142,17 +143,17 @@ fn a_spec_is_told_what_is_wrong_with_it() {
             "spec.successPolicy.rules[0].succeededIndexes: Too long: may not be more than 65536 bytes",
         ),
     ] {
-        let told = of_spec(spec.clone());
+        let errors = spec_errors(spec.clone());
         if expected.is_empty() {
-            assert_eq!(told, Vec::<String>::new(), "{spec}");
+            assert_eq!(errors, Vec::<String>::new(), "{spec}");
         } else {
-            assert!(told.iter().any(|text| text == expected), "{spec}: {told:#?}");
+            assert!(errors.iter().any(|text| text == expected), "{spec}: {errors:#?}");
         }
     }
 }
 
 #[test]
-fn a_status_is_told_what_is_wrong_with_its_change() {
+fn an_invalid_status_update_is_rejected_with_the_expected_message() {
     let (start, end) = ("2020-01-01T00:00:00Z", "2020-01-01T00:01:00Z");
     let running = || json!({"startTime": start, "active": 1, "failed": 2, "succeeded": 2});
     let complete = || json!({"startTime": start, "completionTime": end, "conditions": conditions(&["SuccessCriteriaMet", "Complete"])});
@@ -206,7 +207,7 @@ fn a_status_is_told_what_is_wrong_with_its_change() {
             json!({"terminating": 1}),
             "status.terminating: Invalid value: 1: terminating>0 is invalid for finished job",
         ),
-        // What was bad before blocks nothing else.
+        // A status that was already invalid does not block unrelated changes.
         (json!({"ready": 5, "conditions": conditions(&["Failed"])}), json!({"failed": 1}), ""),
         (json!({"completionTime": end, "completedIndexes": "7"}), json!({"active": 1}), ""),
         (
@@ -215,14 +216,14 @@ fn a_status_is_told_what_is_wrong_with_its_change() {
             "status.conditions: Invalid value: cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions",
         ),
     ] {
-        let told = of_status(json!({}), old, patch.clone());
+        let errors = status_errors(json!({}), old, patch.clone());
         let expected: Vec<&str> = Some(expected).filter(|text| !text.is_empty()).into_iter().collect();
-        assert_eq!(told, expected, "{patch}");
+        assert_eq!(errors, expected, "{patch}");
     }
 }
 
 #[test]
-fn indexes_of_a_status_are_looked_at_when_they_change() {
+fn index_sets_in_a_status_are_validated_only_when_they_change() {
     let indexed =
         || json!({"completionMode": "Indexed", "completions": 5, "parallelism": 5, "backoffLimitPerIndex": 1});
     let old = || json!({"completedIndexes": "0-9", "failedIndexes": "0", "succeeded": 10});
@@ -243,8 +244,8 @@ fn indexes_of_a_status_are_looked_at_when_they_change() {
             "status.failedIndexes: Invalid value: \"0,,\": error parsing failedIndexes: cannot convert string to integer for index: \"\"",
         ),
     ] {
-        let told = of_status(indexed(), old(), patch.clone());
+        let errors = status_errors(indexed(), old(), patch.clone());
         let expected: Vec<&str> = Some(expected).filter(|text| !text.is_empty()).into_iter().collect();
-        assert_eq!(told, expected, "{patch}");
+        assert_eq!(errors, expected, "{patch}");
     }
 }

@@ -1,11 +1,11 @@
-//! `LabelSelector`s in objects: which are valid, and what they match.
+//! Validates and evaluates the `LabelSelector` structs inside objects, such as a Job's `spec.selector`.
 
 use serde_json::Value;
 
 use super::{Causes, at, items, text};
 use crate::schema::names;
 
-/// Notes what is wrong with the selector at `field`.
+/// Validates the selector whose path is `field`.
 pub(super) fn validate(selector: &Value, field: &str, causes: &mut Causes) {
     for (key, value) in at(selector, &["matchLabels"]).as_object().into_iter().flatten() {
         let field = format!("{field}.matchLabels");
@@ -46,8 +46,8 @@ fn validate_key(key: &Value, field: &str, causes: &mut Causes) {
     names::qualified_name(key.as_str().unwrap_or_default()).iter().for_each(|why| causes.invalid(field, key, why));
 }
 
-/// Whether the selector selects what has these labels; `None` if it cannot be read. No selector selects nothing, an empty
-/// one everything.
+/// Returns whether the selector matches `labels`, or `None` if the selector is invalid. A null selector matches
+/// nothing, and an empty one matches everything.
 pub(super) fn matches(selector: &Value, labels: &Value) -> Option<bool> {
     if selector.is_null() {
         return Some(false);
@@ -81,7 +81,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn every_operator_matches_as_it_says_and_an_unreadable_selector_decides_nothing() {
+    fn every_operator_is_evaluated_and_an_invalid_selector_gives_none() {
         let labels = json!({"app": "a", "tier": "5"});
         let term = |key: &str, operator: &str, values: Value| json!({"matchExpressions": [{"key": key, "operator": operator, "values": values}]});
         for (selector, matched) in [

@@ -1,4 +1,4 @@
-//! The rules for `metadata` that hold for every kind.
+//! Validation of `metadata`, which applies to every kind.
 
 use serde_json::Value;
 
@@ -9,13 +9,13 @@ use crate::schema::names::{dns_label, dns_subdomain, label_value, qualified_name
 /// Upstream's limit on the sum of all annotation keys and values.
 const MAX_ANNOTATIONS: usize = 256 * 1024;
 
-/// Kinds whose own rules for a change begin with all of the metadata.
+/// The resources whose own update validation checks the whole `metadata` again.
 const WHOLE_ON_UPDATE: [&str; 3] = ["jobs", "pods", "configmaps"];
 
-/// Finalizers that need no domain before them.
+/// The finalizers that need no domain prefix.
 const STANDARD_FINALIZERS: [&str; 3] = ["kubernetes", "orphan", "foregroundDeletion"];
 
-/// Name, labels, annotations, owners, finalizers, and what of them never changes.
+/// Validates the name, labels, annotations, owner references and finalizers, and on update the immutable fields.
 pub(super) fn validate(resource: &Resource, object: &Value, old: Option<&Value>, causes: &mut Causes) {
     validate_whole(resource, object, causes);
     let Some(old) = old else { return };
@@ -23,7 +23,8 @@ pub(super) fn validate(resource: &Resource, object: &Value, old: Option<&Value>,
     if causes.is_empty() {
         return;
     }
-    // The real server asks several times: for every kind, and then for this one, where some ask for all once more.
+    // kube-apiserver validates metadata in its generic code and again for the specific kind, where some kinds repeat
+    // all checks.
     if WHOLE_ON_UPDATE.contains(&resource.plural) && !resource.custom {
         validate_whole(resource, object, causes);
     }
@@ -50,7 +51,7 @@ fn validate_change(object: &Value, old: &Value, causes: &mut Causes) {
     validate_changeable(at(object, &["metadata"]), causes);
 }
 
-/// Labels, annotations and owners.
+/// Validates the labels, annotations and owner references.
 fn validate_changeable(metadata: &Value, causes: &mut Causes) {
     validate_labels(metadata, "metadata.labels", causes);
     let mut size = 0;
@@ -67,13 +68,13 @@ fn validate_changeable(metadata: &Value, causes: &mut Causes) {
     validate_owners(at(metadata, &["ownerReferences"]), causes);
 }
 
-/// How many surplus controllers of one object are told of.
-const MAX_CONTROLLERS_TOLD: usize = 8;
+/// The maximum number of errors reported for additional controller references of one object.
+const MAX_CONTROLLER_ERRORS: usize = 8;
 
-/// Each owner is named in full, none is an Event, and at most one is the controller.
+/// Checks that each owner reference is complete, that none refers to an Event, and that at most one is the controller.
 fn validate_owners(references: &Value, causes: &mut Causes) {
     let field = "metadata.ownerReferences";
-    let (mut controller, mut told): (Option<&Value>, usize) = (None, 0);
+    let (mut controller, mut reported): (Option<&Value>, usize) = (None, 0);
     for (index, reference) in references.as_array().into_iter().flatten().enumerate() {
         let (version, entry) = (text(reference, &["apiVersion"]), format!("{field}[{index}]"));
         if version.split('/').count() > 2 || version.ends_with('/') {
@@ -90,9 +91,9 @@ fn validate_owners(references: &Value, causes: &mut Causes) {
         if at(reference, &["controller"]) != &Value::Bool(true) {
             continue;
         }
-        // Each cause holds all references.
-        if let Some(first) = controller.filter(|_| told < MAX_CONTROLLERS_TOLD) {
-            told += 1;
+        // The number of these errors is limited because each one quotes all references.
+        if let Some(first) = controller.filter(|_| reported < MAX_CONTROLLER_ERRORS) {
+            reported += 1;
             let called = |reference| format!("{}/{}", text(reference, &["kind"]), text(reference, &["name"]));
             let why = format!(
                 "Only one reference can have Controller set to true. Found \"true\" in references for {} and {}",
@@ -106,7 +107,7 @@ fn validate_owners(references: &Value, causes: &mut Causes) {
     }
 }
 
-/// An owner reference as the server prints it: in the order of its fields there.
+/// Formats an owner reference as kube-apiserver prints it, in the field order of the Go type.
 fn reference_text(reference: &Value) -> String {
     let mut members = Vec::new();
     for name in ["apiVersion", "kind", "name", "uid", "controller", "blockOwnerDeletion"] {
@@ -133,7 +134,7 @@ fn validate_finalizers(resource: &Resource, finalizers: &Value, causes: &mut Cau
     }
 }
 
-/// Keys and values of the labels in `metadata`; `field` is how the labels are called.
+/// Validates the keys and values of the labels in `metadata`. `field` is their path in error messages.
 pub(super) fn validate_labels(metadata: &Value, field: &str, causes: &mut Causes) {
     for (key, value) in entries(metadata, "labels") {
         qualified_name(key).iter().for_each(|why| causes.invalid(field, &Value::from(key), why));
@@ -142,7 +143,7 @@ pub(super) fn validate_labels(metadata: &Value, field: &str, causes: &mut Causes
     }
 }
 
-/// Name and uid of a stored object never change; an empty uid in the new object means "whatever it is".
+/// Rejects a change of the name or uid. A missing or empty value in the new object is not a change.
 fn immutable(object: &Value, old: &Value, causes: &mut Causes) {
     for field in ["name", "uid"] {
         let (new, old) = (at(object, &["metadata", field]), at(old, &["metadata", field]));
@@ -152,7 +153,7 @@ fn immutable(object: &Value, old: &Value, causes: &mut Causes) {
     }
 }
 
-/// The warning of batch/v1 kinds whose name ends up in Pod names; a new object's only.
+/// Warns if the name of a new CronJob or Job is not a DNS label, because it becomes part of Pod names.
 pub(super) fn warn_pod_name(name: &str, warnings: &mut Vec<String>) {
     let why = dns_label(name);
     if !why.is_empty() {

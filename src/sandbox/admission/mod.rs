@@ -1,10 +1,14 @@
-//! What the API server does to an object between decoding and storing it: unknown fields, defaults, validation, warnings.
+//! What the API server does to an object before it stores it: dropping unknown fields, defaulting, validation and
+//! warnings.
+//!
+//! Begin with [`admit`], which dispatches to the submodule for each kind. Validation collects field errors in
+//! [`Causes`], and a rejected write is an [`Invalid`].
 //!
 //! Invariants
-//! - Pure: the object, the old object and the tables of this room decide; no clock, no store, no randomness.
-//! - [`decode`] comes first (fields that the kind does not have), then [`admit`] (defaults, then validation); a dry run goes
-//!   through both.
-//! - Messages are those of a real API server of Kubernetes 1.37 and of Volcano's webhook, since users read them in kubectl.
+//! - The result depends only on the new and the old object. There is no clock, store access or randomness.
+//! - The caller runs [`decode`] first (unknown fields) and then [`admit`] (defaults, then validation), also for a dry
+//!   run.
+//! - The messages are those of kube-apiserver 1.37 and of Volcano's webhooks, because users read them in kubectl.
 
 mod cronjob;
 mod duplicates;
@@ -41,10 +45,10 @@ pub use invalid::{Causes, Invalid};
 use super::resources::{Resource, stored_as};
 pub(super) use crate::schema::names::{label_value, qualified_name};
 
-/// What is about to happen to the object.
+/// The kind of write that is being admitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// A POST, or a PUT of a Lease or an Event that is not there.
+    /// A POST, or a PUT of a Lease or an Event that does not exist yet.
     Create,
     /// A PUT or PATCH of the main resource.
     Update,
@@ -54,8 +58,9 @@ pub enum Operation {
 
 /// Fills in the defaults of `object` and validates it. Returns the warnings for the `Warning` header.
 ///
-/// The caller has set `metadata.namespace`, `metadata.name` (also from `generateName`) and, on create, `metadata.uid` (the
-/// generated labels of a Job carry it). An Event comes in its stored form, under the resource of the request. `old` is the stored object; it is there except on create.
+/// The caller must have set `metadata.namespace`, `metadata.name` (also when it is generated) and, on create,
+/// `metadata.uid`, which a Job's generated labels contain. An Event is passed in its stored core/v1 form, while
+/// `resource` is that of the request. `old` is the stored object, or `None` on create.
 ///
 /// # Errors
 /// [`Invalid`], ready to be sent as a `Status`.
@@ -95,7 +100,7 @@ pub fn admit(
         ("", "pods", Operation::Update) => pod_change::validate(object, old, &mut causes),
         ("", "pods", Operation::UpdateStatus) => {
             pod_status::default(object);
-            pod_status::keep(object, old);
+            pod_status::restore_preserved_fields(object, old);
             pod_status::validate(object, old, &mut causes);
         }
         ("", "configmaps", _) => rest::validate_config_map(object, old, &mut causes),
@@ -110,12 +115,12 @@ pub fn admit(
         }
         ("events.k8s.io", "events", _) => {
             event::default(object);
-            event::validate_new(object, old, &mut causes);
+            event::validate_events_v1(object, old, &mut causes);
         }
         ("batch.volcano.sh", _, _) => {
-            // The schema also covers the status, and `/status` writes go through it too; the webhook does not see them.
+            // The CRD's schema also validates writes to `/status`, but the webhooks do not receive them.
             volcano::default_and_validate(resource, operation, object, &mut causes);
-            causes.refuse(resource, object)?;
+            causes.reject_if_any(resource, object)?;
             if operation != Operation::UpdateStatus {
                 volcano::webhook(resource, object, old)?;
             }
@@ -123,7 +128,7 @@ pub fn admit(
         }
         _ => {}
     }
-    causes.refuse(stored_as(resource), object)?;
+    causes.reject_if_any(stored_as(resource), object)?;
     Ok(warnings)
 }
 
@@ -142,7 +147,7 @@ fn items<'a>(object: &'a Value, name: &str) -> &'a [Value] {
     at(object, &[name]).as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// The items of the list at `name`, to be changed.
+/// Iterates mutably over the items of the list in the field `name`.
 fn items_mut<'a>(object: &'a mut Value, name: &str) -> impl Iterator<Item = &'a mut Value> {
     object.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten()
 }
@@ -151,14 +156,14 @@ fn items_mut<'a>(object: &'a mut Value, name: &str) -> impl Iterator<Item = &'a 
 fn set_default(object: &mut Value, key: &str, value: impl Into<Value>) {
     if let Some(fields) = object.as_object_mut() {
         let slot = fields.entry(key).or_insert(Value::Null);
-        // An empty text is how the built-in kinds' types say that there is none.
+        // The Go types of built-in kinds use the empty string to mean unset.
         if slot.is_null() || slot == "" {
             *slot = value.into();
         }
     }
 }
 
-/// The JSON object at `key`, made if missing; `None` if something else stands there.
+/// Returns the JSON object at `key`, and creates it if it is missing. Returns `None` if the value has another type.
 fn child<'a>(object: &'a mut Value, key: &str) -> Option<&'a mut Value> {
     set_default(object, key, serde_json::Map::new());
     object.get_mut(key).filter(|value| value.is_object())

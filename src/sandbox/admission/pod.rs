@@ -1,4 +1,5 @@
-//! Pods and Pod templates: the defaults that kubectl shows, and the mistakes that users make.
+//! Defaulting and validation of Pods and Pod templates. It covers the defaults that are visible in kubectl and the
+//! common mistakes, not all of kube-apiserver's rules.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +8,14 @@ use serde_json::{Map, Value, json};
 use super::{Causes, at, child, items, items_mut, metadata, set_default, text};
 use crate::schema::names;
 
-/// Where a Pod's spec has its containers.
+/// The fields of a Pod spec that hold containers.
 pub(super) const CONTAINER_LISTS: [&str; 2] = ["containers", "initContainers"];
 const PROBES: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];
 
-/// Keys of the tolerations that every Pod gets: its node may be away for five minutes.
+/// The taints that every Pod tolerates by default, for five minutes.
 const TOLERATED: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
-/// Defaults of a whole Pod, and what admission adds.
+/// Sets the defaults of a new Pod, including those that admission plugins add.
 pub(super) fn default_pod(pod: &mut Value) {
     let Some(spec) = child(pod, "spec") else { return };
     default_spec(spec);
@@ -25,13 +26,13 @@ pub(super) fn default_pod(pod: &mut Value) {
     set_default(spec, "priority", 0);
     set_default(spec, "preemptionPolicy", "PreemptLowerPriority");
     default_requests(spec);
-    tolerate(spec);
-    let quality = quality(spec);
+    add_default_tolerations(spec);
+    let class = qos_class(spec);
     let gated = !items(spec, "schedulingGates").is_empty();
     let created = at(pod, &["metadata", "creationTimestamp"]).clone();
     if let Some(status) = child(pod, "status") {
         set_default(status, "phase", "Pending");
-        status["qosClass"] = quality.into();
+        status["qosClass"] = class.into();
         if gated {
             status["conditions"] = json!([{
                 "type": "PodScheduled", "status": "False", "lastProbeTime": null, "lastTransitionTime": created,
@@ -41,7 +42,7 @@ pub(super) fn default_pod(pod: &mut Value) {
     }
 }
 
-/// The warning about a name that is no name of a host.
+/// Warns if the Pod's name is not a DNS label, because it is used as the hostname.
 pub(super) fn warn(pod: &Value, warnings: &mut Vec<String>) {
     let why = names::dns_label(text(pod, &["metadata", "name"]));
     if !why.is_empty() {
@@ -52,7 +53,7 @@ pub(super) fn warn(pod: &Value, warnings: &mut Vec<String>) {
     }
 }
 
-/// A limit without a request is the request.
+/// Defaults each missing resource request to the corresponding limit.
 fn default_requests(spec: &mut Value) {
     for list in CONTAINER_LISTS {
         for container in items_mut(spec, list) {
@@ -67,7 +68,7 @@ fn default_requests(spec: &mut Value) {
     }
 }
 
-fn tolerate(spec: &mut Value) {
+fn add_default_tolerations(spec: &mut Value) {
     set_default(spec, "tolerations", Vec::<Value>::new());
     let Some(tolerations) = spec.get_mut("tolerations").and_then(Value::as_array_mut) else { return };
     for key in TOLERATED {
@@ -83,19 +84,19 @@ fn tolerate(spec: &mut Value) {
     }
 }
 
-/// The class of a Pod by what its containers ask for.
-fn quality(spec: &Value) -> &'static str {
+/// Returns the Pod's QoS class, from the CPU and memory requests and limits of its containers.
+fn qos_class(spec: &Value) -> &'static str {
     let containers = || CONTAINER_LISTS.iter().flat_map(|list| items(spec, list));
-    let asked = |container: &Value, part: &str, name: &str| at(container, &["resources", part, name]).clone();
+    let amount = |container: &Value, part: &str, name: &str| at(container, &["resources", part, name]).clone();
     let nothing = containers().all(|container| {
         ["limits", "requests"]
             .iter()
-            .all(|part| ["cpu", "memory"].iter().all(|name| asked(container, part, name).is_null()))
+            .all(|part| ["cpu", "memory"].iter().all(|name| amount(container, part, name).is_null()))
     });
     let everything = containers().all(|container| {
         ["cpu", "memory"].iter().all(|name| {
-            let limit = asked(container, "limits", name);
-            !limit.is_null() && limit == asked(container, "requests", name)
+            let limit = amount(container, "limits", name);
+            !limit.is_null() && limit == amount(container, "requests", name)
         })
     });
     match (nothing, everything) {
@@ -105,7 +106,7 @@ fn quality(spec: &Value) -> &'static str {
     }
 }
 
-/// Defaults of a template's `spec`; its metadata has none, but is there.
+/// Sets the defaults of a Pod template's `spec`, and adds an empty `metadata` if there is none.
 pub(super) fn default_template(template: &mut Value) {
     set_default(template, "metadata", Map::new());
     if let Some(spec) = child(template, "spec") {
@@ -163,7 +164,7 @@ fn default_volume(volume: &mut Value) {
     }
     for source in ["secret", "configMap", "downwardAPI", "projected"] {
         if let Some(source) = fields.get_mut(source) {
-            // 0644, as everywhere in decimal.
+            // 420 is the file mode 0644 in decimal.
             set_default(source, "defaultMode", 420);
         }
     }
@@ -172,13 +173,13 @@ fn default_volume(volume: &mut Value) {
     }
 }
 
-/// Notes what no Pod of this template could be created with. `field` is the template's own path.
+/// Validates the labels and the spec of a Pod template whose path is `field`.
 pub(super) fn validate_template(template: &Value, field: &str, causes: &mut Causes) {
     metadata::validate_labels(at(template, &["metadata"]), &format!("{field}.labels"), causes);
     validate_spec(at(template, &["spec"]), &format!("{field}.spec"), causes);
 }
 
-/// The same for a Pod's spec, which stands at `field`.
+/// Validates a Pod spec whose path is `field`.
 pub(super) fn validate_spec(spec: &Value, field: &str, causes: &mut Causes) {
     let volumes = names(spec, "volumes");
     validate_volumes(spec, field, causes);

@@ -1,4 +1,4 @@
-//! What of a Pod's spec changes once the Pod is there: little.
+//! Validation of Pod updates. Only a few fields of the spec may change after creation.
 
 use std::collections::HashSet;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::pod::CONTAINER_LISTS;
 use super::{Causes, at, items, items_mut, text};
 
-/// The rules for the change of a Pod's spec.
+/// Validates the change from `old`'s spec to that of `pod`.
 pub(super) fn validate(pod: &Value, old: Option<&Value>, causes: &mut Causes) {
     let Some(old) = old.map(|old| at(old, &["spec"])) else { return };
     let new = at(pod, &["spec"]);
@@ -32,7 +32,7 @@ pub(super) fn validate(pod: &Value, old: Option<&Value>, causes: &mut Causes) {
     }
 }
 
-/// A deadline comes, or becomes shorter. Answers whether the other rules are asked.
+/// Checks that `activeDeadlineSeconds` is only added or reduced. Returns whether the remaining checks should run.
 fn validate_deadline(new: &Value, old: &Value, causes: &mut Causes) -> bool {
     let field = "spec.activeDeadlineSeconds";
     match (new.as_i64(), old.as_i64()) {
@@ -52,21 +52,21 @@ fn validate_deadline(new: &Value, old: &Value, causes: &mut Causes) -> bool {
     }
 }
 
-/// Tolerations come; those that are there change in nothing but their time.
+/// Checks that tolerations are only added, and that existing ones change only in `tolerationSeconds`.
 fn validate_tolerations(new: &[Value], old: &[Value], causes: &mut Causes) {
-    let timeless = |toleration: &Value| {
+    let without_seconds = |toleration: &Value| {
         let mut toleration = toleration.clone();
         toleration.as_object_mut().map(|fields| fields.remove("tolerationSeconds"));
         toleration
     };
-    let new: HashSet<Value> = new.iter().map(timeless).collect();
-    if !old.iter().all(|toleration| new.contains(&timeless(toleration))) {
+    let new: HashSet<Value> = new.iter().map(without_seconds).collect();
+    if !old.iter().all(|toleration| new.contains(&without_seconds(toleration))) {
         let why = "existing toleration can not be modified except its tolerationSeconds";
         causes.forbidden("spec.tolerations", why);
     }
 }
 
-/// Gates open and never close.
+/// Checks that scheduling gates are only removed.
 fn validate_gates(new: &[Value], old: &[Value], causes: &mut Causes) {
     let old: HashSet<&Value> = old.iter().collect();
     for (index, gate) in new.iter().enumerate().filter(|(_, gate)| !old.contains(*gate)) {
@@ -76,7 +76,8 @@ fn validate_gates(new: &[Value], old: &[Value], causes: &mut Causes) {
     }
 }
 
-/// The old spec with what of the new one may differ, or has been looked at already.
+/// Returns the old spec with the mutable fields copied from the new one. Any remaining difference is a forbidden
+/// change.
 fn with_changeable_parts(old: &Value, new: &Value) -> Value {
     let mut allowed = old.clone();
     for list in CONTAINER_LISTS {

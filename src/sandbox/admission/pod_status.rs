@@ -1,4 +1,4 @@
-//! Pods: what a status always has, what a write of it leaves alone, and what it may not say.
+//! Defaulting and validation of writes to a Pod's `/status`.
 
 use std::collections::HashSet;
 
@@ -7,10 +7,10 @@ use serde_json::{Map, Value, json};
 use super::{Causes, at, items, items_mut, set_default, text};
 use crate::schema::names;
 
-/// Conditions that need no look at their name.
+/// The built-in condition types, whose names are not validated.
 const SYSTEM_CONDITIONS: [&str; 3] = ["PodScheduled", "Ready", "Initialized"];
 
-/// Conditions carry their two times even if nobody set them.
+/// Adds the fields that every condition is serialized with even if they are unset: both timestamps and `type`.
 pub(super) fn default_conditions(object: &mut Value) {
     let conditions = object.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
     for condition in conditions.into_iter().flatten().filter_map(Value::as_object_mut) {
@@ -21,7 +21,7 @@ pub(super) fn default_conditions(object: &mut Value) {
     }
 }
 
-/// What a Pod's status has in any case.
+/// Adds the fields that a Pod's status is always serialized with.
 pub(super) fn default(pod: &mut Value) {
     default_conditions(pod);
     let Some(status) = pod.get_mut("status") else { return };
@@ -48,8 +48,9 @@ fn default_container(container: &mut Value) {
     }
 }
 
-/// What a write of the status leaves as it is: the owners, since old kubelets spoilt them, and the class.
-pub(super) fn keep(pod: &mut Value, old: Option<&Value>) {
+/// Restores what a status write does not change: the owner references, which old kubelets corrupted, and an omitted
+/// `qosClass`.
+pub(super) fn restore_preserved_fields(pod: &mut Value, old: Option<&Value>) {
     let Some(old) = old else { return };
     if let Some(metadata) = pod.get_mut("metadata").and_then(Value::as_object_mut) {
         match old.pointer("/metadata/ownerReferences") {
@@ -63,7 +64,7 @@ pub(super) fn keep(pod: &mut Value, old: Option<&Value>) {
     }
 }
 
-/// The rules for a change of the status.
+/// Validates a status update.
 pub(super) fn validate(pod: &Value, old: Option<&Value>, causes: &mut Causes) {
     let status = at(pod, &["status"]);
     for (index, condition) in items(status, "conditions").iter().enumerate() {
@@ -79,12 +80,12 @@ pub(super) fn validate(pod: &Value, old: Option<&Value>, causes: &mut Causes) {
         causes.invalid("status.qosClass", class, "field is immutable");
     }
     if text(old, &["spec", "restartPolicy"]) != "Always" {
-        validate_ends(status, old, "containerStatuses", causes);
+        validate_terminated_containers(status, old, "containerStatuses", causes);
     }
 }
 
-/// What has ended for good does not run again.
-fn validate_ends(status: &Value, old: &Value, list: &str, causes: &mut Causes) {
+/// Rejects an update in which a terminated container runs again although the `restartPolicy` does not allow it.
+fn validate_terminated_containers(status: &Value, old: &Value, list: &str, causes: &mut Causes) {
     let restarts = text(old, &["spec", "restartPolicy"]) == "OnFailure";
     let running = items(status, list).iter().filter(|now| at(now, &["state", "terminated"]).is_null());
     let running: HashSet<&Value> = running.map(|now| at(now, &["name"])).collect();

@@ -1,14 +1,14 @@
-//! The few rules of kinds that stand by: ConfigMaps, quotas, Leases.
+//! Validation of the kinds that have only a few rules here: ConfigMaps, ResourceQuotas and Leases.
 
 use serde_json::Value;
 
 use super::{Causes, at};
 
-/// What a quota may count without a prefix.
+/// The object counts that a quota may name without a prefix such as `count/`.
 const COUNTABLE: [&str; 7] =
     ["pods", "services", "secrets", "configmaps", "replicationcontrollers", "resourcequotas", "persistentvolumeclaims"];
 
-/// An immutable ConfigMap stays as it is.
+/// Rejects changes to a ConfigMap that has `immutable` set.
 pub(super) fn validate_config_map(object: &Value, old: Option<&Value>, causes: &mut Causes) {
     let Some(old) = old.filter(|old| at(old, &["immutable"]) == &Value::Bool(true)) else { return };
     let why = "field is immutable when `immutable` is set";
@@ -19,7 +19,7 @@ pub(super) fn validate_config_map(object: &Value, old: Option<&Value>, causes: &
     }
 }
 
-/// Hard limits are of things that can be counted, and not below zero.
+/// Checks that `spec.hard` names only known or qualified resources, and has no negative limits.
 pub(super) fn validate_quota(object: &Value, causes: &mut Causes) {
     for (name, limit) in at(object, &["spec", "hard"]).as_object().into_iter().flatten() {
         let field = format!("spec.hard[{name}]");
@@ -37,7 +37,7 @@ pub(super) fn validate_quota(object: &Value, causes: &mut Causes) {
     }
 }
 
-/// A Lease that says how long it lasts lasts at least a second, and its transitions count up from zero.
+/// Checks that `leaseDurationSeconds` is positive and `leaseTransitions` is not negative, if they are set.
 pub(super) fn validate_lease(object: &Value, causes: &mut Causes) {
     let duration = at(object, &["spec", "leaseDurationSeconds"]);
     if duration.as_i64().is_some_and(|duration_s| duration_s <= 0) {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::Causes;
 use crate::schema::join;
 use crate::schema::names;
-use crate::schema::structural::{Pattern, Schema};
+use crate::schema::structural::{Schema, TextPattern};
 
 impl Schema {
     /// Fills in defaults, and drops `null`s of optional fields, as the server does for fields that are not nullable.
@@ -32,7 +32,7 @@ impl Schema {
         }
     }
 
-    /// Notes what breaks the schema, in the words of the server's validator.
+    /// Records the violations of the schema, with the messages of kube-apiserver's CRD validation.
     pub(super) fn validate(&self, value: &Value, path: &str, causes: &mut Causes) {
         match (self, value) {
             (Self::Any, _) | (Self::Boolean, Value::Bool(_)) | (Self::PodTemplate, Value::Object(_)) => {}
@@ -50,9 +50,9 @@ impl Schema {
                     causes.invalid(path, value, &format!("{path} in body should match '{}'", pattern.regex()));
                 }
             }
-            (Self::Instant, Value::String(text)) => {
+            (Self::Timestamp, Value::String(text)) => {
                 if chrono::DateTime::parse_from_rfc3339(text).is_err() {
-                    // Formats are told of by the last part of the path alone.
+                    // The message for a format error names only the last segment of the path.
                     let name = path.rsplit('.').next().unwrap_or(path);
                     causes.wrong_type(path, value, &format!("{name} in body must be of type date-time: {text:?}"));
                 }
@@ -96,7 +96,7 @@ impl Schema {
             Self::Any => "any",
             Self::Boolean => "boolean",
             Self::Integer { .. } => "integer",
-            Self::Text { .. } | Self::Instant | Self::Enum(_) => "string",
+            Self::Text { .. } | Self::Timestamp | Self::Enum(_) => "string",
             Self::List { .. } => "array",
             Self::Map(_) | Self::Object(_) | Self::PodTemplate => "object",
         }
@@ -115,7 +115,7 @@ fn type_of(value: &Value) -> &'static str {
     }
 }
 
-impl Pattern {
+impl TextPattern {
     fn matches(self, text: &str) -> bool {
         match self {
             Self::Free => true,

@@ -1,4 +1,4 @@
-//! Whole objects through [`decode`] and [`admit`], with the messages that users read.
+//! Tests that pass whole objects through [`decode`] and [`admit`], and check the defaults and the error messages.
 
 use super::*;
 use crate::sandbox::resources::find;
@@ -49,11 +49,11 @@ fn created(resource: &'static Resource, mut object: Value) -> Result<Value, Inva
     admit(resource, Operation::Create, &mut object, None).map(|_| object)
 }
 
-fn refused(resource: &'static Resource, object: Value) -> Invalid {
+fn rejected(resource: &'static Resource, object: Value) -> Invalid {
     created(resource, object).unwrap_err()
 }
 
-/// The messages of the causes, `field: message`.
+/// Formats each cause as `field: message`.
 fn causes(invalid: &Invalid) -> Vec<String> {
     invalid.causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect()
 }
@@ -79,8 +79,8 @@ fn a_cronjob_gets_its_defaults_and_its_job_template_only_those_of_pods() {
 }
 
 #[test]
-fn an_invalid_cronjob_is_refused_in_upstreams_words() {
-    let one = |spec| refused(batch("cronjobs"), cronjob(spec)).to_string();
+fn an_invalid_cronjob_is_rejected_with_upstreams_messages() {
+    let one = |spec| rejected(batch("cronjobs"), cronjob(spec)).to_string();
     assert_eq!(
         one(json!({"schedule": "x"})),
         r#"CronJob.batch "etl" is invalid: spec.schedule: Invalid value: "x": expected exactly 5 fields, found 1: [x]"#
@@ -95,7 +95,7 @@ fn an_invalid_cronjob_is_refused_in_upstreams_words() {
         r#"CronJob.batch "etl" is invalid: spec.concurrencyPolicy: Unsupported value: "Never": supported values: "Allow", "Forbid", "Replace""#
     );
     let invalid =
-        refused(batch("cronjobs"), cronjob(json!({"startingDeadlineSeconds": -1, "successfulJobsHistoryLimit": -2})));
+        rejected(batch("cronjobs"), cronjob(json!({"startingDeadlineSeconds": -1, "successfulJobsHistoryLimit": -2})));
     assert_eq!((invalid.code, invalid.reason), (422, "Invalid"));
     assert_eq!(
         invalid.to_string(),
@@ -105,10 +105,10 @@ fn an_invalid_cronjob_is_refused_in_upstreams_words() {
 }
 
 #[test]
-fn a_zone_in_the_schedule_is_refused_unless_it_was_there_before() {
+fn a_zone_in_the_schedule_is_rejected_unless_it_was_there_before() {
     let with_zone = cronjob(json!({"schedule": "TZ=UTC 0 * * * *"}));
     assert_eq!(
-        causes(&refused(batch("cronjobs"), with_zone.clone())),
+        causes(&rejected(batch("cronjobs"), with_zone.clone())),
         [
             r#"spec.schedule: Invalid value: "TZ=UTC 0 * * * *": cannot use TZ or CRON_TZ in schedule, use timeZone field instead"#
         ]
@@ -123,7 +123,7 @@ fn a_zone_in_the_schedule_is_refused_unless_it_was_there_before() {
 
 #[test]
 fn time_zones_are_checked_when_they_are_new() {
-    let of = |zone: &str| causes(&refused(batch("cronjobs"), cronjob(json!({"timeZone": zone}))));
+    let of = |zone: &str| causes(&rejected(batch("cronjobs"), cronjob(json!({"timeZone": zone}))));
     assert_eq!(of(""), [r#"spec.timeZone: Invalid value: "": timeZone must be nil or non-empty string"#]);
     assert_eq!(of("a//b"), [r#"spec.timeZone: Invalid value: "a//b": unknown time zone a//b"#]);
     assert_eq!(of("Mars/Base"), [r#"spec.timeZone: Invalid value: "Mars/Base": unknown time zone Mars/Base"#]);
@@ -138,7 +138,7 @@ fn time_zones_are_checked_when_they_are_new() {
 fn the_length_of_a_cronjobs_name_counts_only_on_create() {
     let mut long = cronjob(json!({}));
     long["metadata"]["name"] = "a".repeat(53).into();
-    let invalid = refused(batch("cronjobs"), long.clone());
+    let invalid = rejected(batch("cronjobs"), long.clone());
     assert!(invalid.to_string().ends_with("must be no more than 52 characters"), "{invalid}");
     admit(batch("cronjobs"), Operation::Update, &mut long.clone(), Some(&long)).unwrap();
     let mut dotted = cronjob(json!({}));
@@ -150,7 +150,7 @@ fn the_length_of_a_cronjobs_name_counts_only_on_create() {
 #[test]
 fn a_job_template_needs_containers_a_restart_policy_and_no_selector() {
     let template = |spec: Value| json!({"jobTemplate": {"spec": spec}});
-    let of = |spec| causes(&refused(batch("cronjobs"), cronjob(template(spec))));
+    let of = |spec| causes(&rejected(batch("cronjobs"), cronjob(template(spec))));
     assert_eq!(
         of(json!({"template": {"spec": {"restartPolicy": "Always"}}})),
         [r#"spec.jobTemplate.spec.template.spec.restartPolicy: Required value: valid values: "OnFailure", "Never""#]
@@ -198,7 +198,7 @@ fn a_job_gets_defaults_generated_labels_and_a_selector() {
 }
 
 #[test]
-fn what_a_job_is_made_of_never_changes() {
+fn the_completions_and_the_template_of_a_job_are_immutable() {
     let old = created(batch("jobs"), job(json!({}))).unwrap();
     let update = |patch: Value| {
         let mut new = old.clone();
@@ -216,15 +216,15 @@ fn what_a_job_is_made_of_never_changes() {
 }
 
 #[test]
-fn a_suspended_job_that_has_not_started_may_be_aimed_elsewhere() {
+fn a_suspended_job_that_has_not_started_may_change_scheduling_and_resources() {
     let old = created(batch("jobs"), job(json!({"suspend": true}))).unwrap();
     let update = |patch: Value| {
         let mut new = old.clone();
         merge(&mut new, patch);
         admit(batch("jobs"), Operation::Update, &mut new, Some(&old))
     };
-    let aim = json!({"nodeSelector": {"a": "b"}, "affinity": {"nodeAffinity": {"x": []}}});
-    update(json!({"spec": {"suspend": false, "template": {"spec": aim}}})).unwrap();
+    let scheduling = json!({"nodeSelector": {"a": "b"}, "affinity": {"nodeAffinity": {"x": []}}});
+    update(json!({"spec": {"suspend": false, "template": {"spec": scheduling}}})).unwrap();
     let resources = json!([{"name": "c", "image": "busybox:1", "imagePullPolicy": "IfNotPresent",
         "terminationMessagePath": "/dev/termination-log", "terminationMessagePolicy": "File",
         "resources": {"limits": {"cpu": "2"}}}]);
@@ -233,8 +233,8 @@ fn a_suspended_job_that_has_not_started_may_be_aimed_elsewhere() {
 }
 
 #[test]
-fn a_job_needs_indexes_where_they_count() {
-    let of = |spec| causes(&refused(batch("jobs"), job(spec)));
+fn indexed_mode_needs_completions_and_per_index_limits_need_indexed_mode() {
+    let of = |spec| causes(&rejected(batch("jobs"), job(spec)));
     assert_eq!(
         of(json!({"completionMode": "Indexed", "parallelism": 1})),
         ["spec.completions: Required value: when completion mode is Indexed"]
@@ -258,7 +258,7 @@ fn a_volcano_cronjob_is_defaulted_by_its_schema() {
 
 #[test]
 fn a_volcano_cronjob_is_validated_by_its_schema_before_the_webhook() {
-    let of = |spec| refused(volcano("cronjobs"), vc_cronjob(spec)).to_string();
+    let of = |spec| rejected(volcano("cronjobs"), vc_cronjob(spec)).to_string();
     assert_eq!(
         of(json!({"startingDeadlineSeconds": -1})),
         r#"CronJob.batch.volcano.sh "train" is invalid: spec.startingDeadlineSeconds: Invalid value: -1: spec.startingDeadlineSeconds in body should be greater than or equal to 0"#
@@ -275,10 +275,10 @@ fn a_volcano_cronjob_is_validated_by_its_schema_before_the_webhook() {
 }
 
 #[test]
-fn neither_an_endless_name_nor_an_endless_list_is_told_in_full() {
-    let endless = "é".repeat(5_000);
-    let plugins = json!({endless: vec![0; 20_000]});
-    let invalid = refused(
+fn the_number_of_causes_and_the_length_of_their_paths_are_limited() {
+    let long_name = "é".repeat(5_000);
+    let plugins = json!({long_name: vec![0; 20_000]});
+    let invalid = rejected(
         volcano("jobs"),
         json!({"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "metadata": {"name": "j"}, "spec": {"plugins": plugins}}),
     );
@@ -287,8 +287,8 @@ fn neither_an_endless_name_nor_an_endless_list_is_told_in_full() {
 }
 
 #[test]
-fn volcanos_webhook_refuses_in_its_own_words() {
-    let of = |spec| refused(volcano("cronjobs"), vc_cronjob(spec)).to_string();
+fn volcanos_webhook_denies_cronjobs_with_its_own_messages() {
+    let of = |spec| rejected(volcano("cronjobs"), vc_cronjob(spec)).to_string();
     let denied = |why: &str| format!("admission webhook \"validatecronjob.volcano.sh\" denied the request: {why}");
     assert_eq!(of(json!({"schedule": ""})), denied("schedule is required, but got empty"));
     assert_eq!(
@@ -306,7 +306,7 @@ fn volcanos_webhook_refuses_in_its_own_words() {
     );
     let mut long = vc_cronjob(json!({"schedule": "x"}));
     long["metadata"]["name"] = "a".repeat(53).into();
-    let invalid = refused(volcano("cronjobs"), long);
+    let invalid = rejected(volcano("cronjobs"), long);
     assert_eq!(
         invalid.to_string(),
         denied(
@@ -325,13 +325,13 @@ fn a_volcano_job_is_filled_in_by_the_mutating_webhook_and_needs_tasks() {
     assert_eq!((&spec["maxRetry"], &spec["queue"], &spec["minAvailable"]), (&json!(3), &json!("default"), &json!(3)));
     assert_eq!((&spec["schedulerName"], &spec["tasks"][0]["name"]), (&json!("volcano"), &json!("default0")));
     assert_eq!(
-        refused(volcano("jobs"), job(json!({}))).to_string(),
+        rejected(volcano("jobs"), job(json!({}))).to_string(),
         "admission webhook \"validatejob.volcano.sh\" denied the request: No task specified in job spec"
     );
 }
 
 #[test]
-fn volcanos_webhook_lets_a_job_change_in_its_numbers_and_its_priority_alone() {
+fn volcanos_webhook_allows_updates_only_of_replica_counts_and_priority() {
     let task = |name: &str| json!({"name": name, "replicas": 2, "template": {"spec": {"containers": [{"name": "c", "image": "x"}]}}});
     let volume = json!({"mountPath": "/data", "volumeClaim": {"storageClassName": "s"}});
     let spec = json!({"tasks": [task("a"), task("b")], "volumes": [volume]});
@@ -369,7 +369,7 @@ fn volcanos_webhook_lets_a_job_change_in_its_numbers_and_its_priority_alone() {
 }
 
 #[test]
-fn a_status_write_does_not_meet_the_webhook_but_does_meet_the_schema() {
+fn a_status_write_is_validated_by_the_schema_but_not_by_the_webhook() {
     let mut object = vc_cronjob(json!({"schedule": "x"}));
     object["status"] = json!({"active": [], "lastSuccessfulTime": null});
     let old = object.clone();
@@ -380,7 +380,7 @@ fn a_status_write_does_not_meet_the_webhook_but_does_meet_the_schema() {
 }
 
 #[test]
-fn unknown_fields_are_dropped_told_or_refused() {
+fn unknown_fields_are_dropped_warned_about_or_rejected() {
     let object = cronjob(json!({"foo": 1, "jobTemplate": {"spec": {"template": {"spec": {"containers": [
         {"name": "c", "image": "x", "imagee": "y"}], "bar": {}}}}}}));
     let mut dropped = object.clone();
@@ -396,15 +396,15 @@ fn unknown_fields_are_dropped_told_or_refused() {
     assert_eq!(dropped["spec"].get("foo"), None);
     assert_eq!(dropped["spec"]["schedule"], "*/5 * * * *");
     assert_eq!(decode(batch("cronjobs"), FieldValidation::Ignore, &[], &mut object.clone()), Ok(Vec::new()));
-    let refused = decode(batch("cronjobs"), FieldValidation::Strict, &[], &mut cronjob(json!({"foo": 1}))).unwrap_err();
-    assert_eq!(refused.to_string(), r#"strict decoding error: unknown field "spec.foo""#);
+    let error = decode(batch("cronjobs"), FieldValidation::Strict, &[], &mut cronjob(json!({"foo": 1}))).unwrap_err();
+    assert_eq!(error.to_string(), r#"strict decoding error: unknown field "spec.foo""#);
     let twice = ["spec.schedule".to_owned()];
     let warned = decode(batch("cronjobs"), FieldValidation::Warn, &twice, &mut cronjob(json!({})));
     assert_eq!(warned, Ok(vec![r#"duplicate field "spec.schedule""#.to_owned()]));
 }
 
 #[test]
-fn known_fields_nulls_and_wrong_types_are_told_apart() {
+fn decoding_accepts_nulls_and_map_keys_but_rejects_wrong_types() {
     let mut object = cronjob(json!({}));
     object["metadata"]["creationTimestamp"] = Value::Null;
     object["metadata"]["annotations"] = json!({"any/key": "v"});
@@ -434,7 +434,7 @@ fn a_volcano_object_is_pruned_by_its_schema() {
 #[test]
 fn names_labels_and_events_are_checked_for_every_kind() {
     let lease = find("coordination.k8s.io", "v1", "leases").unwrap();
-    let invalid = refused(lease, json!({"metadata": {"name": "A_b", "labels": {"a b": "x", "ok": "no way!"}}}));
+    let invalid = rejected(lease, json!({"metadata": {"name": "A_b", "labels": {"a b": "x", "ok": "no way!"}}}));
     assert_eq!(invalid.causes.len(), 3);
     assert!(invalid.causes[0].message.starts_with(r#"Invalid value: "A_b": a lowercase RFC 1123 subdomain must"#));
     assert!(invalid.to_string().starts_with(r#"Lease.coordination.k8s.io "A_b" is invalid: [metadata.name: "#));
@@ -442,7 +442,7 @@ fn names_labels_and_events_are_checked_for_every_kind() {
     let about = |namespace: &str| json!({"metadata": {"name": "e", "namespace": "a"}, "involvedObject": {"namespace": namespace}});
     created(event, about("a")).unwrap();
     assert_eq!(
-        causes(&refused(event, about("b"))),
+        causes(&rejected(event, about("b"))),
         [r#"involvedObject.namespace: Invalid value: "b": does not match event.namespace"#]
     );
 }

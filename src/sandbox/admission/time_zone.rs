@@ -1,19 +1,22 @@
-//! The check of time zone names that the API server and Volcano's webhook share.
+//! The checks of `spec.timeZone` that the validation of `batch/v1` CronJobs and Volcano's webhook have in common.
 
 use crate::schedule::Zone;
 
-/// The first step of both: no path part that could name something outside a zone database. Counts the bad parts.
+/// Counts the invalid segments of a zone name. Both validators check this first, so that a name cannot refer to a file
+/// outside the zone database.
 pub(super) fn bad_parts(name: &str) -> usize {
     name.split('/').filter(|part| !good_part(part)).count()
 }
 
-/// One part between slashes: 1-14 characters of `A-Z a-z 0-9 . - _ +`, neither `.` nor `..`, not starting with `-`.
+/// Whether a segment is valid: 1-14 characters of `A-Z a-z 0-9 . - _ +`, neither `.` nor `..`, and not starting with
+/// `-`.
 fn good_part(part: &str) -> bool {
     let characters = part.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_' | b'+'));
     characters && (1..=14).contains(&part.len()) && part != "." && part != ".." && !part.starts_with('-')
 }
 
-/// Whether a zone database has zones below `name`: then the name is a folder, and the server says so.
+/// Whether `name` is a directory of the zone database, such as `Europe`. kube-apiserver has a separate message for
+/// that.
 pub(super) fn is_folder(name: &str) -> bool {
     let below = format!("{name}/");
     Zone::names().any(|zone| zone.starts_with(&below))

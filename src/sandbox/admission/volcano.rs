@@ -1,4 +1,5 @@
-//! The Volcano kinds: schema defaults and validation, then what Volcano's own webhooks do.
+//! Admission of Volcano's CronJobs and Jobs: defaulting and validation by the CRD schemas, and a simulation of
+//! Volcano's webhooks.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,7 @@ use crate::sandbox::resources::Resource;
 use crate::schedule::{Schedule, Zone, quote};
 use crate::schema::names;
 
-/// Job names add `-` and the minute to the CronJob's name and must stay within 63.
+/// The maximum length of a CronJob's name. Job names append `-` and the scheduled minute, and may have 63 characters.
 const MAX_NAME: usize = 52;
 
 /// Defaults (the schema's, and for new Jobs those of the mutating webhook), then validation by schema.
@@ -25,15 +26,16 @@ pub(super) fn default_and_validate(resource: &Resource, operation: Operation, ob
 /// The validating webhooks. They run after everything else and see only writes of the main resource.
 pub(super) fn webhook(resource: &Resource, object: &Value, old: Option<&Value>) -> Result<(), Invalid> {
     let (name, why) = match (resource.plural, old) {
-        ("cronjobs", _) => ("validatecronjob.volcano.sh", refuse_cronjob(object)),
-        (_, None) => ("validatejob.volcano.sh", refuse_job(object)),
-        (_, Some(old)) => ("validatejob.volcano.sh", refuse_job_change(old, object)),
+        ("cronjobs", _) => ("validatecronjob.volcano.sh", cronjob_denial(object)),
+        (_, None) => ("validatejob.volcano.sh", job_denial(object)),
+        (_, Some(old)) => ("validatejob.volcano.sh", job_update_denial(old, object)),
     };
     if why.is_empty() { Ok(()) } else { Err(Invalid::denied(name, &why)) }
 }
 
-/// What the webhook has against a CronJob; empty if nothing. The spaces between the parts are the webhook's own.
-fn refuse_cronjob(object: &Value) -> String {
+/// Returns the webhook's reason for denying a CronJob, or an empty string. The spacing between the parts matches the
+/// real webhook's.
+fn cronjob_denial(object: &Value) -> String {
     let spec = at(object, &["spec"]);
     let mut about_spec = String::new();
     let schedule = text(spec, &["schedule"]);
@@ -45,14 +47,14 @@ fn refuse_cronjob(object: &Value) -> String {
         about_spec += "schedule is not a valid cron expression";
     }
     if let Some(zone) = at(spec, &["timeZone"]).as_str() {
-        about_spec += &refuse_zone(zone);
+        about_spec += &zone_denial(zone);
     }
-    let about_name = refuse_name(text(object, &["metadata", "name"]));
+    let about_name = name_denial(text(object, &["metadata", "name"]));
     let parts: Vec<&str> = [about_spec.trim(), about_name.trim()].into_iter().filter(|part| !part.is_empty()).collect();
     parts.join("; ")
 }
 
-fn refuse_zone(zone: &str) -> String {
+fn zone_denial(zone: &str) -> String {
     if zone.is_empty() {
         return " timeZone must be nil or non-empty string, got empty string".to_owned();
     }
@@ -65,7 +67,7 @@ fn refuse_zone(zone: &str) -> String {
     why
 }
 
-fn refuse_name(name: &str) -> String {
+fn name_denial(name: &str) -> String {
     if name.len() > MAX_NAME {
         return format!(
             "cronJob name must be no more than {MAX_NAME} characters to accommodate job name suffix (max 63 total)"
@@ -75,7 +77,7 @@ fn refuse_name(name: &str) -> String {
     if why.is_empty() { String::new() } else { format!("invalid cronJob name {}: {}", quote(name), why.join(" ")) }
 }
 
-/// What the mutating webhook fills in: the scheduler, names of tasks, and how many Pods are enough.
+/// Sets the mutating webhook's defaults: `schedulerName`, each task's name and `replicas`, and `minAvailable`.
 fn mutate_job(object: &mut Value) {
     let Some(spec) = child(object, "spec") else { return };
     set_default(spec, "schedulerName", "volcano");
@@ -87,14 +89,14 @@ fn mutate_job(object: &mut Value) {
         set_default(task, "minAvailable", replicas);
         total += at(task, &["minAvailable"]).as_i64().unwrap_or_default();
     }
-    let enough = spec.get_mut("minAvailable").and_then(|value| value.as_i64()).unwrap_or_default();
-    if enough == 0 && total > 0 {
+    let min_available = spec.get_mut("minAvailable").and_then(|value| value.as_i64()).unwrap_or_default();
+    if min_available == 0 && total > 0 {
         spec["minAvailable"] = total.into();
     }
 }
 
-/// What the webhook has against a new Job; empty if nothing.
-fn refuse_job(object: &Value) -> String {
+/// Returns the webhook's reason for denying a new Job, or an empty string.
+fn job_denial(object: &Value) -> String {
     let spec = at(object, &["spec"]);
     let tasks = tasks(spec);
     if tasks.is_empty() {
@@ -113,8 +115,8 @@ fn refuse_job(object: &Value) -> String {
     why.trim().to_owned()
 }
 
-/// The first thing that the webhook has against a change of a Job; empty if nothing.
-fn refuse_job_change(old: &Value, new: &Value) -> String {
+/// Returns the webhook's first reason for denying an update of a Job, or an empty string.
+fn job_update_denial(old: &Value, new: &Value) -> String {
     let (old, new) = (at(old, &["spec"]), at(new, &["spec"]));
     let short = tasks(new).iter().find(|task| count(task, "minAvailable") > count(task, "replicas"));
     if let Some(task) = short {
@@ -124,7 +126,7 @@ fn refuse_job_change(old: &Value, new: &Value) -> String {
         "job 'minAvailable' must not be greater than total replicas"
     } else if tasks(new).len() != tasks(old).len() {
         "job updates may not add or remove tasks"
-    } else if fixed_part(new) != fixed_part(old) {
+    } else if immutable_part(new) != immutable_part(old) {
         "job updates may not change fields other than `minAvailable`, `tasks[*].replicas under spec` and `PriorityClassName`"
     } else {
         ""
@@ -132,14 +134,14 @@ fn refuse_job_change(old: &Value, new: &Value) -> String {
     why.to_owned()
 }
 
-/// A Job's spec without what may change.
-fn fixed_part(spec: &Value) -> Value {
+/// Returns a Job's spec without its mutable fields.
+fn immutable_part(spec: &Value) -> Value {
     let mut spec = spec.clone();
     remove(&mut spec, &["minAvailable", "priorityClassName"]);
     for task in items_mut(&mut spec, "tasks") {
         remove(task, &["replicas", "minAvailable"]);
     }
-    // Volcano's controller writes the names of the claims that it makes.
+    // Volcano's controller fills in the names of the PersistentVolumeClaims that it creates.
     for volume in items_mut(&mut spec, "volumes").filter(|volume| !at(volume, &["volumeClaim"]).is_null()) {
         remove(volume, &["volumeClaimName"]);
     }
@@ -160,7 +162,7 @@ fn replicas(tasks: &[Value]) -> i64 {
     tasks.iter().map(|task| count(task, "replicas")).sum()
 }
 
-/// A number of a spec or a task; 0 if it is not there.
+/// Returns an integer field of a spec or task, or 0 if it is missing.
 fn count(value: &Value, field: &str) -> i64 {
     at(value, &[field]).as_i64().unwrap_or_default()
 }

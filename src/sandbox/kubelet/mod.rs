@@ -1,12 +1,18 @@
-//! The stand-in for nodes: it puts Pods on one, lets them run and end, and lets them go. Nothing runs.
+//! Simulates the scheduler, the kubelet, and the garbage collector for unscheduled Pods. It binds Pods to a node,
+//! writes their statuses as they start and finish, and completes their deletion. No containers run.
 //!
-//! How long and how they end, the options of [`super::runner`] say, and the annotations of a Pod, or of its Job where the Pod has
-//! none. It plays the scheduler, the kubelets of all nodes, and the collector of Pods that never came to one.
+//! A Pod's duration and outcome come from its annotations, else from those of its Job, else from the options described
+//! in [`super::runner`].
+//!
+//! Begin with `run`. It passes changes of Pods to `Nodes`, a state machine without I/O, and applies the writes that it
+//! returns.
 //!
 //! Invariants
-//! - One task and one map of timers, whatever the number of Pods; a Pod that has ended costs nothing here.
-//! - Faults do not touch it and its writes are not counted: it stands for other programs on other connections.
-//! - It acts on nothing while there is news that it has not read.
+//! - There is one task and one map of timers for all Pods. No state is kept for a finished Pod, unless it is being
+//!   deleted.
+//! - Injected faults do not affect it and its writes are not counted, because it represents other programs with their
+//!   own connections.
+//! - It fires no timer while there are changes of Pods that it has not read.
 
 mod node;
 mod status;
@@ -18,22 +24,22 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::call::{Call, Verb};
-use super::feed::{Feed, News};
+use super::feed::{Feed, FeedUpdate};
 use super::resources::{self, Resource};
-use super::runner::fate::Said;
+use super::runner::plan::RunAnnotations;
 use super::runner::timers::sleep_until;
 use super::runner::{RunnerOptions, call, pod_status_call, pods};
 use super::shared::Shared;
 use super::store::{Moment, Object, Store};
 use node::{Nodes, Write};
 
-/// Most timers handled before everybody else gets a turn.
+/// The maximum number of timers handled before yielding to other tasks.
 const BATCH: usize = 256;
 
-/// The one node.
+/// The name of the only node.
 const NODE: &str = "sandbox";
 
-/// Runs Pods until `cancel`.
+/// Simulates Pods until `cancel` is cancelled.
 pub(super) async fn run(shared: Arc<Shared>, options: RunnerOptions, seed: u64, cancel: CancellationToken) {
     let Some(pods) = resources::find("", "v1", "pods") else { return };
     let mut nodes = Nodes::new(options, seed, shared.clock.speed());
@@ -59,32 +65,32 @@ pub(super) async fn run(shared: Arc<Shared>, options: RunnerOptions, seed: u64, 
     }
 }
 
-/// Tells the nodes what has happened since the last call. Answers whether anything had.
+/// Passes the next batch of changes from `feed` to `nodes`. Returns whether there were any.
 fn read_changes(shared: &Shared, feed: &mut Feed, nodes: &mut Nodes) -> bool {
     let (mono, wall) = (shared.clock.mono(), shared.clock.wall());
     shared.read(|store| {
-        let Some(news) = feed.take(store) else { return false };
-        match news {
-            News::Changes(changes) => {
-                for (alive, object) in changes {
-                    if alive {
-                        nodes.on_pod(&object, || said(store, &object), mono, wall);
+        let Some(update) = feed.take(store) else { return false };
+        match update {
+            FeedUpdate::Changes(changes) => {
+                for (exists, object) in changes {
+                    if exists {
+                        nodes.on_pod(&object, || read_annotations(store, &object), mono, wall);
                     } else {
                         nodes.on_gone(&object);
                     }
                 }
             }
-            News::Everything(objects) => {
+            FeedUpdate::Relist(objects) => {
                 nodes.keep_only(|key| objects.binary_search_by(|object| (*object.key).cmp(key)).is_ok());
-                objects.iter().for_each(|object| nodes.on_pod(object, || said(store, object), mono, wall));
+                objects.iter().for_each(|object| nodes.on_pod(object, || read_annotations(store, object), mono, wall));
             }
         }
         true
     })
 }
 
-/// What the annotations of a Pod say, and where they say nothing those of its Job.
-fn said(store: &Store, pod: &Object) -> Said {
+/// Reads a Pod's sandbox annotations. Each one that is missing is taken from the Job that controls the Pod.
+fn read_annotations(store: &Store, pod: &Object) -> RunAnnotations {
     let value = pod.value();
     let owners = value.pointer("/metadata/ownerReferences").and_then(Value::as_array);
     let controller = owners.into_iter().flatten().find(|owner| owner["controller"] == true && owner["kind"] == "Job");
@@ -95,13 +101,13 @@ fn said(store: &Store, pod: &Object) -> Said {
     });
     let annotation = |of: &'_ Value, name: &str| of["metadata"]["annotations"][name].as_str().map(str::to_owned);
     let found = |name: &str| annotation(&value, name).or_else(|| annotation(job.as_ref()?, name));
-    Said::read(&pod.key, found)
+    RunAnnotations::read(&pod.key, found)
 }
 
 fn apply_writes(shared: &Shared, pods: &'static Resource, writes: Vec<(Arc<Object>, Write)>) {
     for (pod, write) in writes {
         shared.write(|store, moment| {
-            // Another one may have its name by now.
+            // The Pod may have been replaced by another one of the same name.
             let current = store.collection(pods).and_then(|pods| pods.get(&pod.key));
             if current.is_some_and(|current| current.uid == pod.uid) {
                 apply(store, moment, pods, &pod, write);

@@ -1,9 +1,11 @@
-//! Which Pod takes which step when. Pure: Pods and time go in, writes come out.
+//! The state machine of the simulated kubelet: it decides when each Pod is bound, starts, exits and is removed. It does
+//! no I/O. Changes of Pods and the time go in, and writes come out.
 //!
 //! Invariants
-//! - What a Pod does next follows from its newest version, so a reader that was left behind goes on from there.
-//! - A Pod has at most one timer. Timers count on the monotonic clock, deadlines and grace from the times in the Pod.
-//! - What is drawn at random follows from the seed, the Pod's key and the number of the attempt.
+//! - A Pod's next transition depends only on its newest version, so missing the versions before a relist does no harm.
+//! - A Pod has at most one timer, on the monotonic clock. `activeDeadlineSeconds` and the grace period count from the
+//!   timestamps in the Pod.
+//! - Random choices depend only on the seed, the Pod's key and its restart count.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,53 +19,53 @@ use tokio::time::Instant;
 use super::status::{self, Containers, Exit};
 use super::view::PodView;
 use crate::model::WallTime;
-use crate::sandbox::runner::fate::{Fate, Said, hash_of};
+use crate::sandbox::runner::plan::{RunAnnotations, RunPlan, hash_of};
 use crate::sandbox::runner::timers::Timers;
 use crate::sandbox::runner::{Outcome, RunnerOptions};
 use crate::sandbox::store::Object;
 
-/// How long containers take to end when they are told to; one that hangs takes all the grace there is.
+/// How long containers take to exit after SIGTERM. One that hangs uses the whole grace period instead.
 const STOP_AFTER: Duration = Duration::from_secs(1);
-/// When the collector of Pods looks at one that is to go and never came to a node.
+/// How long the Pod garbage collector takes to notice a terminating Pod that was never scheduled.
 const COLLECT_AFTER: Duration = Duration::from_secs(20);
-/// The first wait before a restart, from the second restart on; each further one is twice as long.
+/// The backoff before the second restart. It doubles with each further restart.
 const FIRST_BACK_OFF_S: u64 = 10;
 const LONGEST_BACK_OFF_S: u64 = 300;
 
-const SIGTERM: i32 = 143;
-const SIGKILL: i32 = 137;
+const SIGTERM_EXIT_CODE: i32 = 143;
+const SIGKILL_EXIT_CODE: i32 = 137;
 const DEADLINE: (&str, &str) = ("DeadlineExceeded", "Pod was active on the node longer than the specified deadline");
 
-/// One write.
+/// A write that the caller applies to a Pod.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Write {
-    /// The Pod gets its node.
+    /// Binds the Pod to the node.
     Bind,
-    /// Merge patch of its `/status`.
+    /// Applies a merge patch to the Pod's `/status`.
     Status(Value),
-    /// Its containers print their first line.
+    /// Sets the logs of the Pod's containers.
     Log,
-    /// It goes, without grace.
+    /// Deletes the Pod with a grace period of zero.
     Delete,
 }
 
-/// What a Pod does when its timer fires.
+/// The state change that a Pod undergoes when its timer fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum Transition {
     Bind,
-    /// The node takes it.
+    /// The kubelet admits the Pod and sets its `startTime`.
     Admit,
-    /// Its containers run, for the first time or anew.
+    /// The containers start or restart.
     Start,
-    /// They end by themselves.
+    /// The containers exit by themselves.
     Exit,
-    /// The Pod has been active for too long.
+    /// The Pod has exceeded its `activeDeadlineSeconds`.
     Expire,
-    /// They end because the Pod is to go.
+    /// The containers are stopped because the Pod is being deleted.
     Stop,
-    /// Nothing of it is left on the node.
-    Confirm,
-    /// It is to go and never came to a node.
+    /// The terminating Pod has stopped, so the kubelet completes its deletion.
+    ConfirmDeletion,
+    /// The Pod garbage collector fails a terminating Pod that was never scheduled.
     Collect,
 }
 
@@ -71,16 +73,16 @@ enum Step {
 struct Tracked {
     /// The newest version seen.
     object: Arc<Object>,
-    said: Said,
+    annotations: RunAnnotations,
 }
 
-/// All nodes, and every Pod that has not ended.
+/// The state of all simulated Pods that are unfinished or being deleted.
 #[derive(Debug)]
 pub(super) struct Nodes {
     options: RunnerOptions,
     seed: u64,
     pods: BTreeMap<Arc<str>, Tracked>,
-    timers: Timers<Arc<str>, Step>,
+    timers: Timers<Arc<str>, Transition>,
 }
 
 impl Nodes {
@@ -92,8 +94,14 @@ impl Nodes {
         self.timers.next_due()
     }
 
-    /// A Pod is new or has changed. `said` is asked once for each Pod.
-    pub(super) fn on_pod(&mut self, object: &Arc<Object>, said: impl FnOnce() -> Said, mono: Instant, wall: WallTime) {
+    /// Handles a created or updated Pod. `annotations` is called only when the Pod is first seen.
+    pub(super) fn on_pod(
+        &mut self,
+        object: &Arc<Object>,
+        annotations: impl FnOnce() -> RunAnnotations,
+        mono: Instant,
+        wall: WallTime,
+    ) {
         let Some(pod) = view(object) else { return };
         let key = &object.key;
         if self.pods.get(key).is_some_and(|tracked| tracked.object.uid != object.uid) {
@@ -104,38 +112,39 @@ impl Nodes {
         }
         match self.pods.get_mut(key) {
             Some(tracked) => tracked.object = object.clone(),
-            None => drop(self.pods.insert(key.clone(), Tracked { object: object.clone(), said: said() })),
+            None => drop(self.pods.insert(key.clone(), Tracked { object: object.clone(), annotations: annotations() })),
         }
-        let Some((step, after)) = self.next_step(key, &pod, wall) else { return self.timers.disarm(key) };
-        // A change that has nothing to do with the step does not put it off.
-        let sooner = |(armed, left): (Step, Duration)| armed == step && left <= after;
+        let Some((transition, after)) = self.next_transition(key, &pod, wall) else { return self.timers.disarm(key) };
+        // An unrelated update of the Pod must not postpone the pending transition.
+        let sooner = |(armed, left): (Transition, Duration)| armed == transition && left <= after;
         if !self.timers.armed(key, mono).is_some_and(sooner) {
-            self.timers.arm(key.clone(), step, mono, after);
+            self.timers.arm(key.clone(), transition, mono, after);
         }
     }
 
-    /// A Pod is gone.
+    /// Handles a deleted Pod.
     pub(super) fn on_gone(&mut self, object: &Object) {
         if self.pods.get(&object.key).is_some_and(|tracked| tracked.object.uid == object.uid) {
             self.forget(&object.key);
         }
     }
 
-    /// Forgets Pods that are no longer there.
-    pub(super) fn keep_only(&mut self, there: impl Fn(&str) -> bool) {
-        let gone: Vec<Arc<str>> = self.pods.keys().filter(|key| !there(key)).cloned().collect();
+    /// After a relist, drops the Pods whose keys no longer exist.
+    pub(super) fn keep_only(&mut self, exists: impl Fn(&str) -> bool) {
+        let gone: Vec<Arc<str>> = self.pods.keys().filter(|key| !exists(key)).cloned().collect();
         gone.iter().for_each(|key| self.forget(key));
     }
 
-    /// The writes of the timers that have come, each with its Pod, at most those of `limit` timers.
+    /// Fires at most `limit` of the timers that are due, and returns their writes, each with its Pod.
     pub(super) fn take_due(&mut self, mono: Instant, wall: WallTime, limit: usize) -> Vec<(Arc<Object>, Write)> {
         let mut writes = Vec::new();
         for _ in 0..limit {
-            let Some((key, step)) = self.timers.take(mono) else { break };
+            let Some((key, transition)) = self.timers.take(mono) else { break };
             let Some(tracked) = self.pods.get(&key) else { continue };
             let Some(pod) = view(&tracked.object) else { continue };
             let object = &tracked.object;
-            writes.extend(self.writes(tracked, &pod, step, wall).into_iter().map(|write| (object.clone(), write)));
+            writes
+                .extend(self.writes(tracked, &pod, transition, wall).into_iter().map(|write| (object.clone(), write)));
         }
         writes
     }
@@ -145,38 +154,39 @@ impl Nodes {
         self.timers.disarm(key);
     }
 
-    fn next_step(&self, key: &Arc<str>, pod: &PodView, wall: WallTime) -> Option<(Step, Duration)> {
+    /// Returns a Pod's next transition and the wall time until it is due, or `None` if nothing will happen by itself.
+    fn next_transition(&self, key: &Arc<str>, pod: &PodView, wall: WallTime) -> Option<(Transition, Duration)> {
         let tracked = self.pods.get(key)?;
-        let at_once = |step| Some((step, Duration::ZERO));
+        let at_once = |transition| Some((transition, Duration::ZERO));
         if tracked.object.deleting {
-            let placed = !pod.spec.node_name.is_empty();
-            return match (pod.finished(), placed) {
-                // Finalizers may hold what the server knows to be due.
+            let scheduled = !pod.spec.node_name.is_empty();
+            return match (pod.finished(), scheduled) {
+                // The grace period is already zero, so only finalizers keep the Pod.
                 (true, _) if pod.metadata.deletion_grace_period_seconds == 0 => None,
-                (true, _) => at_once(Step::Confirm),
-                (false, false) => Some((Step::Collect, COLLECT_AFTER)),
-                (false, true) => Some((Step::Stop, self.time_to_stop(tracked, pod, wall))),
+                (true, _) => at_once(Transition::ConfirmDeletion),
+                (false, false) => Some((Transition::Collect, COLLECT_AFTER)),
+                (false, true) => Some((Transition::Stop, self.time_to_stop(tracked, pod, wall))),
             };
         }
         if pod.spec.node_name.is_empty() {
-            return if pod.spec.scheduling_gates.is_empty() { at_once(Step::Bind) } else { None };
+            return if pod.spec.scheduling_gates.is_empty() { at_once(Transition::Bind) } else { None };
         }
-        let Some(started) = pod.status.start_time else { return at_once(Step::Admit) };
-        let fate = self.fate(tracked, pod.restarts());
+        let Some(started) = pod.status.start_time else { return at_once(Transition::Admit) };
+        let plan = self.plan_for(tracked, pod.restarts());
         let next = if pod.running() {
-            (fate.outcome != Outcome::Hang).then_some((Step::Exit, fate.duration))
+            (plan.outcome != Outcome::Hang).then_some((Transition::Exit, plan.duration))
         } else if pod.status.phase == "Pending" {
-            Some((Step::Start, self.options.start_after))
+            Some((Transition::Start, self.options.start_after))
         } else {
-            Some((Step::Start, Duration::from_secs(back_off_s(pod.restarts() + 1))))
+            Some((Transition::Start, Duration::from_secs(back_off_s(pod.restarts() + 1))))
         };
         let left = pod
             .spec
             .active_deadline_seconds
             .map(|seconds| Duration::from_secs(seconds).saturating_sub((wall - started).to_std().unwrap_or_default()));
         match (next, left) {
-            (Some((_, after)), Some(left)) if left <= after => Some((Step::Expire, left)),
-            (None, Some(left)) => Some((Step::Expire, left)),
+            (Some((_, after)), Some(left)) if left <= after => Some((Transition::Expire, left)),
+            (None, Some(left)) => Some((Transition::Expire, left)),
             (next, _) => next,
         }
     }
@@ -184,56 +194,58 @@ impl Nodes {
     fn time_to_stop(&self, tracked: &Tracked, pod: &PodView, wall: WallTime) -> Duration {
         let left = pod.metadata.deletion_timestamp.map(|due| (due - wall).to_std().unwrap_or_default());
         let left = left.unwrap_or_default();
-        match self.fate(tracked, pod.restarts()).outcome {
+        match self.plan_for(tracked, pod.restarts()).outcome {
             _ if !pod.running() => Duration::ZERO,
             Outcome::Hang => left,
             Outcome::Complete | Outcome::Fail => STOP_AFTER.min(left),
         }
     }
 
-    fn writes(&self, tracked: &Tracked, pod: &PodView, step: Step, wall: WallTime) -> Vec<Write> {
+    fn writes(&self, tracked: &Tracked, pod: &PodView, transition: Transition, wall: WallTime) -> Vec<Write> {
         let restarts = pod.restarts();
-        let fate = self.fate(tracked, restarts);
+        let plan = self.plan_for(tracked, restarts);
         let started = pod.running_since().unwrap_or(wall);
         let exit = |code| Exit { code, started, ended: wall };
         let stopped = |why| {
-            let code = if fate.outcome == Outcome::Hang { SIGKILL } else { SIGTERM };
+            let code = if plan.outcome == Outcome::Hang { SIGKILL_EXIT_CODE } else { SIGTERM_EXIT_CODE };
             let containers = if pod.running() {
                 Containers::Ended { exit: exit(code), restarts }
             } else {
-                Containers::Idle { restarts }
+                Containers::NotRunning { restarts }
             };
             Write::Status(status::status(pod, "Failed", containers, why, wall))
         };
-        match step {
-            Step::Bind => vec![Write::Bind],
-            Step::Admit => vec![Write::Status(status::status(pod, "Pending", Containers::Creating, None, wall))],
-            Step::Start => {
+        match transition {
+            Transition::Bind => vec![Write::Bind],
+            Transition::Admit => vec![Write::Status(status::status(pod, "Pending", Containers::Creating, None, wall))],
+            Transition::Start => {
                 let first = pod.status.phase == "Pending";
                 let restarts = if first { 0 } else { restarts + 1 };
                 let running = Containers::Running { since: wall, restarts, crash: None };
                 let status = Write::Status(status::status(pod, "Running", running, None, wall));
                 if first { vec![status, Write::Log] } else { vec![status] }
             }
-            Step::Exit => {
-                let code = if fate.outcome == Outcome::Complete { 0 } else { tracked.said.exit_code.unwrap_or(1) };
+            Transition::Exit => {
+                let code =
+                    if plan.outcome == Outcome::Complete { 0 } else { tracked.annotations.exit_code.unwrap_or(1) };
                 vec![Write::Status(after_exit(pod, exit(code), wall))]
             }
-            Step::Expire => vec![stopped(Some(DEADLINE))],
-            // What is left is confirmed once the server has this.
-            Step::Stop => vec![stopped(None)],
-            Step::Confirm => vec![Write::Delete],
-            Step::Collect => vec![Write::Status(status::unplaced())],
+            Transition::Expire => vec![stopped(Some(DEADLINE))],
+            // `ConfirmDeletion` follows once the API server has stored this status.
+            Transition::Stop => vec![stopped(None)],
+            Transition::ConfirmDeletion => vec![Write::Delete],
+            Transition::Collect => vec![Write::Status(status::unscheduled())],
         }
     }
 
-    fn fate(&self, tracked: &Tracked, attempt: u32) -> Fate {
+    fn plan_for(&self, tracked: &Tracked, attempt: u32) -> RunPlan {
         let bytes = tracked.object.key.bytes().chain(attempt.to_le_bytes());
-        Fate::draw(&mut StdRng::seed_from_u64(self.seed ^ hash_of(bytes)), &self.options, &tracked.said)
+        RunPlan::draw(&mut StdRng::seed_from_u64(self.seed ^ hash_of(bytes)), &self.options, &tracked.annotations)
     }
 }
 
-/// The status once the containers have ended by themselves: for good, or until they run again.
+/// Returns the status after the containers have exited by themselves. Depending on `restartPolicy`, the Pod finishes,
+/// restarts at once, or enters `CrashLoopBackOff`.
 fn after_exit(pod: &PodView, exit: Exit, wall: WallTime) -> Value {
     let restarts = pod.restarts();
     let again = match pod.spec.restart_policy.as_str() {
@@ -255,7 +267,7 @@ fn after_exit(pod: &PodView, exit: Exit, wall: WallTime) -> Value {
     }
 }
 
-/// The wait before a restart, by its number from one.
+/// Returns the backoff in seconds before a restart. Restarts are numbered from 1.
 fn back_off_s(restart: u32) -> u64 {
     match restart {
         0 | 1 => 0,

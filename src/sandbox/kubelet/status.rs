@@ -1,4 +1,5 @@
-//! The statuses that a kubelet writes, as merge patches. All containers of a Pod do the same at the same time.
+//! Builds merge patches with the Pod statuses that a kubelet would write. All containers of a simulated Pod are always
+//! in the same state.
 
 use serde_json::{Value, json};
 
@@ -6,25 +7,25 @@ use super::view::{Container, PodView};
 use crate::model::WallTime;
 use crate::sandbox::store::timestamp;
 
-/// Conditions that a kubelet writes, in its order.
-const OWN: [&str; 4] = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];
+/// The conditions that the kubelet owns, in the order in which it writes them.
+const KUBELET_CONDITIONS: [&str; 4] = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];
 
-/// How the containers of a Pod are.
+/// The state of a Pod's containers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Containers {
-    /// Their images are being fetched.
+    /// They are waiting with the reason `ContainerCreating`.
     Creating,
-    /// They run; right after a crash, or with what is known of an earlier one.
+    /// They are running. `crash` is set if they have just been restarted; otherwise the stored `lastState` is kept.
     Running { since: WallTime, restarts: u32, crash: Option<Exit> },
-    /// They have failed and wait to be started anew.
+    /// They have exited, and wait in `CrashLoopBackOff` for a restart.
     Crashed { exit: Exit, restarts: u32, wait_s: u64 },
-    /// They have ended.
+    /// They have terminated.
     Ended { exit: Exit, restarts: u32 },
-    /// They did not run when they were told to go.
-    Idle { restarts: u32 },
+    /// They were not running when the Pod was terminated.
+    NotRunning { restarts: u32 },
 }
 
-/// How containers have ended.
+/// The exit code and the times of one run of the containers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Exit {
     pub(super) code: i32,
@@ -43,7 +44,7 @@ impl Exit {
     }
 }
 
-/// The status of a Pod in `phase`. `why` is the reason and the message of the Pod itself.
+/// Builds the status of a Pod in `phase`. `why` becomes `status.reason` and `status.message`.
 pub(super) fn status(
     pod: &PodView,
     phase: &str,
@@ -68,8 +69,8 @@ pub(super) fn status(
     json!({ "status": status })
 }
 
-/// The end of a Pod that never came to a node.
-pub(super) fn unplaced() -> Value {
+/// Builds the final status of a deleted Pod that was never scheduled.
+pub(super) fn unscheduled() -> Value {
     json!({ "status": { "phase": "Failed" } })
 }
 
@@ -84,7 +85,7 @@ fn container_status(pod: &PodView, container: &Container, containers: Containers
             (false, restarts, json!({ "waiting": { "reason": "CrashLoopBackOff", "message": message } }), Some(exit))
         }
         Containers::Ended { exit, restarts } => (false, restarts, exit.state(), None),
-        Containers::Idle { restarts } => {
+        Containers::NotRunning { restarts } => {
             let message = "The container could not be located when the pod was terminated";
             let state =
                 json!({ "terminated": { "exitCode": 137, "reason": "ContainerStatusUnknown", "message": message } });
@@ -97,10 +98,10 @@ fn container_status(pod: &PodView, container: &Container, containers: Containers
     })
 }
 
-/// Initialization takes no time and succeeds.
+/// Builds the status of an init container. Init containers take no time and always succeed.
 fn init_status(container: &Container, containers: Containers, now: WallTime) -> Value {
     let begun = match containers {
-        Containers::Creating | Containers::Idle { .. } => None,
+        Containers::Creating | Containers::NotRunning { .. } => None,
         Containers::Running { since, .. } => Some(since),
         Containers::Crashed { exit, .. } | Containers::Ended { exit, .. } => Some(exit.started),
     };
@@ -114,18 +115,22 @@ fn init_status(container: &Container, containers: Containers, now: WallTime) -> 
     })
 }
 
-/// Other writers' conditions as they are, then a kubelet's own; one that stays as it is keeps its time.
+/// Returns the conditions of other writers unchanged, followed by the kubelet's own. A condition whose status has not
+/// changed keeps its `lastTransitionTime`.
 fn conditions(pod: &PodView, phase: &str, containers: Containers, now: WallTime) -> Vec<Value> {
     let old = &pod.status.conditions;
-    let mut conditions: Vec<Value> =
-        old.iter().filter(|condition| !OWN.iter().any(|own| condition["type"] == **own)).cloned().collect();
+    let mut conditions: Vec<Value> = old
+        .iter()
+        .filter(|condition| !KUBELET_CONDITIONS.iter().any(|own| condition["type"] == **own))
+        .cloned()
+        .collect();
     let unready = match phase {
         "Succeeded" => Some("PodCompleted"),
         "Failed" => Some("PodFailed"),
         _ if matches!(containers, Containers::Running { .. }) => None,
         _ => Some("ContainersNotReady"),
     };
-    for kind in OWN {
+    for kind in KUBELET_CONDITIONS {
         let (holds, reason) = match kind {
             "PodReadyToStartContainers" => {
                 (matches!(containers, Containers::Running { .. } | Containers::Crashed { .. }), None)

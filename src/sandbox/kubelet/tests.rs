@@ -1,3 +1,5 @@
+//! Tests of the simulated kubelet. Each runs one Pod through `Nodes` second by second, and checks the resulting writes.
+
 use super::*;
 use crate::sandbox::resources::find;
 use chrono::{TimeDelta, TimeZone};
@@ -22,48 +24,48 @@ fn options(seconds: u64, outcome: Outcome) -> RunnerOptions {
     RunnerOptions { duration: Duration::from_secs(seconds), outcome, ..RunnerOptions::default() }
 }
 
-/// The nodes and one Pod, as its server would keep it; a second at a time.
-struct Play {
+/// Runs `Nodes` with one Pod, a second at a time, and applies its writes to the Pod as the API server would.
+struct Harness {
     nodes: Nodes,
     pod: Value,
-    said: Said,
+    annotations: RunAnnotations,
     mono: Instant,
     second: i64,
     revision: u64,
-    /// `second: what`.
+    /// A summary of each write so far, as `second: description`.
     seen: Vec<String>,
 }
 
-impl Play {
+impl Harness {
     fn new(options: RunnerOptions, pod: Value) -> Self {
         let mono = crate::clock::Clock::starting_at(noon()).mono();
-        let mut play = Self {
+        let mut harness = Self {
             nodes: Nodes::new(options, 7, 1),
             pod,
-            said: Said::default(),
+            annotations: RunAnnotations::default(),
             mono,
             second: 0,
             revision: 0,
             seen: Vec::new(),
         };
-        play.tell();
-        play
+        harness.notify_nodes();
+        harness
     }
 
     fn now(&self) -> (Instant, WallTime) {
         (self.mono + Duration::from_secs(self.second.try_into().unwrap()), noon() + TimeDelta::seconds(self.second))
     }
 
-    fn tell(&mut self) {
+    fn notify_nodes(&mut self) {
         self.revision += 1;
         let object = Arc::new(Object::new(find("", "v1", "pods").unwrap(), KEY.into(), self.revision, &self.pod));
-        let ((mono, wall), said) = (self.now(), self.said);
-        self.nodes.on_pod(&object, || said, mono, wall);
+        let ((mono, wall), annotations) = (self.now(), self.annotations);
+        self.nodes.on_pod(&object, || annotations, mono, wall);
     }
 
     fn change(&mut self, patch: Value) {
         json_patch::merge(&mut self.pod, &patch);
-        self.tell();
+        self.notify_nodes();
     }
 
     fn delete(&mut self, grace_s: i64) {
@@ -71,7 +73,7 @@ impl Play {
         self.change(json!({"metadata": {"deletionTimestamp": due, "deletionGracePeriodSeconds": grace_s}}));
     }
 
-    /// Lets time run to `second`, that second included.
+    /// Advances the time up to and including `second`.
     fn until(mut self, second: i64) -> Self {
         loop {
             let (mono, wall) = self.now();
@@ -123,38 +125,38 @@ impl Play {
 }
 
 #[test]
-fn a_pod_comes_to_the_node_runs_and_succeeds() {
-    let play = Play::new(options(10, Outcome::Complete), pod("Never")).until(5);
-    assert_eq!(play.seen, ["0: bound", "0: Pending waiting", "1: Running running", "1: prints"]);
-    assert_eq!(play.condition("Ready"), ("True", ""));
-    let play = play.until(100);
-    assert_eq!(play.seen[4..], ["11: Succeeded terminated 0"]);
-    assert_eq!(play.condition("Ready"), ("False", "PodCompleted"));
-    assert_eq!(play.pod["status"]["startTime"], "2026-03-08T12:00:00Z");
-    assert!(play.nodes.pods.is_empty() && play.nodes.next_due().is_none());
+fn a_pod_is_bound_runs_and_succeeds() {
+    let harness = Harness::new(options(10, Outcome::Complete), pod("Never")).until(5);
+    assert_eq!(harness.seen, ["0: bound", "0: Pending waiting", "1: Running running", "1: prints"]);
+    assert_eq!(harness.condition("Ready"), ("True", ""));
+    let harness = harness.until(100);
+    assert_eq!(harness.seen[4..], ["11: Succeeded terminated 0"]);
+    assert_eq!(harness.condition("Ready"), ("False", "PodCompleted"));
+    assert_eq!(harness.pod["status"]["startTime"], "2026-03-08T12:00:00Z");
+    assert!(harness.nodes.pods.is_empty() && harness.nodes.next_due().is_none());
 }
 
 #[test]
-fn a_pod_fails_with_the_code_that_its_annotations_say() {
-    let mut play = Play::new(options(10, Outcome::Complete), pod("Never"));
-    let said = [("duration", "3s"), ("outcome", "fail"), ("exit-code", "42")];
+fn a_pod_fails_with_the_annotated_exit_code() {
+    let mut harness = Harness::new(options(10, Outcome::Complete), pod("Never"));
+    let values = [("duration", "3s"), ("outcome", "fail"), ("exit-code", "42")];
     let annotation = |name: &str| {
         let (_, name) = name.split_once('/')?;
-        said.iter().find(|(known, _)| *known == name).map(|(_, text)| (*text).to_owned())
+        values.iter().find(|(known, _)| *known == name).map(|(_, text)| (*text).to_owned())
     };
-    play.nodes.forget(&Arc::from(KEY));
-    play.said = Said::read(KEY, annotation);
-    play.tell();
-    let play = play.until(100);
-    assert_eq!(play.seen.last().unwrap(), "4: Failed terminated 42");
-    assert_eq!(play.condition("Ready"), ("False", "PodFailed"));
+    harness.nodes.forget(&Arc::from(KEY));
+    harness.annotations = RunAnnotations::read(KEY, annotation);
+    harness.notify_nodes();
+    let harness = harness.until(100);
+    assert_eq!(harness.seen.last().unwrap(), "4: Failed terminated 42");
+    assert_eq!(harness.condition("Ready"), ("False", "PodFailed"));
 }
 
 #[test]
 fn a_failed_container_restarts_at_once_and_then_after_longer_and_longer_waits() {
-    let play = Play::new(options(5, Outcome::Fail), pod("OnFailure")).until(60);
+    let harness = Harness::new(options(5, Outcome::Fail), pod("OnFailure")).until(60);
     assert_eq!(
-        play.seen[2..],
+        harness.seen[2..],
         [
             "1: Running running",
             "1: prints",
@@ -166,48 +168,48 @@ fn a_failed_container_restarts_at_once_and_then_after_longer_and_longer_waits() 
             "51: Running waiting x3",
         ]
     );
-    let status = &play.pod["status"]["containerStatuses"][0];
+    let status = &harness.pod["status"]["containerStatuses"][0];
     assert_eq!(status["state"]["waiting"]["reason"], "CrashLoopBackOff");
     assert_eq!(status["lastState"]["terminated"]["startedAt"], "2026-03-08T12:00:46Z");
-    assert_eq!(play.condition("Ready"), ("False", "ContainersNotReady"));
+    assert_eq!(harness.condition("Ready"), ("False", "ContainersNotReady"));
     assert_eq!((back_off_s(2), back_off_s(6), back_off_s(7), back_off_s(4_000_000_000)), (10, 160, 300, 300));
 }
 
 #[test]
-fn a_pod_that_always_restarts_does_so_after_success_too_and_one_on_failure_does_not() {
-    let always = Play::new(options(5, Outcome::Complete), pod("Always")).until(8);
+fn a_successful_container_restarts_with_policy_always_but_not_on_failure() {
+    let always = Harness::new(options(5, Outcome::Complete), pod("Always")).until(8);
     assert_eq!(always.seen.last().unwrap(), "6: Running running x1");
-    let on_failure = Play::new(options(5, Outcome::Complete), pod("OnFailure")).until(8);
+    let on_failure = Harness::new(options(5, Outcome::Complete), pod("OnFailure")).until(8);
     assert_eq!(on_failure.seen.last().unwrap(), "6: Succeeded terminated 0");
 }
 
 #[test]
-fn a_pod_is_active_no_longer_than_its_deadline_counted_from_the_node() {
+fn the_active_deadline_counts_from_the_start_time_of_the_pod() {
     let mut hanging = pod("Never");
     hanging["spec"]["activeDeadlineSeconds"] = 7.into();
-    let play = Play::new(options(5, Outcome::Hang), hanging.clone()).until(100);
-    assert_eq!(play.seen.last().unwrap(), "7: Failed terminated 137");
-    assert_eq!(play.pod["status"]["reason"], "DeadlineExceeded");
-    let quick = Play::new(options(5, Outcome::Complete), hanging.clone()).until(100);
+    let harness = Harness::new(options(5, Outcome::Hang), hanging.clone()).until(100);
+    assert_eq!(harness.seen.last().unwrap(), "7: Failed terminated 137");
+    assert_eq!(harness.pod["status"]["reason"], "DeadlineExceeded");
+    let quick = Harness::new(options(5, Outcome::Complete), hanging.clone()).until(100);
     assert_eq!(quick.seen.last().unwrap(), "6: Succeeded terminated 0");
-    // Between two runs as well, and when it is set later.
-    let mut crashing = Play::new(options(5, Outcome::Fail), pod("OnFailure")).until(12);
+    // The deadline also applies while the Pod waits for a restart, and if it is set after the start.
+    let mut crashing = Harness::new(options(5, Outcome::Fail), pod("OnFailure")).until(12);
     crashing.change(json!({"spec": {"activeDeadlineSeconds": 15}}));
     assert_eq!(crashing.until(100).seen.last().unwrap(), "15: Failed terminated 137 x1");
 }
 
 #[test]
-fn a_pod_that_is_to_go_ends_soon_and_one_that_hangs_takes_all_its_grace() {
+fn a_deleted_pod_stops_after_a_second_or_after_its_grace_period_if_it_hangs() {
     for (outcome, expected) in [
         (Outcome::Complete, ["6: Failed terminated 143", "6: deleted"]),
         (Outcome::Hang, ["35: Failed terminated 137", "35: deleted"]),
     ] {
-        let mut play = Play::new(options(100, outcome), pod("OnFailure")).until(5);
-        play.delete(30);
-        let play = play.until(200);
-        assert_eq!(play.seen[4..], expected, "{outcome:?}");
+        let mut harness = Harness::new(options(100, outcome), pod("OnFailure")).until(5);
+        harness.delete(30);
+        let harness = harness.until(200);
+        assert_eq!(harness.seen[4..], expected, "{outcome:?}");
     }
-    let mut shortened = Play::new(options(100, Outcome::Hang), pod("Never")).until(5);
+    let mut shortened = Harness::new(options(100, Outcome::Hang), pod("Never")).until(5);
     shortened.delete(30);
     let mut shortened = shortened.until(8);
     shortened.delete(2);
@@ -215,8 +217,8 @@ fn a_pod_that_is_to_go_ends_soon_and_one_that_hangs_takes_all_its_grace() {
 }
 
 #[test]
-fn a_pod_that_goes_before_it_runs_never_ran_and_one_without_a_node_is_collected() {
-    let mut starting = Play::new(options(10, Outcome::Complete), pod("Never"));
+fn a_pod_that_is_deleted_before_it_starts_or_is_scheduled_fails() {
+    let mut starting = Harness::new(options(10, Outcome::Complete), pod("Never"));
     starting = starting.until(0);
     starting.delete(30);
     let starting = starting.until(100);
@@ -226,7 +228,7 @@ fn a_pod_that_goes_before_it_runs_never_ran_and_one_without_a_node_is_collected(
 
     let mut gated = pod("Never");
     gated["spec"]["schedulingGates"] = json!([{"name": "a/b"}]);
-    let mut gated = Play::new(options(10, Outcome::Complete), gated).until(50);
+    let mut gated = Harness::new(options(10, Outcome::Complete), gated).until(50);
     assert!(gated.seen.is_empty(), "{:?}", gated.seen);
     gated.change(json!({"metadata": {"finalizers": ["a/b"]}}));
     gated.delete(0);
@@ -234,34 +236,34 @@ fn a_pod_that_goes_before_it_runs_never_ran_and_one_without_a_node_is_collected(
 }
 
 #[test]
-fn what_has_ended_and_is_held_by_finalizers_is_left_alone() {
-    let mut play = Play::new(options(100, Outcome::Complete), pod("Never")).until(5);
-    play.change(json!({"metadata": {"finalizers": ["a/b"]}}));
-    play.delete(30);
-    let mut play = play.until(7);
-    assert_eq!(play.seen.last().unwrap(), "6: deleted");
-    // The server keeps it, without grace.
-    play.change(json!({"metadata": {"deletionGracePeriodSeconds": 0}}));
-    let count = play.seen.len();
-    assert_eq!(play.until(300).seen.len(), count);
+fn a_finished_pod_that_only_finalizers_keep_is_not_deleted_again() {
+    let mut harness = Harness::new(options(100, Outcome::Complete), pod("Never")).until(5);
+    harness.change(json!({"metadata": {"finalizers": ["a/b"]}}));
+    harness.delete(30);
+    let mut harness = harness.until(7);
+    assert_eq!(harness.seen.last().unwrap(), "6: deleted");
+    // The API server keeps the Pod because of its finalizer, and sets the grace period to zero.
+    harness.change(json!({"metadata": {"deletionGracePeriodSeconds": 0}}));
+    let count = harness.seen.len();
+    assert_eq!(harness.until(300).seen.len(), count);
 }
 
 #[test]
-fn a_change_that_has_nothing_to_do_with_it_does_not_put_off_the_end() {
-    let mut play = Play::new(options(10, Outcome::Complete), pod("Never")).until(8);
-    play.change(json!({"metadata": {"labels": {"a": "b"}}}));
-    assert_eq!(play.until(100).seen.last().unwrap(), "11: Succeeded terminated 0");
+fn an_unrelated_update_does_not_postpone_the_exit() {
+    let mut harness = Harness::new(options(10, Outcome::Complete), pod("Never")).until(8);
+    harness.change(json!({"metadata": {"labels": {"a": "b"}}}));
+    assert_eq!(harness.until(100).seen.last().unwrap(), "11: Succeeded terminated 0");
 }
 
 #[test]
-fn chance_follows_from_the_seed_the_pod_and_the_attempt() {
+fn random_outcomes_are_determined_by_the_seed() {
     let mut options = options(10, Outcome::Complete);
     options.failure_percent = 50;
     options.spread = Duration::from_secs(100);
     let run = |seed| {
-        let mut play = Play::new(options, pod("OnFailure"));
-        play.nodes.seed = seed;
-        play.until(1000).seen
+        let mut harness = Harness::new(options, pod("OnFailure"));
+        harness.nodes.seed = seed;
+        harness.until(1000).seen
     };
     assert_eq!(run(3), run(3));
     let lengths: std::collections::BTreeSet<usize> = (0..20).map(|seed| run(seed).len()).collect();

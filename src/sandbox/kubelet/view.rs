@@ -1,11 +1,11 @@
-//! What of a Pod the stand-in reads.
+//! The fields of a Pod that the simulated kubelet reads.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::model::WallTime;
 
-/// A Pod, pruned.
+/// A Pod, reduced to the fields that the simulation needs.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct PodView {
@@ -44,7 +44,7 @@ pub(super) struct Container {
 pub(super) struct Status {
     pub(super) phase: String,
     pub(super) start_time: Option<WallTime>,
-    /// As stored.
+    /// Kept as raw JSON, so that other writers' conditions can be written back unchanged.
     pub(super) conditions: Vec<Value>,
     pub(super) container_statuses: Vec<ContainerStatus>,
 }
@@ -54,7 +54,7 @@ pub(super) struct Status {
 pub(super) struct ContainerStatus {
     pub(super) restart_count: u32,
     pub(super) state: State,
-    /// As stored.
+    /// Kept as raw JSON, so that it can be written back unchanged.
     pub(super) last_state: Value,
 }
 
@@ -71,28 +71,28 @@ pub(super) struct Running {
 }
 
 impl PodView {
-    /// Whether it has ended, for good.
+    /// Whether the Pod is in a terminal phase.
     pub(super) fn finished(&self) -> bool {
         matches!(self.status.phase.as_str(), "Succeeded" | "Failed")
     }
 
-    /// Whether its containers run now. All of them do the same.
+    /// Whether the containers are running. All are in the same state, so only the first is checked.
     pub(super) fn running(&self) -> bool {
         self.status.container_statuses.first().is_some_and(|status| status.state.running.is_some())
     }
 
-    /// Since when they do.
+    /// Returns when the running containers started.
     pub(super) fn running_since(&self) -> Option<WallTime> {
         self.status.container_statuses.first()?.state.running.as_ref()?.started_at
     }
 
-    /// What is known of an earlier run.
+    /// Returns the containers' `lastState`, or an empty object.
     pub(super) fn last_state(&self) -> Value {
         let status = self.status.container_statuses.first();
         status.map(|status| status.last_state.clone()).filter(Value::is_object).unwrap_or_else(|| json!({}))
     }
 
-    /// How often they have been started anew.
+    /// Returns the containers' `restartCount`.
     pub(super) fn restarts(&self) -> u32 {
         self.status.container_statuses.first().map_or(0, |status| status.restart_count)
     }

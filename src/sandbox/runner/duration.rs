@@ -1,8 +1,9 @@
-//! Durations as users write them in the annotation.
+//! Parses the value of the `sandbox.cronjob-controller.dev/duration` annotation.
 
 use std::time::Duration;
 
-/// Reads whole numbers with units, in the manner of Go: `90s`, `10m`, `1h30m`, `250ms`, `0`. `None` for anything else.
+/// Parses a Go-style duration of whole numbers with units: `90s`, `10m`, `1h30m`, `250ms` or `0`. Returns `None` for
+/// anything else.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);

@@ -1,16 +1,22 @@
-//! The stand-in for what runs Jobs: it starts every Job and lets it complete, fail or hang, without running anything.
+//! Simulates the `batch/v1` and Volcano Job controllers. It starts every Job and lets it complete, fail or hang by
+//! writing its status. No containers run.
 //!
-//! Annotations of a Job decide, options where there are none (a CronJob sets them in `spec.jobTemplate.metadata.annotations`):
-//! - `sandbox.cronjob-controller.dev/duration`: how long it runs, e.g. `90s`, `1h30m`;
+//! Two annotations on a Job override the defaults in [`RunnerOptions`]. A CronJob sets them in
+//! `spec.jobTemplate.metadata.annotations`.
+//! - `sandbox.cronjob-controller.dev/duration`: how long the Job runs, such as `90s` or `1h30m`.
 //! - `sandbox.cronjob-controller.dev/outcome`: `complete`, `fail` or `hang`.
 //!
+//! Begin with `run`. It passes changes of Jobs to the `Timeline`, a state machine without I/O, and applies the writes
+//! that it returns.
+//!
 //! Invariants
-//! - One task and one map of timers, whatever the number of Jobs; a Job that has ended costs nothing here.
-//! - Faults do not touch it and its writes are not counted: it stands for other programs on other connections.
-//! - Everything drawn at random follows from the seed and the Job's key, so it does not depend on the order of events.
+//! - There is one task and one map of timers for all Jobs. No state is kept for a finished Job, unless it has a TTL.
+//! - Injected faults do not affect it and its writes are not counted, because it represents other programs with their
+//!   own connections.
+//! - Random choices depend only on the seed and the Job's key, not on the order of events.
 
 mod duration;
-pub(super) mod fate;
+pub(super) mod plan;
 pub(super) mod pods;
 mod status;
 mod timeline;
@@ -25,7 +31,7 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::call::{Call, Form, Subresource, Verb};
-use super::feed::{Feed, News};
+use super::feed::{Feed, FeedUpdate};
 use super::options::Options;
 use super::resources::{self, Resource};
 use super::shared::Shared;
@@ -35,23 +41,23 @@ use view::Flavor;
 
 pub use duration::parse_duration;
 
-/// Most changes or timers handled before everybody else gets a turn.
+/// The maximum number of timers handled before yielding to other tasks.
 const BATCH: usize = 256;
 
 /// How a Job ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Outcome {
-    /// Successfully.
+    /// The Job succeeds.
     #[default]
     Complete,
-    /// With an error.
+    /// The Job fails.
     Fail,
-    /// Not at all.
+    /// The Job never finishes by itself.
     Hang,
 }
 
 impl Outcome {
-    /// Reads the annotation's or the flag's value.
+    /// Parses the value of the outcome annotation or command-line flag.
     pub fn parse(text: &str) -> Option<Self> {
         match text {
             "complete" => Some(Self::Complete),
@@ -62,23 +68,24 @@ impl Outcome {
     }
 }
 
-/// What Jobs do that do not say it themselves. All times are wall time: a clock that runs faster shortens them.
+/// The behavior of Jobs that have no annotations of their own. All durations are wall time, so an accelerated clock
+/// shortens them.
 #[derive(Clone, Copy, Debug)]
 pub struct RunnerOptions {
-    /// From a Job's creation until it runs.
+    /// The delay between a Job's creation and its start.
     pub start_after: Duration,
-    /// How long it runs.
+    /// How long a Job runs.
     pub duration: Duration,
     /// A random addition to `duration`, from zero up to this.
     pub spread: Duration,
-    /// How it ends.
+    /// How a Job ends.
     pub outcome: Outcome,
-    /// How many in a hundred of those that should complete fail instead.
+    /// The percentage of Jobs that fail although `outcome` is `Complete`.
     pub failure_percent: u8,
     /// Whether a batch/v1 Job also gets a Pod, with a text for `kubectl logs`.
     pub pods: bool,
-    /// Whether a Job controller looks after batch/v1 Jobs. They are left to it then, and what is said here of Jobs counts for
-    /// their Pods, which run on nodes that are played ([`super::kubelet`]).
+    /// Whether a real Job controller manages `batch/v1` Jobs. If so, they are not simulated, and these options apply to
+    /// their Pods, which [`super::kubelet`] simulates.
     pub job_controller: bool,
 }
 
@@ -96,7 +103,7 @@ impl Default for RunnerOptions {
     }
 }
 
-/// Runs Jobs until `cancel`.
+/// Simulates Jobs until `cancel` is cancelled.
 pub(super) async fn run(shared: Arc<Shared>, options: RunnerOptions, seed: u64, cancel: CancellationToken) {
     let mut timeline = Timeline::new(options, seed, shared.clock.speed());
     let feed = |flavor: Flavor| {
@@ -132,21 +139,21 @@ async fn changed(feed: Option<&mut Feed>) {
     }
 }
 
-/// Tells the timeline what has happened since the last call. Answers whether anything had.
+/// Passes the next batch of changes from `feed` to the timeline. Returns whether there were any.
 fn read_changes(shared: &Shared, flavor: Flavor, feed: Option<&mut Feed>, timeline: &mut Timeline) -> bool {
-    let Some(news) = feed.and_then(|feed| shared.read(|store| feed.take(store))) else { return false };
+    let Some(update) = feed.and_then(|feed| shared.read(|store| feed.take(store))) else { return false };
     let mono = shared.clock.mono();
-    match news {
-        News::Changes(changes) => {
-            for (alive, object) in changes {
-                if alive {
+    match update {
+        FeedUpdate::Changes(changes) => {
+            for (exists, object) in changes {
+                if exists {
                     timeline.on_job(flavor, &object, mono);
                 } else {
                     timeline.on_gone(flavor, &object.key, &object.uid);
                 }
             }
         }
-        News::Everything(objects) => {
+        FeedUpdate::Relist(objects) => {
             timeline.keep_only(flavor, |key| objects.binary_search_by(|object| (*object.key).cmp(key)).is_ok());
             objects.iter().for_each(|object| timeline.on_job(flavor, object, mono));
         }
@@ -165,7 +172,8 @@ fn apply_writes(shared: &Shared, writes: Vec<Write>) {
         };
         let Some(call) = call else { continue };
         shared.write(|store, moment| {
-            // A Job that went away meanwhile is no news; anything else is a mistake of this room.
+            // A 404 only means that the object was deleted meanwhile. Any other error is logged, because it points to a
+            // bug in this module.
             if let Err(refusal) = store.apply(&call, moment) {
                 if refusal.code != 404 {
                     tracing::warn!(namespace = call.namespace, name = call.name, %refusal, "the stand-in could not write");
@@ -184,7 +192,7 @@ fn status_call(flavor: Flavor, namespace: String, name: String, body: &Value) ->
     Some(Call { subresource: Subresource::Status, ..call(Verb::Patch, resource, namespace, name, body) })
 }
 
-/// A merge patch of a Pod's status.
+/// Builds a merge patch request for a Pod's `/status`.
 pub(super) fn pod_status_call(namespace: String, name: String, body: &Value) -> Option<Call> {
     let resource = resources::find("", "v1", "pods")?;
     Some(Call { subresource: Subresource::Status, ..call(Verb::Patch, resource, namespace, name, body) })
@@ -195,7 +203,7 @@ fn create_pod_call(namespace: String, body: &Value) -> Option<Call> {
     Some(call(Verb::Create, resource, namespace, String::new(), body))
 }
 
-/// At once: no kubelet ends it.
+/// Builds a request that deletes a Pod without a grace period, because no kubelet would complete the deletion.
 fn delete_pod_call(namespace: String, name: String) -> Option<Call> {
     let resource = resources::find("", "v1", "pods")?;
     let options = Options { grace_period_s: Some(0), ..Options::default() };
@@ -208,7 +216,7 @@ fn delete_call(flavor: Flavor, namespace: String, name: String) -> Option<Call> 
     Some(Call { options, body: Bytes::new(), ..call(Verb::Delete, resource, namespace, name, &Value::Null) })
 }
 
-/// A request of a stand-in; a patch is a merge patch.
+/// Builds a request for the simulated Job controllers or kubelet. A patch is sent as a JSON merge patch.
 pub(super) fn call(verb: Verb, resource: &'static Resource, namespace: String, name: String, body: &Value) -> Call {
     let content_type = if verb == Verb::Patch { "application/merge-patch+json" } else { "application/json" };
     Call {

@@ -1,11 +1,11 @@
-//! The Pod of a batch/v1 Job: nothing runs in it, but kubectl can list it and read its log.
+//! Builds the Pod of a simulated `batch/v1` Job. Nothing runs in it, but kubectl can list it and read its log.
 
 use serde_json::{Value, json};
 
 use crate::model::WallTime;
 use crate::sandbox::store::timestamp;
 
-/// What `kubectl logs` shows of one container.
+/// The text that `kubectl logs` shows for one container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::sandbox) struct LogText {
     pub(in crate::sandbox) namespace: String,
@@ -14,7 +14,8 @@ pub(in crate::sandbox) struct LogText {
     pub(in crate::sandbox) text: String,
 }
 
-/// A Pod made from the Job's template; it carries the template's labels, which the API server made point to the Job.
+/// Builds a Pod from the Job's template. It gets the template's labels, including those that the API server generated
+/// to identify the Job.
 pub(super) fn pod(job: &str, uid: &str, pod: &str, template: &Value) -> Value {
     let mut metadata = json!({
         "name": pod,
@@ -32,7 +33,7 @@ pub(super) fn pod(job: &str, uid: &str, pod: &str, template: &Value) -> Value {
     let mut spec = template.get("spec").cloned().unwrap_or_default();
     if spec.is_object() {
         spec["nodeName"] = "sandbox".into();
-        // Nothing runs in it that would have to be asked to end.
+        // Nothing runs in the Pod, so it needs no time to shut down.
         spec["terminationGracePeriodSeconds"] = 0.into();
     }
     json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec })
@@ -50,7 +51,8 @@ pub(in crate::sandbox) fn logs(namespace: &str, pod: &str, template: &Value, now
         .collect()
 }
 
-/// The status while the Pod runs (`ended` absent), and after it has succeeded or failed.
+/// Builds a merge patch for the Pod's status. `ended` is `None` while the Pod runs; afterwards it holds whether the Pod
+/// succeeded, and when it finished.
 pub(super) fn status(template: &Value, started: WallTime, ended: Option<(bool, WallTime)>) -> Value {
     let started = timestamp(started);
     let (phase, ready) = match ended {

@@ -1,4 +1,4 @@
-//! The statuses that the real Job controllers write, as merge patches.
+//! Builds merge patches with the statuses that the real `batch/v1` and Volcano Job controllers would write.
 
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ impl Failure {
     }
 }
 
-/// `conditions` with one set: replaced if its type is there, appended otherwise.
+/// Returns `conditions` with the condition of type `kind` replaced or appended. `why` is its reason and message.
 fn with_condition(conditions: &[Value], kind: &str, status: bool, why: (&str, &str), now: &str) -> Vec<Value> {
     let condition = json!({
         "type": kind,
@@ -42,7 +42,8 @@ fn with_condition(conditions: &[Value], kind: &str, status: bool, why: (&str, &s
     conditions
 }
 
-/// batch/v1: Pods run, if it wants any. Once set, `startTime` stays until the Job is suspended.
+/// The status of a `batch/v1` Job that has started `active` Pods. Once set, `startTime` stays until the Job is
+/// suspended.
 pub(super) fn started(job: &JobView, active: i64, now: WallTime) -> Value {
     let now = timestamp(now);
     let mut status = json!({
@@ -52,24 +53,25 @@ pub(super) fn started(job: &JobView, active: i64, now: WallTime) -> Value {
         "terminating": 0,
         "uncountedTerminatedPods": {},
     });
-    if job.holds("Suspended") {
+    if job.has_condition("Suspended") {
         let resumed = ("JobResumed", "Job resumed");
         status["conditions"] = with_condition(&job.status.conditions, "Suspended", false, resumed, &now).into();
     }
     json!({ "status": status })
 }
 
-/// batch/v1: `suspend` was set.
+/// The status of a suspended `batch/v1` Job.
 pub(super) fn suspended(job: &JobView, now: WallTime) -> Value {
     let why = ("JobSuspended", "Job suspended");
     let conditions = with_condition(&job.status.conditions, "Suspended", true, why, &timestamp(now));
     json!({ "status": { "startTime": null, "active": null, "ready": 0, "conditions": conditions } })
 }
 
-/// batch/v1: the end, as two writes: first the verdict with the counts, then the terminal condition.
+/// The two status writes that finish a `batch/v1` Job. The first has the Pod counts and `SuccessCriteriaMet` or
+/// `FailureTarget`; the second adds `Complete` or `Failed`.
 pub(super) fn ended(job: &JobView, active: i64, failure: Option<Failure>, now: WallTime) -> [Value; 2] {
     let now = timestamp(now);
-    let (verdict, end, why) = match failure {
+    let (interim_type, end, why) = match failure {
         None => ("SuccessCriteriaMet", "Complete", ("CompletionsReached", "Reached expected number of succeeded pods")),
         Some(failure) => ("FailureTarget", "Failed", failure.reason_and_message()),
     };
@@ -77,19 +79,19 @@ pub(super) fn ended(job: &JobView, active: i64, failure: Option<Failure>, now: W
         None => ("succeeded", job.spec.completions.unwrap_or(active)),
         Some(_) => ("failed", active.max(1)),
     };
-    let first = with_condition(&job.status.conditions, verdict, true, why, &now);
+    let first = with_condition(&job.status.conditions, interim_type, true, why, &now);
     let second = with_condition(&first, end, true, why, &now);
     let mut interim = json!({ "active": null, "ready": 0, "terminating": 0, "conditions": first });
     interim[counts.0] = counts.1.into();
     let mut terminal = json!({ "conditions": second });
     if failure.is_none() {
-        // The server rejects an end before the start, which a clock that went back would give.
+        // The API server rejects a `completionTime` before `startTime`, which a backward clock jump could produce.
         terminal["completionTime"] = Some(now).max(job.status.start_time.clone()).into();
     }
     [json!({ "status": interim }), json!({ "status": terminal })]
 }
 
-/// Volcano: the phases of a Job.
+/// The phases of a Volcano Job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Pending,
@@ -109,7 +111,7 @@ impl Phase {
     }
 }
 
-/// Volcano: the status of a phase. All Pods are in the same state.
+/// The status of a Volcano Job that enters `phase`. All its Pods are in the same state.
 pub(super) fn phase(job: &JobView, phase: Phase, pods: i64, now: WallTime) -> Value {
     let now = timestamp(now);
     let mut conditions = job.status.conditions.clone();

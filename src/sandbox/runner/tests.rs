@@ -1,10 +1,13 @@
-use super::super::fate::{DURATION, OUTCOME};
+//! Tests of the simulated Job controllers. Each advances a `Timeline` second by second, and checks which writes it
+//! returns and when.
+
+use super::super::plan::{DURATION, OUTCOME};
 use super::*;
 use crate::sandbox::resources::find;
 use chrono::{TimeDelta, TimeZone};
 use serde_json::json;
 
-/// Both clocks of a test, `elapsed` after its start.
+/// The monotonic and wall time at the start of a test.
 struct Time {
     mono: Instant,
     wall: WallTime,
@@ -39,14 +42,14 @@ fn timeline(options: RunnerOptions) -> Timeline {
     Timeline::new(options, 7, 1)
 }
 
-/// Lets the timeline run until `until_s`, applying status patches to `job` as the server would; answers the second of each
-/// write and the write.
-fn play(timeline: &mut Timeline, flavor: Flavor, job: &mut Value, until_s: u32) -> Vec<(u32, Write)> {
-    play_edited(timeline, flavor, job, until_s, &[])
+/// Runs the timeline until the second `until_s`, and applies its status patches to `job` as the API server would.
+/// Returns each write with the second at which it happened.
+fn simulate(timeline: &mut Timeline, flavor: Flavor, job: &mut Value, until_s: u32) -> Vec<(u32, Write)> {
+    simulate_with_edits(timeline, flavor, job, until_s, &[])
 }
 
-/// As [`play`], with merge patches of somebody else at their seconds.
-fn play_edited(
+/// Like [`simulate`], but also applies each merge patch in `edits` to the Job at the given second, as a user would.
+fn simulate_with_edits(
     timeline: &mut Timeline,
     flavor: Flavor,
     job: &mut Value,
@@ -88,7 +91,7 @@ fn conditions(job: &Value) -> Vec<&str> {
 fn a_job_starts_runs_as_long_as_its_annotation_says_and_completes_in_two_writes() {
     let mut timeline = timeline(RunnerOptions::default());
     let mut job = job("a", json!({DURATION: "1m30s"}));
-    let writes = play(&mut timeline, Flavor::Kubernetes, &mut job, 200);
+    let writes = simulate(&mut timeline, Flavor::Kubernetes, &mut job, 200);
     assert_eq!(seconds(&writes), [1, 91, 91]);
     assert_eq!(conditions(&job), ["SuccessCriteriaMet", "Complete"]);
     let status = &job["status"];
@@ -103,21 +106,21 @@ fn a_job_starts_runs_as_long_as_its_annotation_says_and_completes_in_two_writes(
 #[test]
 fn a_job_may_fail_or_hang() {
     let mut failing = job("a", json!({OUTCOME: "fail"}));
-    play(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut failing, 60);
+    simulate(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut failing, 60);
     assert_eq!(conditions(&failing), ["FailureTarget", "Failed"]);
     assert_eq!(failing["status"]["failed"], 1);
     assert_eq!(failing["status"].get("completionTime"), None);
     let mut hanging = job("b", json!({OUTCOME: "hang"}));
-    let writes = play(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut hanging, 1000);
+    let writes = simulate(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut hanging, 1000);
     assert_eq!(seconds(&writes), [1]);
     assert_eq!(hanging["status"]["active"], 1);
 }
 
 #[test]
-fn a_deadline_ends_even_what_hangs() {
+fn the_active_deadline_fails_a_hanging_job() {
     let mut hanging = job("a", json!({OUTCOME: "hang"}));
     hanging["spec"]["activeDeadlineSeconds"] = 20.into();
-    let writes = play(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut hanging, 100);
+    let writes = simulate(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut hanging, 100);
     assert_eq!(seconds(&writes), [1, 21, 21]);
     assert_eq!(hanging["status"]["conditions"][1]["reason"], "DeadlineExceeded");
 }
@@ -134,11 +137,11 @@ fn a_deadline_counts_from_the_start_whenever_it_is_set() {
     ] {
         let mut job = job("a", json!({OUTCOME: outcome}));
         job["spec"]["activeDeadlineSeconds"] = deadline;
-        let told = format!("{job} {edit:?}");
+        let case = format!("{job} {edit:?}");
         let edits = [(edit.0, json!({"spec": {"activeDeadlineSeconds": edit.1}}))];
         let timeline = &mut timeline(RunnerOptions::default());
-        let writes = play_edited(timeline, Flavor::Kubernetes, &mut job, 100, &edits);
-        assert_eq!(seconds(&writes), [1, end_s, end_s], "{told}");
+        let writes = simulate_with_edits(timeline, Flavor::Kubernetes, &mut job, 100, &edits);
+        assert_eq!(seconds(&writes), [1, end_s, end_s], "{case}");
     }
 }
 
@@ -154,25 +157,25 @@ fn a_time_to_live_counts_from_the_end_whenever_it_is_changed() {
         job["spec"]["ttlSecondsAfterFinished"] = json!(ttl_s);
         let edits = [(edit.0, json!({"spec": {"ttlSecondsAfterFinished": edit.1}}))];
         let timeline = &mut timeline(RunnerOptions::default());
-        let writes = play_edited(timeline, Flavor::Kubernetes, &mut job, 200, &edits);
+        let writes = simulate_with_edits(timeline, Flavor::Kubernetes, &mut job, 200, &edits);
         let expected: Vec<u32> = [1, 31, 31].into_iter().chain(removed_s).collect();
         assert_eq!(seconds(&writes), expected, "{ttl_s} {edit:?}");
     }
 }
 
 #[test]
-fn a_job_that_wants_no_pods_waits_until_it_wants_some() {
+fn a_job_with_zero_parallelism_waits_until_it_is_raised() {
     let mut waiting = job("a", json!({}));
     waiting["spec"]["parallelism"] = 0.into();
     let edits = [(100, json!({"spec": {"parallelism": 1}}))];
     let timeline = &mut timeline(RunnerOptions::default());
-    let writes = play_edited(timeline, Flavor::Kubernetes, &mut waiting, 200, &edits);
+    let writes = simulate_with_edits(timeline, Flavor::Kubernetes, &mut waiting, 200, &edits);
     assert_eq!(seconds(&writes), [1, 101, 131, 131]);
     assert_eq!(waiting["status"]["startTime"], "2026-03-08T12:00:01Z");
     let mut nothing_to_do = job("b", json!({}));
     nothing_to_do["spec"]["parallelism"] = 0.into();
     nothing_to_do["spec"]["completions"] = 0.into();
-    assert_eq!(seconds(&play(timeline, Flavor::Kubernetes, &mut nothing_to_do, 100)), [1, 31, 31]);
+    assert_eq!(seconds(&simulate(timeline, Flavor::Kubernetes, &mut nothing_to_do, 100)), [1, 31, 31]);
 }
 
 #[test]
@@ -180,7 +183,7 @@ fn a_volcano_job_is_pending_then_running_then_completed() {
     let mut job =
         json!({"metadata": {"name": "v", "uid": "u"}, "spec": {"minAvailable": 2, "tasks": [{"replicas": 2}]}});
     let mut timeline = timeline(RunnerOptions::default());
-    let writes = play(&mut timeline, Flavor::Volcano, &mut job, 100);
+    let writes = simulate(&mut timeline, Flavor::Volcano, &mut job, 100);
     assert_eq!(seconds(&writes), [0, 1, 31]);
     let phases: Vec<&Value> = writes
         .iter()
@@ -197,13 +200,13 @@ fn a_volcano_job_is_pending_then_running_then_completed() {
 }
 
 #[test]
-fn an_aborted_volcano_job_rests_until_it_is_resumed() {
+fn an_aborted_volcano_job_stays_stopped_until_it_is_resumed() {
     let spec = json!({"ttlSecondsAfterFinished": 10, "tasks": [{"replicas": 1}]});
     let mut job = json!({"metadata": {"name": "v", "uid": "u"}, "spec": spec});
     let phase = |phase: &str| json!({"status": {"state": {"phase": phase}}});
     let edits = [(5, phase("Aborted")), (100, phase("Pending"))];
     let timeline = &mut timeline(RunnerOptions::default());
-    let writes = play_edited(timeline, Flavor::Volcano, &mut job, 200, &edits);
+    let writes = simulate_with_edits(timeline, Flavor::Volcano, &mut job, 200, &edits);
     assert_eq!(seconds(&writes), [0, 1, 100, 101, 131, 141]);
 }
 
@@ -212,11 +215,11 @@ fn a_suspended_job_waits_and_starts_anew_when_resumed() {
     let mut timeline = timeline(RunnerOptions::default());
     let mut job = job("a", json!({}));
     job["spec"]["suspend"] = true.into();
-    let writes = play(&mut timeline, Flavor::Kubernetes, &mut job, 100);
+    let writes = simulate(&mut timeline, Flavor::Kubernetes, &mut job, 100);
     assert_eq!(seconds(&writes), [0]);
     assert_eq!(conditions(&job), ["Suspended"]);
     job["spec"]["suspend"] = false.into();
-    let writes = play(&mut timeline, Flavor::Kubernetes, &mut job, 100);
+    let writes = simulate(&mut timeline, Flavor::Kubernetes, &mut job, 100);
     assert_eq!(seconds(&writes), [1, 31, 31]);
     assert_eq!(conditions(&job), ["Suspended", "SuccessCriteriaMet", "Complete"]);
     assert_eq!(job["status"]["conditions"][0]["status"], "False");
@@ -227,7 +230,7 @@ fn a_job_with_a_time_to_live_is_deleted_after_its_end() {
     let mut timeline = timeline(RunnerOptions::default());
     let mut job = job("a", json!({}));
     job["spec"]["ttlSecondsAfterFinished"] = 10.into();
-    let writes = play(&mut timeline, Flavor::Kubernetes, &mut job, 100);
+    let writes = simulate(&mut timeline, Flavor::Kubernetes, &mut job, 100);
     assert_eq!(seconds(&writes), [1, 31, 31, 41]);
     assert!(matches!(&writes[3].1, Write::Delete { name, .. } if name == "a"));
     timeline.on_gone(Flavor::Kubernetes, &"default/a".into(), "uid-of-a");
@@ -254,7 +257,7 @@ fn a_deleted_job_leaves_no_timer_and_a_new_one_of_its_name_starts_anew() {
 fn a_pod_follows_its_job_and_has_a_log() {
     let mut timeline = timeline(RunnerOptions { pods: true, ..RunnerOptions::default() });
     let mut job = job("a", json!({OUTCOME: "fail"}));
-    let writes = play(&mut timeline, Flavor::Kubernetes, &mut job, 100);
+    let writes = simulate(&mut timeline, Flavor::Kubernetes, &mut job, 100);
     let Write::CreatePod { body, log, .. } = &writes[0].1 else { panic!("{:?}", writes[0]) };
     assert_eq!(body["metadata"]["ownerReferences"][0]["uid"], "uid-of-a");
     assert_eq!(body["metadata"]["labels"], json!({"job-name": "a"}));
@@ -270,7 +273,7 @@ fn a_pod_follows_its_job_and_has_a_log() {
 }
 
 #[test]
-fn a_suspended_job_loses_its_pod_and_gets_one_anew_when_it_goes_on() {
+fn suspending_a_job_deletes_its_pod_and_resuming_creates_a_new_one() {
     let mut timeline = timeline(RunnerOptions { pods: true, ..RunnerOptions::default() });
     let mut job = job("a", json!({OUTCOME: "hang"}));
     let pods = |writes: Vec<(u32, Write)>| -> Vec<&'static str> {
@@ -281,15 +284,15 @@ fn a_suspended_job_loses_its_pod_and_gets_one_anew_when_it_goes_on() {
         };
         writes.into_iter().filter_map(|(_, write)| named(write)).collect()
     };
-    assert_eq!(pods(play(&mut timeline, Flavor::Kubernetes, &mut job, 10)), ["created"]);
+    assert_eq!(pods(simulate(&mut timeline, Flavor::Kubernetes, &mut job, 10)), ["created"]);
     job["spec"]["suspend"] = true.into();
-    assert_eq!(pods(play(&mut timeline, Flavor::Kubernetes, &mut job, 10)), ["deleted"]);
+    assert_eq!(pods(simulate(&mut timeline, Flavor::Kubernetes, &mut job, 10)), ["deleted"]);
     job["spec"]["suspend"] = false.into();
-    assert_eq!(pods(play(&mut timeline, Flavor::Kubernetes, &mut job, 10)), ["created"]);
+    assert_eq!(pods(simulate(&mut timeline, Flavor::Kubernetes, &mut job, 10)), ["created"]);
 }
 
 #[test]
-fn what_is_drawn_depends_on_the_seed_and_the_job_alone() {
+fn random_choices_depend_only_on_the_seed_and_the_job() {
     let options = RunnerOptions { spread: Duration::from_secs(600), failure_percent: 50, ..RunnerOptions::default() };
     let ends = |seed: u64, names: &[&str]| {
         let mut timeline = Timeline::new(options, seed, 1);
@@ -297,11 +300,11 @@ fn what_is_drawn_depends_on_the_seed_and_the_job_alone() {
         for name in names {
             timeline.on_job(Flavor::Kubernetes, &object(Flavor::Kubernetes, 1, &job(name, json!({}))), time.mono);
         }
-        let fate = |name: &str| {
+        let choices = |name: &str| {
             let tracked = &timeline.jobs[&(Flavor::Kubernetes, format!("default/{name}").into())];
-            (tracked.fate, tracked.pod_suffix)
+            (tracked.plan, tracked.pod_suffix)
         };
-        [fate("a"), fate("b"), fate("c")]
+        [choices("a"), choices("b"), choices("c")]
     };
     assert_eq!(ends(7, &["a", "b", "c"]), ends(7, &["c", "a", "b"]));
     assert_ne!(ends(7, &["a", "b", "c"]), ends(8, &["a", "b", "c"]));
@@ -310,11 +313,11 @@ fn what_is_drawn_depends_on_the_seed_and_the_job_alone() {
 #[test]
 fn annotations_that_cannot_be_read_and_jobs_of_other_controllers_are_ignored() {
     let mut odd = job("a", json!({DURATION: "soon", OUTCOME: "maybe"}));
-    let writes = play(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut odd, 100);
+    let writes = simulate(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut odd, 100);
     assert_eq!(seconds(&writes), [1, 31, 31]);
     let mut foreign = job("b", json!({}));
     foreign["spec"]["managedBy"] = "kueue.x-k8s.io/multikueue".into();
-    assert!(play(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut foreign, 100).is_empty());
+    assert!(simulate(&mut timeline(RunnerOptions::default()), Flavor::Kubernetes, &mut foreign, 100).is_empty());
 }
 
 #[test]

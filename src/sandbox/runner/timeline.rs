@@ -1,10 +1,13 @@
-//! When which Job takes its next step. Pure: events and time go in, writes come out.
+//! The state machine of the simulated Job controllers: it decides when each Job starts, finishes and is deleted. It
+//! does no I/O. Changes of Jobs and the time go in, and writes come out.
 //!
 //! Invariants
-//! - A Job has at most one timer; its record goes when it has ended (with a time to live: when that is over) or is deleted.
-//! - Timers count on the monotonic clock: a Job runs for a length of time, whoever steps the wall clock.
-//! - Timers with the same instant fire in the order in which they were set.
-//! - A limit counts from the start or the end of the Job, however often it is changed.
+//! - A Job has at most one timer. Its record is dropped when it is deleted or finishes; with `ttlSecondsAfterFinished`,
+//!   only when it is deleted.
+//! - Timers use the monotonic clock, so jumps of the wall clock do not change how long a Job runs.
+//! - Timers with the same deadline fire in the order in which they were set.
+//! - `activeDeadlineSeconds` counts from the Job's start and `ttlSecondsAfterFinished` from its end, even if they are
+//!   edited later.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,11 +18,11 @@ use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::fate::{Fate, Said, hash_of};
+use super::plan::{RunAnnotations, RunPlan, hash_of};
 use super::pods::{self, LogText};
 use super::status::{self, Failure, Phase};
 use super::timers::Timers;
-use super::view::{Flavor, JobView, Wish};
+use super::view::{DesiredState, Flavor, JobView};
 use super::{Outcome, RunnerOptions};
 use crate::model::WallTime;
 use crate::sandbox::ids::SUFFIX_ALPHABET;
@@ -30,54 +33,55 @@ use crate::sandbox::store::Object;
 pub(super) enum Write {
     /// Merge patch of a Job's `/status`.
     Status { flavor: Flavor, namespace: String, name: String, body: Value },
-    /// Creation of a Pod, with what its containers print.
+    /// Creation of a Pod, with the logs of its containers.
     CreatePod { namespace: String, body: Value, log: Vec<LogText> },
     /// Merge patch of a Pod's `/status`.
     PodStatus { namespace: String, name: String, body: Value },
     /// Deletion of the Pod of a Job that is suspended.
     DeletePod { namespace: String, name: String },
-    /// Deletion of a Job whose time to live is over.
+    /// Deletion of a Job whose `ttlSecondsAfterFinished` has expired.
     Delete { flavor: Flavor, namespace: String, name: String },
 }
 
-/// What a Job does when its timer fires.
+/// The state change that a Job undergoes when its timer fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum Transition {
     /// Volcano: becomes Pending.
     Queue,
     Start,
     /// batch/v1: `suspend` was set.
     Suspend,
     End(Option<Failure>),
-    /// Its time to live is over.
+    /// The Job's `ttlSecondsAfterFinished` has expired.
     Remove,
 }
 
+/// The simulation's record of one Job.
 #[derive(Debug)]
 struct Tracked {
     /// The newest version seen.
     object: Arc<Object>,
-    fate: Fate,
+    plan: RunPlan,
     pod_suffix: [u8; 5],
-    /// What that version asks for.
-    wish: Wish,
-    /// When its Pod was made.
+    /// The state that the spec of that version asks for.
+    desired: DesiredState,
+    /// When its Pod was created.
     pod_since: Option<WallTime>,
-    /// Since when it runs.
+    /// When it started, if it is running.
     running: Option<Instant>,
-    /// Since when it is known to have ended.
+    /// When it was first seen as finished.
     ended: Option<Instant>,
 }
 
 type Key = (Flavor, Arc<str>);
 
-/// All Jobs that have not ended.
+/// The state of all simulated Jobs that are unfinished or wait for their TTL.
 #[derive(Debug)]
 pub(super) struct Timeline {
     options: RunnerOptions,
     seed: u64,
     jobs: BTreeMap<Key, Tracked>,
-    timers: Timers<Key, Step>,
+    timers: Timers<Key, Transition>,
 }
 
 impl Timeline {
@@ -85,12 +89,12 @@ impl Timeline {
         Self { options, seed, jobs: BTreeMap::new(), timers: Timers::new(speed) }
     }
 
-    /// The next instant at which [`take_due`](Self::take_due) has something.
+    /// Returns the earliest time at which a timer is due for [`take_due`](Self::take_due).
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.timers.next_due()
     }
 
-    /// A Job is new or has changed.
+    /// Handles a created or updated Job.
     pub(super) fn on_job(&mut self, flavor: Flavor, object: &Arc<Object>, now: Instant) {
         let key = (flavor, object.key.clone());
         let view = match serde_json::from_slice::<JobView>(&object.bytes) {
@@ -113,15 +117,15 @@ impl Timeline {
             return self.on_new(key, object, &view, now);
         };
         tracked.object = object.clone();
-        let wish = view.wish(flavor);
-        if tracked.wish == wish {
+        let desired = view.desired_state(flavor);
+        if tracked.desired == desired {
             return self.arm_end(key, &view);
         }
-        (tracked.wish, tracked.running) = (wish, None);
-        self.arm_wish(key, wish, now);
+        (tracked.desired, tracked.running) = (desired, None);
+        self.arm_for_state(key, desired, now);
     }
 
-    /// A Job is gone.
+    /// Handles a deleted Job.
     pub(super) fn on_gone(&mut self, flavor: Flavor, key: &Arc<str>, uid: &str) {
         let key = (flavor, key.clone());
         if self.jobs.get(&key).is_some_and(|tracked| &*tracked.object.uid == uid) {
@@ -129,33 +133,33 @@ impl Timeline {
         }
     }
 
-    /// Forgets Jobs of a flavor that are no longer there.
-    pub(super) fn keep_only(&mut self, flavor: Flavor, there: impl Fn(&str) -> bool) {
-        let gone: Vec<Key> = self.jobs.keys().filter(|key| key.0 == flavor && !there(&key.1)).cloned().collect();
+    /// After a relist, drops the Jobs of this flavor whose keys no longer exist.
+    pub(super) fn keep_only(&mut self, flavor: Flavor, exists: impl Fn(&str) -> bool) {
+        let gone: Vec<Key> = self.jobs.keys().filter(|key| key.0 == flavor && !exists(&key.1)).cloned().collect();
         gone.iter().for_each(|key| self.forget(key));
     }
 
-    /// The writes of the timers that have come, at most those of `limit` timers.
+    /// Fires at most `limit` of the timers that are due, and returns their writes.
     pub(super) fn take_due(&mut self, now: Instant, wall: WallTime, limit: usize) -> Vec<Write> {
         let mut writes = Vec::new();
         for _ in 0..limit {
-            let Some((key, step)) = self.timers.take(now) else { break };
-            self.fire(&key, step, now, wall, &mut writes);
+            let Some((key, transition)) = self.timers.take(now) else { break };
+            self.fire(&key, transition, now, wall, &mut writes);
         }
         writes
     }
 
     fn on_new(&mut self, key: Key, object: &Arc<Object>, view: &JobView, now: Instant) {
         let mut tracked = self.track(&key, object, view);
-        let wish = tracked.wish;
-        // It was running before anybody here looked.
-        let runs = key.0 == Flavor::Kubernetes && wish != Wish::Suspend && view.status.start_time.is_some();
+        let desired = tracked.desired;
+        // The Job had already started when it was first seen.
+        let runs = key.0 == Flavor::Kubernetes && desired != DesiredState::Suspend && view.status.start_time.is_some();
         tracked.running = runs.then_some(now);
         self.jobs.insert(key.clone(), tracked);
         match key.0 {
             Flavor::Kubernetes if runs => self.arm_end(key, view),
-            Flavor::Kubernetes => self.arm_wish(key, wish, now),
-            Flavor::Volcano => self.timers.arm(key, Step::Queue, now, Duration::ZERO),
+            Flavor::Kubernetes => self.arm_for_state(key, desired, now),
+            Flavor::Volcano => self.timers.arm(key, Transition::Queue, now, Duration::ZERO),
         }
     }
 
@@ -165,7 +169,7 @@ impl Timeline {
         let tracked = self.jobs.entry(key.clone()).or_insert(fresh);
         tracked.object = object.clone();
         let ended = *tracked.ended.get_or_insert(now);
-        self.timers.arm(key, Step::Remove, ended, Duration::from_secs(ttl_s));
+        self.timers.arm(key, Transition::Remove, ended, Duration::from_secs(ttl_s));
     }
 
     fn forget(&mut self, key: &Key) {
@@ -173,33 +177,36 @@ impl Timeline {
         self.timers.disarm(key);
     }
 
-    /// Sets the timer of a batch/v1 Job that is to do something else from now on.
-    fn arm_wish(&mut self, key: Key, wish: Wish, now: Instant) {
-        match wish {
-            Wish::Run | Wish::Wait => self.timers.arm(key, Step::Start, now, self.options.start_after),
-            Wish::Suspend => self.timers.arm(key, Step::Suspend, now, Duration::ZERO),
+    /// Sets the timer that moves a `batch/v1` Job to a new desired state.
+    fn arm_for_state(&mut self, key: Key, desired: DesiredState, now: Instant) {
+        match desired {
+            DesiredState::Run | DesiredState::Wait => {
+                self.timers.arm(key, Transition::Start, now, self.options.start_after)
+            }
+            DesiredState::Suspend => self.timers.arm(key, Transition::Suspend, now, Duration::ZERO),
         }
     }
 
-    /// Sets the timer of a running Job's end: that of its work, or its deadline if that is not later.
+    /// Sets the timer for the end of a running Job: after its planned duration, or at `activeDeadlineSeconds` if that
+    /// is not later.
     fn arm_end(&mut self, key: Key, view: &JobView) {
         let Some(tracked) = self.jobs.get(&key) else { return };
         let Some(since) = tracked.running else { return };
-        let Fate { duration, outcome } = tracked.fate;
+        let RunPlan { duration, outcome } = tracked.plan;
         let work = match outcome {
-            _ if tracked.wish == Wish::Wait => None,
+            _ if tracked.desired == DesiredState::Wait => None,
             Outcome::Complete => Some((duration, None)),
             Outcome::Fail => Some((duration, Some(Failure::Backoff))),
             Outcome::Hang => None,
         };
         let deadline = view.spec.active_deadline_seconds.map(|s| (Duration::from_secs(s), Some(Failure::Deadline)));
         match deadline.into_iter().chain(work).min_by_key(|(after, _)| *after) {
-            Some((after, failure)) => self.timers.arm(key, Step::End(failure), since, after),
+            Some((after, failure)) => self.timers.arm(key, Transition::End(failure), since, after),
             None => self.timers.disarm(&key),
         }
     }
 
-    fn fire(&mut self, key: &Key, step: Step, now: Instant, wall: WallTime, writes: &mut Vec<Write>) {
+    fn fire(&mut self, key: &Key, transition: Transition, now: Instant, wall: WallTime, writes: &mut Vec<Write>) {
         let Some(tracked) = self.jobs.get_mut(key) else { return };
         let Ok(view) = serde_json::from_slice::<JobView>(&tracked.object.bytes) else { return };
         let flavor = key.0;
@@ -208,14 +215,14 @@ impl Timeline {
         let pod = Pod { job: &name, uid: &tracked.object.uid, namespace: &namespace, suffix: tracked.pod_suffix };
         let pods = self.options.pods && flavor == Flavor::Kubernetes;
         let mut bodies = Vec::new();
-        // What is suspended or wants no Pods any more loses the one it has.
-        if matches!(step, Step::Suspend | Step::Start) && tracked.pod_since.take().is_some() {
+        // Delete the existing Pod if the Job is suspended, or restarts because its desired state has changed.
+        if matches!(transition, Transition::Suspend | Transition::Start) && tracked.pod_since.take().is_some() {
             writes.push(Write::DeletePod { namespace: namespace.clone(), name: pod.name() });
         }
-        match step {
-            Step::Queue => bodies.push(status::phase(&view, Phase::Pending, active, wall)),
-            Step::Suspend => bodies.push(status::suspended(&view, wall)),
-            Step::Start => {
+        match transition {
+            Transition::Queue => bodies.push(status::phase(&view, Phase::Pending, active, wall)),
+            Transition::Suspend => bodies.push(status::suspended(&view, wall)),
+            Transition::Start => {
                 tracked.running = Some(now);
                 bodies.push(match flavor {
                     Flavor::Kubernetes => status::started(&view, active, wall),
@@ -226,7 +233,7 @@ impl Timeline {
                     writes.extend(pod.start(&view.template(), wall));
                 }
             }
-            Step::End(failure) => {
+            Transition::End(failure) => {
                 tracked.running = None;
                 if let Some(started) = tracked.pod_since {
                     writes.push(pod.end(&view.template(), started, failure.is_none(), wall));
@@ -239,28 +246,28 @@ impl Timeline {
                     }
                 }
             }
-            Step::Remove => {
+            Transition::Remove => {
                 writes.push(Write::Delete { flavor, namespace: namespace.clone(), name: name.clone() });
             }
         }
         let status = |body| Write::Status { flavor, namespace: namespace.clone(), name: name.clone(), body };
         writes.extend(bodies.into_iter().map(status));
-        match step {
-            Step::Queue => self.timers.arm(key.clone(), Step::Start, now, self.options.start_after),
-            Step::Start => self.arm_end(key.clone(), &view),
-            Step::Suspend | Step::End(_) | Step::Remove => {}
+        match transition {
+            Transition::Queue => self.timers.arm(key.clone(), Transition::Start, now, self.options.start_after),
+            Transition::Start => self.arm_end(key.clone(), &view),
+            Transition::Suspend | Transition::End(_) | Transition::Remove => {}
         }
     }
 
-    /// The record of a Job. How long it runs, how it ends and how its Pod is called is decided here.
+    /// Creates the record of a Job, and chooses its duration, its outcome and the suffix of its Pod's name.
     fn track(&self, key: &Key, object: &Arc<Object>, view: &JobView) -> Tracked {
         let flavor = u8::from(key.0 == Flavor::Volcano);
         let mut rng = StdRng::seed_from_u64(self.seed ^ hash_of(key.1.bytes().chain([flavor])));
-        let said = Said::read(&key.1, |annotation| view.metadata.annotations.get(annotation).cloned());
-        let fate = Fate::draw(&mut rng, &self.options, &said);
+        let annotations = RunAnnotations::read(&key.1, |annotation| view.metadata.annotations.get(annotation).cloned());
+        let plan = RunPlan::draw(&mut rng, &self.options, &annotations);
         let pod_suffix = std::array::from_fn(|_| SUFFIX_ALPHABET[rng.random_range(0..SUFFIX_ALPHABET.len())]);
-        let (object, wish) = (object.clone(), view.wish(key.0));
-        Tracked { object, fate, pod_suffix, wish, pod_since: None, running: None, ended: None }
+        let (object, desired) = (object.clone(), view.desired_state(key.0));
+        Tracked { object, plan, pod_suffix, desired, pod_since: None, running: None, ended: None }
     }
 }
 

@@ -1,4 +1,4 @@
-//! What of a Job the stand-in reads.
+//! The fields of a `batch/v1` or Volcano Job that the simulated Job controllers read.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-/// Which of the two kinds of Job.
+/// The API that a Job belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Flavor {
     /// batch/v1.
@@ -31,17 +31,17 @@ impl Flavor {
     }
 }
 
-/// What the spec of a Job asks for at the moment.
+/// The state that a Job's spec currently asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum DesiredState {
     Run,
-    /// batch/v1: `parallelism` is 0, so nothing gets done.
+    /// batch/v1: `parallelism` is 0, so the Job makes no progress.
     Wait,
     /// batch/v1: `suspend` is set.
     Suspend,
 }
 
-/// A Job, pruned.
+/// A Job, reduced to the fields that the simulation needs.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct JobView {
@@ -66,9 +66,9 @@ pub(super) struct Spec {
     pub(super) completions: Option<i64>,
     pub(super) active_deadline_seconds: Option<u64>,
     pub(super) ttl_seconds_after_finished: Option<u64>,
-    /// batch/v1: the Pod template, which is read only where there are Pods ([`JobView::template`]).
+    /// batch/v1: the Pod template. It is decoded only if Pods are simulated ([`JobView::template`]).
     template: Box<RawValue>,
-    /// Volcano.
+    /// Volcano only.
     pub(super) tasks: Vec<Task>,
     pub(super) min_available: i64,
 }
@@ -84,7 +84,7 @@ pub(super) struct Task {
 pub(super) struct Status {
     pub(super) start_time: Option<String>,
     pub(super) completion_time: Option<String>,
-    /// As stored; both kinds have such a list.
+    /// Kept as raw JSON, because the two APIs have different condition types.
     pub(super) conditions: Vec<Value>,
     pub(super) state: State,
 }
@@ -96,36 +96,37 @@ pub(super) struct State {
 }
 
 impl JobView {
-    /// Whether it has ended, for good.
+    /// Whether the Job has reached a terminal state.
     pub(super) fn finished(&self, flavor: Flavor) -> bool {
         match flavor {
-            Flavor::Kubernetes => self.holds("Complete") || self.holds("Failed"),
+            Flavor::Kubernetes => self.has_condition("Complete") || self.has_condition("Failed"),
             Flavor::Volcano => matches!(self.status.state.phase.as_str(), "Completed" | "Failed" | "Terminated"),
         }
     }
 
-    /// Whether it is a Job of Volcano that stands still until somebody resumes it.
+    /// Whether this is an aborted Volcano Job, which stays stopped until it is resumed.
     pub(super) fn aborted(&self) -> bool {
         self.status.state.phase == "Aborted"
     }
 
-    /// What its spec asks for.
-    pub(super) fn wish(&self, flavor: Flavor) -> Wish {
+    pub(super) fn desired_state(&self, flavor: Flavor) -> DesiredState {
         match flavor {
-            Flavor::Kubernetes if self.spec.suspend => Wish::Suspend,
-            // Where nothing is to be completed, no Pods are needed for it.
-            Flavor::Kubernetes if self.spec.parallelism == Some(0) && self.spec.completions != Some(0) => Wish::Wait,
-            Flavor::Kubernetes | Flavor::Volcano => Wish::Run,
+            Flavor::Kubernetes if self.spec.suspend => DesiredState::Suspend,
+            // A Job with zero completions can complete without any Pods.
+            Flavor::Kubernetes if self.spec.parallelism == Some(0) && self.spec.completions != Some(0) => {
+                DesiredState::Wait
+            }
+            Flavor::Kubernetes | Flavor::Volcano => DesiredState::Run,
         }
     }
 
-    /// Whether another controller than the built-in one looks after it.
+    /// Whether `spec.managedBy` names a controller other than the built-in one.
     pub(super) fn managed_elsewhere(&self) -> bool {
         self.spec.managed_by.as_deref().is_some_and(|by| by != "kubernetes.io/job-controller")
     }
 
     /// Whether a batch/v1 condition is `True`.
-    pub(super) fn holds(&self, kind: &str) -> bool {
+    pub(super) fn has_condition(&self, kind: &str) -> bool {
         self.status
             .conditions
             .iter()
@@ -137,7 +138,7 @@ impl JobView {
         serde_json::from_str(self.spec.template.get()).unwrap_or_default()
     }
 
-    /// Pods that run at the same time.
+    /// Returns how many Pods run at the same time.
     pub(super) fn active(&self, flavor: Flavor) -> i64 {
         match flavor {
             Flavor::Kubernetes => {

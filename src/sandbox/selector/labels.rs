@@ -1,27 +1,27 @@
-//! The text of a label selector, read as the real server reads it: the same grammar, the same complaints.
+//! Parses label selectors with kube-apiserver's grammar and error messages.
 
 use super::{LabelTerm, LabelTest};
 use crate::sandbox::admission::{label_value, qualified_name};
 use crate::schedule::quote;
 
-/// Reads all terms of a selector.
+/// Parses all terms of a selector.
 ///
 /// # Errors
-/// What the server says of the first term that cannot be read.
+/// kube-apiserver's message for the first invalid term.
 pub(super) fn parse(text: &str) -> Result<Vec<LabelTerm>, String> {
     let mut tokens = Tokens { rest: text };
     let mut terms = Vec::new();
     loop {
         match tokens.peek() {
             Token::End => return Ok(terms),
-            Token::Word(_) | Token::Sign("!") => {}
+            Token::Word(_) | Token::Symbol("!") => {}
             found => return Err(format!("found '{}', expected: !, identifier, or 'end of string'", found.text())),
         }
         terms.push(term(&mut tokens).map_err(|why| format!("unable to parse requirement: {why}"))?);
         match tokens.next() {
             Token::End => return Ok(terms),
-            Token::Sign(",") => match tokens.peek() {
-                Token::Word(_) | Token::Sign("!") => {}
+            Token::Symbol(",") => match tokens.peek() {
+                Token::Word(_) | Token::Symbol("!") => {}
                 found => return Err(format!("found '{}', expected: identifier after ','", found.text())),
             },
             found => return Err(format!("found '{}', expected: ',' or 'end of string'", found.text())),
@@ -29,19 +29,19 @@ pub(super) fn parse(text: &str) -> Result<Vec<LabelTerm>, String> {
     }
 }
 
-/// A part of the text. Words are everything between signs and blanks, `in` and `notin` among them.
+/// A token. A word is any run of characters between symbols and whitespace, including `in` and `notin`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Token<'a> {
     End,
     Word(&'a str),
-    Sign(&'a str),
+    Symbol(&'a str),
 }
 
 impl<'a> Token<'a> {
     fn text(self) -> &'a str {
         match self {
             Self::End => "",
-            Self::Word(text) | Self::Sign(text) => text,
+            Self::Word(text) | Self::Symbol(text) => text,
         }
     }
 }
@@ -50,7 +50,7 @@ struct Tokens<'a> {
     rest: &'a str,
 }
 
-const SIGNS: [&str; 9] = ["!=", "==", "(", ")", ",", "!", "=", ">", "<"];
+const SYMBOLS: [&str; 9] = ["!=", "==", "(", ")", ",", "!", "=", ">", "<"];
 
 impl<'a> Tokens<'a> {
     fn next(&mut self) -> Token<'a> {
@@ -58,14 +58,14 @@ impl<'a> Tokens<'a> {
         if self.rest.is_empty() {
             return Token::End;
         }
-        let sign = SIGNS.into_iter().find(|sign| self.rest.starts_with(sign));
-        let length = sign.map_or_else(
+        let symbol = SYMBOLS.into_iter().find(|symbol| self.rest.starts_with(symbol));
+        let length = symbol.map_or_else(
             || self.rest.find(|c: char| c.is_whitespace() || "()!=<>,".contains(c)).unwrap_or(self.rest.len()),
             str::len,
         );
         let (token, rest) = self.rest.split_at(length);
         self.rest = rest;
-        if sign.is_some() { Token::Sign(token) } else { Token::Word(token) }
+        if symbol.is_some() { Token::Symbol(token) } else { Token::Word(token) }
     }
 
     fn peek(&self) -> Token<'a> {
@@ -74,7 +74,7 @@ impl<'a> Tokens<'a> {
 }
 
 fn term(tokens: &mut Tokens<'_>) -> Result<LabelTerm, String> {
-    let missing = tokens.peek() == Token::Sign("!");
+    let missing = tokens.peek() == Token::Symbol("!");
     if missing {
         tokens.next();
     }
@@ -87,7 +87,7 @@ fn term(tokens: &mut Tokens<'_>) -> Result<LabelTerm, String> {
     }
     let test = if missing {
         LabelTest::Missing
-    } else if matches!(tokens.peek(), Token::End | Token::Sign(",")) {
+    } else if matches!(tokens.peek(), Token::End | Token::Symbol(",")) {
         LabelTest::Exists
     } else {
         test(tokens, key)?
@@ -99,18 +99,18 @@ fn test(tokens: &mut Tokens<'_>, key: &str) -> Result<LabelTest, String> {
     Ok(match tokens.next() {
         Token::Word("in") => LabelTest::In(checked(set(tokens)?, key)?),
         Token::Word("notin") => LabelTest::NotIn(checked(set(tokens)?, key)?),
-        Token::Sign("=" | "==") => LabelTest::In(checked(vec![value(tokens)?], key)?),
-        Token::Sign("!=") => LabelTest::NotIn(checked(vec![value(tokens)?], key)?),
-        Token::Sign(">") => LabelTest::Above(number(&value(tokens)?)?),
-        Token::Sign("<") => LabelTest::Below(number(&value(tokens)?)?),
+        Token::Symbol("=" | "==") => LabelTest::In(checked(vec![value(tokens)?], key)?),
+        Token::Symbol("!=") => LabelTest::NotIn(checked(vec![value(tokens)?], key)?),
+        Token::Symbol(">") => LabelTest::Above(number(&value(tokens)?)?),
+        Token::Symbol("<") => LabelTest::Below(number(&value(tokens)?)?),
         found => return Err(format!("found '{}', expected: in, notin, =, ==, !=, gt, lt", found.text())),
     })
 }
 
-/// A list in parentheses. An item may be empty, and so may the list.
+/// Parses a list of values in parentheses. Both the list and its items may be empty.
 fn set(tokens: &mut Tokens<'_>) -> Result<Vec<String>, String> {
     let open = tokens.next();
-    if open != Token::Sign("(") {
+    if open != Token::Symbol("(") {
         return Err(format!("found '{}' expected: '('", open.text()));
     }
     let mut values = Vec::new();
@@ -119,14 +119,14 @@ fn set(tokens: &mut Tokens<'_>) -> Result<Vec<String>, String> {
             Token::Word(text) => {
                 values.push(text.to_owned());
                 match tokens.next() {
-                    Token::Sign(",") if tokens.peek() == Token::Sign(")") => values.push(String::new()),
-                    Token::Sign(",") => {}
-                    Token::Sign(")") => return Ok(values),
+                    Token::Symbol(",") if tokens.peek() == Token::Symbol(")") => values.push(String::new()),
+                    Token::Symbol(",") => {}
+                    Token::Symbol(")") => return Ok(values),
                     found => return Err(format!("found '{}', expected: ',' or ')'", found.text())),
                 }
             }
-            Token::Sign(",") => values.push(String::new()),
-            Token::Sign(")") => {
+            Token::Symbol(",") => values.push(String::new()),
+            Token::Symbol(")") => {
                 if values.is_empty() {
                     values.push(String::new());
                 }
@@ -137,10 +137,10 @@ fn set(tokens: &mut Tokens<'_>) -> Result<Vec<String>, String> {
     }
 }
 
-/// One value, which may be empty.
+/// Parses one value, which may be empty.
 fn value(tokens: &mut Tokens<'_>) -> Result<String, String> {
     match tokens.peek() {
-        Token::End | Token::Sign(",") => Ok(String::new()),
+        Token::End | Token::Symbol(",") => Ok(String::new()),
         Token::Word(text) => {
             tokens.next();
             Ok(text.to_owned())

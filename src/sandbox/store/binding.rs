@@ -1,4 +1,4 @@
-//! Pods come to nodes: what `POST pods/NAME/binding` of a scheduler does, for the one that is played here.
+//! Binds Pods to nodes for the simulated scheduler, as `POST pods/NAME/binding` does.
 
 use serde_json::{Value, json};
 
@@ -8,15 +8,16 @@ use crate::model::WallTime;
 use crate::sandbox::resources::find;
 
 impl Store {
-    /// Puts a Pod, by key and uid, on a node. Nothing happens to one that is gone, is going, has a node or gates.
+    /// Binds the Pod with this key and uid to `node`. Does nothing if the Pod does not exist, is being deleted, already
+    /// has a node, or has scheduling gates.
     pub fn bind(&mut self, key: &str, uid: &str, node: &str, now: WallTime) {
         let Some(pods) = find("", "v1", "pods") else { return };
         let Some(pod) = self.collection(pods).and_then(|pods| pods.get(key)).cloned() else { return };
         let mut value = pod.value();
         let spec = &value["spec"];
-        let placed = spec["nodeName"].as_str().is_some_and(|node| !node.is_empty());
+        let scheduled = spec["nodeName"].as_str().is_some_and(|node| !node.is_empty());
         let gated = spec["schedulingGates"].as_array().is_some_and(|gates| !gates.is_empty());
-        if *pod.uid != *uid || pod.deleting || placed || gated {
+        if *pod.uid != *uid || pod.deleting || scheduled || gated {
             return;
         }
         child_mut(&mut value, "spec").insert("nodeName".to_owned(), node.into());

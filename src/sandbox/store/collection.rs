@@ -11,7 +11,7 @@ use crate::sandbox::resources::Resource;
 /// All objects of one resource.
 #[derive(Debug)]
 pub struct Collection {
-    /// The resource in whose form the objects are stored.
+    /// The resource under which the objects are stored.
     pub resource: &'static Resource,
     objects: BTreeMap<Arc<str>, Arc<Object>>,
     log: Log,
@@ -38,12 +38,13 @@ impl Collection {
         self.objects.is_empty()
     }
 
-    /// The changes.
+    /// Returns the change log.
     pub fn log(&self) -> &Log {
         &self.log
     }
 
-    /// Objects of a namespace (of all, if empty) in key order, from the first key after `after`.
+    /// Iterates in key order over the objects of `namespace`, or of all namespaces if it is empty. Starts at the first
+    /// key greater than `after`.
     pub fn range<'a>(&'a self, namespace: &str, after: Option<&str>) -> impl Iterator<Item = &'a Arc<Object>> {
         let prefix = if namespace.is_empty() { String::new() } else { format!("{namespace}/") };
         let start = match after {
@@ -56,10 +57,10 @@ impl Collection {
             .take_while(move |object| object.key.starts_with(&prefix))
     }
 
-    /// What [`range`](Self::range) would have given at `revision`.
+    /// Returns what [`range`](Self::range) would have returned at `revision`.
     ///
     /// # Errors
-    /// When the log does not reach back that far.
+    /// If the log does not reach back that far.
     pub fn range_at<'a>(
         &'a self,
         revision: u64,
@@ -92,7 +93,7 @@ impl Collection {
         }))
     }
 
-    /// Stores a version and logs it. Answers the version before.
+    /// Stores and logs a version of an object. Returns the previous version.
     pub(super) fn put(&mut self, object: Arc<Object>) -> Option<Arc<Object>> {
         let previous = self.objects.insert(object.key.clone(), object.clone());
         let change = if previous.is_some() { Change::Modified } else { Change::Added };
@@ -100,7 +101,7 @@ impl Collection {
         previous
     }
 
-    /// Removes an object and logs it as of `revision`. Answers the last version.
+    /// Removes an object and logs the deletion at `revision`. Returns the object's last version.
     pub(super) fn remove(&mut self, key: &str, revision: u64) -> Option<Arc<Object>> {
         let previous = self.objects.remove(key)?;
         let object = Arc::new(previous.restamped(self.resource, revision));
@@ -108,7 +109,7 @@ impl Collection {
         Some(previous)
     }
 
-    /// Forgets all changes at or before `revision`.
+    /// Discards all log entries at or before `revision`.
     pub(super) fn compact(&mut self, revision: u64) {
         self.log.compact(revision);
     }

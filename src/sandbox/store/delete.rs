@@ -1,4 +1,5 @@
-//! Delete, delete a collection, and namespaces that empty themselves.
+//! Handles delete and `deletecollection` requests, and empties terminating namespaces. The rules for a single object
+//! are in `deletion`.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::sandbox::status::{Cause, Refusal};
 const ORPHAN_WARNING: &str = "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to \
                               remove them or set propagationPolicy=Orphan to suppress this warning";
 
-/// What a DELETE asks for: in its body, or if it has none in the query.
+/// The options of a DELETE, from its body or, if that is empty, from the query.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct DeleteOptions {
@@ -46,7 +47,7 @@ impl DeleteOptions {
                 Refusal::bad_request(format!("couldn't get version/kind; json parse error: {error}"))
             })?
         };
-        let causes = options.broken();
+        let causes = options.validation_errors();
         if causes.is_empty() { Ok(options) } else { Err(Refusal::invalid_options("DeleteOptions", causes)) }
     }
 
@@ -60,7 +61,7 @@ impl DeleteOptions {
         }
     }
 
-    fn broken(&self) -> Vec<Cause> {
+    fn validation_errors(&self) -> Vec<Cause> {
         let mut causes = Vec::new();
         if let (Some(policy), Some(_)) = (&self.propagation_policy, self.orphan_dependents) {
             let why = "orphanDependents and deletionPropagation cannot be both set";
@@ -80,7 +81,7 @@ impl DeleteOptions {
         self.dry_run.iter().any(|part| part == "All")
     }
 
-    /// What was asked for; `None`: the default of the kind.
+    /// Returns the requested propagation policy, or `None` if the request has none.
     fn propagation(&self) -> Option<Propagation> {
         match (self.propagation_policy.as_deref(), self.orphan_dependents) {
             (Some("Foreground"), _) => Some(Propagation::Foreground),
@@ -115,7 +116,7 @@ impl Store {
         options.check(call, &object)?;
         check_not_protected(call)?;
         let asked = options.propagation();
-        let propagation = asked.unwrap_or_else(|| standing_propagation(&object, call.resource));
+        let propagation = asked.unwrap_or_else(|| implicit_propagation(&object, call.resource));
         let mut warnings = Vec::new();
         if asked.is_none() && Propagation::default_of(call.resource) == Propagation::Orphan {
             warnings.push(ORPHAN_WARNING.to_owned());
@@ -124,19 +125,21 @@ impl Store {
         let deletion = deletion::decide(resource, &object, propagation, options.grace_period_seconds, now);
         let removes = matches!(deletion, Deletion::Removes(_));
         let last = if options.is_dry_run() {
-            unwritten(resource, &object, deletion)
+            dry_run_result(resource, &object, deletion)
         } else {
             self.apply_deletion(resource, &object, deletion)
         };
         if removes && !returns_object(call.resource) {
             return Ok(Answer { warnings, ..Answer::json(200, success(call, &object).to_string()) });
         }
-        // That it is still there the code tells only to who asked in the old words.
+        // An object that still exists is signalled with 202 only if the client sent the deprecated
+        // `orphanDependents=false`.
         let code = if !removes && options.orphan_dependents == Some(false) { 202 } else { 200 };
-        self.answer(code, call, &last, now, warnings)
+        self.object_response(code, call, &last, now, warnings)
     }
 
-    /// Deletes every selected object and answers them as a list. What went before one that is not as assumed stays gone.
+    /// Deletes every selected object, and responds with a list of them. If a precondition fails, the objects before it
+    /// stay deleted.
     pub(super) fn delete_collection(&mut self, call: &Call, now: WallTime) -> Result<Answer, Refusal> {
         let options = DeleteOptions::parse(call)?;
         let asked = options.propagation();
@@ -144,7 +147,7 @@ impl Store {
         for object in &selected {
             options.check(call, object)?;
             if !options.is_dry_run() {
-                let propagation = asked.unwrap_or_else(|| standing_propagation(object, call.resource));
+                let propagation = asked.unwrap_or_else(|| implicit_propagation(object, call.resource));
                 self.delete_object(stored_as(call.resource), object, propagation, options.grace_period_seconds, now);
             }
         }
@@ -152,7 +155,7 @@ impl Store {
         Ok(Answer::json(200, view.many(&selected, &metadata, self.revision)))
     }
 
-    /// Removes an object, or marks it if finalizers or its grace hold it.
+    /// Removes an object, or only marks it for deletion if it has finalizers or a grace period.
     pub(super) fn delete_object(
         &mut self,
         resource: &'static Resource,
@@ -165,7 +168,7 @@ impl Store {
         self.apply_deletion(resource, object, deletion);
     }
 
-    /// Writes what has been decided. Answers the last version.
+    /// Applies `deletion` to the store, and returns the object's last version.
     fn apply_deletion(&mut self, resource: &Resource, object: &Arc<Object>, deletion: Deletion) -> Arc<Object> {
         let (version, removes) = match deletion {
             Deletion::Marks(value) => (Some(value), false),
@@ -178,12 +181,12 @@ impl Store {
             return last;
         }
         self.remove(resource, &object.key);
-        // Its last version, as of the deletion.
+        // The last version, with the revision of the deletion.
         Arc::new(last.restamped(resource, self.revision.max(last.revision)))
     }
 
-    /// Empties namespaces that are being deleted, and removes those that are empty. Answers how many objects were written or
-    /// removed.
+    /// Runs one pass of the namespace controller: deletes the contents of terminating namespaces, and removes those
+    /// that are empty. Returns how many objects were written or removed.
     pub fn namespace_step(&mut self, now: WallTime) -> usize {
         let Some(resource) = find("", "v1", "namespaces") else { return 0 };
         let terminating: Vec<Arc<Object>> = self
@@ -217,15 +220,15 @@ impl Store {
         }
         let mut value = namespace.value();
         if child_mut(&mut value, "spec").remove("finalizers").is_none() {
-            // Somebody's own finalizer holds it.
+            // The namespace was already finalized, and only `metadata.finalizers` keeps it.
             return writes;
         }
-        self.settle(resource, namespace.key.clone(), &value);
+        self.put_or_remove(resource, namespace.key.clone(), &value);
         writes + 1
     }
 }
 
-/// The namespaces of every cluster stay.
+/// Rejects the deletion of the `default`, `kube-public` and `kube-system` namespaces with 403.
 fn check_not_protected(call: &Call) -> Result<(), Refusal> {
     let protected = ["default", "kube-public", "kube-system"].contains(&call.name.as_str());
     if call.resource.plural == "namespaces" && protected {
@@ -234,8 +237,8 @@ fn check_not_protected(call: &Call) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// What the dry run of a delete answers.
-fn unwritten(resource: &Resource, object: &Arc<Object>, deletion: Deletion) -> Arc<Object> {
+/// Returns the object for the response to a dry-run delete.
+fn dry_run_result(resource: &Resource, object: &Arc<Object>, deletion: Deletion) -> Arc<Object> {
     match deletion {
         Deletion::Marks(value) | Deletion::Removes(Some(value)) => {
             Arc::new(unsaved(resource, object.key.clone(), Some(object.revision), &value))
@@ -244,11 +247,11 @@ fn unwritten(resource: &Resource, object: &Arc<Object>, deletion: Deletion) -> A
     }
 }
 
-fn standing_propagation(object: &Object, resource: &Resource) -> Propagation {
-    Propagation::standing(object, Propagation::default_of(resource))
+fn implicit_propagation(object: &Object, resource: &Resource) -> Propagation {
+    Propagation::from_finalizers(object, Propagation::default_of(resource))
 }
 
-/// Kinds whose DELETE answers the object rather than a Status.
+/// Whether a DELETE responds with the object instead of a `Status`.
 fn returns_object(resource: &Resource) -> bool {
     resource.group.is_empty() && matches!(resource.plural, "pods" | "serviceaccounts" | "resourcequotas")
 }

@@ -1,7 +1,8 @@
-//! What a delete makes of one object, before anything is written: whether it goes or stays marked, and for how long.
+//! Decides, without writing anything, whether a delete removes an object or only marks it for deletion, and with which
+//! grace period.
 //!
-//! The rules are those of the real server's generic registry and of its strategy for Pods. Pods alone have a time of grace;
-//! every other kind goes at once unless a finalizer holds it.
+//! The rules are those of kube-apiserver's generic registry and of its Pod strategy. Only Pods have a grace period.
+//! Every other kind is removed at once, unless it has finalizers.
 
 use serde_json::Value;
 
@@ -10,25 +11,26 @@ use super::object::{Object, child_mut, metadata_mut};
 use crate::model::WallTime;
 use crate::sandbox::resources::Resource;
 
-/// Finalizer of a deletion that leaves dependents behind without their owner.
+/// The finalizer for orphan deletion, which keeps the dependents.
 pub(super) const ORPHAN: &str = "orphan";
-/// Finalizer of a deletion that waits for dependents.
+/// The finalizer for foreground deletion, which waits for the dependents.
 pub(super) const FOREGROUND: &str = "foregroundDeletion";
 
-/// What becomes of dependents.
+/// The `propagationPolicy` of a delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Propagation {
-    /// They are collected afterwards.
+    /// Dependents are deleted after the owner.
     Background,
-    /// They are collected before.
+    /// Dependents are deleted before the owner.
     Foreground,
-    /// They stay and lose the reference.
+    /// Dependents stay, and their owner reference is removed.
     Orphan,
 }
 
 impl Propagation {
-    /// What a delete that does not say means: what an earlier one decided, else `otherwise`.
-    pub(super) fn standing(object: &Object, otherwise: Self) -> Self {
+    /// Returns the policy for a delete that specifies none: the one recorded in the object's finalizers, or else
+    /// `otherwise`.
+    pub(super) fn from_finalizers(object: &Object, otherwise: Self) -> Self {
         let value = if object.finalizers { object.value() } else { Value::Null };
         match meta::finalizers(&value).iter().find(|finalizer| matches!(**finalizer, ORPHAN | FOREGROUND)) {
             Some(&ORPHAN) => Self::Orphan,
@@ -37,8 +39,8 @@ impl Propagation {
         }
     }
 
-    /// What it is if neither the delete nor the object says: batch/v1 Jobs orphan their Pods, for compatibility; everything else
-    /// collects in the background.
+    /// Returns the policy that applies if neither the request nor the finalizers specify one. `batch/v1` Jobs orphan
+    /// their Pods, for compatibility. Everything else uses background deletion.
     pub(super) fn default_of(resource: &Resource) -> Self {
         match (resource.group, resource.plural) {
             ("batch", "jobs") => Self::Orphan,
@@ -47,15 +49,16 @@ impl Propagation {
     }
 }
 
-/// What a delete makes of an object.
+/// The effect of a delete on an object.
 pub(super) enum Deletion {
-    /// It stays, in this version.
+    /// The object stays in this version, which has a `deletionTimestamp`.
     Marks(Value),
-    /// It goes; of a kind with grace after this version.
+    /// The object is removed. For a Pod, this version with a grace period of zero is written first.
     Removes(Option<Value>),
 }
 
-/// What deleting `object` means at `now`. `grace_s` is what the request asks for; only Pods have a default of their own.
+/// Decides the effect of deleting `object` at `now`. `grace_s` is the request's `gracePeriodSeconds`, which only Pods
+/// use.
 pub(super) fn decide(
     resource: &Resource,
     object: &Object,
@@ -69,12 +72,12 @@ pub(super) fn decide(
         return Deletion::Removes(None);
     }
     let mut value = object.value();
-    let grace = if graceful { grant(&mut value, grace_s, now) } else { Grace::None };
-    if grace == Grace::Running {
+    let grace = if graceful { update_grace_period(&mut value, grace_s, now) } else { Grace::None };
+    if grace == Grace::Unchanged {
         return Deletion::Marks(value);
     }
     set_collector_finalizer(&mut value, propagation);
-    let held = !meta::nothing_holds(resource, &value);
+    let held = !meta::has_no_finalizers(resource, &value);
     match grace {
         Grace::Granted(0) if !held => Deletion::Removes(Some(value)),
         Grace::Granted(_) => Deletion::Marks(value),
@@ -86,24 +89,25 @@ pub(super) fn decide(
     }
 }
 
-/// How a delete and the grace of a Pod stand to each other.
+/// The effect of a delete on a Pod's grace period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Grace {
-    /// So many seconds from now on, which the object says now.
+    /// The grace period was set or shortened to this many seconds, and the object has been updated.
     Granted(i64),
-    /// An earlier delete granted less than this one asks for.
-    Running,
-    /// None, or over.
+    /// An earlier delete set a grace period, and this one does not shorten it.
+    Unchanged,
+    /// The kind has no grace period, or it is already zero.
     None,
 }
 
-/// So many seconds after `at`; a century at the most, since anybody may ask for more than time can hold.
+/// Adds `seconds` to `at`. The offset is limited to a century, because a request could otherwise overflow the time.
 fn after(at: WallTime, seconds: i64) -> WallTime {
     const CENTURY_S: i64 = 100 * 365 * 86_400;
     at + chrono::TimeDelta::seconds(seconds.clamp(-CENTURY_S, CENTURY_S))
 }
 
-fn grant(pod: &mut Value, asked_s: Option<i64>, now: WallTime) -> Grace {
+/// Sets or shortens a Pod's `deletionTimestamp` and `deletionGracePeriodSeconds`.
+fn update_grace_period(pod: &mut Value, asked_s: Option<i64>, now: WallTime) -> Grace {
     let asked_s = asked_s.map(|period| if period < 0 { 1 } else { period });
     let metadata = &pod["metadata"];
     let Some(due) = metadata["deletionTimestamp"].as_str() else {
@@ -112,22 +116,24 @@ fn grant(pod: &mut Value, asked_s: Option<i64>, now: WallTime) -> Grace {
         meta::bump_generation(pod);
         return Grace::Granted(period);
     };
-    // It may only become shorter.
+    // The Pod is already being deleted, so its grace period can only be shortened.
     match (metadata["deletionGracePeriodSeconds"].as_i64().unwrap_or_default(), asked_s) {
         (0, _) => Grace::None,
-        (standing, Some(period)) if period < standing => {
+        (current_s, Some(period)) if period < current_s => {
             let due = chrono::DateTime::parse_from_rfc3339(due).map_or(now, |due| due.to_utc());
-            let earlier = after(due, period.saturating_sub(standing));
-            // What is over already still is a deletion with grace for whoever asked for one.
+            let earlier = after(due, period.saturating_sub(current_s));
+            // If the new deadline has already passed, a positive period becomes 1 second, so that the deletion stays
+            // graceful.
             let period = if earlier < now { period.min(1) } else { period };
             write_grace(pod, earlier.max(now), period);
             Grace::Granted(period)
         }
-        _ => Grace::Running,
+        _ => Grace::Unchanged,
     }
 }
 
-/// Nothing runs, or runs any more, where there is no node or the end is known.
+/// Returns the grace period for the first delete of a Pod. It is zero if the Pod has no node or has finished, because
+/// nothing is running.
 fn first_grace(pod: &Value, asked_s: Option<i64>) -> i64 {
     let over = matches!(pod["status"]["phase"].as_str(), Some("Failed" | "Succeeded"));
     if pod["spec"]["nodeName"].as_str().is_none_or(str::is_empty) || over {
@@ -143,7 +149,7 @@ fn write_grace(value: &mut Value, due: WallTime, period_s: i64) {
     metadata.insert("deletionGracePeriodSeconds".to_owned(), period_s.into());
 }
 
-/// Marks an object that finalizers hold.
+/// Sets the `deletionTimestamp` of an object that has finalizers, unless it is already being deleted.
 fn mark(resource: &Resource, value: &mut Value, deleting: bool, now: WallTime) {
     if deleting {
         return;
@@ -157,7 +163,7 @@ fn mark(resource: &Resource, value: &mut Value, deleting: bool, now: WallTime) {
     meta::bump_generation(value);
 }
 
-/// The finalizer by which the collector recognises the policy; background needs none.
+/// Sets the finalizer from which the garbage collector learns the propagation policy. Background deletion needs none.
 fn set_collector_finalizer(value: &mut Value, propagation: Propagation) {
     let before = meta::finalizers(value);
     let mut wanted: Vec<String> = before
@@ -190,7 +196,8 @@ mod tests {
         json!({"metadata": metadata, "spec": {"nodeName": node, "terminationGracePeriodSeconds": 30}, "status": {"phase": phase}})
     }
 
-    /// `(stays, deletionTimestamp, grace)` of a Pod that is deleted at noon.
+    /// Deletes a Pod at noon. Returns whether it stays, the time of day in its `deletionTimestamp`, and its grace
+    /// period.
     fn deleted(pod: &Value, asked_s: Option<i64>) -> (bool, String, Value) {
         let pods = resources::find("", "v1", "pods").unwrap();
         let object = Object::new(pods, "ns/p".into(), 1, pod);
@@ -204,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_has_the_grace_that_is_asked_for_where_something_runs() {
+    fn only_a_scheduled_unfinished_pod_gets_a_grace_period() {
         for (node, phase, asked, expected) in [
             ("n", "Running", None, (true, "12:00:30", json!(30))),
             ("n", "Pending", Some(5), (true, "12:00:05", json!(5))),
@@ -214,14 +221,14 @@ mod tests {
             ("n", "Succeeded", None, (false, "12:00:00", json!(0))),
             ("n", "Failed", Some(9), (false, "12:00:00", json!(0))),
         ] {
-            let told = deleted(&pod(json!({"generation": 1}), node, phase), asked);
-            assert_eq!((told.0, told.1.as_str(), told.2), expected, "{node} {phase} {asked:?}");
+            let actual = deleted(&pod(json!({"generation": 1}), node, phase), asked);
+            assert_eq!((actual.0, actual.1.as_str(), actual.2), expected, "{node} {phase} {asked:?}");
         }
     }
 
     #[test]
-    fn grace_only_becomes_shorter_and_finalizers_hold_past_its_end() {
-        let going = |due: &str, grace: i64, finalizers: Value| {
+    fn the_grace_period_only_shrinks_and_finalizers_keep_the_pod_after_it() {
+        let terminating = |due: &str, grace: i64, finalizers: Value| {
             let at = format!("2026-03-08T{due}Z");
             pod(
                 json!({"deletionTimestamp": at, "deletionGracePeriodSeconds": grace, "finalizers": finalizers}),
@@ -231,17 +238,17 @@ mod tests {
         };
         let none = || json!([]);
         for (pod, asked, expected) in [
-            (going("12:00:20", 30, none()), None, (true, "12:00:20", json!(30))),
-            (going("12:00:20", 30, none()), Some(40), (true, "12:00:20", json!(30))),
-            (going("12:00:20", 30, none()), Some(15), (true, "12:00:05", json!(15))),
-            (going("12:00:20", 30, none()), Some(5), (true, "12:00:00", json!(1))),
-            (going("12:00:20", 30, none()), Some(0), (false, "12:00:00", json!(0))),
-            (going("12:00:00", 0, none()), None, (false, "", Value::Null)),
-            (going("12:00:20", 30, json!(["a/b"])), Some(0), (true, "12:00:00", json!(0))),
-            (going("12:00:00", 0, json!(["a/b"])), Some(0), (true, "12:00:00", json!(0))),
+            (terminating("12:00:20", 30, none()), None, (true, "12:00:20", json!(30))),
+            (terminating("12:00:20", 30, none()), Some(40), (true, "12:00:20", json!(30))),
+            (terminating("12:00:20", 30, none()), Some(15), (true, "12:00:05", json!(15))),
+            (terminating("12:00:20", 30, none()), Some(5), (true, "12:00:00", json!(1))),
+            (terminating("12:00:20", 30, none()), Some(0), (false, "12:00:00", json!(0))),
+            (terminating("12:00:00", 0, none()), None, (false, "", Value::Null)),
+            (terminating("12:00:20", 30, json!(["a/b"])), Some(0), (true, "12:00:00", json!(0))),
+            (terminating("12:00:00", 0, json!(["a/b"])), Some(0), (true, "12:00:00", json!(0))),
         ] {
-            let told = deleted(&pod, asked);
-            assert_eq!((told.0, told.1.as_str(), told.2), expected, "{asked:?} {pod}");
+            let actual = deleted(&pod, asked);
+            assert_eq!((actual.0, actual.1.as_str(), actual.2), expected, "{asked:?} {pod}");
         }
     }
 }

@@ -1,10 +1,11 @@
-//! Garbage collection by owner reference: what a real cluster does in the background, here one step at a time.
+//! Garbage collection by owner reference. A real cluster runs it in the background; here each call of `Store::gc_step`
+//! runs one pass.
 //!
 //! Invariants
-//! - Work is found by uid in an index, never by looking at all objects.
-//! - An object is collected only if each owner it names is absent or waits for its dependents to go; objects without owners
+//! - Work is found through an index by uid, never by scanning all objects.
+//! - An object is collected only if each of its owners is absent or in foreground deletion. Objects without owners
 //!   stay.
-//! - What is collected is deleted as by a request: a Pod that runs gets its grace.
+//! - Collected objects are deleted as a request would delete them, so a running Pod gets its grace period.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,31 +19,33 @@ use super::{Store, meta};
 use crate::model::WallTime;
 use crate::sandbox::resources::{RESOURCES, Resource};
 
-/// A place in the store: row of [`RESOURCES`] and key.
-type Place = (usize, Arc<str>);
+/// Identifies a stored object: its resource's index in [`RESOURCES`], and its key.
+type Location = (usize, Arc<str>);
 
-/// Who owns whom, and what the collector has to look at. Hash maps here are only ever asked for one key.
+/// The owner graph and the garbage collector's work lists. The hash maps are never iterated, so their order cannot
+/// affect a run.
 #[derive(Debug, Default)]
 pub struct OwnerIndex {
     /// Uids of all objects.
     live: FxHashSet<Arc<str>>,
-    /// Uid of an owner (there or not) to the objects that name it.
-    dependents: FxHashMap<Arc<str>, BTreeSet<Place>>,
-    /// Objects that name an owner which was absent when the reference or the absence came.
-    suspects: BTreeSet<Place>,
-    /// Objects being deleted that the collector may have to do something about: orphan or foreground.
-    waiting: BTreeSet<Place>,
-    /// Uids of objects in a foreground deletion: they do not keep their dependents.
-    leaving: FxHashSet<Arc<str>>,
-    /// Uids of foreground deletions that wait for dependents; back to `waiting` when a dependent changes.
-    blocked: FxHashMap<Arc<str>, Place>,
+    /// Maps the uid of an owner, whether it exists or not, to the objects that refer to it.
+    dependents: FxHashMap<Arc<str>, BTreeSet<Location>>,
+    /// Objects to check, because an owner was absent when they were written or has been removed since.
+    dependents_to_check: BTreeSet<Location>,
+    /// Objects that are being deleted, and may have an `orphan` or `foregroundDeletion` finalizer to process.
+    pending_deletions: BTreeSet<Location>,
+    /// The uids of objects in foreground deletion. They do not keep their dependents alive.
+    in_foreground_deletion: FxHashSet<Arc<str>>,
+    /// Foreground deletions that wait for dependents, by uid. They return to `pending_deletions` when a dependent
+    /// changes.
+    blocked: FxHashMap<Arc<str>, Location>,
 }
 
 impl OwnerIndex {
     pub(super) fn on_put(&mut self, row: usize, object: &Object, previous: Option<&Object>) {
-        let place = (row, object.key.clone());
+        let location = (row, object.key.clone());
         let previous = match previous {
-            // It took the place of another object, past every rule.
+            // `Store::overwrite` has replaced a different object of the same name.
             Some(other) if other.uid != object.uid => {
                 self.on_remove(row, other);
                 None
@@ -53,13 +56,13 @@ impl OwnerIndex {
             None => {
                 self.live.insert(object.uid.clone());
             }
-            Some(previous) if previous.owners != object.owners => self.forget_owners(&place, previous),
+            Some(previous) if previous.owners != object.owners => self.forget_owners(&location, previous),
             Some(_) => {}
         }
         for owner in &object.owners {
-            self.dependents.entry(owner.clone()).or_default().insert(place.clone());
+            self.dependents.entry(owner.clone()).or_default().insert(location.clone());
             if !self.live.contains(owner) {
-                self.suspects.insert(place.clone());
+                self.dependents_to_check.insert(location.clone());
             }
         }
         self.unblock_owners(object);
@@ -67,26 +70,26 @@ impl OwnerIndex {
             self.unblock_owners(previous);
         }
         if object.deleting {
-            self.waiting.insert(place);
+            self.pending_deletions.insert(location);
             if object.finalizers && meta::finalizers(&object.value()).contains(&FOREGROUND) {
-                self.leaving.insert(object.uid.clone());
+                self.in_foreground_deletion.insert(object.uid.clone());
             } else {
-                self.leaving.remove(&object.uid);
+                self.in_foreground_deletion.remove(&object.uid);
             }
         }
     }
 
     pub(super) fn on_remove(&mut self, row: usize, object: &Object) {
-        let place = (row, object.key.clone());
+        let location = (row, object.key.clone());
         self.live.remove(&object.uid);
-        self.leaving.remove(&object.uid);
-        self.forget_owners(&place, object);
-        self.suspects.remove(&place);
-        self.waiting.remove(&place);
+        self.in_foreground_deletion.remove(&object.uid);
+        self.forget_owners(&location, object);
+        self.dependents_to_check.remove(&location);
+        self.pending_deletions.remove(&location);
         self.blocked.remove(&object.uid);
         self.unblock_owners(object);
         if let Some(dependents) = self.dependents.get(&object.uid) {
-            self.suspects.extend(dependents.iter().cloned());
+            self.dependents_to_check.extend(dependents.iter().cloned());
         }
     }
 
@@ -95,31 +98,32 @@ impl OwnerIndex {
             return;
         }
         for owner in &dependent.owners {
-            self.waiting.extend(self.blocked.remove(owner));
+            self.pending_deletions.extend(self.blocked.remove(owner));
         }
     }
 
-    fn forget_owners(&mut self, place: &Place, object: &Object) {
+    fn forget_owners(&mut self, location: &Location, object: &Object) {
         for owner in &object.owners {
             let Some(dependents) = self.dependents.get_mut(owner) else { continue };
-            dependents.remove(place);
+            dependents.remove(location);
             if dependents.is_empty() {
                 self.dependents.remove(owner);
             }
         }
     }
 
-    /// Whether an owner keeps its dependents: it is there and does not wait for them to go.
+    /// Whether an owner keeps its dependents alive: it exists and is not in foreground deletion.
     fn keeps(&self, uid: &str) -> bool {
-        self.live.contains(uid) && !self.leaving.contains(uid)
+        self.live.contains(uid) && !self.in_foreground_deletion.contains(uid)
     }
 
-    fn dependents_of(&self, uid: &str) -> Vec<Place> {
+    fn dependents_of(&self, uid: &str) -> Vec<Location> {
         self.dependents.get(uid).into_iter().flatten().cloned().collect()
     }
 }
 
-/// Whether the kinds of all these owners are served here. Of another kind nobody can tell whether the owner is there, and the dependent stays.
+/// Whether the sandbox serves the kinds of all these owners. For any other kind it cannot know whether the owner
+/// exists, so the dependent is kept.
 fn are_served(references: &Value) -> bool {
     let is_served = |reference: &Value| {
         let is_kind =
@@ -130,32 +134,34 @@ fn are_served(references: &Value) -> bool {
 }
 
 impl Store {
-    /// Collects what is due now, at most `limit` objects: dependents whose owners are absent go, references to absent owners
-    /// beside living ones are dropped, orphan and foreground deletions advance. Answers how many objects were written or
-    /// removed; what this step causes is left to the next one.
+    /// Runs one garbage collection pass, over at most `limit` dependents and `limit` pending deletions.
+    ///
+    /// A dependent whose owners are all absent is deleted; if only some are absent, the references to those are
+    /// removed. Orphan and foreground deletions make progress. Returns how many objects were written or removed. Work
+    /// that this pass causes is left to the next one.
     pub fn gc_step(&mut self, now: WallTime, limit: usize) -> usize {
-        let suspects: Vec<Place> = self.owners.suspects.iter().take(limit).cloned().collect();
-        let waiting: Vec<Place> = self.owners.waiting.iter().take(limit).cloned().collect();
+        let dependents_to_check: Vec<Location> = self.owners.dependents_to_check.iter().take(limit).cloned().collect();
+        let pending_deletions: Vec<Location> = self.owners.pending_deletions.iter().take(limit).cloned().collect();
         let mut writes = 0;
-        for place in suspects {
-            self.owners.suspects.remove(&place);
-            writes += self.collect(&place, now);
+        for location in dependents_to_check {
+            self.owners.dependents_to_check.remove(&location);
+            writes += self.collect(&location, now);
         }
-        for place in waiting {
-            self.owners.waiting.remove(&place);
-            writes += self.advance_deletion(&place, now);
+        for location in pending_deletions {
+            self.owners.pending_deletions.remove(&location);
+            writes += self.advance_deletion(&location, now);
         }
         writes
     }
 
-    fn at(&self, place: &Place) -> Option<(&'static Resource, Arc<Object>)> {
-        let object = self.collections.get(place.0)?.get(&place.1)?.clone();
-        Some((RESOURCES.get(place.0)?, object))
+    fn at(&self, location: &Location) -> Option<(&'static Resource, Arc<Object>)> {
+        let object = self.collections.get(location.0)?.get(&location.1)?.clone();
+        Some((RESOURCES.get(location.0)?, object))
     }
 
-    /// One object that has lost an owner. Answers the writes.
-    fn collect(&mut self, place: &Place, now: WallTime) -> usize {
-        let Some((resource, object)) = self.at(place) else { return 0 };
+    /// Processes a dependent that may have lost an owner. Returns the number of objects changed.
+    fn collect(&mut self, location: &Location, now: WallTime) -> usize {
+        let Some((resource, object)) = self.at(location) else { return 0 };
         let kept = object.owners.iter().filter(|owner| self.owners.keeps(owner)).count();
         if kept == object.owners.len() || object.deleting || !are_served(&object.value()["metadata"]["ownerReferences"])
         {
@@ -165,22 +171,25 @@ impl Store {
             self.drop_references(resource, &object, |store, uid| !store.owners.keeps(uid));
             return 1;
         }
-        // Where an owner waits for it to be gone, what depends on it has to go first as well.
-        let awaited = object.owners.iter().any(|owner| self.owners.leaving.contains(owner));
+        // If an owner is in foreground deletion, this object's own dependents must be deleted first as well.
+        let awaited = object.owners.iter().any(|owner| self.owners.in_foreground_deletion.contains(owner));
         let dependents = if awaited { self.owners.dependents_of(&object.uid) } else { Vec::new() };
         let propagation = if dependents.is_empty() {
-            Propagation::standing(&object, Propagation::Background)
+            Propagation::from_finalizers(&object, Propagation::Background)
         } else {
             Propagation::Foreground
         };
-        let is_leaving = |place| self.at(place).is_some_and(|(_, object)| self.owners.leaving.contains(&object.uid));
-        let in_circle = dependents.iter().any(is_leaving);
-        let object = if in_circle { self.unblock(resource, object) } else { object };
+        let is_in_foreground_deletion = |location| {
+            self.at(location).is_some_and(|(_, object)| self.owners.in_foreground_deletion.contains(&object.uid))
+        };
+        let in_cycle = dependents.iter().any(is_in_foreground_deletion);
+        let object = if in_cycle { self.unblock(resource, object) } else { object };
         self.delete_object(resource, &object, propagation, None, now);
         1
     }
 
-    /// Lets no owner wait for an object any more: in a circle each would wait for the next. Answers the new version.
+    /// Clears `blockOwnerDeletion` in all of an object's owner references, because in an ownership cycle each object
+    /// would wait for the next forever. Returns the new version.
     fn unblock(&mut self, resource: &Resource, object: Arc<Object>) -> Arc<Object> {
         let mut value = object.value();
         let owners = metadata_mut(&mut value).get_mut("ownerReferences").and_then(Value::as_array_mut);
@@ -190,9 +199,10 @@ impl Store {
         self.put(resource, object.key.clone(), &value).unwrap_or(object)
     }
 
-    /// One object that is being deleted and carries a finalizer of the collector.
-    fn advance_deletion(&mut self, place: &Place, now: WallTime) -> usize {
-        let Some((resource, object)) = self.at(place) else { return 0 };
+    /// Processes the `orphan` or `foregroundDeletion` finalizer of an object that is being deleted. Returns the number
+    /// of objects changed.
+    fn advance_deletion(&mut self, location: &Location, now: WallTime) -> usize {
+        let Some((resource, object)) = self.at(location) else { return 0 };
         let value = object.value();
         let finalizers = meta::finalizers(&value);
         let dependents = self.owners.dependents_of(&object.uid);
@@ -208,9 +218,9 @@ impl Store {
             return 0;
         }
         let writes: usize = dependents.iter().map(|dependent| self.collect(dependent, now)).sum();
-        let blocks = |place| self.at(place).is_some_and(|(_, dependent)| blocks(&dependent, &object.uid));
+        let blocks = |location| self.at(location).is_some_and(|(_, dependent)| blocks(&dependent, &object.uid));
         if dependents.iter().any(blocks) {
-            self.owners.blocked.insert(object.uid.clone(), place.clone());
+            self.owners.blocked.insert(object.uid.clone(), location.clone());
             return writes;
         }
         self.drop_finalizer(resource, &object, value, FOREGROUND);
@@ -220,7 +230,7 @@ impl Store {
     fn drop_finalizer(&mut self, resource: &'static Resource, object: &Object, mut value: Value, finalizer: &str) {
         let kept = meta::finalizers(&value).into_iter().filter(|kept| *kept != finalizer).map(str::to_owned).collect();
         meta::set_finalizers(&mut value, kept);
-        self.settle(resource, object.key.clone(), &value);
+        self.put_or_remove(resource, object.key.clone(), &value);
     }
 
     fn drop_references(&mut self, resource: &Resource, object: &Object, drop: impl Fn(&Self, &str) -> bool) {
@@ -235,7 +245,7 @@ impl Store {
     }
 }
 
-/// Whether a dependent keeps its owner from going in a foreground deletion.
+/// Whether `dependent` blocks the foreground deletion of the owner with this uid.
 fn blocks(dependent: &Object, owner: &str) -> bool {
     let value = dependent.value();
     let owners = value["metadata"]["ownerReferences"].as_array().map(Vec::as_slice).unwrap_or_default();

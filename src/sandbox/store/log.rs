@@ -1,10 +1,10 @@
-//! The event log of one collection: every change in order, so that a watch resumes where it stopped and a list can be
-//! answered as of an older revision.
+//! The change log of one collection. It lets a watch resume where it stopped, and a list be served as of an older
+//! revision.
 //!
 //! Invariants
-//! - Revisions of entries strictly increase.
-//! - The log holds every change after `trimmed` and none at or before it. Whoever asks for more is told `Expired`: nobody
-//!   silently misses a change.
+//! - The revisions of the entries strictly increase.
+//! - The log holds every change after `trimmed`, and none at or before it. A request for older changes fails with
+//!   `Expired`, so a reader never misses a change without noticing.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use super::object::Object;
 /// What happened to an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// It came.
+    /// The object was created.
     Added,
-    /// It has a new version.
+    /// The object was updated.
     Modified,
-    /// It went.
+    /// The object was removed.
     Deleted,
 }
 
@@ -29,7 +29,7 @@ pub struct Entry {
     pub revision: u64,
     /// What happened.
     pub change: Change,
-    /// The new version; of a deletion the last one, stamped with the revision of the deletion.
+    /// The new version. For a deletion, it is the last version with the revision of the deletion.
     pub object: Arc<Object>,
     /// The version before; `None` if the object is new.
     pub previous: Option<Arc<Object>>,
@@ -38,7 +38,7 @@ pub struct Entry {
 /// The log no longer reaches back that far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expired {
-    /// The newest revision that has been forgotten.
+    /// The newest revision that has been discarded.
     pub trimmed: u64,
 }
 
@@ -46,19 +46,19 @@ pub struct Expired {
 #[derive(Debug)]
 pub struct Log {
     entries: VecDeque<Entry>,
-    /// Everything at or before this revision has been forgotten.
+    /// Every change at or before this revision has been discarded.
     trimmed: u64,
-    /// Most entries kept.
+    /// The maximum number of entries.
     limit: usize,
 }
 
 impl Log {
-    /// Keeps at most `limit` changes.
+    /// Creates a log that keeps at most `limit` changes.
     pub fn new(limit: usize) -> Self {
         Self { entries: VecDeque::new(), trimmed: 0, limit: limit.max(1) }
     }
 
-    /// Appends a change; the oldest one is forgotten when the log is full.
+    /// Appends a change, and discards the oldest one if the log is full.
     pub fn push(&mut self, entry: Entry) {
         debug_assert!(self.entries.back().is_none_or(|last| last.revision < entry.revision));
         if self.entries.len() >= self.limit
@@ -69,10 +69,10 @@ impl Log {
         self.entries.push_back(entry);
     }
 
-    /// The changes after `revision`, oldest first.
+    /// Returns the changes after `revision`, oldest first.
     ///
     /// # Errors
-    /// When some of them have been forgotten.
+    /// If some of them have been discarded.
     pub fn since(&self, revision: u64) -> Result<impl DoubleEndedIterator<Item = &Entry>, Expired> {
         if revision < self.trimmed {
             return Err(Expired { trimmed: self.trimmed });
@@ -81,7 +81,7 @@ impl Log {
         Ok(self.entries.range(from..))
     }
 
-    /// Forgets everything at or before `revision`.
+    /// Discards every change at or before `revision`.
     pub fn compact(&mut self, revision: u64) {
         let gone = self.entries.partition_point(|entry| entry.revision <= revision);
         self.entries.drain(..gone);

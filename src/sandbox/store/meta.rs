@@ -1,4 +1,5 @@
-//! What the server itself writes into objects: identity, times, generation, and which parts of a write count.
+//! Maintains the fields that the API server owns, such as the uid, the timestamps and the generation, and decides which
+//! parts of an object a write may change.
 
 use serde_json::{Map, Value, json};
 
@@ -11,15 +12,16 @@ use crate::sandbox::resources::Resource;
 const SERVER_FIELDS: [&str; 5] =
     ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation"];
 
-/// Fields of `metadata` that are not kept at all: no field management here, and the revision stands outside the tree.
+/// Fields of `metadata` that are dropped from every write. The sandbox has no field management, and it adds the
+/// resource version when it encodes the object.
 const DROPPED_FIELDS: [&str; 3] = ["managedFields", "selfLink", "resourceVersion"];
 
-/// A time as objects carry it: whole seconds, UTC.
+/// Formats a time as a `metav1.Time`: RFC 3339 in UTC, with whole seconds.
 pub(in crate::sandbox) fn timestamp(now: WallTime) -> String {
     now.format("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// Gives a new object its identity, and drops what a create may not set.
+/// Sets the name, uid and other server-owned fields of a new object, and drops what a create may not set.
 pub(super) fn on_create(
     resource: &Resource,
     value: &mut Value,
@@ -32,7 +34,7 @@ pub(super) fn on_create(
     drop_fields(metadata, &SERVER_FIELDS);
     drop_fields(metadata, &DROPPED_FIELDS);
     metadata.insert("name".to_owned(), name.into());
-    place_in(metadata, namespace);
+    set_namespace(metadata, namespace);
     metadata.insert("uid".to_owned(), uid.into());
     metadata.insert("creationTimestamp".to_owned(), timestamp(now).into());
     if has_generation(resource) {
@@ -64,7 +66,7 @@ fn initial_status(resource: &Resource) -> Value {
     }
 }
 
-/// What a write of the main resource amounts to: identity and status stay as stored.
+/// Prepares a write to the main resource: the server-owned metadata and the status keep their stored values.
 pub(super) fn on_update(resource: &Resource, old: &Value, new: &mut Value) {
     keep_identity(old, new);
     if resource.status {
@@ -75,43 +77,44 @@ pub(super) fn on_update(resource: &Resource, old: &Value, new: &mut Value) {
     }
 }
 
-/// Drops what a write of `/status` does not look at, so that nobody decodes it.
+/// Drops the fields that a write to `/status` ignores, so that they are not decoded.
 pub(super) fn keep_status_parts(subresource: Subresource, new: &mut Value) {
     if let Some(fields) = new.as_object_mut().filter(|_| subresource == Subresource::Status) {
         fields.retain(|field, _| matches!(field.as_str(), "kind" | "apiVersion" | "metadata" | "status"));
     }
 }
 
-/// What a write of `/status` amounts to. Built-in kinds take `metadata` as well (labels, annotations, finalizers), custom
-/// ones the status alone.
+/// Prepares a write to `/status`. For built-in kinds it may change the status and `metadata` (labels, annotations,
+/// finalizers); for custom resources, only the status.
 pub(super) fn on_status_update(resource: &Resource, old: &Value, new: &mut Value) {
     if resource.custom {
         let metadata = old["metadata"].clone();
         metadata_mut(new).clone_from(metadata.as_object().unwrap_or(&Map::new()));
     }
     keep_identity(old, new);
-    let is_wanted = |field: &str| matches!(field, "metadata" | "status");
+    let is_writable = |field: &str| matches!(field, "metadata" | "status");
     let Some(fields) = new.as_object_mut() else { return };
-    fields.retain(|field, _| is_wanted(field));
-    let kept = old.as_object().into_iter().flatten().filter(|(field, _)| !is_wanted(field));
+    fields.retain(|field, _| is_writable(field));
+    let kept = old.as_object().into_iter().flatten().filter(|(field, _)| !is_writable(field));
     fields.extend(kept.map(|(field, content)| (field.clone(), content.clone())));
 }
 
-/// Raises the generation if the wish changed: the spec of built-in kinds, all but metadata and status of custom ones.
+/// Increments `metadata.generation` if the desired state has changed. That is `spec` for built-in kinds, and everything
+/// except the metadata and the status for custom resources.
 pub(super) fn raise_generation(resource: &Resource, old: &Value, new: &mut Value) {
-    if has_generation(resource) && wish_of(resource, old) != wish_of(resource, new) {
+    if has_generation(resource) && desired_state(resource, old) != desired_state(resource, new) {
         bump_generation(new);
     }
 }
 
-/// Adds one to a generation that is there.
+/// Increments `metadata.generation`, if the object has one.
 pub(super) fn bump_generation(value: &mut Value) {
     if let Some(generation) = value["metadata"]["generation"].as_i64() {
         metadata_mut(value).insert("generation".to_owned(), (generation + 1).into());
     }
 }
 
-fn wish_of<'a>(resource: &Resource, value: &'a Value) -> Vec<(&'a str, &'a Value)> {
+fn desired_state<'a>(resource: &Resource, value: &'a Value) -> Vec<(&'a str, &'a Value)> {
     let counts = |field: &str| match resource.custom {
         true => !matches!(field, "metadata" | "status" | "kind" | "apiVersion"),
         false => field == "spec",
@@ -128,7 +131,7 @@ fn keep_identity(old: &Value, new: &mut Value) {
     let was = &old["metadata"];
     let metadata = metadata_mut(new);
     drop_fields(metadata, &DROPPED_FIELDS);
-    // Another uid is for the validation to refuse.
+    // A different uid is left as it is, so that validation rejects it.
     let other_uid = metadata.get("uid").is_some_and(|uid| uid != "");
     let kept = SERVER_FIELDS.iter().chain(&["name", "namespace"]).filter(|field| **field != "uid" || !other_uid);
     for field in kept {
@@ -147,7 +150,7 @@ fn keep_member(field: &str, old: &Value, new: &mut Value) {
     };
 }
 
-fn place_in(metadata: &mut Map<String, Value>, namespace: &str) {
+fn set_namespace(metadata: &mut Map<String, Value>, namespace: &str) {
     if namespace.is_empty() {
         metadata.remove("namespace");
     } else {
@@ -161,13 +164,13 @@ fn drop_fields(metadata: &mut Map<String, Value>, fields: &[&str]) {
     }
 }
 
-/// `metadata.finalizers`.
+/// Returns `metadata.finalizers`.
 pub(super) fn finalizers(value: &Value) -> Vec<&str> {
     let list = value["metadata"]["finalizers"].as_array().map(Vec::as_slice).unwrap_or_default();
     list.iter().filter_map(Value::as_str).collect()
 }
 
-/// Replaces `metadata.finalizers`; an empty list is no list.
+/// Replaces `metadata.finalizers`, or removes the field if the list is empty.
 pub(super) fn set_finalizers(value: &mut Value, finalizers: Vec<String>) {
     let metadata = metadata_mut(value);
     if finalizers.is_empty() {
@@ -177,8 +180,9 @@ pub(super) fn set_finalizers(value: &mut Value, finalizers: Vec<String>) {
     }
 }
 
-/// Whether nothing keeps an object that is to be deleted: no finalizer, and a namespace not its content.
-pub(super) fn nothing_holds(resource: &Resource, value: &Value) -> bool {
+/// Whether no finalizer blocks the object's removal. For a Namespace this includes `spec.finalizers`, which stays until
+/// the namespace is empty.
+pub(super) fn has_no_finalizers(resource: &Resource, value: &Value) -> bool {
     let content = resource.plural == "namespaces"
         && value["spec"]["finalizers"].as_array().is_some_and(|finalizers| !finalizers.is_empty());
     finalizers(value).is_empty() && !content

@@ -1,11 +1,16 @@
-//! The store: every object, one revision, the rules of each verb. Pure and synchronous; time and random numbers come in.
+//! The object store, and the semantics of each API verb. It is synchronous and does no I/O; the caller passes in the
+//! time and the random number generator.
+//!
+//! Begin with [`Store::apply`]. A [`Store`] has one [`Collection`] for each resource, which holds its [`Object`]s and a
+//! [`Log`] of their changes. As in etcd, the revision of a write becomes the object's `resourceVersion`.
 //!
 //! Invariants
-//! - One revision counts over everything; each write takes the next one, and a write that changes nothing takes none and
-//!   shows in no watch.
-//! - A request is applied whole or not at all: checks come first, the write last, and nobody else runs in between. Only a
-//!   collection is deleted object by object.
-//! - All that a watcher may see is in the logs of the collections; [`Store::take_touched`] says which of them to look at.
+//! - There is one revision counter for all resources. Each write takes the next revision. A write that changes nothing
+//!   takes none and causes no watch event.
+//! - A request is atomic: all checks come before the write, and nothing else runs in between. The exception is
+//!   `deletecollection`, which deletes one object at a time.
+//! - Watches read their changes only from the collections' logs. [`Store::take_touched`] returns which logs have new
+//!   entries.
 
 mod binding;
 mod collection;
@@ -41,7 +46,7 @@ use super::resources::{self, RESOURCES, Resource};
 use super::status::Refusal;
 use crate::model::WallTime;
 
-/// What the server answers when it does not refuse.
+/// A successful response.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
     /// HTTP status code.
@@ -60,37 +65,40 @@ impl Answer {
     }
 }
 
-/// When and with which random numbers a request is applied.
+/// The time and the source of random ids with which a request is applied.
 #[derive(Debug)]
 pub struct Moment<'a> {
     /// Wall time of the request.
     pub now: WallTime,
-    /// Where uids and suffixes come from.
+    /// The generator of uids and name suffixes.
     pub ids: &'a mut Ids,
 }
 
-/// All objects and everything known about them.
+/// All objects, with their change logs and indexes.
 #[derive(Debug)]
 pub struct Store {
-    /// One per row of [`RESOURCES`]; the row of `events.k8s.io` stays empty, its objects are those of core `events`.
+    /// One for each entry of [`RESOURCES`]. That of `events.k8s.io` stays empty, because its objects are stored under
+    /// core `events`.
     collections: Vec<Collection>,
     /// Revision of the last write.
     revision: u64,
     owners: OwnerIndex,
     /// Collections with changes since the last [`Store::take_touched`].
     touched: BTreeSet<usize>,
-    /// Text of containers, by namespace/pod, then container. No revision, no watch.
+    /// Container logs, keyed by `namespace/pod` and then by container name. They have no revision and cannot be
+    /// watched.
     pod_logs: BTreeMap<String, BTreeMap<String, String>>,
-    /// Writes of Events, oldest first: when, which, and at which revision.
+    /// The time, key and revision of each write of an Event, oldest first. Used to expire Events.
     event_writes: VecDeque<(WallTime, Arc<str>, u64)>,
 }
 
 impl Store {
-    /// An empty store; each collection's log keeps `log_limit` changes. Nothing is known of what was before `first_revision`.
+    /// Creates an empty store whose logs keep `log_limit` changes each. Revisions before `first_revision` count as
+    /// compacted.
     pub fn new(log_limit: usize, first_revision: u64) -> Self {
         let mut store = Self {
             collections: RESOURCES.iter().map(|resource| Collection::new(resource, log_limit)).collect(),
-            // A real store has been written to before anybody asks; 0 means "any" to clients.
+            // Never 0: clients use that resource version to mean "any", and a real etcd has already been written to.
             revision: first_revision.max(1),
             owners: OwnerIndex::default(),
             touched: BTreeSet::new(),
@@ -101,10 +109,10 @@ impl Store {
         store
     }
 
-    /// Applies one request, all but watches (which read the logs).
+    /// Applies one request. Watches are not handled here; they read the logs.
     ///
     /// # Errors
-    /// The refusal to answer with; the store is unchanged then, unless a part of a collection has been deleted.
+    /// The API error to send. The store is then unchanged, unless a `deletecollection` failed partway.
     pub fn apply(&mut self, call: &Call, moment: &mut Moment<'_>) -> Result<Answer, Refusal> {
         let before = self.revision;
         let answer = self.dispatch(call, moment)?;
@@ -133,24 +141,25 @@ impl Store {
         self.revision
     }
 
-    /// The objects of a resource; both views of events give the same.
+    /// Returns the collection of a resource. Both Event APIs share one.
     pub fn collection(&self, resource: &Resource) -> Option<&Collection> {
         self.collections.get(collection_index(resource)?)
     }
 
-    /// One object as a tree, in the form it is stored in.
+    /// Returns one object as JSON, in its stored form.
     pub fn get(&self, resource: &Resource, namespace: &str, name: &str) -> Option<Value> {
         self.collection(resource)?.get(&key_of(namespace, name)).map(|object| object.value())
     }
 
-    /// Forgets every change at or before `revision`: watches from there and older continue tokens answer 410.
+    /// Discards every change at or before `revision`. Watches and continue tokens from an older revision then get 410
+    /// Gone.
     pub fn compact(&mut self, revision: u64) {
         for collection in &mut self.collections {
             collection.compact(revision.min(self.revision));
         }
     }
 
-    /// Sets what `GET pods/NAME/log` answers for a container.
+    /// Sets the text that `GET pods/NAME/log` returns for a container.
     pub fn set_log(&mut self, namespace: &str, pod: &str, container: &str, text: &str) {
         let containers = self.pod_logs.entry(key_of(namespace, pod)).or_default();
         containers.insert(container.to_owned(), text.to_owned());
@@ -166,7 +175,7 @@ impl Store {
         }
     }
 
-    /// Removes Events whose last write is older than `ttl`. Answers how many.
+    /// Removes the Events whose last write is older than `ttl`, and returns their number.
     pub fn expire_events(&mut self, now: WallTime, ttl: chrono::TimeDelta) -> usize {
         let Some(events) = resources::find("", "v1", "events") else { return 0 };
         let mut removed = 0;
@@ -183,7 +192,7 @@ impl Store {
         removed
     }
 
-    /// Makes a namespace, unless it is there.
+    /// Creates a namespace, unless it exists.
     pub fn ensure_namespace(&mut self, name: &str, moment: &mut Moment<'_>) {
         let Some(namespaces) = resources::find("", "v1", "namespaces") else { return };
         if self.get(namespaces, "", name).is_none() {
@@ -193,23 +202,24 @@ impl Store {
         }
     }
 
-    /// Puts `value` where its name says, past every rule. Answers whether another object was there.
+    /// Stores `value` under its namespace and name, without defaulting or validation. Returns true if it replaced an
+    /// object.
     pub fn overwrite(&mut self, resource: &Resource, value: &Value) -> bool {
         let name_of = |field: &str| value["metadata"][field].as_str().unwrap_or_default();
         let key = key_of(name_of("namespace"), name_of("name"));
-        let there = self.collection(resource).is_some_and(|collection| collection.get(&key).is_some());
+        let existed = self.collection(resource).is_some_and(|collection| collection.get(&key).is_some());
         let mut value = value.clone();
         metadata_mut(&mut value).remove("resourceVersion");
         self.put(resource, key.into(), &value);
-        there
+        existed
     }
 
-    /// Rows of [`RESOURCES`] that changed since the last call.
+    /// Returns the indexes into [`RESOURCES`] of the collections that have changed since the last call.
     pub fn take_touched(&mut self) -> BTreeSet<usize> {
         std::mem::take(&mut self.touched)
     }
 
-    /// The object that a call names.
+    /// Returns the object that a request names, or a 404 error.
     fn find(&self, call: &Call) -> Result<Arc<Object>, Refusal> {
         self.collection(call.resource)
             .and_then(|collection| collection.get(&key_of(&call.namespace, &call.name)))
@@ -217,7 +227,7 @@ impl Store {
             .ok_or_else(|| Refusal::not_found(call.resource, &call.name))
     }
 
-    /// Writes a version under the next revision.
+    /// Stores a new version of an object under the next revision.
     fn put(&mut self, resource: &Resource, key: Arc<str>, value: &Value) -> Option<Arc<Object>> {
         let index = collection_index(resource)?;
         let collection = self.collections.get_mut(index)?;
@@ -229,7 +239,7 @@ impl Store {
         Some(object)
     }
 
-    /// Removes an object under the next revision. Answers its last version.
+    /// Removes an object under the next revision, and returns its last version.
     fn remove(&mut self, resource: &Resource, key: &str) -> Option<Arc<Object>> {
         let index = collection_index(resource)?;
         let collection = self.collections.get_mut(index)?;
@@ -245,7 +255,7 @@ impl Store {
     }
 }
 
-/// The row of [`RESOURCES`] under which objects of a resource are stored.
+/// Returns the index of the [`RESOURCES`] entry under which a resource's objects are stored.
 pub fn collection_index(resource: &Resource) -> Option<usize> {
     let stored = resources::stored_as(resource);
     RESOURCES.iter().position(|row| std::ptr::eq(row, stored))

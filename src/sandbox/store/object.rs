@@ -1,9 +1,10 @@
-//! One stored object: its bytes as served, and the few facts the store itself decides on.
+//! A stored object: its serialized JSON, and the few metadata fields that the store needs without decoding it.
 //!
 //! Invariants
-//! - `bytes` is one JSON object that begins with [`prefix`] of its resource, so a list can leave kind and version out of its
-//!   items by slicing, as the real server does for built-in kinds. Its revision follows at a fixed place.
-//! - An object never changes; a write makes a new one. Watches, lists and the event log share it.
+//! - `bytes` is a JSON object that begins with its resource's [`prefix`], followed by the `resourceVersion` at a fixed
+//!   offset. A list can therefore omit `kind` and `apiVersion` from its items by slicing, as kube-apiserver omits them
+//!   for built-in kinds.
+//! - An `Object` is immutable, and a write creates a new one. Watches, lists and the change log share it.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use crate::sandbox::resources::Resource;
 /// One version of one object.
 #[derive(Debug)]
 pub struct Object {
-    /// `namespace/name`, or `name` for cluster-scoped kinds: the order of lists, as in etcd.
+    /// `namespace/name`, or `name` for cluster-scoped kinds. Lists are sorted by it, as in etcd.
     pub key: Arc<str>,
     /// The revision of the write that made this version; also in the bytes, as `metadata.resourceVersion`.
     pub revision: u64,
@@ -25,9 +26,9 @@ pub struct Object {
     pub owners: Box<[Arc<str>]>,
     /// Whether `metadata.deletionTimestamp` is set.
     pub deleting: bool,
-    /// Whether anything must happen before a deletion takes effect: finalizers, in `metadata` or in the spec of a Namespace.
+    /// Whether it has finalizers, in `metadata` or in the `spec` of a Namespace.
     pub finalizers: bool,
-    /// What GET answers.
+    /// The serialized object, as a GET returns it.
     pub bytes: Bytes,
 }
 
@@ -47,14 +48,14 @@ impl Object {
         }
     }
 
-    /// The object as a tree. The bytes came from [`encode`], so they decode.
+    /// Decodes the object. This cannot fail, because the bytes came from [`encode`].
     pub fn value(&self) -> Value {
         serde_json::from_slice(&self.bytes).unwrap_or_default()
     }
 
-    /// The same object as of a later revision: how a DELETED event carries it.
+    /// Returns a copy with a later `resourceVersion`, as a `DELETED` watch event carries it.
     pub fn restamped(&self, resource: &Resource, revision: u64) -> Self {
-        // The revision stands right after the head (see `encode`), so nothing needs to be decoded.
+        // The revision is at a fixed offset (see `encode`), so nothing needs to be decoded.
         let at = prefix(resource).len() + REVISION_HEAD.len();
         let (head, rest) = self.bytes.split_at(at.min(self.bytes.len()));
         let tail = rest.iter().position(|byte| *byte == b'"').map_or(rest, |end| &rest[end..]);
@@ -70,12 +71,12 @@ impl Object {
         }
     }
 
-    /// Namespace of the key; empty for cluster-scoped kinds.
+    /// Returns the namespace, which is empty for cluster-scoped kinds.
     pub fn namespace(&self) -> &str {
         self.key.rsplit_once('/').map_or("", |(namespace, _)| namespace)
     }
 
-    /// Name of the key.
+    /// Returns the object's name.
     pub fn name(&self) -> &str {
         self.key.rsplit_once('/').map_or(&*self.key, |(_, name)| name)
     }
@@ -90,15 +91,16 @@ pub fn key_of(namespace: &str, name: &str) -> String {
     if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") }
 }
 
-/// What the bytes of every object of a resource begin with; a comma or the closing brace follows.
+/// Returns the text with which every serialized object of a resource begins: its `kind` and `apiVersion`. A comma or
+/// the closing brace follows.
 pub fn prefix(resource: &Resource) -> String {
     format!("{{\"kind\":\"{}\",\"apiVersion\":\"{}\"", resource.kind, resource.api_version())
 }
 
 const REVISION_HEAD: &str = ",\"metadata\":{\"resourceVersion\":\"";
 
-/// Kind, version and metadata first (its revision leading), then the rest in the order of the tree. A `resourceVersion` in
-/// the tree itself does not count.
+/// Serializes an object: `kind`, `apiVersion`, `metadata` with `revision` as its first field, and then the other fields
+/// in their order in `value`. Any `resourceVersion` in `value` is ignored.
 pub fn encode(resource: &Resource, revision: Option<u64>, value: &Value) -> Bytes {
     let mut out = Vec::with_capacity(2048);
     out.extend_from_slice(prefix(resource).as_bytes());
@@ -130,19 +132,19 @@ pub fn encode(resource: &Resource, revision: Option<u64>, value: &Value) -> Byte
     Bytes::from(out)
 }
 
-/// Writing a tree into memory cannot fail.
+/// Appends `"field":content`. Errors are ignored, because serializing a `Value` into memory cannot fail.
 fn write_member(out: &mut Vec<u8>, field: &str, content: &Value) {
     let _ = serde_json::to_writer(&mut *out, field);
     out.push(b':');
     let _ = serde_json::to_writer(&mut *out, content);
 }
 
-/// `metadata` of an object, made an object if it is not one.
+/// Returns the `metadata` map, and creates it if it is missing or not a JSON object.
 pub(super) fn metadata_mut(value: &mut Value) -> &mut Map<String, Value> {
     child_mut(value, "metadata")
 }
 
-/// The member `field` of an object; whatever is not an object becomes one.
+/// Returns the map in `field`. If `value` or the field is not a JSON object, it is replaced by an empty one.
 pub(super) fn child_mut<'a>(value: &'a mut Value, field: &str) -> &'a mut Map<String, Value> {
     let child = as_map(value).entry(field).or_insert(Value::Null);
     as_map(child)

@@ -1,4 +1,5 @@
-//! What a namespace lets in: it exists, is not going away, and its quotas are not used up.
+//! The namespace checks for a create: the namespace must exist and not be terminating, and its ResourceQuotas must not
+//! be exhausted.
 
 use serde_json::Value;
 
@@ -9,7 +10,7 @@ use crate::sandbox::resources::{Resource, find};
 use crate::sandbox::status::Refusal;
 
 impl Store {
-    /// A create needs its namespace, and one that is not terminating.
+    /// Rejects a create with 404 if its namespace does not exist, and with 403 if the namespace is terminating.
     pub(super) fn check_namespace(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         if !call.resource.namespaced {
             return Ok(());
@@ -24,8 +25,8 @@ impl Store {
         }
     }
 
-    /// Counts of objects (`count/jobs.batch`, or `pods` and the like for core kinds) stay within every quota of the
-    /// namespace. Other hard limits of quotas are not enforced.
+    /// Rejects a create with 403 if it would exceed an object count quota (such as `count/jobs.batch`, or `pods` for a
+    /// core resource). Other kinds of quota are not enforced.
     pub(super) fn check_quota(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         if !call.resource.namespaced {
             return Ok(());
@@ -48,7 +49,8 @@ impl Store {
         Ok(())
     }
 
-    /// How much of `limited` a namespace uses. Pods that have ended take no part in `pods`, though they do in `count/pods`.
+    /// Returns the namespace's usage of the quota resource `limited`. Succeeded and failed Pods count toward
+    /// `count/pods`, but not toward `pods`.
     fn used(&self, call: &Call, limited: &str) -> u64 {
         let has_ended = |pod: &Object| matches!(pod.value()["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
         let all = self.collection(call.resource).into_iter().flat_map(|all| all.range(&call.namespace, None));
@@ -61,7 +63,8 @@ fn names_in_quota(resource: &Resource) -> Vec<String> {
     if resource.group.is_empty() { vec![counted, resource.plural.to_owned()] } else { vec![counted] }
 }
 
-/// A whole number, as text or number; a text may end in a unit of thousands.
+/// Parses a quantity that is a whole number, given as a JSON number or as a string with an optional decimal suffix
+/// (`k`, `M`, ...).
 fn quantity(value: &Value) -> Option<u64> {
     let Some(text) = value.as_str() else { return value.as_u64() };
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());

@@ -1,4 +1,4 @@
-//! Get and list, and the forms in which objects are answered.
+//! Handles get and list requests, including pagination and Pod logs.
 
 use std::sync::Arc;
 
@@ -17,30 +17,30 @@ use crate::sandbox::render::View;
 use crate::sandbox::selector::Selector;
 use crate::sandbox::status::Refusal;
 
-/// As of when a list that does not say so is answered.
+/// The revision from which a list is served if the request does not fix one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListSource {
     /// The newest state.
     Current,
-    /// The state at a revision: a cache that lags.
+    /// The state at an older revision, to simulate a stale watch cache.
     At(u64),
 }
 
-/// What a continue token says: opaque to clients.
+/// The content of a continue token, which is opaque to clients.
 #[derive(Debug, Serialize, Deserialize)]
 struct Continue {
-    /// Revision of the first page; all pages are of that moment.
+    /// The revision of the first page. All pages are served from it.
     rv: u64,
-    /// Last key of the page before.
+    /// The last key of the previous page.
     after: String,
-    /// Objects that were left then; unknown with selectors.
+    /// How many objects remained after the previous page; `None` if the list has selectors.
     left: Option<usize>,
 }
 
 /// One page of a list.
 struct Page {
     objects: Vec<Arc<Object>>,
-    /// There is more.
+    /// Whether another page follows.
     more: bool,
     left: Option<usize>,
 }
@@ -49,11 +49,11 @@ impl Store {
     pub(super) fn read(&self, call: &Call, now: WallTime) -> Result<Answer, Refusal> {
         self.check_not_ahead(revision_of(&call.options.resource_version).map_err(Refusal::internal)?)?;
         let object = self.find(call)?;
-        self.answer(200, call, &object, now, Vec::new())
+        self.object_response(200, call, &object, now, Vec::new())
     }
 
-    /// Answers with one object in the form the client asked for.
-    pub(super) fn answer(
+    /// Builds a response with one object, in the representation that the client requested.
+    pub(super) fn object_response(
         &self,
         code: u16,
         call: &Call,
@@ -68,18 +68,18 @@ impl Store {
         Ok(Answer { warnings, ..Answer::json(code, view.one(object)) })
     }
 
-    /// Answers a list.
+    /// Handles a list request.
     ///
     /// # Errors
-    /// 400 for bad selectors and tokens, 410 for a token or an exact revision that the log no longer reaches, 504 for a
-    /// revision that is not written yet.
+    /// 400 for an invalid selector or continue token, 410 for a token or an exact revision that the log no longer
+    /// reaches, and 504 for a revision that is newer than the store's.
     pub fn list(&self, call: &Call, source: ListSource, now: WallTime) -> Result<Answer, Refusal> {
         let (objects, metadata, revision) = self.select(call, source)?;
         let view = View::of(call, now);
         Ok(Answer::json(200, view.many(&objects, &metadata, revision)))
     }
 
-    /// The objects that a call on a collection means, the `metadata` of their list, and as of which revision.
+    /// Returns the objects that a request on a collection selects, the list's `metadata`, and its revision.
     pub(super) fn select(
         &self,
         call: &Call,
@@ -98,7 +98,7 @@ impl Store {
             .map_err(|_expired| Refusal::expired_list(token.is_some()))?;
         let mut metadata = json!({ "resourceVersion": revision.to_string() });
         if call.resource.custom && call.form == Form::Object {
-            // Lists of custom kinds always say it.
+            // Lists of custom resources always have `continue`, even if it is empty.
             metadata["continue"] = "".into();
         }
         if let (true, Some(last)) = (page.more, page.objects.last()) {
@@ -117,7 +117,7 @@ impl Store {
         self.check_not_ahead(asked)?;
         Ok(match (source, call.options.resource_version_match.as_str()) {
             (_, "Exact") if asked > 0 => asked,
-            // Pages have to be of one revision.
+            // With a limit, the resource version is taken as exact, because all pages must come from one revision.
             (_, "") if asked > 0 && call.options.limit > 0 => asked,
             (ListSource::At(revision), _) => revision.max(asked).min(self.revision),
             (ListSource::Current, _) => self.revision,
@@ -141,10 +141,10 @@ impl Store {
     }
 }
 
-/// A `resourceVersion` of a request; empty counts as 0.
+/// Parses the `resourceVersion` of a request. An empty string means 0.
 ///
 /// # Errors
-/// The server's own text for anything that is not a number; the code that it comes with depends on the verb.
+/// kube-apiserver's message if it is not a number. The caller chooses the status code, which depends on the verb.
 pub fn revision_of(text: &str) -> Result<u64, String> {
     if text.is_empty() {
         return Ok(0);
@@ -166,7 +166,7 @@ fn page(
         .range_at(revision, &call.namespace, after)?
         .filter(|object| everything || selector.matches(object))
         .peekable();
-    // "0" takes whatever is at hand, and that is everything.
+    // With `resourceVersion=0` the limit is ignored, and all objects are returned.
     let in_pages = call.options.limit > 0 && (token.is_some() || call.options.resource_version != "0");
     let limit = if in_pages { call.options.limit } else { usize::MAX };
     let mut objects = Vec::new();
@@ -176,7 +176,7 @@ fn page(
         objects.push(object);
     }
     let more = rest.peek().is_some();
-    // Counting the rest once per list, not once per page.
+    // The remaining objects are counted only for the first page. Later pages subtract from the count in the token.
     let left = match token.map(|token| token.left) {
         _ if !more || !everything => None,
         Some(before) => before.map(|before| before.saturating_sub(objects.len())),

@@ -1,4 +1,5 @@
-//! Create, update and patch.
+//! Handles create, update and patch requests: decodes the body, checks preconditions, runs admission and stores the
+//! result.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -16,16 +17,16 @@ use crate::sandbox::resources::{Resource, stored_as};
 use crate::sandbox::service::MAX_BODY_BYTES;
 use crate::sandbox::status::{Cause, Refusal};
 
-/// How often a generated name that is taken is drawn again.
+/// How many names are generated from `generateName` at most, while each is already taken.
 const NAME_TRIES: usize = 8;
 
-/// How much of `metadata.generateName` is kept, whatever the kind: with the suffix it is a label's length.
+/// `metadata.generateName` is truncated to this length for every kind, so that with the suffix it fits a DNS label.
 const LONGEST_BASE: usize = 58;
 
 const FINALIZER_RULE: &str =
     "Forbidden: no new finalizers can be added if the object is being deleted, found new finalizers";
 
-/// The largest object that is stored, in bytes; a create is as large as its request at most.
+/// The maximum size of a stored object, in bytes. A create is limited by the size of its request instead.
 const LARGEST_OBJECT: usize = MAX_BODY_BYTES;
 
 impl Store {
@@ -34,15 +35,15 @@ impl Store {
         if object["metadata"]["resourceVersion"].as_str().is_some_and(|version| !version.is_empty()) {
             return Err(Refusal::new(500, "", "resourceVersion should not be set on objects to be created"));
         }
-        check_place(call, &object)?;
+        check_namespace_and_name(call, &object)?;
         let name = self.name_for_create(call, &object, moment)?;
         self.check_namespace(call, &name)?;
-        let mut warnings = decoded(call, &mut object, None)?;
+        let mut warnings = decode_object(call, &mut object, None)?;
         let mut object = events::to_stored(call.resource, object);
         let resource = stored_as(call.resource);
         meta::on_create(resource, &mut object, &call.namespace, &name, moment.ids.uid(), moment.now);
-        warnings.extend(admitted(call, Operation::Create, &mut object, None)?);
-        // A quota is part of the admission: where it is full nobody hears that the name is taken.
+        warnings.extend(run_admission(call, Operation::Create, &mut object, None)?);
+        // Quotas are checked during admission, so an exhausted quota is reported in preference to a name conflict.
         self.check_quota(call, &name)?;
         let key: Arc<str> = key_of(&call.namespace, &name).into();
         if self.collection(resource).is_some_and(|collection| collection.get(&key).is_some()) {
@@ -50,12 +51,12 @@ impl Store {
         }
         let stored = if call.options.is_dry_run() { None } else { self.put(resource, key.clone(), &object) };
         let stored = stored.unwrap_or_else(|| Arc::new(unsaved(resource, key, None, &object)));
-        self.answer(201, call, &stored, moment.now, warnings)
+        self.object_response(201, call, &stored, moment.now, warnings)
     }
 
     pub(super) fn update(&mut self, call: &Call, moment: &mut Moment<'_>) -> Result<Answer, Refusal> {
         let mut object = read_body(call)?;
-        check_place(call, &object)?;
+        check_namespace_and_name(call, &object)?;
         let found = self.find(call);
         check_uid(call, &object, found.as_ref().map_or("", |current| &*current.uid))?;
         let current = match found {
@@ -80,11 +81,12 @@ impl Store {
         let current = self.find(call)?;
         let stored = current.value();
         let patched = patched(call, &stored)?;
-        check_place(call, &patched)?;
+        check_namespace_and_name(call, &patched)?;
         self.replace(call, &current, stored, patched, moment.now)
     }
 
-    /// Writes `new` over `current` (whose tree is `old`) if the rules allow, or answers `current` if nothing would change.
+    /// Validates `new` and stores it in place of `current`, whose decoded form is `old`. If nothing would change,
+    /// responds with `current` and writes nothing.
     fn replace(
         &mut self,
         call: &Call,
@@ -95,7 +97,7 @@ impl Store {
     ) -> Result<Answer, Refusal> {
         let resource = stored_as(call.resource);
         check_version(call, current, &new)?;
-        let mut warnings = decoded(call, &mut new, Some(&old))?;
+        let mut warnings = decode_object(call, &mut new, Some(&old))?;
         let mut new = events::to_stored(call.resource, new);
         metadata_mut(&mut old).remove("resourceVersion");
         let operation = if call.subresource == Subresource::Status {
@@ -105,26 +107,27 @@ impl Store {
             meta::on_update(resource, &old, &mut new);
             Operation::Update
         };
-        warnings.extend(admitted(call, operation, &mut new, Some(&old))?);
+        warnings.extend(run_admission(call, operation, &mut new, Some(&old))?);
         check_finalizers(call, current, &old, &new)?;
         meta::raise_generation(resource, &old, &mut new);
         if new == old {
-            return self.answer(200, call, current, now, warnings);
+            return self.object_response(200, call, current, now, warnings);
         }
         check_size(call, current, &new)?;
-        let stored = if call.options.is_dry_run() { None } else { self.settle(resource, current.key.clone(), &new) };
+        let stored =
+            if call.options.is_dry_run() { None } else { self.put_or_remove(resource, current.key.clone(), &new) };
         let stored =
             stored.unwrap_or_else(|| Arc::new(unsaved(resource, current.key.clone(), Some(current.revision), &new)));
-        self.answer(200, call, &stored, now, warnings)
+        self.object_response(200, call, &stored, now, warnings)
     }
 
-    /// Stores a new version, or removes the object if it was only waiting for its last finalizer to go (`None`). One whose
-    /// grace runs waits for whoever is to end it.
-    pub(super) fn settle(&mut self, resource: &Resource, key: Arc<str>, value: &Value) -> Option<Arc<Object>> {
+    /// Stores a new version of an object. If the object is being deleted and has no finalizers left, removes it instead
+    /// and returns `None`. An object with a positive `deletionGracePeriodSeconds` stays until it is deleted again.
+    pub(super) fn put_or_remove(&mut self, resource: &Resource, key: Arc<str>, value: &Value) -> Option<Arc<Object>> {
         let metadata = &value["metadata"];
         let granted = metadata["deletionGracePeriodSeconds"].as_i64().is_some_and(|period| period > 0);
         let due = !metadata["deletionTimestamp"].is_null() && !granted;
-        if due && meta::nothing_holds(resource, value) {
+        if due && meta::has_no_finalizers(resource, value) {
             self.remove(resource, &key);
             return None;
         }
@@ -142,7 +145,7 @@ impl Store {
             let why = "Required value: name or generateName is required";
             return Err(Refusal::invalid_field(call.resource, "", "metadata.name", why));
         }
-        // What has letters of several bytes there is no name, cut or not.
+        // If the cut falls inside a multi-byte character, the base is kept whole. Such a name is invalid either way.
         let base = base.get(..LONGEST_BASE).unwrap_or(base);
         let taken = |name: &str| {
             let collection = self.collection(call.resource);
@@ -159,7 +162,7 @@ impl Store {
     }
 }
 
-/// The body as a tree of the kind that the path says.
+/// Parses the request body, and checks that its `kind` and `apiVersion` match the path. Built-in kinds may omit them.
 fn read_body(call: &Call) -> Result<Value, Refusal> {
     match call.content_type.as_str() {
         "" | "application/json" => {}
@@ -198,7 +201,7 @@ fn read_body(call: &Call) -> Result<Value, Refusal> {
     Ok(object)
 }
 
-/// 400 for a body of a custom kind that does not say what it is.
+/// 400 for a custom resource whose body lacks `kind` or `apiVersion`.
 fn missing(call: &Call, field: &str) -> Refusal {
     let body = String::from_utf8_lossy(&call.body);
     Refusal::bad_request(format!(
@@ -207,8 +210,8 @@ fn missing(call: &Call, field: &str) -> Refusal {
     ))
 }
 
-/// Namespace and name of the object agree with the path.
-fn check_place(call: &Call, object: &Value) -> Result<(), Refusal> {
+/// Checks that the namespace and name in the object match those in the path.
+fn check_namespace_and_name(call: &Call, object: &Value) -> Result<(), Refusal> {
     let namespace = object["metadata"]["namespace"].as_str().unwrap_or_default();
     if !namespace.is_empty() && namespace != call.namespace {
         let text = "the namespace of the provided object does not match the namespace sent on the request";
@@ -226,7 +229,7 @@ fn check_place(call: &Call, object: &Value) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The version that a write names is the stored one.
+/// Returns 409 if the write has a `resourceVersion` other than the stored one.
 fn check_version(call: &Call, current: &Object, new: &Value) -> Result<(), Refusal> {
     let version = new["metadata"]["resourceVersion"].as_str().unwrap_or_default();
     if version.is_empty() || version == "0" {
@@ -238,7 +241,7 @@ fn check_version(call: &Call, current: &Object, new: &Value) -> Result<(), Refus
     if version == current.revision { Ok(()) } else { Err(Refusal::stale(call.resource, &call.name)) }
 }
 
-/// The uid that a PUT names, if it does, is the stored one; what is not there has none.
+/// Returns 409 if a PUT has a uid other than `stored`, which is empty if the object does not exist.
 fn check_uid(call: &Call, new: &Value, stored: &str) -> Result<(), Refusal> {
     let uid = new["metadata"]["uid"].as_str().unwrap_or_default();
     if uid.is_empty() || uid == stored {
@@ -252,14 +255,15 @@ fn check_uid(call: &Call, new: &Value, stored: &str) -> Result<(), Refusal> {
     Err(Refusal::conflict(call.resource, &call.name, &why))
 }
 
-/// The key under which the real server stores the object: some of its texts name it.
+/// Returns the object's etcd key, which some of kube-apiserver's error messages quote.
 fn storage_key(call: &Call) -> String {
     let resource = stored_as(call.resource);
     let group = if resource.custom { format!("{}/", resource.group) } else { String::new() };
     format!("/registry/{group}{}/{}", resource.plural, key_of(&call.namespace, &call.name))
 }
 
-/// Small patches that each copy a part of the object would let it grow without end.
+/// Rejects an object that has become too large. Otherwise small patches that each copy a part of it could grow it
+/// without limit.
 fn check_size(call: &Call, current: &Object, new: &Value) -> Result<(), Refusal> {
     let may_be_large = current.bytes.len().saturating_add(call.body.len()) > LARGEST_OBJECT / 2;
     if may_be_large && new.to_string().len() > LARGEST_OBJECT {
@@ -268,6 +272,7 @@ fn check_size(call: &Call, current: &Object, new: &Value) -> Result<(), Refusal>
     Ok(())
 }
 
+/// Rejects new finalizers on an object that is being deleted.
 fn check_finalizers(call: &Call, current: &Object, old: &Value, new: &Value) -> Result<(), Refusal> {
     if !current.deleting {
         return Ok(());
@@ -282,7 +287,7 @@ fn check_finalizers(call: &Call, current: &Object, old: &Value, new: &Value) -> 
     Err(Refusal::invalid(call.resource, &call.name, vec![Cause::of("metadata.finalizers", &why)]))
 }
 
-/// What a patch makes of the `stored` object, in the form of the request's resource.
+/// Applies the request's patch to `stored`. The result has the form of the request's resource.
 fn patched(call: &Call, stored: &Value) -> Result<Value, Refusal> {
     let mut patched = if events::is_view(call.resource) {
         patch::apply(call, &events::to_view(call.resource, stored.clone()))?
@@ -293,9 +298,9 @@ fn patched(call: &Call, stored: &Value) -> Result<Value, Refusal> {
     Ok(patched)
 }
 
-/// Unknown fields dropped; the warnings about them. `old` is the stored object, if there is one.
-fn decoded(call: &Call, object: &mut Value, old: Option<&Value>) -> Result<Vec<String>, Refusal> {
-    // Of a patch it is the outcome that is read, and that has every field once.
+/// Decodes `object` in place, which drops unknown fields, and returns the warnings. `old` is the stored object, if any.
+fn decode_object(call: &Call, object: &mut Value, old: Option<&Value>) -> Result<Vec<String>, Refusal> {
+    // For a patch, the patched object is decoded, and that cannot have duplicate fields.
     let duplicates = if call.verb == Verb::Patch { Vec::new() } else { duplicate_fields(&call.body) };
     let unchanged = old.filter(|_| !events::is_view(call.resource)).map(|old| take_unchanged(object, old));
     let warnings = decode(call.resource, call.options.field_validation(), &duplicates, object);
@@ -305,7 +310,7 @@ fn decoded(call: &Call, object: &mut Value, old: Option<&Value>) -> Result<Vec<S
     warnings.map_err(|Undecodable(why)| {
         let (kind, version) = (call.resource.kind, call.resource.version);
         match old.filter(|_| call.verb == Verb::Patch) {
-            // Made once more: `object` may have lost fields by now.
+            // Apply the patch again for the error message, because decoding may have removed fields from `object`.
             Some(old) => match patched(call, old) {
                 Ok(patched) => Refusal::invalid_patch(&patch::outcome(call, &patched), &why),
                 Err(refusal) => refusal,
@@ -315,10 +320,11 @@ fn decoded(call: &Call, object: &mut Value, old: Option<&Value>) -> Result<Vec<S
     })
 }
 
-/// Takes out what is as it was stored: it was decoded then, which is most of the work of a write.
+/// Removes and returns the top-level fields that equal those of `old`. They were decoded when they were stored, and
+/// decoding is most of the cost of a write.
 fn take_unchanged(object: &mut Value, old: &Value) -> Vec<(String, Value)> {
     let Some(fields) = object.as_object_mut() else { return Vec::new() };
-    // What a tree is must be said in it, else it does not decode.
+    // `kind` and `apiVersion` must stay, because the object cannot be decoded without them.
     let is_unchanged =
         |field: &str, content: &Value| !matches!(field, "kind" | "apiVersion") && old.get(field) == Some(content);
     let names: Vec<String> =
@@ -326,7 +332,7 @@ fn take_unchanged(object: &mut Value, old: &Value) -> Vec<(String, Value)> {
     names.into_iter().filter_map(|name| fields.remove_entry(&name)).collect()
 }
 
-fn admitted(
+fn run_admission(
     call: &Call,
     operation: Operation,
     object: &mut Value,
@@ -338,17 +344,17 @@ fn admitted(
     })
 }
 
-/// Kinds whose PUT creates what is missing.
+/// Whether a PUT creates the object if it does not exist.
 fn creates_on_update(call: &Call) -> bool {
     call.subresource == Subresource::Main && matches!(call.resource.plural, "leases" | "events")
 }
 
-/// Kinds whose PUT must say which version it replaces.
+/// Whether a PUT must have a `resourceVersion`.
 fn needs_version(resource: &Resource) -> bool {
     resource.custom || resource.plural == "leases"
 }
 
-/// What a dry run (or a write that removes the object) answers: encoded, not stored.
+/// Encodes an object without storing it, for the response to a dry run or to a write that removes the object.
 pub(super) fn unsaved(resource: &Resource, key: Arc<str>, revision: Option<u64>, value: &Value) -> Object {
     let object = Object::new(resource, key, revision.unwrap_or_default(), value);
     Object { bytes: encode(resource, revision, value), ..object }

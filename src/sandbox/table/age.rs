@@ -1,11 +1,12 @@
-//! Durations as kubectl prints them.
+//! Formats durations and ages as `kubectl get` shows them.
 
 use chrono::TimeDelta;
 
 use crate::model::WallTime;
 
-/// A duration in at most two units, coarser the longer it is: `119s`, `2m5s`, `10m`, `3h`, `5h10m`, `2d3h`, `40d`, `3y12d`.
-/// A second or so below zero counts as zero (clocks differ), more is `<invalid>`.
+/// Formats a duration in at most two units, with less precision the longer it is: `119s`, `2m5s`, `10m`, `3h`, `5h10m`,
+/// `2d3h`, `40d`, `3y12d`. To tolerate clock skew, less than two seconds below zero counts as zero. Anything more
+/// negative is `<invalid>`.
 pub(super) fn human_duration(duration: TimeDelta) -> String {
     let seconds = duration.num_seconds();
     if seconds < -1 {
@@ -17,28 +18,28 @@ pub(super) fn human_duration(duration: TimeDelta) -> String {
         return format!("{seconds}s");
     }
     match (minutes, hours) {
-        (..10, _) => two(minutes, "m", seconds % 60, "s"),
+        (..10, _) => two_units(minutes, "m", seconds % 60, "s"),
         (..180, _) => format!("{minutes}m"),
-        (_, ..8) => two(hours, "h", minutes % 60, "m"),
+        (_, ..8) => two_units(hours, "h", minutes % 60, "m"),
         (_, ..48) => format!("{hours}h"),
-        (_, ..192) => two(days, "d", hours % 24, "h"),
+        (_, ..192) => two_units(days, "d", hours % 24, "h"),
         (_, ..17_520) => format!("{days}d"),
-        (_, ..70_080) => two(days / 365, "y", days % 365, "d"),
+        (_, ..70_080) => two_units(days / 365, "y", days % 365, "d"),
         _ => format!("{}y", days / 365),
     }
 }
 
-fn two(big: i64, big_unit: &str, small: i64, small_unit: &str) -> String {
+fn two_units(big: i64, big_unit: &str, small: i64, small_unit: &str) -> String {
     if small == 0 { format!("{big}{big_unit}") } else { format!("{big}{big_unit}{small}{small_unit}") }
 }
 
-/// The age of an RFC 3339 instant at `now`; `None` if there is no such instant.
-pub(super) fn since(instant: Option<&str>, now: WallTime) -> Option<String> {
-    parse(instant).map(|instant| human_duration(now.signed_duration_since(instant)))
+/// Formats the age of an RFC 3339 timestamp at `now`. Returns `None` if it is missing or invalid.
+pub(super) fn since(timestamp: Option<&str>, now: WallTime) -> Option<String> {
+    parse(timestamp).map(|timestamp| human_duration(now.signed_duration_since(timestamp)))
 }
 
-pub(super) fn parse(instant: Option<&str>) -> Option<WallTime> {
-    chrono::DateTime::parse_from_rfc3339(instant?).ok().map(|instant| instant.to_utc())
+pub(super) fn parse(timestamp: Option<&str>) -> Option<WallTime> {
+    chrono::DateTime::parse_from_rfc3339(timestamp?).ok().map(|timestamp| timestamp.to_utc())
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The cells of one row, per kind.
+//! Computes the cells of a `kubectl get` row. There is one function for each kind except Pods, and it returns the cells
+//! in the order of that kind's columns.
 
 use serde_json::{Value, json};
 
@@ -20,8 +21,8 @@ pub(super) fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
     object.pointer(pointer).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Whether the status has this condition, and it is true.
-pub(super) fn holds(object: &Value, kind: &str) -> bool {
+/// Whether the object has a condition of this type with the status `True`.
+pub(super) fn has_condition(object: &Value, kind: &str) -> bool {
     list(object, "/status/conditions")
         .iter()
         .any(|condition| text(condition, "/type") == Some(kind) && text(condition, "/status") == Some("True"))
@@ -78,9 +79,9 @@ pub(super) fn job(object: &Value, now: WallTime) -> Vec<Value> {
     ]
 }
 
-/// The first of these that is so.
+/// Returns the value of a Job's STATUS column: the first of the states below that applies.
 fn job_status(object: &Value) -> &'static str {
-    let first = |kinds: &[&'static str]| kinds.iter().find(|kind| holds(object, kind)).copied();
+    let first = |kinds: &[&'static str]| kinds.iter().find(|kind| has_condition(object, kind)).copied();
     let deleting = text(object, "/metadata/deletionTimestamp").map(|_| "Terminating");
     first(&["Complete", "Failed"])
         .or(deleting)
@@ -113,7 +114,7 @@ fn selector(object: &Value, pointer: &str) -> String {
     if pairs.is_empty() { NONE.to_owned() } else { pairs.join(",") }
 }
 
-/// An Event in either view: core/v1 or events.k8s.io/v1.
+/// Returns the cells of an Event, in either its core/v1 or its `events.k8s.io/v1` form.
 pub(super) fn event(object: &Value, now: WallTime) -> Vec<Value> {
     let either = |core: &str, events: &str| text(object, core).or_else(|| text(object, events));
     let seen = |core: &str, events: &str| since(either(core, events), now);
@@ -161,23 +162,24 @@ pub(super) fn config_map(object: &Value, now: WallTime) -> Vec<Value> {
     vec![name(object).into(), (size("data") + size("binaryData")).into(), age(object, now).into()]
 }
 
-/// What is used of each limit; those of the group `limits` apart.
+/// Shows `used/hard` for each resource of a quota: `limits.*` in the Limit column, and the others in the Request
+/// column.
 pub(super) fn resource_quota(object: &Value, now: WallTime) -> Vec<Value> {
     let hard = object.pointer("/status/hard").and_then(Value::as_object);
     let used =
         |resource: &str| object.pointer("/status/used").and_then(|used| used.get(resource)?.as_str()).unwrap_or("0");
     let (limits, requests): (Vec<_>, Vec<_>) =
         hard.into_iter().flatten().partition(|(resource, _)| resource.starts_with("limits."));
-    let told = |part: Vec<(&String, &Value)>| {
+    let format_usage = |part: Vec<(&String, &Value)>| {
         let one = |(resource, hard): (&String, &Value)| {
             format!("{resource}: {}/{}", used(resource), hard.as_str().unwrap_or("0"))
         };
         part.into_iter().map(one).collect::<Vec<_>>().join(", ")
     };
-    vec![name(object).into(), told(requests).into(), told(limits).into(), age(object, now).into()]
+    vec![name(object).into(), format_usage(requests).into(), format_usage(limits).into(), age(object, now).into()]
 }
 
-/// Printer columns of a custom kind: what is missing stays empty.
+/// Follows the printer columns of Volcano's CRD. The cell of a missing field stays empty.
 pub(super) fn volcano_job(object: &Value, now: WallTime) -> Vec<Value> {
     let count = |pointer| number(object, pointer).map_or(Value::Null, Value::from);
     vec![

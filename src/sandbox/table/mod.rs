@@ -1,5 +1,7 @@
-//! `meta.k8s.io/v1` Tables: the columns that `kubectl get` prints. The server formats the cells, ages included, so a watch
-//! sends new ones with each change.
+//! Renders objects as `meta.k8s.io/v1` Tables, which `kubectl get` prints. The server formats the cells, including
+//! ages, so a watch sends new cells with each change.
+//!
+//! Begin with [`render`]. This file defines each kind's columns, and `cells` and `pod` compute the rows.
 
 mod age;
 mod cells;
@@ -80,10 +82,10 @@ const EVENT: &[Column] = &[
 ];
 const NAMESPACE: &[Column] = &[NAME, text("Status"), AGE];
 const LEASE: &[Column] = &[NAME, text("Holder"), AGE];
-// A number under the name of a text, as from the real server.
+// `Data` holds a number but is declared as a string, as in kube-apiserver.
 const CONFIG_MAP: &[Column] = &[NAME, text("Data"), AGE];
 const RESOURCE_QUOTA: &[Column] = &[NAME, text("Request"), text("Limit"), AGE];
-/// Columns of custom kinds may be dates.
+/// A column of type `date`, which only custom resources have.
 const fn date(name: &'static str) -> Column {
     Column { name, kind: "date", wide: false }
 }
@@ -112,8 +114,9 @@ fn layout(resource: &Resource) -> Layout {
     }
 }
 
-/// A Table of `objects`. `list_version` is the list's resourceVersion (of one object alone: its own). `include_object` is the
-/// query parameter: `Metadata` (also when empty), `Object` (kubectl sorts by it) or `None`.
+/// Builds a Table of `objects`. `list_version` is the list's `resourceVersion`; if it is `None`, that of the first
+/// object is used. `include_object` is the query parameter that selects what each row embeds: `Metadata` (the default),
+/// `Object` (which kubectl needs for sorting) or `None`.
 pub fn render(
     resource: &Resource,
     objects: &[Value],
@@ -143,7 +146,7 @@ pub fn render(
     })
 }
 
-/// The cells of an object that has nothing in it.
+/// Returns the cells for an empty object, as in a watch bookmark.
 pub(super) fn empty_row(resource: &Resource) -> Vec<Value> {
     let (_, fill) = layout(resource);
     fill(&json!({}), WallTime::UNIX_EPOCH)

@@ -1,9 +1,9 @@
-//! The cells of a Pod: how many containers are ready, and the one word that says how it is.
+//! Computes a Pod's row in `kubectl get pods`, including the READY, STATUS and RESTARTS columns.
 
 use serde_json::{Value, json};
 
 use super::age::{parse, since};
-use super::cells::{NONE, age, holds, list, name, number, text};
+use super::cells::{NONE, age, has_condition, list, name, number, text};
 use crate::model::WallTime;
 
 pub(super) fn pod(object: &Value, now: WallTime) -> Vec<Value> {
@@ -15,7 +15,7 @@ pub(super) fn pod(object: &Value, now: WallTime) -> Vec<Value> {
     vec![
         name(object).into(),
         format!("{}/{}", summary.ready, summary.total).into(),
-        word(object, &summary).into(),
+        status_column(object, &summary).into(),
         restarts.into(),
         age(object, now).into(),
         text(object, "/status/podIPs/0/ip").unwrap_or(NONE).into(),
@@ -25,7 +25,7 @@ pub(super) fn pod(object: &Value, now: WallTime) -> Vec<Value> {
     ]
 }
 
-/// What a row says of a Pod that has ended.
+/// Returns the `conditions` of the Table row, which only a finished Pod has.
 pub(super) fn conditions(object: &Value) -> Option<Value> {
     let (reason, message) = match text(object, "/status/phase")? {
         "Succeeded" => ("Succeeded", "The pod has completed successfully."),
@@ -35,22 +35,22 @@ pub(super) fn conditions(object: &Value) -> Option<Value> {
     Some(json!([{ "type": "Completed", "status": "True", "reason": reason, "message": message }]))
 }
 
-/// What the statuses of the containers add up to.
+/// A summary of a Pod's container statuses.
 struct Summary<'a> {
     total: usize,
     ready: usize,
     restarts: i64,
     last_restart: Option<&'a str>,
-    /// The word that the containers give, if they do.
-    word: Option<String>,
+    /// The value for the STATUS column, if the container states determine one.
+    status_text: Option<String>,
 }
 
 impl<'a> Summary<'a> {
     fn of(object: &'a Value) -> Self {
         let total = list(object, "/spec/containers").len();
-        let mut summary = Self { total, ready: 0, restarts: 0, last_restart: None, word: None };
+        let mut summary = Self { total, ready: 0, restarts: 0, last_restart: None, status_text: None };
         let initialized = summary.add_initialization(object);
-        if initialized || holds(object, "Initialized") {
+        if initialized || has_condition(object, "Initialized") {
             let sidecars = list(object, "/spec/initContainers").iter().filter(|init| restarts_always(init)).count();
             summary.total += sidecars;
             summary.restarts = 0;
@@ -60,16 +60,16 @@ impl<'a> Summary<'a> {
         summary
     }
 
-    /// Answers whether all of the initialization is done.
+    /// Adds the statuses of the init containers. Returns whether all of them have succeeded.
     fn add_initialization(&mut self, object: &'a Value) -> bool {
         let planned = list(object, "/spec/initContainers").len();
         for (index, status) in list(object, "/status/initContainerStatuses").iter().enumerate() {
             self.add_restarts(status);
             let ended = status.pointer("/state/terminated");
             let waits = text(status, "/state/waiting/reason").filter(|reason| *reason != "PodInitializing");
-            self.word = Some(match (ended, waits) {
+            self.status_text = Some(match (ended, waits) {
                 (Some(ended), _) if number(ended, "/exitCode") == Some(0) => continue,
-                (Some(ended), _) => format!("Init:{}", end(ended)),
+                (Some(ended), _) => format!("Init:{}", termination_reason(ended)),
                 (None, Some(reason)) => format!("Init:{reason}"),
                 (None, None) => format!("Init:{index}/{planned}"),
             });
@@ -80,15 +80,15 @@ impl<'a> Summary<'a> {
 
     fn add_containers(&mut self, object: &'a Value) {
         let (mut running, mut error) = (false, None);
-        let mut said: Option<String> = None;
+        let mut shown: Option<String> = None;
         for status in list(object, "/status/containerStatuses").iter().rev() {
             self.add_restarts(status);
             if let Some(reason) = text(status, "/state/waiting/reason") {
-                said = Some(reason.to_owned());
+                shown = Some(reason.to_owned());
             } else if let Some(ended) = status.pointer("/state/terminated") {
-                said = Some(end(ended));
+                shown = Some(termination_reason(ended));
                 if number(ended, "/exitCode").unwrap_or_default() != 0 {
-                    error.clone_from(&said);
+                    error.clone_from(&shown);
                 }
             } else if status.pointer("/ready") == Some(&Value::Bool(true)) && status.pointer("/state/running").is_some()
             {
@@ -96,16 +96,16 @@ impl<'a> Summary<'a> {
                 self.ready += 1;
             }
         }
-        // Where one has completed, the others decide.
-        if said.as_deref() == Some("Completed") {
-            said = match (running, error) {
-                (true, _) if holds(object, "Ready") => Some("Running".to_owned()),
+        // `Completed` is shown only if no other container is still running or has failed.
+        if shown.as_deref() == Some("Completed") {
+            shown = match (running, error) {
+                (true, _) if has_condition(object, "Ready") => Some("Running".to_owned()),
                 (_, Some(error)) => Some(error),
                 (true, None) => Some("NotReady".to_owned()),
-                (false, None) => said,
+                (false, None) => shown,
             };
         }
-        self.word = said.or(self.word.take());
+        self.status_text = shown.or(self.status_text.take());
     }
 
     fn add_restarts(&mut self, status: &'a Value) {
@@ -117,8 +117,8 @@ impl<'a> Summary<'a> {
     }
 }
 
-/// Why something has ended, in a word.
-fn end(ended: &Value) -> String {
+/// Describes a container's `terminated` state by its reason, or else by its signal or exit code.
+fn termination_reason(ended: &Value) -> String {
     let (reason, signal) = (text(ended, "/reason"), number(ended, "/signal").filter(|signal| *signal != 0));
     match (reason, signal) {
         (Some(reason), _) => reason.to_owned(),
@@ -127,7 +127,8 @@ fn end(ended: &Value) -> String {
     }
 }
 
-fn word(object: &Value, summary: &Summary<'_>) -> String {
+/// Returns the value of the STATUS column.
+fn status_column(object: &Value, summary: &Summary<'_>) -> String {
     let phase = text(object, "/status/phase").unwrap_or_default();
     if text(object, "/metadata/deletionTimestamp").is_some() {
         if text(object, "/status/reason") == Some("NodeLost") {
@@ -140,8 +141,8 @@ fn word(object: &Value, summary: &Summary<'_>) -> String {
     let gated = list(object, "/status/conditions").iter().any(|condition| {
         text(condition, "/type") == Some("PodScheduled") && text(condition, "/reason") == Some("SchedulingGated")
     });
-    let said = summary.word.clone().or_else(|| gated.then(|| "SchedulingGated".to_owned()));
-    said.unwrap_or_else(|| text(object, "/status/reason").unwrap_or(phase).to_owned())
+    let shown = summary.status_text.clone().or_else(|| gated.then(|| "SchedulingGated".to_owned()));
+    shown.unwrap_or_else(|| text(object, "/status/reason").unwrap_or(phase).to_owned())
 }
 
 fn restarts_always(container: &Value) -> bool {
@@ -153,6 +154,9 @@ fn gates(object: &Value) -> String {
     if gates.is_empty() {
         return NONE.to_owned();
     }
-    let open = gates.iter().filter(|gate| text(gate, "/conditionType").is_some_and(|kind| holds(object, kind))).count();
+    let open = gates
+        .iter()
+        .filter(|gate| text(gate, "/conditionType").is_some_and(|kind| has_condition(object, kind)))
+        .count();
     format!("{open}/{}", gates.len())
 }

@@ -1,3 +1,5 @@
+//! Tests of the Table rows that `kubectl get` prints for each kind.
+
 use super::*;
 use crate::sandbox::resources::find;
 use chrono::TimeZone;
@@ -6,6 +8,7 @@ fn now() -> WallTime {
     chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap()
 }
 
+/// Renders one object as a Table, and returns its cells as strings.
 fn row(group: &str, version: &str, plural: &str, object: Value) -> Vec<String> {
     let resource = find(group, version, plural).unwrap();
     let table = render(resource, &[object], Some("7"), "", now());
@@ -83,7 +86,7 @@ fn an_event_reads_the_same_in_both_views_whichever_wrote_it() {
 }
 
 #[test]
-fn a_pods_container_says_more_than_its_phase() {
+fn a_containers_reason_takes_precedence_over_the_pods_phase() {
     let pod = json!({"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c"}]}, "status": {"phase": "Failed",
         "containerStatuses": [{"ready": false, "restartCount": 2, "state": {"terminated": {"reason": "Error"}}}]}});
     assert_eq!(row("", "v1", "pods", pod)[..4], ["p", "0/1", "Error", "2"]);
@@ -99,7 +102,7 @@ fn a_volcano_job_has_the_columns_of_its_definition_and_a_volcano_cronjob_none_of
 }
 
 #[test]
-fn the_object_of_a_row_is_what_was_asked_for() {
+fn include_object_selects_what_a_row_embeds() {
     let resource = find("batch", "v1", "jobs").unwrap();
     let object = json!({"kind": "Job", "metadata": {"name": "j", "resourceVersion": "3"}, "spec": {}});
     let included =

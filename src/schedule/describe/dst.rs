@@ -1,21 +1,24 @@
-//! What the coming offset changes do to a schedule: found by comparing what the clock shows with what the schedule really does.
+//! Describes in English how the clock changes of the coming year affect a schedule. It compares the local times that
+//! match the fields with the times at which the schedule actually runs.
+//!
+//! `at` is a time in Unix seconds, and `wall` is a local time, counted in seconds as if it were UTC.
 
 use chrono::{DateTime, Utc};
 
 use super::words::{clock, join};
 use crate::schedule::civil::{DAY_S, MINUTE_S, date_of};
 use crate::schedule::missed::next_start;
-use crate::schedule::zone::{Stretch, Table};
+use crate::schedule::zone::{OffsetPeriod, Table};
 use crate::schedule::{Fields, Schedule, Zone};
 
-/// Changes are looked at this far ahead.
+/// How far ahead clock changes are considered.
 const AHEAD_S: i64 = 366 * DAY_S;
-/// A change has done what it does to the walk within two days of it.
+/// A clock change affects the runs within this distance of it, so those are compared.
 const AROUND_S: i64 = 2 * DAY_S;
 /// More times than this are counted instead of listed.
 const LISTED: usize = 4;
 
-/// One to a few sentences.
+/// A few sentences about the runs that the clock changes in the year after `from` skip, repeat or add.
 pub(super) fn effects(schedule: &Schedule, fields: &Fields, zone: Zone, from: DateTime<Utc>) -> String {
     let table = zone.table();
     let changes = changes_from(table, from.timestamp());
@@ -30,29 +33,30 @@ pub(super) fn effects(schedule: &Schedule, fields: &Fields, zone: Zone, from: Da
     effects.join(" ")
 }
 
-/// A change with the stretches on its two sides.
+/// A clock change, with the periods before and after it.
 struct Change {
     at: i64,
-    before: Stretch,
-    after: Stretch,
+    before: OffsetPeriod,
+    after: OffsetPeriod,
 }
 
 fn changes_from(table: &Table, from: i64) -> Vec<Change> {
     let mut changes = Vec::new();
-    let mut before = *table.stretch(from);
+    let mut before = *table.period_at(from);
     while before.end < from.saturating_add(AHEAD_S) {
-        let after = *table.stretch(before.end);
+        let after = *table.period_at(before.end);
         changes.push(Change { at: before.end, before, after });
         before = after;
     }
     changes
 }
 
+/// One sentence for each kind of effect that `change` has on the schedule.
 fn effects_of(change: &Change, schedule: &Schedule, fields: &Fields, zone: Zone) -> Vec<String> {
     let (old_wall, new_wall) = (change.at + change.before.offset, change.at + change.after.offset);
     let first = change.at - AROUND_S;
     let runs = runs_between(schedule, zone, first, change.at + AROUND_S);
-    let wanted = matching_between(fields, zone.table(), first, change.at + AROUND_S);
+    let expected = matching_between(fields, zone.table(), first, change.at + AROUND_S);
     let how = format!(
         "On {} the clock goes {} from {} to {}",
         date_text(old_wall),
@@ -60,9 +64,9 @@ fn effects_of(change: &Change, schedule: &Schedule, fields: &Fields, zone: Zone)
         time_text(old_wall),
         time_text(new_wall),
     );
-    let wall_of = |at: &i64| at + zone.table().stretch(*at).offset;
+    let wall_of = |at: &i64| at + zone.table().period_at(*at).offset;
 
-    // Readings that exist on neither side, or on both.
+    // The matching local times that the change skips, and those that it repeats.
     let gone: Vec<i64> = matching_readings(fields, old_wall, new_wall);
     let twice: Vec<i64> = runs
         .iter()
@@ -70,16 +74,18 @@ fn effects_of(change: &Change, schedule: &Schedule, fields: &Fields, zone: Zone)
         .map(wall_of)
         .filter(|wall| (new_wall..old_wall).contains(wall) && fields.matches_reading(*wall))
         .collect();
-    let missed: Vec<i64> = only_in(&wanted, &runs).map(wall_of).collect();
-    let extra: Vec<i64> = only_in(&runs, &wanted).map(wall_of).collect();
+    // The runs that upstream's search loses or adds near the change, although their local times occur once.
+    let missed: Vec<i64> = only_in(&expected, &runs).map(wall_of).collect();
+    let extra: Vec<i64> = only_in(&runs, &expected).map(wall_of).collect();
 
-    let said = [
+    let sentences = [
         (&gone, "", " doesn't exist and is skipped", " don't exist and are skipped"),
         (&twice, "", " runs twice", " run twice"),
         (&missed, "the run at ", " is lost, as with the peers", " is lost, as with the peers"),
         (&extra, "a run is added at ", ", as with the peers", ", as with the peers"),
     ];
-    said.into_iter()
+    sentences
+        .into_iter()
         .filter(|(walls, ..)| !walls.is_empty())
         .map(|(walls, lead, one, many)| {
             format!("{how}: {lead}{}{}.", list(walls), if walls.len() == 1 { one } else { many })
@@ -87,12 +93,12 @@ fn effects_of(change: &Change, schedule: &Schedule, fields: &Fields, zone: Zone)
         .collect()
 }
 
-/// Those of `these` that are not among `others`; both are sorted.
+/// The elements of `these` that are not in `others`. Both must be sorted.
 fn only_in<'a>(these: &'a [i64], others: &'a [i64]) -> impl Iterator<Item = &'a i64> {
     these.iter().filter(|at| others.binary_search(at).is_err())
 }
 
-/// What the schedule really does.
+/// The times in `first..last` at which the schedule actually runs.
 fn runs_between(schedule: &Schedule, zone: Zone, first: i64, last: i64) -> Vec<i64> {
     let at = |seconds| DateTime::from_timestamp(seconds, 0);
     std::iter::successors(at(first - 1), |run| next_start(schedule, zone, *run))
@@ -102,21 +108,22 @@ fn runs_between(schedule: &Schedule, zone: Zone, first: i64, last: i64) -> Vec<i
         .collect()
 }
 
-/// Every instant whose wall reading matches: what one would expect.
+/// The times in `first..last` whose local time matches the fields, which is when a user would expect a run.
 fn matching_between(fields: &Fields, table: &Table, first: i64, last: i64) -> Vec<i64> {
     let whole = first + (-first).rem_euclid(MINUTE_S);
     (0..(last - whole) / MINUTE_S)
         .map(|minute| whole + minute * MINUTE_S)
-        .filter(|at| fields.matches_reading(at + table.stretch(*at).offset))
+        .filter(|at| fields.matches_reading(at + table.period_at(*at).offset))
         .collect()
 }
 
-/// The matching wall readings of `first..last`.
+/// The local times in `first..last` that match the fields. The bounds are local times too.
 fn matching_readings(fields: &Fields, first: i64, last: i64) -> Vec<i64> {
     let minutes = (last - first).max(0) / MINUTE_S;
     (0..minutes).map(|minute| first + minute * MINUTE_S).filter(|wall| fields.matches_reading(*wall)).collect()
 }
 
+/// Lists local times for a sentence, with their dates unless all are on the same day.
 fn list(walls: &[i64]) -> String {
     let same_day =
         walls.iter().all(|wall| wall.div_euclid(DAY_S) == walls.first().map_or(0, |wall| wall.div_euclid(DAY_S)));

@@ -1,4 +1,7 @@
-//! A schedule in plain English: when it fires, how its day fields are joined, and what daylight saving time does to it.
+//! Describes a schedule in plain English: when it fires, how its two day fields combine, and how daylight saving time
+//! affects it.
+//!
+//! Begin with [`describe`]. The submodule `words` formats sets of values, and `dst` finds the effects of clock changes.
 
 mod dst;
 mod words;
@@ -9,11 +12,11 @@ use super::civil::days_in_month;
 use super::{Fields, Schedule, Timing, Zone};
 use words::{Values, clock, join, month_name, ordinal, seconds, sentence, weekday_name};
 
-/// As many times of day are listed one by one.
+/// Up to this many times of day are listed one by one.
 const LISTED_TIMES: u32 = 6;
 
-/// Describes a schedule in one to three sentences. `local` is its zone if its text names none; offset changes are looked at for a year
-/// from `from` on.
+/// Describes a schedule in a few English sentences. `local` is the zone for a schedule without one. The description
+/// covers the clock changes in the year after `from`.
 pub fn describe(schedule: &Schedule, local: Zone, from: DateTime<Utc>) -> String {
     let zone = schedule.zone_or(local);
     let fields = match schedule.timing() {
@@ -37,7 +40,7 @@ pub fn describe(schedule: &Schedule, local: Zone, from: DateTime<Utc>) -> String
     text
 }
 
-/// Why nothing ever matches.
+/// If the fields can never match, the reason.
 fn never(fields: &Fields) -> Option<String> {
     if fields.never_matches() {
         return Some("a field is an empty list".to_owned());
@@ -45,13 +48,14 @@ fn never(fields: &Fields) -> Option<String> {
     let every_weekday = Values::of(fields.day_of_week).len() == 7;
     let only_days_of_month = fields.days_are_anded() && every_weekday;
     let exists = Values::of(fields.month).iter().any(|month| {
-        // A leap year.
+        // 2000 was a leap year, so 29 February counts as existing.
         let length = days_in_month(2000, month);
         Values::of(fields.day_of_month).iter().any(|day| day <= length)
     });
     (only_days_of_month && !exists).then(|| format!("there is no such day in {}", months(fields)))
 }
 
+/// Describes the minute and hour fields.
 fn times(fields: &Fields) -> String {
     let (minutes, hours) = (Values::of(fields.minute), Values::of(fields.hour));
     if hours.len() < 24 && minutes.len() * hours.len() <= LISTED_TIMES {
@@ -84,7 +88,7 @@ fn minutes_of_hour(minutes: Values) -> String {
     }
 }
 
-/// `None`: all of them.
+/// Describes the hour field. `None` if it matches every hour.
 fn hours_of_day(hours: Values) -> Option<String> {
     if hours.len() == 24 {
         return None;
@@ -98,13 +102,13 @@ fn hours_of_day(hours: Values) -> Option<String> {
     })
 }
 
-/// Which days, months included.
+/// Describes the two day fields and the month field.
 fn days(fields: &Fields) -> String {
     let in_month = (Values::of(fields.day_of_month).len() < 31).then(|| days_of_month(fields));
     let in_week = (Values::of(fields.day_of_week).len() < 7).then(|| days_of_week(fields));
     let days = match (in_month, in_week) {
         (Some(in_month), Some(in_week)) => format!("on {in_month} or on {in_week}"),
-        // Joined by OR, a field that takes all days leaves nothing to the other.
+        // These two arms need AND. If the fields are joined by OR and one matches every day, so does the schedule.
         (None, Some(in_week)) if fields.days_are_anded() => format!("on {in_week}"),
         (Some(in_month), None) if fields.days_are_anded() => format!("on {in_month}"),
         _ => "every day".to_owned(),
@@ -137,7 +141,7 @@ fn months(fields: &Fields) -> String {
     Values::of(fields.month).list(month_name)
 }
 
-/// How the day fields are joined; nothing to say if both take every day.
+/// Explains whether both day fields must match or only one. `None` if they are joined by AND and both match every day.
 fn day_rule(fields: &Fields) -> Option<String> {
     let all_days = Values::of(fields.day_of_month).len() == 31;
     let all_weekdays = Values::of(fields.day_of_week).len() == 7;

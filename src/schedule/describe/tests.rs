@@ -1,6 +1,8 @@
+//! A snapshot test of the English descriptions of schedules, and a test with extreme times.
+
 use super::*;
 
-/// Text and zone of each case; all are described as of 2026-01-01.
+/// The schedule and the default zone of each case. All are described as of 2026-01-01.
 const CASES: &[(&str, &str)] = &[
     ("* * * * *", "UTC"),
     ("*/5 * * * *", "UTC"),
@@ -70,7 +72,7 @@ fn schedules_read_as_english() {
 }
 
 #[test]
-fn instants_at_the_ends_of_time_are_described_too() {
+fn a_schedule_is_described_as_of_the_earliest_and_the_latest_time() {
     let schedule = Schedule::parse("30 2 * * *").unwrap();
     let zone = Zone::load("America/New_York", Zone::UTC).unwrap();
     for from in [DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC] {

@@ -1,12 +1,12 @@
-//! Sets of values as English.
+//! Formats the values of cron fields, times and durations as English words, for the description of a schedule.
 
 use crate::schedule::field::STAR;
 
-/// A set of a field without its flag.
+/// The values of one cron field as a bit set, without the star flag.
 #[derive(Clone, Copy)]
 pub(super) struct Values(u64);
 
-/// Values an equal step apart, at least three.
+/// At least three values with the same distance between neighbors.
 pub(super) struct Progression {
     pub(super) first: u32,
     pub(super) step: u32,
@@ -26,11 +26,12 @@ impl Values {
         (0..63).filter(move |value| self.0 & 1 << value != 0)
     }
 
-    /// The only value.
+    /// The value, if there is exactly one.
     pub(super) fn only(self) -> Option<u32> {
         (self.len() == 1).then(|| self.0.trailing_zeros())
     }
 
+    /// The values as a progression, if they form one.
     pub(super) fn progression(self) -> Option<Progression> {
         let values: Vec<u32> = self.iter().collect();
         let (first, second, last) = match values.as_slice() {
@@ -42,7 +43,8 @@ impl Values {
         even.then_some(Progression { first, step, last })
     }
 
-    /// `Monday`, `Monday and Friday`, `Monday to Friday and Sunday`: three or more in a row become a range.
+    /// Lists the values by their `name`, as in `Monday and Friday`. Three or more consecutive values become a range, as
+    /// in `Monday to Friday`.
     pub(super) fn list(self, name: impl Fn(u32) -> String) -> String {
         let mut items = Vec::new();
         let mut rest = self.0;
@@ -62,13 +64,14 @@ impl Values {
 }
 
 impl Progression {
-    /// Whether it goes on unbroken from one round of `size` values to the next, e.g. minutes 5, 20, 35, 50 of 60.
+    /// Whether the step stays the same when the values wrap around at `size`, as for the minutes 5, 20, 35 and 50 of
+    /// 60.
     pub(super) fn goes_round(&self, size: u32) -> bool {
         size.is_multiple_of(self.step) && self.first < self.step && self.last + self.step >= size
     }
 }
 
-/// `a`, `a and b`, `a, b and c`.
+/// Joins items as in `a`, `a and b`, or `a, b and c`.
 pub(super) fn join(items: &[String]) -> String {
     match items {
         [] => String::new(),
@@ -77,7 +80,7 @@ pub(super) fn join(items: &[String]) -> String {
     }
 }
 
-/// `1st`, `2nd`, `3rd`, `4th`, `11th`, `21st`.
+/// Formats a number as in `1st`, `2nd`, `3rd`, `4th`, `11th` or `21st`.
 pub(super) fn ordinal(value: u32) -> String {
     let ending = match (value % 10, value % 100) {
         (_, 11..=13) => "th",
@@ -89,7 +92,7 @@ pub(super) fn ordinal(value: u32) -> String {
     format!("{value}{ending}")
 }
 
-/// `02:30`.
+/// Formats a minute of the day as in `02:30`.
 pub(super) fn clock(minute_of_day: u32) -> String {
     format!("{:02}:{:02}", minute_of_day / 60, minute_of_day % 60)
 }
@@ -121,13 +124,13 @@ fn named(names: &[&str], index: u32) -> String {
     usize::try_from(index).ok().and_then(|index| names.get(index)).map_or_else(String::new, |name| (*name).to_owned())
 }
 
-/// A first letter in upper case.
+/// Converts the first letter to upper case.
 pub(super) fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// `1h 30m`, `90d 1s`.
+/// Formats a number of seconds as in `1h 30m` or `90d 1s`.
 pub(super) fn seconds(total: i64) -> String {
     let parts = [(total / 86_400, "d"), (total / 3_600 % 24, "h"), (total / 60 % 60, "m"), (total % 60, "s")];
     let parts: Vec<String> =

@@ -1,3 +1,5 @@
+//! Tests of loading and reloading the serving certificate, with real files and TLS handshakes in memory.
+
 use std::fs;
 
 use tempfile::TempDir;
@@ -8,17 +10,17 @@ use tokio_util::task::TaskTracker;
 use super::*;
 use crate::telemetry::{Exposition, Registry};
 
-/// A folder with `tls.crt` and `tls.key`.
+/// A temporary directory for `tls.crt` and `tls.key`, and the metrics that loading them reports to.
 struct Files {
     folder: TempDir,
     registry: Registry,
     metrics: PortMetrics,
 }
 
-/// A pair as PEM.
+/// Generates a self-signed certificate for `name`, and returns it and its key as PEM.
 fn pair(name: &str) -> (String, String) {
-    let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
-    (made.cert.pem(), made.signing_key.serialize_pem())
+    let generated = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
+    (generated.cert.pem(), generated.signing_key.serialize_pem())
 }
 
 impl Files {
@@ -42,17 +44,17 @@ impl Files {
         Certificate::load(source, self.metrics.clone())
     }
 
-    /// How many changed pairs were (loaded, broken).
+    /// The values of the load counter for the results `loaded` and `broken`.
     fn loads(&self) -> (usize, usize) {
         let text = self.registry.encode(Exposition::PrometheusText).unwrap();
-        let of = |result: &str| {
+        let count = |result: &str| {
             let start = format!("cronjob_controller_tls_certificate_loads_total{{result=\"{result}\"}} ");
             text.lines().find_map(|line| line.strip_prefix(&start)).unwrap().parse().unwrap()
         };
-        (of("loaded"), of("broken"))
+        (count("loaded"), count("broken"))
     }
 
-    /// The end of the pair in use, as the metric tells it.
+    /// The value of the expiry gauge.
     fn expiry_s(&self) -> i64 {
         let text = self.registry.encode(Exposition::PrometheusText).unwrap();
         let start = "cronjob_controller_tls_certificate_expiry_timestamp_seconds ";
@@ -60,7 +62,7 @@ impl Files {
     }
 }
 
-/// A pair that ends with a year.
+/// Generates a certificate that expires on December 31 of `year`, and returns it and its key as PEM.
 fn pair_until(year: i32) -> (String, String) {
     let (mut params, key) =
         (rcgen::CertificateParams::new(["a".to_owned()]).unwrap(), rcgen::KeyPair::generate().unwrap());
@@ -69,24 +71,25 @@ fn pair_until(year: i32) -> (String, String) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_end_of_the_certificate_in_use_is_told() {
+async fn the_expiry_gauge_follows_the_certificate_in_use() {
     let (files, tasks, shutdown) = (Files::new(), TaskTracker::new(), CancellationToken::new());
     assert_eq!(files.expiry_s(), 0);
-    let end = |year| chrono::NaiveDate::from_ymd_opt(year, 12, 31).unwrap().and_hms_opt(0, 0, 0).unwrap().and_utc();
+    let end_of_year =
+        |year| chrono::NaiveDate::from_ymd_opt(year, 12, 31).unwrap().and_hms_opt(0, 0, 0).unwrap().and_utc();
     files.write(&pair_until(2030));
     tasks.spawn(files.load().unwrap().watch(shutdown.clone()));
-    assert_eq!(files.expiry_s(), end(2030).timestamp());
+    assert_eq!(files.expiry_s(), end_of_year(2030).timestamp());
     files.write(&pair_until(2055));
-    sleep(2 * LOOK_EVERY).await;
-    assert_eq!(files.expiry_s(), end(2055).timestamp());
+    sleep(2 * RELOAD_INTERVAL).await;
+    assert_eq!(files.expiry_s(), end_of_year(2055).timestamp());
     files.write(&("broken".to_owned(), "broken".to_owned()));
-    sleep(2 * LOOK_EVERY).await;
-    assert_eq!(files.expiry_s(), end(2055).timestamp());
+    sleep(2 * RELOAD_INTERVAL).await;
+    assert_eq!(files.expiry_s(), end_of_year(2055).timestamp());
     shutdown.cancel();
 }
 
-/// Whether a client that trusts only `trusted` (PEM) and speaks only `version` shakes hands with the server.
-async fn greets(
+/// Performs a TLS handshake as a client that trusts only the PEM certificate `trusted` and supports only `version`.
+async fn handshake(
     acceptor: &TlsAcceptor,
     trusted: &str,
     name: &'static str,
@@ -99,34 +102,35 @@ async fn greets(
         .unwrap()
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let (near, far) = tokio::io::duplex(64 * 1024);
+    let (client_io, server_io) = tokio::io::duplex(64 * 1024);
     let connector = tokio_rustls::TlsConnector::from(Arc::new(client));
-    let server = acceptor.accept(far);
-    let client = connector.connect(ServerName::try_from(name).unwrap(), near);
+    let server = acceptor.accept(server_io);
+    let client = connector.connect(ServerName::try_from(name).unwrap(), client_io);
     let (client, _server) = tokio::join!(client, server);
     client.map(drop).map_err(|error| error.to_string())
 }
 
-async fn shows(acceptor: &TlsAcceptor, pair: &(String, String), name: &'static str) -> bool {
-    greets(acceptor, &pair.0, name, &rustls::version::TLS13).await.is_ok()
+/// Whether `acceptor` serves the certificate of `pair`.
+async fn serves(acceptor: &TlsAcceptor, pair: &(String, String), name: &'static str) -> bool {
+    handshake(acceptor, &pair.0, name, &rustls::version::TLS13).await.is_ok()
 }
 
 #[tokio::test]
-async fn a_pair_of_files_greets_over_both_protocols() {
+async fn a_certificate_from_files_is_served_over_tls_12_and_13() {
     let (files, one) = (Files::new(), pair("one.example"));
     files.write(&one);
     let acceptor = files.load().unwrap().acceptor().unwrap();
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
-        assert_eq!(greets(&acceptor, &one.0, "one.example", version).await, Ok(()));
+        assert_eq!(handshake(&acceptor, &one.0, "one.example", version).await, Ok(()));
     }
-    assert!(!shows(&acceptor, &pair("one.example"), "one.example").await, "another key of that name is not trusted");
+    assert!(!serves(&acceptor, &pair("one.example"), "one.example").await, "another key of that name is not trusted");
 }
 
 #[tokio::test]
-async fn a_pair_made_in_memory_is_another_each_time() {
+async fn each_self_signed_certificate_is_different() {
     let make =
         || Certificate::load(CertificateSource::SelfSigned, Registry::new().register(PortMetrics::register)).unwrap();
-    let der = |made: &Certificate| made.shown.0.read().unwrap().cert[0].clone();
+    let der = |generated: &Certificate| generated.resolver.0.read().cert[0].clone();
     let (one, other) = (make(), make());
     assert_ne!(der(&one), der(&other));
     let acceptor = one.acceptor().unwrap();
@@ -134,31 +138,31 @@ async fn a_pair_made_in_memory_is_another_each_time() {
         use base64::Engine;
         base64::engine::general_purpose::STANDARD.encode(der(&one))
     });
-    assert_eq!(greets(&acceptor, &pem, "localhost", &rustls::version::TLS13).await, Ok(()));
+    assert_eq!(handshake(&acceptor, &pem, "localhost", &rustls::version::TLS13).await, Ok(()));
     let shutdown = CancellationToken::new();
     one.watch(shutdown).await;
 }
 
 #[test]
-fn what_cannot_be_used_is_named() {
+fn the_error_says_why_the_files_are_unusable() {
     let files = Files::new();
-    let text = |files: &Files| {
+    let error = |files: &Files| {
         let (certificate, key) = (files.path("tls.crt"), files.path("tls.key"));
-        let pair = Texts::read(&certificate, &key).and_then(|texts| texts.pair(&certificate, &key));
+        let pair = PemContents::read(&certificate, &key).and_then(|contents| contents.parse(&certificate, &key));
         pair.err().unwrap().to_string()
     };
-    assert!(text(&files).contains("tls.crt: No such file"), "{}", text(&files));
+    assert!(error(&files).contains("tls.crt: No such file"), "{}", error(&files));
     let (one, other) = (pair("one.example"), pair("other.example"));
     files.write(&("no certificate".to_owned(), one.1.clone()));
-    assert!(text(&files).contains("tls.crt holds no certificate in PEM form"), "{}", text(&files));
+    assert!(error(&files).contains("tls.crt holds no certificate in PEM form"), "{}", error(&files));
     files.write(&(one.0.clone(), one.0.clone()));
-    assert!(text(&files).contains("tls.key holds no private key in PEM form"), "{}", text(&files));
+    assert!(error(&files).contains("tls.key holds no private key in PEM form"), "{}", error(&files));
     files.write(&(one.0, other.1));
-    assert!(text(&files).starts_with("the certificate and its key cannot be used"), "{}", text(&files));
+    assert!(error(&files).starts_with("the certificate and its key cannot be used"), "{}", error(&files));
 }
 
 #[tokio::test(start_paused = true)]
-async fn files_that_cannot_be_used_at_the_start_are_looked_at_until_they_can() {
+async fn files_that_are_unusable_at_startup_are_loaded_once_repaired() {
     let (one, other) = (pair("one.example"), pair("one.example"));
     for broken in [None, Some((one.0.clone(), other.1.clone()))] {
         let (files, tasks, shutdown) = (Files::new(), TaskTracker::new(), CancellationToken::new());
@@ -168,19 +172,19 @@ async fn files_that_cannot_be_used_at_the_start_are_looked_at_until_they_can() {
         let certificate = files.load().unwrap();
         let acceptor = certificate.acceptor().unwrap();
         tasks.spawn(certificate.watch(shutdown.clone()));
-        sleep(3 * LOOK_EVERY).await;
-        assert!(!shows(&acceptor, &one, "one.example").await);
-        assert_eq!(files.loads(), (0, 1), "told once");
+        sleep(3 * RELOAD_INTERVAL).await;
+        assert!(!serves(&acceptor, &one, "one.example").await);
+        assert_eq!(files.loads(), (0, 1), "reported once");
         files.write(&one);
-        sleep(2 * LOOK_EVERY).await;
-        assert!(shows(&acceptor, &one, "one.example").await);
+        sleep(2 * RELOAD_INTERVAL).await;
+        assert!(serves(&acceptor, &one, "one.example").await);
         assert_eq!(files.loads(), (1, 1));
         shutdown.cancel();
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_changed_pair_is_shown_and_a_broken_one_is_not() {
+async fn a_changed_certificate_is_served_and_a_broken_one_is_not() {
     let (files, tasks, shutdown) = (Files::new(), TaskTracker::new(), CancellationToken::new());
     let (one, other) = (pair("one.example"), pair("one.example"));
     files.write(&one);
@@ -188,21 +192,21 @@ async fn a_changed_pair_is_shown_and_a_broken_one_is_not() {
     let acceptor = certificate.acceptor().unwrap();
     tasks.spawn(certificate.watch(shutdown.clone()));
     files.write(&(other.0.clone(), one.1.clone()));
-    sleep(3 * LOOK_EVERY).await;
-    assert!(shows(&acceptor, &one, "one.example").await);
-    assert_eq!(files.loads(), (0, 1), "a broken pair is told once");
+    sleep(3 * RELOAD_INTERVAL).await;
+    assert!(serves(&acceptor, &one, "one.example").await);
+    assert_eq!(files.loads(), (0, 1), "a broken pair is reported once");
     fs::remove_file(files.path("tls.crt")).unwrap();
-    sleep(3 * LOOK_EVERY).await;
-    assert!(shows(&acceptor, &one, "one.example").await);
-    assert_eq!(files.loads(), (0, 2), "a missing file is told once");
-    // A pipe that nobody writes to must not hold anybody up.
+    sleep(3 * RELOAD_INTERVAL).await;
+    assert!(serves(&acceptor, &one, "one.example").await);
+    assert_eq!(files.loads(), (0, 2), "a missing file is reported once");
+    // A named pipe without a writer must not block the reload.
     assert!(std::process::Command::new("mkfifo").arg(files.path("tls.crt")).status().unwrap().success());
-    sleep(3 * LOOK_EVERY).await;
+    sleep(3 * RELOAD_INTERVAL).await;
     assert_eq!(files.loads(), (0, 2));
     fs::remove_file(files.path("tls.crt")).unwrap();
     files.write(&other);
-    sleep(3 * LOOK_EVERY).await;
-    assert!(shows(&acceptor, &other, "one.example").await && !shows(&acceptor, &one, "one.example").await);
+    sleep(3 * RELOAD_INTERVAL).await;
+    assert!(serves(&acceptor, &other, "one.example").await && !serves(&acceptor, &one, "one.example").await);
     assert_eq!(files.loads(), (1, 2));
     shutdown.cancel();
     tasks.close();
@@ -210,7 +214,7 @@ async fn a_changed_pair_is_shown_and_a_broken_one_is_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_secret_swapped_by_its_link_as_kubelet_does_is_seen() {
+async fn a_secret_is_reloaded_after_the_kubelet_swaps_its_symlink() {
     use std::os::unix::fs::symlink;
     let (files, tasks, shutdown) = (Files::new(), TaskTracker::new(), CancellationToken::new());
     let (one, other) = (pair("one.example"), pair("one.example"));
@@ -228,8 +232,8 @@ async fn a_secret_swapped_by_its_link_as_kubelet_does_is_seen() {
     tasks.spawn(certificate.watch(shutdown.clone()));
     symlink("..v2", files.path("..new")).unwrap();
     fs::rename(files.path("..new"), files.path("..data")).unwrap();
-    sleep(2 * LOOK_EVERY).await;
-    assert!(shows(&acceptor, &other, "one.example").await);
+    sleep(2 * RELOAD_INTERVAL).await;
+    assert!(serves(&acceptor, &other, "one.example").await);
     assert_eq!(files.loads(), (1, 0));
     shutdown.cancel();
 }

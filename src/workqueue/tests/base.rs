@@ -1,4 +1,6 @@
-//! Adding, handing out, finishing, waiting, shutting down, turns.
+//! Tests of the work queue's basic operations: adding and getting keys, marking them as done, shutdown and fairness.
+//!
+//! A key is *in flight* while a worker holds its guard.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -17,7 +19,7 @@ async fn shut_down(queue: &Queue<u32>, with_drain: bool) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s01_producers_and_consumers_meet_and_nothing_comes_after_shutdown() {
+async fn concurrent_consumers_get_the_keys_and_none_that_was_added_after_shutdown() {
     for with_drain in [false, true] {
         let queue = queue::<u32>();
         let seen = Cell::new(0);
@@ -49,7 +51,7 @@ async fn s01_producers_and_consumers_meet_and_nothing_comes_after_shutdown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s02_keys_added_again_by_their_consumers_all_come_again() {
+async fn keys_that_their_consumers_add_again_are_processed_again() {
     for with_drain in [false, true] {
         let queue = queue::<u32>();
         (0..50).for_each(|id| queue.add(id));
@@ -77,7 +79,7 @@ async fn s02_keys_added_again_by_their_consumers_all_come_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s03_len_counts_each_waiting_key_once() {
+async fn len_counts_each_waiting_key_once() {
     let queue = queue();
     queue.add("a");
     assert_eq!(queue.len(), 1);
@@ -89,7 +91,7 @@ async fn s03_len_counts_each_waiting_key_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s04_a_key_added_while_in_flight_comes_again_after_done() {
+async fn a_key_added_while_in_flight_is_queued_again_after_done() {
     let queue = queue();
     queue.add("a");
     let guard = poll(&queue).unwrap();
@@ -101,18 +103,18 @@ async fn s04_a_key_added_while_in_flight_comes_again_after_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s05_two_adds_are_one_hand_out_and_the_second_may_make_it_more_urgent() {
+async fn two_adds_queue_a_key_once_and_the_second_can_raise_its_priority() {
     let queue = queue();
     queue.add_in("a", Class::Listed);
     queue.add_in("b", Class::Listed);
     queue.add_in("c", Class::Due);
     queue.add_in("b", Class::Due);
     queue.add_in("c", Class::Listed);
-    assert_eq!(drain(&queue), ["c", "b", "a"], "b goes behind what is due already; c is never made less urgent");
+    assert_eq!(drain(&queue), ["c", "b", "a"], "b moves behind c, whose priority is never lowered");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s06_adds_while_in_flight_collapse_and_a_second_consumer_blocks_until_done() {
+async fn adds_while_in_flight_collapse_and_a_second_consumer_blocks_until_done() {
     let queue = queue();
     queue.add("a");
     let first = queue.get().await.unwrap();
@@ -126,7 +128,7 @@ async fn s06_adds_while_in_flight_collapse_and_a_second_consumer_blocks_until_do
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_key_in_flight_comes_again_in_the_most_urgent_class_asked_for() {
+async fn a_key_in_flight_is_queued_again_with_the_highest_priority_it_was_added_with() {
     let queue = queue();
     queue.add("a");
     let guard = poll(&queue).unwrap();
@@ -138,7 +140,7 @@ async fn a_key_in_flight_comes_again_in_the_most_urgent_class_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s07_a_drain_waits_for_all_in_flight() {
+async fn a_drain_waits_for_all_in_flight() {
     let queue = queue();
     queue.add("a");
     queue.add("b");
@@ -152,7 +154,7 @@ async fn s07_a_drain_waits_for_all_in_flight() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s08_a_plain_shutdown_waits_for_nobody() {
+async fn a_plain_shutdown_does_not_wait_for_keys_in_flight() {
     let queue = queue();
     queue.add("a");
     let guard = poll(&queue).unwrap();
@@ -163,7 +165,7 @@ async fn s08_a_plain_shutdown_waits_for_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s09_a_plain_shutdown_releases_whoever_drains() {
+async fn a_plain_shutdown_ends_a_pending_drain() {
     let queue = queue();
     queue.add("a");
     let _guard = poll(&queue).unwrap();
@@ -174,7 +176,7 @@ async fn s09_a_plain_shutdown_releases_whoever_drains() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s10_a_drain_hands_out_once_more_what_became_dirty_in_flight() {
+async fn a_drain_waits_for_a_key_that_was_added_again_while_in_flight() {
     let queue = queue();
     queue.add("a");
     let guard = poll(&queue).unwrap();
@@ -182,14 +184,14 @@ async fn s10_a_drain_hands_out_once_more_what_became_dirty_in_flight() {
     let mut drain = Box::pin(queue.shut_down_with_drain());
     assert!(drain.as_mut().now_or_never().is_none());
     drop(guard);
-    assert!(drain.as_mut().now_or_never().is_none(), "the key still waits");
+    assert!(drain.as_mut().now_or_never().is_none(), "the key is still queued");
     drop(queue.get().await.unwrap());
     assert!(drain.now_or_never().is_some());
     assert!(queue.get().await.is_none());
 }
 
 #[tokio::test(start_paused = true)]
-async fn s11_nothing_keeps_a_finished_key_alive() {
+async fn nothing_keeps_a_finished_key_alive() {
     #[derive(Clone, PartialEq, Eq, Hash)]
     struct Key(std::sync::Arc<()>);
     let queue = queue();
@@ -205,7 +207,7 @@ async fn s11_nothing_keeps_a_finished_key_alive() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s12_a_drain_waits_for_what_is_queued_though_nothing_is_in_flight() {
+async fn a_drain_waits_for_what_is_queued_though_nothing_is_in_flight() {
     let queue = queue();
     queue.add("a");
     queue.add("b");
@@ -215,11 +217,11 @@ async fn s12_a_drain_waits_for_what_is_queued_though_nothing_is_in_flight() {
         assert!(drain.as_mut().now_or_never().is_none());
         drop(queue.get().await.unwrap());
     }
-    assert!(drain.now_or_never().is_some(), "never for the delayed");
+    assert!(drain.now_or_never().is_some(), "a drain does not wait for delayed keys");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s12_a_panic_and_a_cancelled_task_are_done_with_their_key() {
+async fn a_panic_or_a_cancellation_marks_the_key_as_done() {
     let queue = queue();
     queue.add("a");
     let panicking = std::panic::AssertUnwindSafe(async {
@@ -238,10 +240,10 @@ async fn s12_a_panic_and_a_cancelled_task_are_done_with_their_key() {
     assert_eq!(queue.counts(), Counts::default());
 }
 
-// Waiting.
+// Workers that wait in `get`.
 
 #[tokio::test(start_paused = true)]
-async fn a_getter_dropped_after_it_was_woken_passes_the_wake_up_on() {
+async fn a_get_that_is_dropped_after_being_notified_passes_the_notification_on() {
     let queue = queue();
     let mut first = Box::pin(queue.get());
     let mut second = Box::pin(queue.get());
@@ -252,7 +254,7 @@ async fn a_getter_dropped_after_it_was_woken_passes_the_wake_up_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_timekeeper_passes_the_timer_on() {
+async fn another_get_takes_over_the_timer_of_a_dropped_one() {
     let queue = queue();
     queue.add_after("a", Duration::from_secs(3600));
     let mut first = Box::pin(queue.get());
@@ -263,7 +265,7 @@ async fn a_dropped_timekeeper_passes_the_timer_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_earlier_delay_shortens_the_sleep_of_a_waiting_getter() {
+async fn an_earlier_deadline_shortens_the_sleep_of_a_waiting_get() {
     let queue = queue();
     let clock = Clock::system();
     let start = clock.mono();
@@ -277,9 +279,9 @@ async fn an_earlier_delay_shortens_the_sleep_of_a_waiting_getter() {
     assert!(clock.mono() - start < Duration::from_secs(1));
 }
 
-/// Real threads, real time: 128 getters, each key must be handed out; a lost wake-up would hang the test.
+/// This runs on real threads in real time. Every key must be processed, so a lost notification would hang the test.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_wake_up_is_lost_among_128_getters() {
+async fn no_notification_is_lost_among_128_workers() {
     let queue = queue::<u32>();
     let tasks = tokio_util::task::TaskTracker::new();
     let done = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
@@ -310,10 +312,10 @@ async fn no_wake_up_is_lost_among_128_getters() {
     assert_eq!(done.load(std::sync::atomic::Ordering::Relaxed), 20_000);
 }
 
-// Turns.
+// Fairness between tenants.
 
 #[tokio::test(start_paused = true)]
-async fn tenants_take_turns_and_the_due_go_before_the_listed() {
+async fn tenants_are_served_round_robin_and_due_keys_come_before_listed_keys() {
     let queue = Queue::new(Options { tenant_of: |key: &(u64, u32)| key.0, ..Options::new(Clock::system()) });
     (0..10_000).for_each(|n| queue.add_in((1, n), Class::Listed));
     queue.add_in((2, 0), Class::Listed);

@@ -1,11 +1,11 @@
-//! Keys that wait for an instant, and the waits between attempts.
+//! Tests of delayed adds (`add_after`) and rate-limited retries (`add_rate_limited`).
 
 use tokio::time::advance;
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn s13_a_delayed_key_comes_once_and_not_before() {
+async fn a_delayed_key_is_queued_once_and_not_early() {
     let queue = queue();
     queue.add_after("a", ms(50));
     advance(ms(49)).await;
@@ -17,11 +17,11 @@ async fn s13_a_delayed_key_comes_once_and_not_before() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s14_of_two_delays_the_earlier_wins_and_the_later_is_dropped() {
-    for (delays, step) in [([50, 70], 60), ([50, 30], 40)] {
+async fn of_two_delays_the_earlier_wins_and_the_later_is_dropped() {
+    for (delays, elapsed) in [([50, 70], 60), ([50, 30], 40)] {
         let queue = queue();
         delays.iter().for_each(|delay| queue.add_after("a", ms(*delay)));
-        advance(ms(step)).await;
+        advance(ms(elapsed)).await;
         assert_eq!(drain(&queue), ["a"]);
         advance(ms(20)).await;
         assert_eq!(queue.counts(), Counts::default());
@@ -29,7 +29,7 @@ async fn s14_of_two_delays_the_earlier_wins_and_the_later_is_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s15_delays_come_in_the_order_of_their_deadlines() {
+async fn delays_come_in_the_order_of_their_deadlines() {
     let queue = queue();
     queue.add_after("a", Duration::from_secs(1));
     queue.add_after("b", ms(50));
@@ -43,7 +43,7 @@ async fn s15_delays_come_in_the_order_of_their_deadlines() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s16_after_a_jump_the_order_is_still_that_of_the_deadlines() {
+async fn after_a_jump_the_order_is_still_that_of_the_deadlines() {
     let queue = queue();
     [1000, 500, 250].into_iter().for_each(|delay| queue.add_after(delay, ms(delay)));
     advance(Duration::from_secs(2)).await;
@@ -52,7 +52,7 @@ async fn s16_after_a_jump_the_order_is_still_that_of_the_deadlines() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s17_an_immediate_add_neither_cancels_nor_postpones_a_delay() {
+async fn an_immediate_add_neither_cancels_nor_postpones_a_delay() {
     let queue = queue();
     queue.add_after("a", Duration::from_secs(10));
     queue.add("a");
@@ -64,7 +64,7 @@ async fn s17_an_immediate_add_neither_cancels_nor_postpones_a_delay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s17_there_is_no_longest_delay() {
+async fn there_is_no_maximum_delay() {
     const YEAR: Duration = Duration::from_secs(366 * 24 * 3600);
     let queue = queue();
     queue.add_after("never", Duration::MAX);
@@ -77,14 +77,14 @@ async fn s17_there_is_no_longest_delay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s17_no_delay_is_an_immediate_add() {
+async fn a_zero_delay_is_an_immediate_add() {
     let queue = queue();
     queue.add_after("a", Duration::ZERO);
     assert_eq!(drain(&queue), ["a"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn s17_ten_thousand_equal_deadlines_come_first_come_first_served() {
+async fn ten_thousand_equal_deadlines_keep_their_order() {
     let queue = queue();
     (0..10_000).for_each(|key| queue.add_after(key, Duration::from_secs(60)));
     advance(Duration::from_secs(60)).await;
@@ -93,7 +93,7 @@ async fn s17_ten_thousand_equal_deadlines_come_first_come_first_served() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s17_shutdown_drops_what_is_delayed() {
+async fn shutdown_drops_what_is_delayed() {
     let queue = queue();
     queue.add_after("a", ms(50));
     queue.shut_down();
@@ -120,7 +120,7 @@ async fn cancel_drops_delay_and_failures_and_nothing_else() {
 // Rate limits.
 
 #[tokio::test(start_paused = true)]
-async fn s23_failures_space_the_attempts_of_a_key() {
+async fn each_failure_doubles_the_delay_of_a_key_until_it_is_forgotten() {
     let limiter = Box::new(ItemExponential::new(ms(1), Duration::from_secs(1)));
     let queue = Queue::new(Options { limiter, ..Options::new(Clock::system()) });
     queue.add_rate_limited("one");

@@ -1,4 +1,4 @@
-//! What each limiter answers: scenarios 18, 19 and 21 of client-go's own tests, and the additions.
+//! Tests of the delays that each rate limiter returns. They include the scenarios of client-go's rate limiter tests.
 
 use super::*;
 
@@ -8,6 +8,7 @@ fn secs(s: u64) -> Duration {
     Duration::from_secs(s)
 }
 
+/// The delays for `calls` consecutive failures of `key`, all at time zero.
 fn waits(limiter: &mut dyn RateLimiter<&'static str>, key: &'static str, calls: usize) -> Vec<Duration> {
     (0..calls).map(|_| limiter.when(&key, T0)).collect()
 }
@@ -40,7 +41,7 @@ fn exponential_never_exceeds_a_maximum_below_its_base() {
 }
 
 #[test]
-fn max_of_asks_all_members_and_takes_the_longest() {
+fn max_of_calls_all_members_and_returns_the_longest_delay() {
     let member = |base, max| -> Box<dyn RateLimiter<&'static str>> { Box::new(ItemExponential::new(base, max)) };
     let mut limiter = MaxOf::new(vec![member(ms(5), ms(5)), member(ms(1), secs(1))]);
     assert_eq!(waits(&mut limiter, "one", 5), [5, 5, 5, 8, 16].map(ms));
@@ -64,7 +65,7 @@ fn the_bucket_reserves_so_that_waits_grow_call_by_call() {
     assert_eq!(
         (0..100).filter(|_| limiter.when(&"any", secs(3600)).is_zero()).count(),
         99,
-        "a long rest saves the burst, no more"
+        "after a long idle time the bucket holds only the burst"
     );
 }
 
@@ -80,9 +81,9 @@ fn jitter_stays_in_the_second_half_and_follows_the_seed() {
 
 #[test]
 fn the_configured_limiters_wait_as_documented() {
-    let mut peers = RateLimiterConfig::Peers.build(0);
-    assert_eq!(waits(&mut *peers, "one", 19)[18], secs(1000), "5 ms reach the cap on the 19th failure");
-    assert_eq!(waits(&mut *peers, "two", 1), [ms(5)]);
+    let mut upstream = RateLimiterConfig::Peers.build(0);
+    assert_eq!(waits(&mut *upstream, "one", 19)[18], secs(1000), "5 ms reach the cap on the 19th failure");
+    assert_eq!(waits(&mut *upstream, "two", 1), [ms(5)]);
     let mut default = RateLimiterConfig::default().build(0);
     let all = waits(&mut *default, "one", 40);
     assert!((ms(2)..=ms(5)).contains(&all[0]) && all[39] >= secs(15) && all.iter().all(|wait| *wait <= secs(30)));

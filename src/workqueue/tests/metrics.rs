@@ -1,10 +1,11 @@
-//! What is counted, and when.
+//! Tests that the `workqueue_*` metrics change as they do in Kubernetes' component-base.
 
 use prometheus_client::registry::Registry;
 use tokio::time::advance;
 
 use super::*;
 
+/// A registry with the work queue metrics, and queues that report to it.
 struct Metered {
     registry: Registry,
     metrics: Metrics,
@@ -21,7 +22,7 @@ impl Metered {
         Queue::new(Options { metrics: Some(self.metrics.queue(name)), ..Options::new(Clock::system()) })
     }
 
-    /// Value of a sample of the queue called `q`, by its name without `workqueue_`.
+    /// The value of a sample of the queue named `q`. `sample` is its name without the prefix `workqueue_`.
     fn value(&self, sample: &str) -> f64 {
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &self.registry).unwrap();
@@ -35,13 +36,13 @@ impl Metered {
     }
 }
 
-/// Sums of f64 seconds, to the nanosecond.
+/// Whether two sums of seconds are equal to the nanosecond.
 fn close(actual: f64, expected: f64) -> bool {
     (actual - expected).abs() < 1e-9
 }
 
 #[tokio::test(start_paused = true)]
-async fn s24_metrics_mean_what_they_mean_in_component_base() {
+async fn metrics_mean_what_they_mean_in_component_base() {
     const WAITS: [&str; 2] = ["queue_duration_seconds_sum", "queue_duration_seconds_count"];
     const WORK: [&str; 2] = ["work_duration_seconds_sum", "work_duration_seconds_count"];
     let metered = Metered::new();
@@ -82,7 +83,7 @@ async fn s24_metrics_mean_what_they_mean_in_component_base() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s25_after_shutdown_the_gauges_keep_their_last_value() {
+async fn after_shutdown_the_gauges_keep_their_last_value() {
     let metered = Metered::new();
     let queue = metered.queue("q");
     queue.add("a");

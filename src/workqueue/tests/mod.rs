@@ -1,4 +1,5 @@
-//! The queue's scenarios under paused time, most of them client-go's own.
+//! Tests of the work queue, and the helpers that they share. Most are scenarios from client-go's tests, and run on
+//! tokio's paused time.
 
 mod base;
 mod delays;
@@ -20,12 +21,12 @@ fn queue<K: QueueKey + Send + 'static>() -> Queue<K> {
     Queue::new(Options::new(Clock::system()))
 }
 
-/// The next key, if one waits now.
+/// Takes the next key if one is ready, without waiting.
 fn poll<K: QueueKey>(queue: &Queue<K>) -> Option<Guard<K>> {
     queue.get().now_or_never().flatten()
 }
 
-/// Hands out and finishes everything that waits now.
+/// Takes every key that is ready, and marks each as done.
 fn drain<K: QueueKey>(queue: &Queue<K>) -> Vec<K> {
     std::iter::from_fn(|| poll(queue).map(|guard| (*guard).clone())).collect()
 }

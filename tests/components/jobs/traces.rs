@@ -43,7 +43,7 @@ fn metrics(run: &Run) -> (i32, i32) {
 }
 
 #[test]
-fn u1_ends_of_all_sorts_take_two_writes() {
+fn terminated_pods_are_listed_as_uncounted_in_one_write_and_counted_in_a_second() {
     let pods = vec![
         succeeded("a"),
         failed("b"),
@@ -60,7 +60,7 @@ fn u1_ends_of_all_sorts_take_two_writes() {
 }
 
 #[test]
-fn u2_what_stands_in_the_lists_already_settles_with_or_without_its_finalizer() {
+fn pods_already_listed_as_uncounted_are_counted_with_or_without_their_finalizer() {
     let job = uncounted(paused(9), &["a", "c"], &["b", "d", "gone"]);
     let pods = vec![succeeded("a"), failed("b"), untracked(succeeded("c")), untracked(failed("d")), succeeded("e")];
     let run = World::new(job, pods).step();
@@ -69,7 +69,7 @@ fn u2_what_stands_in_the_lists_already_settles_with_or_without_its_finalizer() {
 }
 
 #[test]
-fn u2_what_only_a_list_showed_is_not_counted_again_when_the_cache_comes_to_it() {
+fn a_pod_counted_from_a_live_list_is_not_counted_again_when_the_cache_catches_up() {
     let mut world = World::restarted(started(job(1, Some(3))), Vec::new());
     world.server.pods.insert("a".to_owned().into(), Arc::new(Pod { resource_version: "2".into(), ..succeeded("a") }));
     world.server.edit(|_| {});
@@ -83,7 +83,7 @@ fn u2_what_only_a_list_showed_is_not_counted_again_when_the_cache_comes_to_it() 
 }
 
 #[test]
-fn u3_a_finalizer_that_was_taken_off_and_still_shows_is_none() {
+fn a_removed_finalizer_that_the_cache_still_shows_is_treated_as_removed() {
     let mut world = World::new(paused(9), vec![succeeded("a"), failed("b")]);
     world.step();
     let (job, pods) = (world.server.history.last().unwrap().clone(), world.caches.pods.clone());
@@ -103,7 +103,7 @@ fn u3_a_finalizer_that_was_taken_off_and_still_shows_is_none() {
 }
 
 #[test]
-fn u4_without_the_first_write_no_finalizer_goes() {
+fn no_finalizer_is_removed_if_the_first_status_write_fails() {
     let mut world = World::new(paused(9), vec![succeeded("a"), failed("b")]);
     world.failing = vec![("put".into(), failure(500, "InternalError"))];
     let run = world.step();
@@ -115,7 +115,7 @@ fn u4_without_the_first_write_no_finalizer_goes() {
 }
 
 #[test]
-fn u5_while_no_finalizer_goes_uids_stay() {
+fn pods_stay_uncounted_while_their_finalizers_cannot_be_removed() {
     let mut world = World::new(paused(9), vec![succeeded("a"), failed("b")]);
     world.failing = vec![("untrack".into(), failure(500, "InternalError"))];
     let run = world.step();
@@ -130,7 +130,7 @@ fn u5_while_no_finalizer_goes_uids_stay() {
 }
 
 #[test]
-fn u6_leftovers_settle_though_new_finalizers_stay() {
+fn a_failed_finalizer_removal_does_not_keep_other_pods_from_being_counted() {
     let job = uncounted(paused(9), &["gone"], &["b"]);
     let mut world = World::new(job, vec![untracked(failed("b")), succeeded("c"), failed("d"), failed("e")]);
     world.failing = vec![("untrack d".into(), failure(500, "InternalError"))];
@@ -144,7 +144,7 @@ fn u6_leftovers_settle_though_new_finalizers_stay() {
 }
 
 #[test]
-fn u7_one_step_takes_five_hundred_and_does_not_end_the_job() {
+fn one_reconcile_counts_at_most_500_pods_and_the_job_completes_in_the_next() {
     let many: Vec<Pod> = (0..MAX_UNCOUNTED + 1).map(|at| succeeded(&format!("p{at:03}"))).collect();
     let mut world = World::new(paused(501), many);
     let run = world.step();
@@ -166,7 +166,7 @@ fn u7_one_step_takes_five_hundred_and_does_not_end_the_job() {
 }
 
 #[test]
-fn u8_a_pod_keeps_its_first_verdict_in_both_directions() {
+fn a_pod_listed_as_uncounted_keeps_that_outcome_whatever_its_phase() {
     let job = uncounted(paused(9), &["b"], &["a"]);
     let run = World::new(job, vec![succeeded("a"), failed("b")]).step();
     assert_eq!(trace(&run), [(vec![], vec![], 1, 1)]);
@@ -174,7 +174,7 @@ fn u8_a_pod_keeps_its_first_verdict_in_both_directions() {
 }
 
 #[test]
-fn u9_running_pods_fail_with_the_job_but_not_with_success_or_deletion() {
+fn active_pods_count_as_failed_if_the_job_fails_but_not_if_it_succeeds_or_is_deleted() {
     let mut failing = started(job(2, Some(5)));
     failing.spec.backoff_limit = 0;
     let run = World::new(failing, vec![failed("a"), running("b"), pod("c")]).step();
@@ -195,7 +195,7 @@ fn u9_running_pods_fail_with_the_job_but_not_with_success_or_deletion() {
 }
 
 #[test]
-fn u10_the_end_waits_for_terminating_pods_though_all_is_counted() {
+fn the_terminal_condition_waits_for_terminating_pods_that_are_already_counted() {
     for (base, name) in [
         (with_condition(paused(9), "FailureTarget", ConditionStatus::True, "BackoffLimitExceeded"), "Failed"),
         (with_condition(paused(9), "SuccessCriteriaMet", ConditionStatus::True, "SuccessPolicy"), "Complete"),
@@ -214,7 +214,7 @@ fn u10_the_end_waits_for_terminating_pods_though_all_is_counted() {
 }
 
 #[test]
-fn u11_an_index_counts_once_and_only_if_the_job_has_it() {
+fn an_index_is_counted_once_and_only_if_it_is_below_completions() {
     let mut job = started(indexed(0, 5));
     job.spec.backoff_limit = i32::MAX;
     job.status.completed_indexes = "2,6-9".into();
@@ -238,7 +238,7 @@ fn u11_an_index_counts_once_and_only_if_the_job_has_it() {
 }
 
 #[test]
-fn u12_the_last_failed_pod_of_an_index_waits_for_its_replacement() {
+fn a_failed_pod_keeps_its_finalizer_until_it_is_replaced_or_its_index_fails() {
     let mut job = started(indexed(1, 2));
     job.spec.backoff_limit = i32::MAX;
     job.spec.backoff_limit_per_index = Some(1);
@@ -316,7 +316,7 @@ fn a_plain_success_takes_one_write() {
 }
 
 #[test]
-fn u9_a_success_counts_none_of_the_pods_that_it_stops_however_many() {
+fn pods_stopped_by_a_success_policy_never_count_as_failed_even_over_several_reconciles() {
     // In the second case more succeed at once than one step counts.
     for successes in [1, 600] {
         let mut early = started(indexed(700, 700));

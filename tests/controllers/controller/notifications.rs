@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use cronjob_controller::controllers::{CronJobScope, Observe};
-use cronjob_controller::notify::{DeliveryError, HEARTBEAT, Notifier, Request, Response, Transport};
-use futures::future::BoxFuture;
+use cronjob_controller::notify::{HEARTBEAT, Notifier, Request};
 use serde_json::{Value, json};
 
 use crate::controller::apis::{APIS, Api, today};
 use crate::controller::causes::{create_pod, no_image};
 use crate::controller::world::{Silent, World};
+use crate::transport::status_transport;
 
 #[derive(Default)]
 pub(crate) struct Receivers {
@@ -18,17 +18,16 @@ pub(crate) struct Receivers {
     accepted: Mutex<Vec<Request>>,
 }
 
-impl Transport for Receivers {
-    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+impl Receivers {
+    /// The HTTP status, or `None` while the receivers hang.
+    fn respond(&self, request: Request) -> Option<u16> {
         if self.hang.load(Ordering::Relaxed) {
-            return Box::pin(std::future::pending());
+            return None;
         }
         self.accepted.lock().unwrap().push(request);
-        Box::pin(async { Ok(Response::new(200, "")) })
+        Some(200)
     }
-}
 
-impl Receivers {
     /// Starts a process with a notifier of its own.
     pub(crate) fn start(self: &Arc<Self>, world: &mut World) {
         let config = json!({"heartbeat": {"urlFile": "unused"}, "receivers": [
@@ -37,7 +36,9 @@ impl Receivers {
             {"name": "other", "type": "cloudevents", "urlFile": "unused", "namespaces": ["other"]},
         ]});
         let config = serde_json::from_value(config).unwrap();
-        world.run_options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, self.clone());
+        let receivers = Arc::clone(self);
+        let transport = status_transport(move |request| receivers.respond(request));
+        world.run_options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
         world.start();
     }
 

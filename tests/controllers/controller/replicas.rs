@@ -8,8 +8,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cronjob_controller::cluster::{ApiClientOptions, Clients, Election, Leadership, Timing};
-use cronjob_controller::controllers::{Manager, Options, Registration, Setup};
+use cronjob_controller::cluster::{Election, Leadership, Timing};
+use cronjob_controller::controllers::{Manager, Options, Registration};
 use cronjob_controller::latest::Latest;
 use cronjob_controller::sandbox::Sandbox;
 use cronjob_controller::sandbox::resources::{Resource, find};
@@ -29,6 +29,7 @@ use tokio_util::task::TaskTracker;
 use tower::{Service, ServiceExt};
 
 use crate::controller::world::{World, jobs, metric_of};
+use crate::setup::default_setup;
 
 pub(crate) fn leases() -> &'static Resource {
     find("coordination.k8s.io", "v1", "leases").unwrap()
@@ -230,27 +231,16 @@ impl Replicas {
             };
             kube::Client::new(way, "default")
         };
-        let (health, registry) = (Health::default(), Registry::new());
-        let setup = Setup {
-            clients: Clients {
-                requests: way(Some(&self.ledger)),
-                watches: way(Some(&self.ledger)),
-                leases: way(None),
-                host: "sandbox".into(),
-            },
-            client_options: ApiClientOptions::default(),
-            clock: self.world.clock.clone(),
-            seed: self.next,
-            registry: registry.clone(),
-            health: health.clone(),
-            observer: None,
-            election: Some(Election {
-                namespace: "default".into(),
-                name: "cronjob-controller".into(),
-                identity: identity.clone(),
-                timing: Timing::default(),
-            }),
-        };
+        let mut setup = default_setup(way(Some(&self.ledger)), self.world.clock.clone(), self.next);
+        setup.clients.watches = way(Some(&self.ledger));
+        setup.clients.leases = way(None);
+        setup.election = Some(Election {
+            namespace: "default".into(),
+            name: "cronjob-controller".into(),
+            identity: identity.clone(),
+            timing: Timing::default(),
+        });
+        let (health, registry) = (setup.health.clone(), setup.registry.clone());
         let controllers = Registration::by_default();
         let manager = Manager::new(setup, self.options.clone(), &controllers);
         let (leadership, stop) = (manager.leadership().unwrap(), CancellationToken::new());

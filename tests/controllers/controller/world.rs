@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Counts, Manager, Observer, Options, Registration, RunOptions, Setup};
+use cronjob_controller::cluster::ApiClientOptions;
+use cronjob_controller::controllers::{Counts, Manager, Observer, Options, Registration, RunOptions};
 use cronjob_controller::latest::Latest;
 use cronjob_controller::model::{EventContent, ObjectKey, WallTime};
 use cronjob_controller::sandbox::body::SandboxBody;
@@ -27,6 +27,8 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::{Service, ServiceExt};
+
+use crate::setup::default_setup;
 
 /// An instant from its RFC 3339 text.
 pub(crate) fn at(text: &str) -> WallTime {
@@ -234,22 +236,7 @@ impl World {
 
     /// Starts a controller that keeps no history, in place of the built-in one. It runs until the token is cancelled.
     pub(crate) fn start_built_in(&self) -> CancellationToken {
-        let client = self.sandbox.client();
-        let setup = Setup {
-            clients: Clients {
-                requests: client.clone(),
-                watches: client.clone(),
-                leases: client,
-                host: "sandbox".into(),
-            },
-            client_options: ApiClientOptions::default(),
-            clock: self.clock.clone(),
-            seed: 12,
-            registry: Registry::new(),
-            health: Health::default(),
-            observer: None,
-            election: None,
-        };
+        let setup = default_setup(self.sandbox.client(), self.clock.clone(), 12);
         let mut run_options = RunOptions::default();
         (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
         let stop = self.background.child_token();
@@ -261,7 +248,6 @@ impl World {
     /// Starts the controllers.
     pub(crate) fn start(&mut self) {
         let (line, silent) = (CancellationToken::new(), Latest::new(Silent::Nothing));
-        let (registry, health) = (Registry::new(), Health::default());
         let (inner, renames_jobs) = (self.sandbox.service(), self.renames_jobs);
         let way = Line {
             inner,
@@ -271,21 +257,10 @@ impl World {
             shut: line.clone(),
         };
         let client = kube::Client::new(way, "default");
-        let setup = Setup {
-            clients: Clients {
-                requests: client.clone(),
-                watches: client.clone(),
-                leases: client,
-                host: "sandbox".into(),
-            },
-            client_options: self.client_options.clone(),
-            clock: self.clock.clone(),
-            seed: 11,
-            registry: registry.clone(),
-            health: health.clone(),
-            observer: Some(Arc::new(self.ear.clone())),
-            election: None,
-        };
+        let mut setup = default_setup(client, self.clock.clone(), 11);
+        setup.client_options = self.client_options.clone();
+        setup.observer = Some(Arc::new(self.ear.clone()));
+        let (registry, health) = (setup.registry.clone(), setup.health.clone());
         let controllers = Registration::by_default();
         let manager = Manager::with_run_options(setup, self.options.clone(), self.run_options.clone(), &controllers);
         let counter = Box::new(manager.counter());

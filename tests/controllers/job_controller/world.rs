@@ -4,17 +4,19 @@
 use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients, Election};
-use cronjob_controller::controllers::{Counts, Manager, Options, REGISTRY, Registration, Serves, Setup};
+use cronjob_controller::cluster::{ApiClientOptions, Election};
+use cronjob_controller::controllers::{Counts, Manager, Options, REGISTRY, Registration, Serves};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Exposition, Health, Registry};
+use cronjob_controller::telemetry::{Exposition, Registry};
 use http::Method;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+use crate::setup::default_setup;
 
 pub(crate) const OURS: &str = "acme.io/ours";
 pub(crate) const TRACKING: &str = "batch.kubernetes.io/job-tracking";
@@ -100,20 +102,10 @@ impl World {
     }
 
     pub(crate) fn start_these(&mut self, controllers: &[&Registration]) {
-        self.registry = Registry::new();
-        let client = self.sandbox.client();
-        let clients =
-            Clients { requests: client.clone(), watches: client.clone(), leases: client, host: "sandbox".into() };
-        let setup = Setup {
-            clients,
-            client_options: self.client_options.clone(),
-            clock: self.clock.clone(),
-            seed: 11,
-            registry: self.registry.clone(),
-            health: Health::default(),
-            observer: None,
-            election: self.election.clone(),
-        };
+        let mut setup = default_setup(self.sandbox.client(), self.clock.clone(), 11);
+        setup.client_options = self.client_options.clone();
+        setup.election = self.election.clone();
+        self.registry = setup.registry.clone();
         let manager = Manager::new(setup, self.options.clone(), controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();

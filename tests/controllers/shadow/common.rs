@@ -6,14 +6,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use chrono::{SecondsFormat, TimeDelta};
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
 use cronjob_controller::controllers::shadow::{Difference, Record, Report, Shadow, Summary};
-use cronjob_controller::controllers::{Options, Registration, Setup};
+use cronjob_controller::controllers::{Options, Registration};
 use cronjob_controller::model::WallTime;
 use cronjob_controller::sandbox::body::SandboxBody;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::service::{Disconnected, SandboxService};
-use cronjob_controller::telemetry::{Exposition, Health, Registry};
+use cronjob_controller::telemetry::{Exposition, Registry};
 use http::{Method, Request, Response};
 use kube::client::Body;
 use serde_json::{Value, json};
@@ -22,6 +21,7 @@ use tokio_util::task::TaskTracker;
 use tower::Service;
 
 use crate::controller::world::{World, at, cronjobs, jobs, volcano_cronjobs, volcano_jobs};
+use crate::setup::default_setup;
 
 /// Keeps every report.
 #[derive(Default)]
@@ -74,25 +74,11 @@ pub(crate) struct Watcher {
 impl Watcher {
     /// Starts it and lets its caches sync.
     pub(crate) async fn start(world: &World) -> Self {
-        let (kept, methods, registry): (Arc<Kept>, Arc<Mutex<BTreeMap<_, _>>>, _) = Default::default();
+        let (kept, methods): (Arc<Kept>, Arc<Mutex<BTreeMap<_, _>>>) = Default::default();
         let service = Noted { inner: world.sandbox.service(), methods: methods.clone() };
         let client = kube::Client::new(service, "default");
-        let registry: Registry = registry;
-        let setup = Setup {
-            clients: Clients {
-                requests: client.clone(),
-                watches: client.clone(),
-                leases: client,
-                host: "sandbox".into(),
-            },
-            client_options: ApiClientOptions::default(),
-            clock: world.clock.clone(),
-            seed: 5,
-            registry: registry.clone(),
-            health: Health::default(),
-            observer: None,
-            election: None,
-        };
+        let setup = default_setup(client, world.clock.clone(), 5);
+        let registry = setup.registry.clone();
         let controllers = Registration::by_default();
         let shadow = Shadow::new(setup, Options::default(), &controllers, kept.clone());
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());

@@ -6,14 +6,12 @@ use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients};
-use cronjob_controller::controllers::{Manager, Options, REGISTRY, Registration, Setup};
+use cronjob_controller::controllers::{Manager, Options, REGISTRY, Registration};
 use cronjob_controller::sandbox::call::Subresource;
 use cronjob_controller::sandbox::counters::RequestKey;
 use cronjob_controller::sandbox::resources::find;
 use cronjob_controller::sandbox::runner::{Outcome, RunnerOptions};
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Health, Registry};
 use futures::future::BoxFuture;
 use http::Method;
 use serde_json::{Value, json};
@@ -23,6 +21,7 @@ use tokio_util::task::TaskTracker;
 use crate::e2e::api::Api;
 use crate::e2e::cluster::{Cluster, Ending};
 use crate::support::request::request;
+use crate::support::setup::default_setup;
 
 pub(crate) struct InProcess {
     sandbox: Sandbox,
@@ -48,22 +47,7 @@ impl InProcess {
     }
 
     pub(crate) fn start_controllers(&self) {
-        let client = self.sandbox.client();
-        let setup = Setup {
-            clients: Clients {
-                requests: client.clone(),
-                watches: client.clone(),
-                leases: client,
-                host: "sandbox".into(),
-            },
-            client_options: ApiClientOptions::default(),
-            clock: self.clock.clone(),
-            seed: 11,
-            registry: Registry::new(),
-            health: Health::default(),
-            observer: None,
-            election: None,
-        };
+        let setup = default_setup(self.sandbox.client(), self.clock.clone(), 11);
         let controllers: Vec<&Registration> = REGISTRY.iter().collect();
         let manager = Manager::new(setup, Options::default(), &controllers);
         self.tasks.spawn(manager.run(self.stop.clone()));

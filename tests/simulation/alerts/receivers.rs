@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
 use cronjob_controller::model::WallTime;
-use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
-use futures::future::BoxFuture;
+use cronjob_controller::notify::{Notifier, Request, Response};
 use serde_json::{Value, json};
 
 use crate::engine::{Dice, MINUTE, Ms, Recorder, What};
+use crate::transport::{Reply, mock_transport};
 
 /// The receivers are down for the last minutes of each period.
 const PERIOD: Ms = 97 * MINUTE;
@@ -33,8 +33,9 @@ pub(super) fn notifier(seed: u64, chaos: Ms, clock: Clock, recorder: Recorder) -
     let receiver = |kind| json!({"name": kind, "type": kind, "urlFile": "unused", "default": true});
     let config = json!({"receivers": (["alertmanager", "healthchecks", "slack", "cloudevents"].map(receiver))});
     let dice = Mutex::new(Dice::new(seed ^ recorder.now(), "receivers"));
-    let receivers = Receivers { dice, chaos, recorder, clock: clock.clone() };
-    Notifier::with_transport(&serde_json::from_value(config).unwrap(), clock, seed, Arc::new(receivers))
+    let receivers = Arc::new(Receivers { dice, chaos, recorder, clock: clock.clone() });
+    let transport = mock_transport(move |request| Arc::clone(&receivers).respond(request));
+    Notifier::with_transport(&serde_json::from_value(config).unwrap(), clock, seed, transport)
 }
 
 struct Receivers {
@@ -72,13 +73,12 @@ impl Receivers {
             })),
         }
     }
-}
 
-impl Transport for Receivers {
-    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+    /// Draws the fault when the request is sent, and responds after a delay.
+    fn respond(self: Arc<Self>, request: Request) -> impl Future<Output = Reply> {
         let now = self.recorder.now();
         let fault = if now < self.chaos { self.dice.lock().unwrap().between(0, 59) } else { u64::MAX };
-        Box::pin(async move {
+        async move {
             tokio::time::sleep(Duration::from_millis(30)).await;
             let is_sink_down = event_outages(self.chaos).any(|(from, to)| (from..to).contains(&now));
             match fault {
@@ -90,6 +90,6 @@ impl Transport for Receivers {
             }
             self.accept(&request).into_iter().for_each(|what| self.recorder.note(What::Notified(what)));
             Ok(Response::new(200, ""))
-        })
+        }
     }
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::{ApiClientOptions, Clients, Concurrency, Election};
-use cronjob_controller::controllers::{Counts, Manager, Options, RunOptions, Setup};
+use cronjob_controller::cluster::{Concurrency, Election};
+use cronjob_controller::controllers::{Counts, Manager, Options, RunOptions};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::service::SandboxService;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Exposition, Health, Registry};
+use cronjob_controller::telemetry::{Exposition, Registry};
 use http::{Method, Request};
 use http_body_util::{BodyExt, Full};
 use serde_json::{Map, Value, json};
@@ -24,6 +24,7 @@ use super::history::{Ear, Recorder, What};
 use super::line::{Switch, line};
 use super::plan::Plan;
 use super::{Setting, Subject};
+use crate::setup::default_setup;
 
 /// One replica: a place in which one process after the other runs.
 pub(crate) struct Replica {
@@ -115,26 +116,13 @@ impl World {
             identity: identity(number, process),
             timing,
         });
-        let registry = Registry::new();
-        let setup = Setup {
-            clients: Clients {
-                requests: client.clone(),
-                watches: client.clone(),
-                leases: client,
-                host: "sandbox".to_owned(),
-            },
-            // Fewer than steps, as in a cluster: who waits for whom shows only where slots are short.
-            client_options: ApiClientOptions {
-                concurrency: Concurrency { start: 16, min: 8, max: 24 },
-                ..ApiClientOptions::default()
-            },
-            clock: replica.clock.clone(),
-            seed: self.seed ^ (number as u64) << 8 ^ u64::from(process),
-            registry: registry.clone(),
-            health: Health::default(),
-            observer: Some(Arc::new(Ear { recorder: self.recorder.clone(), replica: number, process })),
-            election,
-        };
+        let seed = self.seed ^ (number as u64) << 8 ^ u64::from(process);
+        let mut setup = default_setup(client, replica.clock.clone(), seed);
+        // Fewer requests than reconciles may run at once, as in a cluster, so that reconciles have to wait for each other.
+        setup.client_options.concurrency = Concurrency { start: 16, min: 8, max: 24 };
+        setup.observer = Some(Arc::new(Ear { recorder: self.recorder.clone(), replica: number, process }));
+        setup.election = election;
+        let registry = setup.registry.clone();
         let options = Options { shards: 2, concurrent_syncs: 32, ..self.setting.options.clone() };
         let mut run_options = self.setting.run_options.clone();
         run_options.notifier = (self.notifier)(replica.clock.clone(), self.recorder.clone());
@@ -154,21 +142,7 @@ impl World {
     /// Starts a controller without a history for one namespace, in place of the built-in one. No fault affects it.
     pub(crate) fn start_built_in(&mut self, namespace: &str) {
         let client = self.client("built-in");
-        let setup = Setup {
-            clients: Clients {
-                requests: client.clone(),
-                watches: client.clone(),
-                leases: client,
-                host: "sandbox".into(),
-            },
-            client_options: ApiClientOptions::default(),
-            clock: Clock::starting_at(self.server_clock.wall()),
-            seed: self.seed,
-            registry: Registry::new(),
-            health: Health::default(),
-            observer: None,
-            election: None,
-        };
+        let setup = default_setup(client, Clock::starting_at(self.server_clock.wall()), self.seed);
         let mut run_options = RunOptions::default();
         (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
         run_options.namespaces = [namespace.into()].into();

@@ -1,3 +1,6 @@
+//! Tests of how flags, environment variables and the configuration file combine for `run`, and of where errors in them
+//! are reported.
+
 use std::path::PathBuf;
 
 use tempfile::TempDir;
@@ -6,7 +9,7 @@ use super::*;
 
 const HEAD: &str = "apiVersion: cronjob-controller.config/v1alpha1\nkind: ControllerConfiguration\n";
 
-/// A file with `body` behind its head, two lines long.
+/// Writes a configuration file that has `body` after the two lines of `apiVersion` and `kind`.
 fn file(body: &str) -> (TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("config.yaml");
@@ -14,6 +17,7 @@ fn file(body: &str) -> (TempDir, PathBuf) {
     (folder, path)
 }
 
+/// Loads the configuration of `run` from this file, these environment variables and these flags.
 fn loaded(file: Option<&Path>, variables: &[(&str, &str)], flags: &[&str]) -> Result<Loaded, LoadError> {
     let mut line: Vec<OsString> = vec!["cronjob-controller".into(), "run".into()];
     line.extend(flags.iter().map(Into::into));
@@ -23,24 +27,25 @@ fn loaded(file: Option<&Path>, variables: &[(&str, &str)], flags: &[&str]) -> Re
     load(&line, &Environment::of(variables))
 }
 
-fn faults_in_file(path: &Path) -> Vec<Fault> {
-    match validate(path, &bytes_of(path).unwrap()) {
+fn validate_file(path: &Path) -> Vec<ConfigIssue> {
+    match validate(path, &read_bytes(path).unwrap()) {
         Ok(_) => Vec::new(),
-        Err(LoadError::Faults(faults)) => faults,
+        Err(LoadError::Invalid(issues)) => issues,
         Err(other) => panic!("{other:?}"),
     }
 }
 
-/// Value and source of a flag.
+/// The effective value and the source of a flag.
 fn flag(loaded: &Loaded, name: &str) -> (String, String) {
     let found = loaded.flags.iter().find(|flag| flag.name == name).unwrap();
     (found.value.clone(), found.source.clone())
 }
 
-fn faults(result: Result<Loaded, LoadError>, path: &Path) -> Vec<String> {
+/// The errors of a failed load as text, with `path` replaced by `FILE`.
+fn error_messages(result: Result<Loaded, LoadError>, path: &Path) -> Vec<String> {
     match result {
-        Err(LoadError::Faults(faults)) => {
-            faults.iter().map(|fault| fault.to_string().replace(path.to_str().unwrap(), "FILE")).collect()
+        Err(LoadError::Invalid(issues)) => {
+            issues.iter().map(|issue| issue.to_string().replace(path.to_str().unwrap(), "FILE")).collect()
         }
         other => panic!("{other:?}"),
     }
@@ -48,20 +53,23 @@ fn faults(result: Result<Loaded, LoadError>, path: &Path) -> Vec<String> {
 
 #[cfg(feature = "sandbox")]
 #[test]
-fn the_sandbox_is_not_told_to_run_jobs_and_not_to() {
+fn the_sandbox_rejects_flags_that_both_enable_and_disable_the_job_controller() {
     let line = ["cronjob-controller", "sandbox", "--job-controller", "--controllers=*,-kubernetes-job"].map(Into::into);
-    let told = faults(load(&line, &Environment::of(&[])), Path::new("/no/file"));
-    assert_eq!(told, ["--job-controller, --controllers: one flag enables kubernetes-job and the other disables it"]);
+    let messages = error_messages(load(&line, &Environment::of(&[])), Path::new("/no/file"));
+    assert_eq!(
+        messages,
+        ["--job-controller, --controllers: one flag enables kubernetes-job and the other disables it"]
+    );
 }
 
 #[test]
-fn a_flag_goes_before_a_variable_before_the_file_before_the_default() {
+fn the_precedence_is_flag_then_variable_then_file_then_default() {
     let (_folder, path) = file("controllers:\n  concurrentCronJobSyncs: 3\n");
     let variable = [("CRONJOB_CONTROLLER_CONCURRENT_CRON_JOB_SYNCS", "2")];
     let syncs = |file, variables: &[_], flags: &[_]| {
         let loaded = loaded(file, variables, flags).unwrap();
         let shown = flag(&loaded, "concurrent-cron-job-syncs");
-        let Chosen::Run(args) = loaded.args.command else { panic!() };
+        let CliCommand::Run(args) = loaded.args.command else { panic!() };
         assert_eq!(args.controller.concurrent_cron_job_syncs.to_string(), shown.0);
         shown
     };
@@ -73,12 +81,12 @@ fn a_flag_goes_before_a_variable_before_the_file_before_the_default() {
     let from_file = format!("{}:4: controllers.concurrentCronJobSyncs", path.display());
     assert_eq!(syncs(Some(path), &[], &[]), set("3", from_file));
     assert_eq!(syncs(None, &[], &[]), set("256", "default".into()));
-    // By its other name, too.
+    // The alias of the flag has the same precedence.
     assert_eq!(syncs(Some(path), &variable, &["--worker-threads-for-cronjob=1"]), set("1", "flag".into()));
 }
 
 #[test]
-fn every_flag_is_reached_from_the_file_and_from_its_variable() {
+fn every_flag_can_be_set_in_the_file_and_by_its_variable() {
     let values = [
         ("clientConnection: {kubeconfig: /k}", "kubeconfig", "/k"),
         ("clientConnection: {context: prod}", "context", "prod"),
@@ -129,7 +137,7 @@ fn every_flag_is_reached_from_the_file_and_from_its_variable() {
         assert_eq!(flag(&from_file, name).0, value, "{body}");
         let variable = super::super::environment::variable(name);
         let mut variables = vec![(variable.as_str(), value)];
-        // One of a pair alone is refused.
+        // These flags are rejected unless their companion flag is set too.
         variables.extend(match name {
             "tls-cert-file" => Some(("CRONJOB_CONTROLLER_TLS_PRIVATE_KEY_FILE", "/p")),
             "tls-private-key-file" => Some(("CRONJOB_CONTROLLER_TLS_CERT_FILE", "/c")),
@@ -144,15 +152,15 @@ fn every_flag_is_reached_from_the_file_and_from_its_variable() {
 }
 
 #[test]
-fn all_faults_are_told_where_they_stand() {
+fn all_errors_are_reported_with_their_origins() {
     let (_folder, path) = file(
         "metrics:\n  bindAdress: x\nlogging:\n  format: xml\ncontrollers:\n  queueRateLimiter: none\n  concurrentCronJobSyncs: 0\n\
          featureGates: {Other: true}\n",
     );
     let variables = [("CRONJOB_CONTROLLER_SHUTDOWN_BUDGET", "soon")];
-    let told = faults(loaded(Some(&path), &variables, &[]), &path);
+    let messages = error_messages(loaded(Some(&path), &variables, &[]), &path);
     assert_eq!(
-        told,
+        messages,
         [
             "FILE:4: metrics.bindAdress: unknown field; the fields here are bindAddress, perCronJob, perCronJobLimit, secure, tlsCertFile, tlsPrivateKeyFile",
             "FILE:6: logging.format: \"xml\" is not a log format: text or json",
@@ -162,13 +170,13 @@ fn all_faults_are_told_where_they_stand() {
             "environment variable CRONJOB_CONTROLLER_SHUTDOWN_BUDGET: \"soon\" is not a duration such as 90s, 1h30m or 500ms",
         ]
     );
-    let without_variable = faults_in_file(&path);
-    assert_eq!(without_variable.len(), told.len() - 1);
+    let without_variable = validate_file(&path);
+    assert_eq!(without_variable.len(), messages.len() - 1);
 }
 
 #[test]
-fn a_file_that_leaves_no_controller_to_run_is_refused() {
-    for (body, told) in [
+fn a_file_that_leaves_no_controller_to_run_is_rejected() {
+    for (body, expected) in [
         (
             "controllers:\n  enabled: [-volcano-cronjob]\n",
             "FILE:4: controllers.enabled: no controller runs with -volcano-cronjob: write \"*,-NAME\" to run all but one",
@@ -179,48 +187,52 @@ fn a_file_that_leaves_no_controller_to_run_is_refused() {
         ),
     ] {
         let (_folder, path) = file(body);
-        assert_eq!(faults(loaded(Some(&path), &[], &[]), &path), [told]);
-        assert_eq!(faults_in_file(&path).len(), 1);
+        assert_eq!(error_messages(loaded(Some(&path), &[], &[]), &path), [expected]);
+        assert_eq!(validate_file(&path).len(), 1);
     }
-    let told = faults(loaded(None, &[("CRONJOB_CONTROLLER_CONTROLLERS", "-volcano-cronjob")], &[]), Path::new("FILE"));
-    assert_eq!(told.len(), 1);
-    assert!(told[0].starts_with("environment variable CRONJOB_CONTROLLER_CONTROLLERS: no controller runs"), "{told:?}");
+    let messages =
+        error_messages(loaded(None, &[("CRONJOB_CONTROLLER_CONTROLLERS", "-volcano-cronjob")], &[]), Path::new("FILE"));
+    assert_eq!(messages.len(), 1);
+    assert!(
+        messages[0].starts_with("environment variable CRONJOB_CONTROLLER_CONTROLLERS: no controller runs"),
+        "{messages:?}"
+    );
 }
 
 #[test]
-fn a_contradiction_between_settings_is_told_where_one_of_them_stands() {
+fn a_conflict_between_settings_is_reported_at_one_of_them() {
     let (_folder, path) =
         file("metrics:\n  tlsCertFile: /c\nhealth: {bindAddress: ':8443'}\nleaderElection:\n  renewDeadline: 20s\n");
-    let told = faults(loaded(Some(&path), &[], &[]), &path);
+    let messages = error_messages(loaded(Some(&path), &[], &[]), &path);
     assert_eq!(
-        told,
+        messages,
         [
             "FILE:4: metrics.tlsCertFile: requires --tls-private-key-file",
             "FILE:5: health.bindAddress: :8443 cannot serve both secure metrics and probes, which send no token: use two ports",
             "FILE:7: leaderElection.renewDeadline: the lease duration must be greater than the renew deadline",
         ]
     );
-    let told = faults(loaded(None, &[], &["--leader-elect-lease-duration=5s"]), Path::new("FILE"));
+    let messages = error_messages(loaded(None, &[], &["--leader-elect-lease-duration=5s"]), Path::new("FILE"));
     let both = "--leader-elect-lease-duration, --leader-elect-renew-deadline";
-    assert_eq!(told, [format!("{both}: the lease duration must be greater than the renew deadline")]);
-    // What a flag covers is not to blame.
+    assert_eq!(messages, [format!("{both}: the lease duration must be greater than the renew deadline")]);
+    // The error is not attributed to a value in the file that a flag overrides.
     let (_folder, path) = file("leaderElection: {leaseDuration: 30s}\n");
-    let covered = faults(loaded(Some(&path), &[], &["--leader-elect-lease-duration=5s"]), &path);
-    assert_eq!(covered, told);
+    let overridden = error_messages(loaded(Some(&path), &[], &["--leader-elect-lease-duration=5s"]), &path);
+    assert_eq!(overridden, messages);
 }
 
 #[test]
-fn the_file_may_be_named_by_a_variable_and_must_be_there() {
+fn the_file_may_be_named_by_a_variable_and_must_exist() {
     let (_folder, path) = file("logging: {level: debug}\n");
     let variables = [("CRONJOB_CONTROLLER_CONFIG", path.to_str().unwrap())];
-    let loaded_so = loaded(None, &variables, &[]).unwrap();
-    assert_eq!(flag(&loaded_so, "log-level").0, "debug");
+    let from_variable = loaded(None, &variables, &[]).unwrap();
+    assert_eq!(flag(&from_variable, "log-level").0, "debug");
     let gone = loaded(None, &[("CRONJOB_CONTROLLER_CONFIG", "no/such/file")], &[]).unwrap_err();
     assert!(matches!(&gone, LoadError::Unreadable(error) if error.to_string().contains("no/such/file")), "{gone:?}");
 }
 
 #[test]
-fn other_commands_know_no_layers() {
+fn other_commands_ignore_the_environment() {
     let line = ["cronjob-controller", "next", "--schedule", "@daily"].map(OsString::from);
     let environment = Environment::of(&[("CRONJOB_CONTROLLER_LOG_LEVEL", "in fo"), ("CRONJOB_CONTROLLER_X", "")]);
     let loaded = load(&line, &environment).unwrap();
@@ -228,7 +240,7 @@ fn other_commands_know_no_layers() {
 }
 
 #[test]
-fn a_variable_of_no_flag_is_warned_of() {
+fn a_variable_that_matches_no_flag_causes_a_warning() {
     let loaded = loaded(None, &[("CRONJOB_CONTROLLER_KUBE_API_QSP", "1")], &[]).unwrap();
     assert_eq!(loaded.warnings, ["environment variable CRONJOB_CONTROLLER_KUBE_API_QSP does not match any flag"]);
 }

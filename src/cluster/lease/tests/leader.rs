@@ -1,9 +1,9 @@
-//! Claiming, renewing, losing and releasing.
+//! Tests of the leader's side of leader election: acquiring, renewing, losing and releasing the Lease.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn s1_without_a_lease_one_is_created() {
+async fn a_missing_lease_is_created() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     assert!(matches!(elector.attempt().await, Attempt::Won));
@@ -14,16 +14,16 @@ async fn s1_without_a_lease_one_is_created() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_is_not_the_lease_makes_nobody_the_leader() {
+async fn a_response_that_is_not_the_lease_does_not_win_the_election() {
     let world = World::new();
-    world.server.answer_rest(|_| reply(200, fixed_body(&[r#"{"status":"maintenance"}"#])));
+    world.server.respond_by_default(|_| reply(200, fixed_body(&[r#"{"status":"maintenance"}"#])));
     let (mut elector, validity) = world.candidate("me");
     assert!(matches!(elector.attempt().await, Attempt::Failed(_)));
     assert_eq!(validity.remaining(), None);
 }
 
 #[tokio::test(start_paused = true)]
-async fn s2_s4_s6_a_record_that_nobody_holds_is_claimed_at_once() {
+async fn a_lease_without_a_holder_is_claimed_at_once() {
     for spec in [
         Value::Null,
         json!({}),
@@ -40,10 +40,11 @@ async fn s2_s4_s6_a_record_that_nobody_holds_is_claimed_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s3_s5_another_holder_is_waited_for_from_when_we_first_saw_it() {
+async fn the_lease_of_another_holder_expires_counted_from_when_it_was_first_seen() {
     let world = World::new();
-    // Its time of renewal says that it expired long ago. That is its clock's opinion.
-    world.write(json!({"holderIdentity": "other", "leaseDurationSeconds": 3, "renewTime": "2000-01-01T00:00:00.000000Z", "leaseTransitions": 4}));
+    // By its `renewTime` the Lease expired long ago, but that comes from another clock and is ignored.
+    world.write(json!({"holderIdentity": "other", "leaseDurationSeconds": 3,
+        "renewTime": "2000-01-01T00:00:00.000000Z", "leaseTransitions": 4}));
     let (mut elector, _) = world.candidate("me");
     assert!(matches!(elector.attempt().await, Attempt::Held { changed: true }));
     advance(Duration::from_millis(2_999)).await;
@@ -55,7 +56,7 @@ async fn s3_s5_another_holder_is_waited_for_from_when_we_first_saw_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s7_a_holder_that_renews_keeps_it() {
+async fn a_holder_that_renews_keeps_the_lease() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     for _ in 0..10 {
@@ -68,7 +69,7 @@ async fn s7_a_holder_that_renews_keeps_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s8_our_own_record_is_renewed_without_a_transition() {
+async fn a_lease_with_our_identity_is_renewed_without_a_transition() {
     let world = World::new();
     world.write(
         json!({"holderIdentity": "me", "leaseDurationSeconds": 15, "leaseTransitions": 4, "acquireTime": "then"}),
@@ -79,37 +80,37 @@ async fn s8_our_own_record_is_renewed_without_a_transition() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s9_a_leader_renews_with_one_request_every_retry_period() {
+async fn a_leader_renews_with_one_request_every_retry_period() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
     assert!(!run_for(Duration::from_millis(4_100), async { drop(elector.hold().await) }).await);
     assert_eq!(world.requests(), "get create update update");
     assert!(validity.remaining().unwrap() > Duration::from_millis(13_300));
-    assert_eq!(world.metrics.of("l").slow_path.get(), 0);
-    assert_eq!(world.metrics.of("l").master.get(), 1);
+    assert_eq!(world.metrics.for_lease("l").slow_path.get(), 0);
+    assert_eq!(world.metrics.for_lease("l").master.get(), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn s10_when_the_server_knows_better_it_is_read() {
+async fn a_conflict_on_renewal_causes_a_read() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     elector.acquire().await;
     assert!(!run_for(Duration::from_millis(2_100), async { drop(elector.hold().await) }).await);
-    // Somebody labels the Lease.
-    world.set(|kept| {
-        let mut lease = kept.lease.clone().unwrap();
+    // Another client adds a label, which changes the `resourceVersion`.
+    world.set(|state| {
+        let mut lease = state.lease.clone().unwrap();
         lease["metadata"]["labels"] = json!({"a": "b"});
-        kept.store(lease);
+        state.store(lease);
     });
     assert!(!run_for(Duration::from_millis(4_100), async { drop(elector.hold().await) }).await);
     assert_eq!(world.requests(), "get create update update get update update");
-    assert_eq!(world.metrics.of("l").slow_path.get(), 1);
-    assert_eq!(world.kept.lock().unwrap().lease.as_ref().unwrap()["metadata"]["labels"]["a"], "b");
+    assert_eq!(world.metrics.for_lease("l").slow_path.get(), 1);
+    assert_eq!(world.state.lock().unwrap().lease.as_ref().unwrap()["metadata"]["labels"]["a"], "b");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s11_s12_a_release_reads_first_and_leaves_no_holder() {
+async fn a_release_reads_first_and_leaves_no_holder() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
@@ -117,60 +118,60 @@ async fn s11_s12_a_release_reads_first_and_leaves_no_holder() {
     assert_eq!(world.requests(), "get create get update");
     assert_eq!((world.spec("holderIdentity"), world.spec("leaseTransitions")), (json!(""), json!(0)));
     assert_eq!(validity.remaining(), None);
-    assert_eq!(world.told().await, ["me became leader", "me stopped leading"]);
-    assert_eq!(world.metrics.of("l").master.get(), 0);
+    assert_eq!(world.event_messages().await, ["me became leader", "me stopped leading"]);
+    assert_eq!(world.metrics.for_lease("l").master.get(), 0);
     elector.release().await;
     assert_eq!(world.requests(), "get create get update");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_told_to_end_in_the_middle_of_a_renewal_it_still_releases() {
-    for dies_at in ["update", "get"] {
+async fn a_shutdown_during_a_renewal_still_releases_the_lease() {
+    for hangs_at in ["update", "get"] {
         let world = World::new();
         let (mut elector, _) = world.candidate("me");
         elector.acquire().await;
-        if dies_at == "get" {
-            world.server.answer(|_| refusal(409, "Conflict", 0));
+        if hangs_at == "get" {
+            world.server.respond_once(|_| rejection(409, "Conflict", 0));
         }
-        world.server.answer(|_| silence());
+        world.server.respond_once(|_| no_response());
         assert!(!run_for(Duration::from_millis(2_500), async { drop(elector.hold().await) }).await);
-        assert!(world.requests().ends_with(dies_at), "{}", world.requests());
+        assert!(world.requests().ends_with(hangs_at), "{}", world.requests());
         elector.release().await;
         assert_eq!(world.spec("holderIdentity"), "");
-        assert_eq!(world.told().await, ["me became leader", "me stopped leading"]);
+        assert_eq!(world.event_messages().await, ["me became leader", "me stopped leading"]);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_told_to_end_in_the_middle_of_a_claim_it_releases_what_it_may_hold() {
+async fn a_shutdown_after_an_unconfirmed_claim_releases_the_lease() {
     let world = World::new();
     world.held_by("other", 1);
     let (mut elector, _) = world.candidate("me");
     assert!(matches!(elector.attempt().await, Attempt::Held { .. }));
     advance(secs(1)).await;
-    world.set(|kept| kept.loses_answer = true);
+    world.set(|state| state.loses_response = true);
     assert!(matches!(elector.attempt().await, Attempt::Failed(_)));
     assert_eq!(world.spec("holderIdentity"), "me");
     elector.release().await;
     assert_eq!(world.spec("holderIdentity"), "");
-    assert_eq!(world.told().await, [""; 0]);
+    assert_eq!(world.event_messages().await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn s15_only_a_leader_that_has_not_renewed_for_long_is_unhealthy() {
+async fn only_a_leader_that_has_not_renewed_for_long_is_unhealthy() {
     let (world, health) = (World::new(), Health::default());
     let (mut elector, _) = world.candidate("me");
     elector.leadership().check(&health, secs(15));
-    let asked = || health.one_live("leaderElection");
+    let liveness = || health.one_live("leaderElection");
     advance(secs(1000)).await;
-    assert_eq!(asked(), Some(Ok(())));
+    assert_eq!(liveness(), Some(Ok(())));
     elector.acquire().await;
     advance(secs(35)).await;
-    assert_eq!(asked(), Some(Ok(())));
+    assert_eq!(liveness(), Some(Ok(())));
     advance(secs(1)).await;
-    assert!(asked().unwrap().unwrap_err().contains("36 s ago"));
+    assert!(liveness().unwrap().unwrap_err().contains("36 s ago"));
     elector.release().await;
-    assert_eq!(asked(), Some(Ok(())));
+    assert_eq!(liveness(), Some(Ok(())));
 }
 
 #[tokio::test(start_paused = true)]
@@ -181,27 +182,27 @@ async fn a_late_release_leaves_a_successor_alone() {
     assert!(matches!(b.attempt().await, Attempt::Held { .. }));
     advance(secs(15)).await;
     assert!(matches!(b.attempt().await, Attempt::Won));
-    // a still believes what it saw last.
+    // `a` has not seen that `b` holds the Lease.
     a.release().await;
     assert_eq!(world.spec("holderIdentity"), "bb");
     assert!(world.requests().ends_with("update get"), "{}", world.requests());
 }
 
-/// Somebody writes the Lease, with `change`, right after it was read the next time.
+/// Makes another client apply `change` to the Lease right after the next read.
 fn write_after_read(world: &World, change: fn(&mut Value)) {
-    let kept = world.kept.clone();
-    world.server.answer(move |_| {
-        let mut kept = kept.lock().unwrap();
-        let read = kept.lease.clone().unwrap();
+    let state = world.state.clone();
+    world.server.respond_once(move |_| {
+        let mut state = state.lock().unwrap();
+        let read = state.lease.clone().unwrap();
         let mut written = read.clone();
         change(&mut written);
-        kept.store(written);
+        state.store(written);
         reply(200, fixed_body(&[&read.to_string()]))
     });
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_successor_between_read_and_write_of_a_release_is_saved_by_the_version() {
+async fn a_release_does_not_overwrite_a_successor_that_wrote_after_its_read() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     elector.acquire().await;
@@ -211,7 +212,7 @@ async fn a_successor_between_read_and_write_of_a_release_is_saved_by_the_version
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renewal_that_arrives_between_read_and_write_of_a_release_keeps_no_lease() {
+async fn a_release_is_retried_if_a_late_renewal_is_applied_after_its_read() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     elector.acquire().await;
@@ -228,10 +229,10 @@ async fn writing_has_ended_before_the_release_is_sent() {
     elector.acquire().await;
     let seen = Arc::new(Mutex::new(Vec::new()));
     for _ in 0..2 {
-        let (seen, validity, kept) = (seen.clone(), validity.clone(), world.kept.clone());
-        world.server.answer(move |_| {
+        let (seen, validity, state) = (seen.clone(), validity.clone(), world.state.clone());
+        world.server.respond_once(move |_| {
             seen.lock().unwrap().push(validity.remaining());
-            reply(200, fixed_body(&[&kept.lock().unwrap().lease.clone().unwrap().to_string()]))
+            reply(200, fixed_body(&[&state.lock().unwrap().lease.clone().unwrap().to_string()]))
         });
     }
     elector.release().await;
@@ -239,37 +240,37 @@ async fn writing_has_ended_before_the_release_is_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renewal_whose_answer_is_lost_costs_a_read_and_not_the_lead() {
+async fn a_lost_renewal_response_causes_a_read_and_keeps_the_leadership() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
-    world.set(|kept| kept.loses_answer = true);
+    world.set(|state| state.loses_response = true);
     assert!(!run_for(Duration::from_millis(4_100), async { drop(elector.hold().await) }).await);
     assert_eq!(world.requests(), "get create update update get update");
     assert!(validity.remaining().is_some());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_without_answers_gives_up_while_nobody_can_have_taken_over() {
+async fn a_leader_without_responses_gives_up_before_the_lease_expires() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
-    world.set(|kept| kept.dead = true);
+    world.set(|state| state.is_unresponsive = true);
     let begun = world.clock.mono();
     assert_eq!(elector.hold().await, Lost::Unrenewed);
     let lasted = world.clock.mono() - begun;
     assert!(lasted <= secs(12), "{lasted:?}");
     assert_eq!(validity.remaining(), None);
-    assert_eq!(world.told().await, ["me became leader", "me stopped leading"]);
-    // The server is back, and nobody took over: it leads again, in a new term.
-    world.set(|kept| kept.dead = false);
+    assert_eq!(world.event_messages().await, ["me became leader", "me stopped leading"]);
+    // The server is back and no other replica has acquired the Lease, so a new term begins.
+    world.set(|state| state.is_unresponsive = false);
     elector.acquire().await;
     assert_eq!((world.spec("holderIdentity"), world.spec("leaseTransitions")), (json!("me"), json!(0)));
     assert!(validity.remaining().is_some());
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_finds_another_in_the_record_stops_at_once() {
+async fn a_leader_that_finds_another_holder_stops_at_once() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
@@ -285,13 +286,13 @@ async fn a_lease_that_is_deleted_or_emptied_under_a_leader_is_taken_again() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     elector.acquire().await;
-    world.set(|kept| kept.lease = None);
+    world.set(|state| state.lease = None);
     assert!(!run_for(secs(3), async { drop(elector.hold().await) }).await);
     assert_eq!(world.spec("holderIdentity"), "me");
-    world.set(|kept| {
-        let mut lease = kept.lease.clone().unwrap();
+    world.set(|state| {
+        let mut lease = state.lease.clone().unwrap();
         lease["spec"]["holderIdentity"] = json!("");
-        kept.store(lease);
+        state.store(lease);
     });
     assert!(!run_for(secs(3), async { drop(elector.hold().await) }).await);
     assert_eq!(world.spec("holderIdentity"), "me");
@@ -302,29 +303,29 @@ async fn a_term_does_not_outlive_another_leader_that_came_and_went() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
-    // While this process was suspended, somebody took the Lease over and gave it back.
+    // While this process was suspended, another replica acquired the Lease and released it.
     world.held_by("", 1);
     assert_eq!(elector.hold().await, Lost::InBetween);
     assert_eq!(validity.remaining(), None);
     elector.acquire().await;
-    assert!(!run_for(secs(3), async { drop(elector.hold().await) }).await, "the next term is one like any other");
+    assert!(!run_for(secs(3), async { drop(elector.hold().await) }).await, "the next term must continue normally");
     assert!(validity.remaining().is_some());
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_gave_up_leads_again_at_once_also_if_a_renewal_comes_late() {
+async fn a_former_leader_reacquires_at_once_despite_a_late_renewal() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     elector.acquire().await;
-    world.set(|kept| kept.dead = true);
+    world.set(|state| state.is_unresponsive = true);
     assert_eq!(elector.hold().await, Lost::Unrenewed);
-    world.set(|kept| kept.dead = false);
+    world.set(|state| state.is_unresponsive = false);
     write_after_read(&world, |_| {});
     assert!(run_for(secs(1), elector.acquire()).await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_released_lease_says_until_when_its_holder_worked() {
+async fn renew_time_of_a_released_lease_is_the_start_of_the_shutdown() {
     let world = World::new();
     let (mut elector, _) = world.candidate("me");
     elector.acquire().await;
@@ -336,17 +337,17 @@ async fn a_released_lease_says_until_when_its_holder_worked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_that_slept_writes_nothing_before_it_has_renewed() {
+async fn a_suspended_process_writes_nothing_until_it_has_renewed() {
     let world = World::new();
     let (mut elector, validity) = world.candidate("me");
     elector.acquire().await;
-    // An hour passes for everybody but our monotonic clock.
+    // Simulate a suspend: the wall clock advances by an hour, the monotonic clock does not.
     let (held, sleeping) = (elector.hold(), async {
         tokio::time::sleep(Duration::from_millis(500)).await;
         world.clock.step(chrono::TimeDelta::hours(1));
         assert_eq!(validity.remaining(), None);
         settle().await;
-        // It renewed at once, and nobody had taken over.
+        // The jump triggered a renewal, which succeeded because no other replica had acquired the Lease.
         assert!(validity.remaining().is_some());
         assert_eq!(world.requests(), "get create update");
         tokio::time::sleep(Duration::from_millis(500)).await;

@@ -1,4 +1,7 @@
-//! The election under paused time, against a server that keeps one Lease: client-go's scenarios and those in which it fails.
+//! Tests of leader election in paused time, against a fake API server that stores one Lease.
+//!
+//! This file has the fixture, `World`, and the tests of `Timing`. `leader.rs` and `standby.rs` cover client-go's
+//! scenarios, and those that client-go handles incorrectly.
 
 mod leader;
 mod standby;
@@ -17,43 +20,45 @@ use tower::BoxError;
 
 use super::elector::Attempt;
 use super::*;
-use crate::cluster::testing::{Seen, Server, broken, channel_body, fixed_body, refusal, reply, settle, silence};
+use crate::cluster::testing::{
+    ReceivedRequest, Server, channel_body, connection_reset, fixed_body, no_response, rejection, reply, settle,
+};
 use crate::cluster::{ApiClient, ApiClientOptions, EventMetrics, EventOptions, event_recorder};
 use crate::telemetry::Health;
 
-/// What the server keeps, and how it behaves.
+/// The fake server's Lease, its open watches and the faults that it injects.
 #[derive(Default)]
-struct Kept {
+struct ServerState {
     lease: Option<Value>,
     version: u64,
     watches: Vec<UnboundedSender<Result<Bytes, BoxError>>>,
-    /// Watches are refused.
-    unwatchable: bool,
-    /// Watches open and stay silent.
-    deaf: bool,
-    /// Nothing is answered.
-    dead: bool,
-    /// The next write is applied, its answer lost.
-    loses_answer: bool,
+    /// Watch requests get 403.
+    forbids_watches: bool,
+    /// Watches open, but deliver no events.
+    drops_watch_events: bool,
+    /// No request gets a response.
+    is_unresponsive: bool,
+    /// The next write is applied, but its response is lost.
+    loses_response: bool,
 }
 
-impl Kept {
+impl ServerState {
     fn store(&mut self, mut lease: Value) -> Value {
         self.version += 1;
         lease["metadata"]["resourceVersion"] = json!(self.version.to_string());
         lease["metadata"]["uid"] = json!("uid");
         self.lease = Some(lease.clone());
-        if !self.deaf {
+        if !self.drops_watch_events {
             let line = format!("{}\n", json!({"type": "MODIFIED", "object": lease}));
             self.watches.retain(|watch| watch.unbounded_send(Ok(line.clone().into())).is_ok());
         }
         lease
     }
 
-    fn write(&mut self, seen: &Seen) -> Result<Value, (u16, &'static str)> {
-        let body: Value = serde_json::from_str(&seen.body).unwrap();
+    fn write(&mut self, request: &ReceivedRequest) -> Result<Value, (u16, &'static str)> {
+        let body: Value = serde_json::from_str(&request.body).unwrap();
         let stored = self.lease.as_ref().map(|lease| lease["metadata"]["resourceVersion"].clone());
-        match (&*seen.method, stored) {
+        match (&*request.method, stored) {
             ("POST", None) => Ok(self.store(body)),
             ("POST", Some(_)) => Err((409, "AlreadyExists")),
             (_, None) => Err((404, "NotFound")),
@@ -63,12 +68,12 @@ impl Kept {
     }
 }
 
-/// A server with one Lease.
+/// A fake API server with one Lease, and a second one that receives the Events.
 #[derive(Clone)]
 struct World {
     clock: Clock,
     server: Server,
-    kept: Arc<Mutex<Kept>>,
+    state: Arc<Mutex<ServerState>>,
     events: Server,
     tasks: TaskTracker,
     metrics: LeaderMetrics,
@@ -77,39 +82,40 @@ struct World {
 impl World {
     fn new() -> Self {
         let clock = Clock::starting_at(chrono::Utc.with_ymd_and_hms(2026, 3, 8, 12, 0, 0).unwrap());
-        let (server, events, kept) = (Server::default(), Server::default(), Arc::new(Mutex::new(Kept::default())));
-        events.answer_rest(|_| reply(201, fixed_body(&["{}"])));
-        let state = kept.clone();
-        server.answer_rest(move |seen| {
-            let mut kept = state.lock().unwrap();
-            if kept.dead {
-                return silence();
+        let (server, events, state) =
+            (Server::default(), Server::default(), Arc::new(Mutex::new(ServerState::default())));
+        events.respond_by_default(|_| reply(201, fixed_body(&["{}"])));
+        let shared = state.clone();
+        server.respond_by_default(move |request| {
+            let mut state = shared.lock().unwrap();
+            if state.is_unresponsive {
+                return no_response();
             }
-            if seen.uri.contains("watch=true") {
-                if kept.unwatchable {
-                    return refusal(403, "Forbidden", 0);
+            if request.uri.contains("watch=true") {
+                if state.forbids_watches {
+                    return rejection(403, "Forbidden", 0);
                 }
                 let (send, body) = channel_body();
-                kept.watches.push(send);
+                state.watches.push(send);
                 return reply(200, body);
             }
-            if seen.method == "GET" {
-                return match &kept.lease {
+            if request.method == "GET" {
+                return match &state.lease {
                     Some(lease) => reply(200, fixed_body(&[&lease.to_string()])),
-                    None => refusal(404, "NotFound", 0),
+                    None => rejection(404, "NotFound", 0),
                 };
             }
-            let answer = kept.write(seen);
-            match answer {
-                Ok(_) if std::mem::take(&mut kept.loses_answer) => broken(),
+            let result = state.write(request);
+            match result {
+                Ok(_) if std::mem::take(&mut state.loses_response) => connection_reset(),
                 Ok(lease) => reply(200, fixed_body(&[&lease.to_string()])),
-                Err((code, reason)) => refusal(code, reason, 0),
+                Err((code, reason)) => rejection(code, reason, 0),
             }
         });
-        Self { clock, server, kept, events, tasks: TaskTracker::new(), metrics: LeaderMetrics::default() }
+        Self { clock, server, state, events, tasks: TaskTracker::new(), metrics: LeaderMetrics::default() }
     }
 
-    /// A candidate, and what its writes would ask.
+    /// A new candidate and its write gate.
     fn candidate(&self, identity: &str) -> (Elector, Validity) {
         let options = ApiClientOptions::default();
         let api = ApiClient::new(self.events.client(), self.clock.clone(), options, RequestMetrics::default());
@@ -135,43 +141,45 @@ impl World {
         (elector, validity)
     }
 
-    /// Somebody else writes the record.
+    /// Overwrites the Lease's spec, as another client would.
     fn write(&self, spec: Value) {
         let metadata = json!({"name": "l", "namespace": "n"});
-        self.kept.lock().unwrap().store(json!({"metadata": metadata, "spec": spec}));
+        self.state.lock().unwrap().store(json!({"metadata": metadata, "spec": spec}));
     }
 
-    /// Another holds the Lease, and renews it now.
+    /// Makes `holder` acquire or renew the Lease now.
     fn held_by(&self, holder: &str, duration_s: u64) {
         let now = self.clock.wall().to_rfc3339();
-        self.write(json!({"holderIdentity": holder, "leaseDurationSeconds": duration_s, "renewTime": now, "leaseTransitions": 4}));
+        self.write(json!({"holderIdentity": holder, "leaseDurationSeconds": duration_s, "renewTime": now,
+            "leaseTransitions": 4}));
     }
 
-    fn set(&self, change: impl FnOnce(&mut Kept)) {
-        change(&mut self.kept.lock().unwrap());
+    fn set(&self, change: impl FnOnce(&mut ServerState)) {
+        change(&mut self.state.lock().unwrap());
     }
 
     fn spec(&self, field: &str) -> Value {
-        self.kept.lock().unwrap().lease.as_ref().map(|lease| lease["spec"][field].clone()).unwrap_or_default()
+        self.state.lock().unwrap().lease.as_ref().map(|lease| lease["spec"][field].clone()).unwrap_or_default()
     }
 
-    /// The requests so far, in short.
+    /// The verbs of the requests so far, such as `get create update`.
     fn requests(&self) -> String {
-        let words = self.server.seen().into_iter().map(|seen| match &*seen.method {
-            "GET" if seen.uri.contains("watch=true") => "watch",
+        let verbs = self.server.requests().into_iter().map(|request| match &*request.method {
+            "GET" if request.uri.contains("watch=true") => "watch",
             "GET" => "get",
             "POST" => "create",
             _ => "update",
         });
-        words.collect::<Vec<_>>().join(" ")
+        verbs.collect::<Vec<_>>().join(" ")
     }
 
-    /// The messages of events so far.
-    async fn told(&self) -> Vec<String> {
+    /// The messages of the Events written so far.
+    async fn event_messages(&self) -> Vec<String> {
         settle().await;
-        let message =
-            |seen: Seen| serde_json::from_str::<Value>(&seen.body).unwrap()["message"].as_str().unwrap().to_owned();
-        self.events.seen().into_iter().map(message).collect()
+        let message = |request: ReceivedRequest| {
+            serde_json::from_str::<Value>(&request.body).unwrap()["message"].as_str().unwrap().to_owned()
+        };
+        self.events.requests().into_iter().map(message).collect()
     }
 }
 
@@ -179,13 +187,13 @@ fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Runs `future` for `time` and drops it; whether it ended by itself.
+/// Runs `future` for at most `time`, and returns whether it completed.
 async fn run_for(time: Duration, future: impl Future<Output = ()>) -> bool {
     tokio::time::timeout(time, future).await.is_ok()
 }
 
 #[test]
-fn durations_are_checked_by_the_peers_rules() {
+fn durations_are_validated_as_in_client_go() {
     let timing = |lease: u64, renew: u64, retry_ms: u64| Timing {
         lease_duration: secs(lease),
         renew_deadline: secs(renew),
@@ -202,13 +210,13 @@ fn durations_are_checked_by_the_peers_rules() {
     assert_eq!(of_s(2_147_483_647).check(), Ok(()));
     let odd = Timing { lease_duration: Duration::from_millis(15_500), ..Timing::default() };
     assert_eq!(odd.check(), Err(ElectionError::LeaseDuration));
-    let nobody =
+    let without_identity =
         Election { namespace: "n".into(), name: "l".into(), identity: String::new(), timing: Timing::default() };
-    assert_eq!(nobody.check(), Err(ElectionError::Identity));
+    assert_eq!(without_identity.check(), Err(ElectionError::Identity));
 }
 
 #[test]
-fn a_leader_gives_up_before_it_may_no_more_write_and_that_before_others_take_over() {
+fn a_leader_gives_up_before_its_validity_ends_and_that_ends_before_the_lease_expires() {
     for timing in [
         Timing::default(),
         Timing { lease_duration: secs(3), renew_deadline: secs(2), retry_period: Duration::from_millis(500) },

@@ -1,8 +1,8 @@
-//! Waiting for one's turn.
+//! Tests of the standby's side of leader election: watching or polling the Lease until it can be acquired.
 
 use super::*;
 
-/// Lets another renew every 2 s for `time`, in the name of `holder`.
+/// Renews the Lease as `holder` every 2 s for `time`.
 async fn renews_for(world: &World, holder: &str, time: Duration) {
     let until = world.clock.mono() + time;
     while world.clock.mono() < until {
@@ -12,7 +12,7 @@ async fn renews_for(world: &World, holder: &str, time: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_shows_the_renewals_and_nothing_else_is_asked() {
+async fn a_standby_follows_renewals_by_watch_without_polling() {
     let world = World::new();
     world.held_by("other", 15);
     let (mut elector, _) = world.candidate("me");
@@ -34,7 +34,7 @@ async fn an_expired_lease_is_taken_within_half_a_second() {
         () = elector.acquire() => panic!("too early"),
         () = renews_for(&world, "other", secs(20)) => {}
     }
-    // Renewed for the last time two seconds ago; this candidate starts anew and must wait for a whole duration.
+    // The last renewal was two seconds ago, so 13 s of the lease duration remain.
     let begun = world.clock.mono();
     elector.acquire().await;
     let waited = world.clock.mono() - begun;
@@ -43,7 +43,7 @@ async fn an_expired_lease_is_taken_within_half_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_released_lease_is_taken_at_once_by_one_of_those_who_wait() {
+async fn a_released_lease_is_acquired_at_once_by_one_standby() {
     let world = World::new();
     let (mut leader, validity) = world.candidate("leader");
     leader.acquire().await;
@@ -66,7 +66,7 @@ async fn a_released_lease_is_taken_at_once_by_one_of_those_who_wait() {
     assert_eq!(won.len(), 1);
     assert_eq!(world.clock.mono(), released);
     assert_eq!(world.spec("leaseTransitions"), 1);
-    // Those who came too late still watch: they ask for nothing while the winner renews.
+    // The other standbys keep watching, and do not poll while the Lease is renewed.
     let before = world.requests().len();
     renews_for(&world, "someone", secs(60)).await;
     assert!(world.requests().len() - before < 40, "{}", world.requests());
@@ -74,9 +74,9 @@ async fn a_released_lease_is_taken_at_once_by_one_of_those_who_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_it_may_not_be_watched_it_is_read_every_retry_period() {
+async fn a_standby_that_may_not_watch_polls_every_retry_period() {
     let world = World::new();
-    world.set(|kept| kept.unwatchable = true);
+    world.set(|state| state.forbids_watches = true);
     world.held_by("other", 15);
     let (mut elector, _) = world.candidate("me");
     tokio::select! {
@@ -94,11 +94,11 @@ async fn where_it_may_not_be_watched_it_is_read_every_retry_period() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_falls_silent_is_noticed_at_the_expiry_and_replaced() {
+async fn a_stalled_watch_is_detected_at_the_expiry_and_replaced() {
     let world = World::new();
     world.held_by("other", 15);
     let (mut elector, _) = world.candidate("me");
-    world.set(|kept| kept.deaf = true);
+    world.set(|state| state.drops_watch_events = true);
     tokio::select! {
         biased;
         () = elector.acquire() => panic!("took it from a leader that renews"),
@@ -109,17 +109,17 @@ async fn a_watch_that_falls_silent_is_noticed_at_the_expiry_and_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_loses_the_race_at_an_expiry_keeps_the_watch() {
+async fn a_standby_that_loses_the_race_keeps_its_watch() {
     let world = World::new();
     world.held_by("other", 15);
     let (mut elector, _) = world.candidate("me");
     let race = async {
         tokio::time::sleep(Duration::from_millis(14_999)).await;
-        // The quicker one is stored, and the read shows it before the watch does.
-        world.set(|kept| kept.deaf = true);
+        // Another standby wins the race, and the read shows that before the watch does.
+        world.set(|state| state.drops_watch_events = true);
         world.held_by("quicker", 15);
         tokio::time::sleep(secs(1)).await;
-        world.set(|kept| kept.deaf = false);
+        world.set(|state| state.drops_watch_events = false);
         renews_for(&world, "quicker", secs(60)).await;
     };
     tokio::select! {
@@ -131,7 +131,7 @@ async fn who_loses_the_race_at_an_expiry_keeps_the_watch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_ends_is_opened_again_from_where_it_was() {
+async fn a_closed_watch_resumes_from_the_last_resource_version() {
     let world = World::new();
     world.held_by("other", 15);
     let (mut elector, _) = world.candidate("me");
@@ -140,7 +140,7 @@ async fn a_watch_that_ends_is_opened_again_from_where_it_was() {
         () = elector.acquire() => panic!("took it from a leader that renews"),
         () = async {
             renews_for(&world, "other", secs(10)).await;
-            world.set(|kept| kept.watches.clear());
+            world.set(|state| state.watches.clear());
             renews_for(&world, "other", secs(20)).await;
         } => {}
     }
@@ -151,17 +151,17 @@ async fn a_watch_that_ends_is_opened_again_from_where_it_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deleted_lease_is_created_anew_at_once() {
+async fn a_deleted_lease_is_recreated_at_once() {
     let world = World::new();
     world.held_by("other", 15);
     let (mut elector, _) = world.candidate("me");
     let begun = world.clock.mono();
     let deleting = async {
         tokio::time::sleep(secs(3)).await;
-        world.set(|kept| {
-            let gone = kept.lease.take().unwrap();
+        world.set(|state| {
+            let gone = state.lease.take().unwrap();
             let line = format!("{}\n", json!({"type": "DELETED", "object": gone}));
-            kept.watches.iter().for_each(|watch| watch.unbounded_send(Ok(line.clone().into())).unwrap());
+            state.watches.iter().for_each(|watch| watch.unbounded_send(Ok(line.clone().into())).unwrap());
         });
     };
     tokio::join!(elector.acquire(), deleting);
@@ -170,46 +170,46 @@ async fn a_deleted_lease_is_created_anew_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_answers_nobody_is_asked_at_the_pace_of_retries() {
+async fn attempts_on_an_unresponsive_server_are_spaced_by_the_retry_period() {
     let world = World::new();
-    world.set(|kept| kept.dead = true);
+    world.set(|state| state.is_unresponsive = true);
     let (mut elector, _) = world.candidate("me");
     assert!(!run_for(secs(100), elector.acquire()).await);
-    // Each try takes 5 s to give up and 2 to 4.4 s of rest.
-    let tries = world.server.seen().len();
+    // Each attempt takes 5 s to time out, followed by a delay of 2 to 4.4 s.
+    let tries = world.server.requests().len();
     assert!((11..=15).contains(&tries), "{tries}");
-    world.set(|kept| kept.dead = false);
+    world.set(|state| state.is_unresponsive = false);
     assert!(run_for(secs(1), elector.acquire()).await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_free_lease_that_cannot_be_had_is_tried_at_the_pace_of_retries() {
+async fn conflicts_on_a_free_lease_are_spaced_by_the_retry_period() {
     let world = World::new();
     world.write(json!({}));
-    let lease = world.kept.lock().unwrap().lease.clone().unwrap().to_string();
-    world.server.answer_rest(move |seen| match &*seen.method {
+    let lease = world.state.lock().unwrap().lease.clone().unwrap().to_string();
+    world.server.respond_by_default(move |request| match &*request.method {
         "GET" => reply(200, fixed_body(&[&lease])),
-        _ => refusal(409, "Conflict", 0),
+        _ => rejection(409, "Conflict", 0),
     });
     let (mut elector, _) = world.candidate("me");
     assert!(!run_for(secs(100), elector.acquire()).await);
-    // Two tries, each a read and a write, and 2 to 4.4 s of rest.
-    let requests = world.server.seen().len();
+    // Each cycle is two attempts, each a read and a write, and a delay of 2 to 4.4 s.
+    let requests = world.server.requests().len();
     assert!((80..=210).contains(&requests), "{requests}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_expired_lease_that_cannot_be_had_is_tried_at_the_pace_of_retries() {
+async fn conflicts_on_an_expired_lease_are_spaced_by_the_retry_period() {
     let world = World::new();
     world.write(json!({"holderIdentity": "gone", "leaseDurationSeconds": 15}));
-    let lease = world.kept.lock().unwrap().lease.clone().unwrap().to_string();
-    world.server.answer_rest(move |seen| match &*seen.method {
+    let lease = world.state.lock().unwrap().lease.clone().unwrap().to_string();
+    world.server.respond_by_default(move |request| match &*request.method {
         "GET" => reply(200, fixed_body(&[&lease])),
-        _ => refusal(409, "Conflict", 0),
+        _ => rejection(409, "Conflict", 0),
     });
     let (mut elector, _) = world.candidate("me");
     assert!(!run_for(secs(100), elector.acquire()).await);
-    // 15 s of waiting for the expiry; then as above.
-    let requests = world.server.seen().len();
+    // The Lease expires after 15 s. Then each cycle is two attempts and a delay of 2 to 4.4 s.
+    let requests = world.server.requests().len();
     assert!((60..=210).contains(&requests), "{requests}");
 }

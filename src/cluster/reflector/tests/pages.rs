@@ -1,19 +1,19 @@
-//! Lists by pages that take long.
+//! Tests of the reflector with slow paginated lists: expired continue tokens, and pages that arrive in chunks.
 
 use super::*;
 
-/// Adds a list of two things and the watch behind it to the script.
+/// Scripts a list of two objects and the watch that follows it.
 fn watch_after_list(server: &Server, version: &str) -> Stream {
     list(server, version, &[thing("a", "1"), thing("b", "2")]);
     watch(server)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_that_the_server_forgets_before_its_last_page_is_made_with_larger_ones_and_the_next_as_usual() {
+async fn an_expired_continue_token_raises_the_page_size_until_a_list_completes() {
     let server = Server::default();
     for _ in 0..2 {
-        server.answer(|_| reply(200, page("10", "more", &[thing("a", "1")])));
-        server.answer(|_| refusal(410, "Expired", 0));
+        server.respond_once(|_| reply(200, page("10", "more", &[thing("a", "1")])));
+        server.respond_once(|_| rejection(410, "Expired", 0));
     }
     let stream = watch_after_list(&server, "12");
     let _next = watch_after_list(&server, "13");
@@ -22,13 +22,13 @@ async fn a_list_that_the_server_forgets_before_its_last_page_is_made_with_larger
         settle().await;
         advance(PAUSE).await;
     }
-    assert_eq!(rig.heard().await, ["list a/ua@1", "list b/ub@2", "synced"]);
+    assert_eq!(rig.changes().await, ["list a/ua@1", "list b/ub@2", "synced"]);
     stream.gone();
     for _ in 0..4 {
         settle().await;
         advance(PAUSE).await;
     }
-    assert_eq!(rig.heard().await, ["relisted"]);
+    assert_eq!(rig.changes().await, ["relisted"]);
     let expected = [
         LIST,
         "GET /things?limit=500&continue=more",
@@ -44,7 +44,7 @@ async fn a_list_that_the_server_forgets_before_its_last_page_is_made_with_larger
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_is_waited_for_as_long_as_more_of_it_comes() {
+async fn a_slow_page_does_not_time_out_while_chunks_keep_arriving() {
     let server = Server::default();
     let slow = watch(&server);
     let _stream = watch(&server);
@@ -55,7 +55,7 @@ async fn a_page_is_waited_for_as_long_as_more_of_it_comes() {
         advance(Duration::from_secs(20)).await;
     }
     drop(slow);
-    assert_eq!(rig.heard().await, ["synced"]);
+    assert_eq!(rig.changes().await, ["synced"]);
     assert_eq!(rig.uris().await, [LIST, &watch_from("10")]);
     rig.finish().await;
 }

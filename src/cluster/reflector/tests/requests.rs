@@ -1,12 +1,12 @@
-//! Lists and watches count as requests.
+//! Tests that the reflector's lists and watches are counted in the request metrics.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_list_is_counted_also_where_it_is_forbidden_or_not_answered_and_so_is_a_watch() {
+async fn lists_and_watches_are_counted_including_403_and_timeouts() {
     let server = Server::default();
-    server.answer(|_| refusal(403, "Forbidden", 0));
-    server.answer(|_| silence());
+    server.respond_once(|_| rejection(403, "Forbidden", 0));
+    server.respond_once(|_| no_response());
     list(&server, "10", &[]);
     let _stream = watch(&server);
     let rig = Rig::paged(&server);
@@ -15,6 +15,6 @@ async fn a_list_is_counted_also_where_it_is_forbidden_or_not_answered_and_so_is_
         advance(Duration::from_secs(1)).await;
     }
     assert_eq!(rig.uris().await, [LIST, LIST, LIST, &watch_from("10")]);
-    assert_eq!([403, 0, 200].map(|code| rig.metrics.of("things").attempts(code)), [1, 1, 2]);
+    assert_eq!([403, 0, 200].map(|code| rig.metrics.for_resource("things").attempts(code)), [1, 1, 2]);
     rig.finish().await;
 }

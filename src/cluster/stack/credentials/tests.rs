@@ -1,3 +1,5 @@
+//! Tests of when the credential cache renews a credential, with a simulated exec plugin and with a token file.
+
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use kube::config::AuthInfo;
@@ -31,6 +33,7 @@ impl Source for Plugin {
     }
 }
 
+/// A cache over a [`Plugin`] with this `script`, and a function that returns how often the plugin has run.
 async fn cache(script: fn(u64) -> (u32, Option<u64>)) -> (Arc<Credentials>, impl Fn() -> u64) {
     let runs = Arc::<AtomicU64>::default();
     let cache = Credentials::load(Plugin { runs: runs.clone(), script }, Clock::starting_at(WallTime::UNIX_EPOCH));

@@ -1,4 +1,6 @@
-//! Which CronJobs run after which, indexed from the upstream's side, and the cycles that were found.
+//! The dependency graph of the `after` annotation, and the cycles found in it.
+//!
+//! A CronJob that waits for another is its *dependent*, and the one that it waits for is its *upstream*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,14 +10,17 @@ use rustc_hash::FxHashMap;
 use super::Id;
 use crate::model::ObjectKey;
 
-/// The cycle through each CronJob that was searched since the last change of its namespace's links.
+/// The cached result of the cycle search for each CronJob in one namespace; `None` if it is in no cycle. The results
+/// are dropped when a dependency in the namespace changes.
 type Cycles = BTreeMap<Id, Option<Vec<Id>>>;
 
 #[derive(Default)]
 pub(super) struct Chains {
+    /// For each dependent, the names in its `after` annotation.
     upstreams: FxHashMap<Id, Box<[Arc<str>]>>,
-    /// By the key of the upstream, which may be of either API or not exist.
+    /// The reverse index, by the key of the upstream. An upstream may be of either API, and need not exist.
     dependents: BTreeMap<ObjectKey, BTreeSet<Id>>,
+    /// By namespace.
     cycles: FxHashMap<Arc<str>, Cycles>,
 }
 
@@ -28,7 +33,7 @@ impl Chains {
         self.dependents.get(upstream).into_iter().flatten().cloned()
     }
 
-    /// The dependents of `upstream`, and theirs.
+    /// The direct and indirect dependents of `upstream`.
     pub(super) fn descendants(&self, upstream: &ObjectKey) -> BTreeSet<Id> {
         let (mut found, mut open) = (BTreeSet::new(), vec![upstream.clone()]);
         while let Some(key) = open.pop() {
@@ -41,7 +46,7 @@ impl Chains {
         self.upstreams.keys().cloned().collect()
     }
 
-    /// Returns whether they differ from those before.
+    /// Replaces the upstreams of `dependent`, and returns whether they have changed.
     pub(super) fn set_upstreams(&mut self, dependent: &Id, names: &[Arc<str>]) -> bool {
         if self.upstreams(dependent) == names {
             return false;
@@ -58,11 +63,12 @@ impl Chains {
         true
     }
 
-    /// Forgets the searches in a namespace, and returns the CronJobs that were in a cycle.
+    /// Drops the cached cycle searches of a namespace, and returns the CronJobs that were in a cycle.
     pub(super) fn forget_cycles(&mut self, namespace: &str) -> impl Iterator<Item = Id> + use<> {
         self.cycles.remove(namespace).into_iter().flatten().filter_map(|(id, cycle)| cycle.map(|_| id))
     }
 
+    /// The outer `None` means that no search is cached, and the inner one that the CronJob is in no cycle.
     pub(super) fn known_cycle(&self, id: &Id) -> Option<&Option<Vec<Id>>> {
         self.cycles.get(&id.key.namespace)?.get(id)
     }

@@ -1,5 +1,5 @@
-//! What the leader does for the table beside its reconciles: it lists the holders, enqueues waiters, and reads the
-//! holders that the cache never shows.
+//! The leader's background work for pools and `after` chains. It lists the Jobs that hold pool slots when a term
+//! begins, enqueues the CronJobs whose wait may be over, and reads the slot holders that never appear in the cache.
 
 use std::time::Duration;
 
@@ -10,40 +10,42 @@ use super::pools::Unseen;
 use super::{Api, Id, Shared, State, Table, held_pool};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Job, ObjectKey};
-use crate::plan::Place;
+use crate::plan::QueuePosition;
 
-/// How long a create of unknown result keeps its slot. The API server abandons a request after a minute.
-const UNSEEN_FOR: Duration = Duration::from_secs(60);
+/// How long a Job that is not in the cache keeps its slot before it is read. The API server abandons a request after a
+/// minute, so by then a create with an unknown result has either succeeded or failed.
+const READ_UNSEEN_AFTER: Duration = Duration::from_secs(60);
 const FIRST_RETRY: Duration = Duration::from_millis(100);
 const LONGEST_RETRY: Duration = Duration::from_secs(5);
 
+/// Describes a slot holder that the cache does not show. `job` is `None` after a create with an unknown result.
 pub(super) fn unseen(job: Option<&Job>, clock: &Clock) -> Unseen {
-    let check_at = clock.mono() + clock.lasting(UNSEEN_FOR);
+    let check_at = clock.mono() + clock.lasting(READ_UNSEEN_AFTER);
     Unseen { identity: job.map(|job| (job.uid.clone(), job.resource_version.clone())), check_at, retry_until: check_at }
 }
 
-/// Runs for one term of one API's controller.
+/// Runs the background work of one API's controller for one leadership term.
 pub(in crate::controllers::cronjob) async fn lead(shared: &Shared, enqueue: impl Fn(ObjectKey)) {
     let (table, flavor) = (&shared.table, shared.settings.flavor);
     let Some(api) = table.api(flavor) else { return };
-    table.lock().wakeups[flavor as usize] = Some(Vec::new());
+    table.lock().to_enqueue[flavor as usize] = Some(Vec::new());
     table.needed.cancelled().await;
-    let wake = async {
+    let enqueue_loop = async {
         loop {
-            let wakeups = table.lock().wakeups[flavor as usize].replace(Vec::new());
-            wakeups.into_iter().flatten().for_each(&enqueue);
-            api.has_wakeups.notified().await;
+            let to_enqueue = table.lock().to_enqueue[flavor as usize].replace(Vec::new());
+            to_enqueue.into_iter().flatten().for_each(&enqueue);
+            api.has_keys_to_enqueue.notified().await;
         }
     };
     let holders = async {
         open(shared).await;
         check_unseen(shared, api).await;
     };
-    join(wake, holders).await;
+    join(enqueue_loop, holders).await;
 }
 
-/// Lists the holders, because the cache may lack the previous leader's last Jobs, and restores the queue. Slots are
-/// granted once that is done for both APIs.
+/// Lists the slot holders from the API server, because the cache may lack the previous leader's last Jobs. Then
+/// restores the queues of the pools from the run histories. Slots are granted once that is done for both APIs.
 async fn open(shared: &Shared) {
     let (table, flavor, mut pause) = (&shared.table, shared.settings.flavor, FIRST_RETRY);
     while let Err(error) = list_holders(shared).await {
@@ -51,18 +53,22 @@ async fn open(shared: &Shared) {
         sleep(pause).await;
         pause = LONGEST_RETRY.min(pause * 2);
     }
-    let mut queued: Vec<_> =
-        shared.cronjobs.list().iter().filter_map(|it| Some((it.history.get().queued?, it.key.clone()))).collect();
+    let mut queued: Vec<_> = shared
+        .cronjobs
+        .list()
+        .iter()
+        .filter_map(|cronjob| Some((cronjob.history.get().queued?, cronjob.key.clone())))
+        .collect();
     queued.sort();
     table.change(|state| {
         for (since, key) in queued {
-            state.pools.join_queue(&Id { key, flavor }, Place::Since(since));
+            state.pools.join_queue(&Id { key, flavor }, QueuePosition::Since(since));
         }
         state.is_listed[flavor as usize] = true;
         if table.apis.iter().zip(state.is_listed).all(|(api, is_listed)| is_listed || api.get().is_none()) {
             state.pools.open();
             // An upstream that no cache shows is now known to be missing.
-            state.wake(state.chains.all_dependents());
+            state.enqueue(state.chains.all_dependents());
         }
     });
 }
@@ -90,7 +96,8 @@ async fn list_holders(shared: &Shared) -> Result<(), ApiFailure> {
     Ok(())
 }
 
-/// No watch event may ever come for these Jobs, and their CronJob may be gone.
+/// Reads each slot holder that the cache has not shown in time, and frees its slot if it is gone or has ended. No watch
+/// event may ever come for these Jobs, and their CronJob may be gone.
 async fn check_unseen(shared: &Shared, api: &Api) {
     let (table, clock) = (&shared.table, &shared.clock);
     loop {
@@ -112,7 +119,11 @@ async fn check_unseen(shared: &Shared, api: &Api) {
                 // The other holders are checked in the meantime.
                 let later = Unseen { check_at: clock.mono() + LONGEST_RETRY, ..before.clone() };
                 table.lock().pools.update(&id, None, |evidence| {
-                    evidence.unseen.iter_mut().filter(|it| **it == before).for_each(|it| it.clone_from(&later));
+                    evidence
+                        .unseen
+                        .iter_mut()
+                        .filter(|current| **current == before)
+                        .for_each(|current| current.clone_from(&later));
                 });
                 continue;
             }

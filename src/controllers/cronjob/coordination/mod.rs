@@ -1,35 +1,43 @@
-//! The table that the actors of both APIs share for `pool` and `after` (`docs/guides/pools.md`).
+//! Coordination between CronJobs, for the annotations `pool` and `after` (`docs/guides/pools.md`).
+//!
+//! A pool limits how many Jobs of its member CronJobs run at once: each such Job *holds* one of its slots. With
+//! `after`, a *dependent* CronJob waits for the runs of its *upstreams*.
+//!
+//! Start with [`Table`], the state that the actors of both APIs share. It consists of [`Pools`] and [`Chains`]. A
+//! reconcile uses it through a [`TableCoordinator`], and `leader` has the background tasks.
 //!
 //! Invariants
-//! - The watches keep members, holders and links current on every replica. Only the leader has a queue.
+//! - The watches keep members, holders and dependencies current on every replica. Only the leader queues CronJobs for
+//!   slots.
 //! - A cache changes before its watch event arrives here, and caches are read under the table's lock. So the last
 //!   reader sees the last state, whatever the order of the watches.
-//! - The table calls no actor. It notes whom to enqueue, and a task of each controller does that.
+//! - The table calls no actor. It records which CronJobs to enqueue, and a task of each controller enqueues them.
 
 mod chains;
+mod coordinator;
 mod leader;
 mod neighbours;
 mod pools;
-mod turn;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, MutexGuard, OnceLock};
 
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use self::chains::Chains;
+pub(super) use self::coordinator::TableCoordinator;
 pub(super) use self::leader::lead;
 use self::pools::{Pools, Unseen};
-pub(super) use self::turn::Turn;
 use super::shared::Shared;
 use crate::cache::{Cache, SyncState};
 use crate::cluster::Change;
 use crate::model::{Flavor, JobObject, ObjectKey, Role};
 use crate::plan::CronJobObject;
 use crate::reconcile::finalizer::owner_of;
+use crate::util::lock::Mutex;
 
-/// A CronJob or a Job of either API.
+/// Identifies a CronJob or a Job of either API.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 struct Id {
     key: ObjectKey,
@@ -55,32 +63,34 @@ type Scope = Option<Arc<str>>;
 
 impl Tables {
     pub(super) fn of(&self, namespace: &Scope) -> Arc<Table> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(namespace.clone()).or_default().clone()
+        self.0.lock().entry(namespace.clone()).or_default().clone()
     }
 
-    /// The limit, the holders and the waiters of each pool. Only the leader has any.
+    /// For each pool: its limit, the number of holders and the number of waiters. It is empty on a standby replica.
     pub(in crate::controllers) fn usage(&self) -> Vec<(ObjectKey, [usize; 3])> {
         let mut usage = Vec::new();
-        for table in self.0.lock().unwrap_or_else(PoisonError::into_inner).values() {
+        for table in self.0.lock().values() {
             usage.extend(table.lock().pools.usage().map(|(pool, counts)| (pool.clone(), counts)));
         }
         usage
     }
 }
 
+/// The state of all pools and `after` chains in one namespace scope.
 #[derive(Default)]
 pub(super) struct Table {
     /// By [`Flavor`]; unset if that controller is off.
     apis: [OnceLock<Api>; 2],
     state: Mutex<State>,
-    /// Cancelled once a CronJob has one of the annotations. Until then the table sends no request.
+    /// Cancelled once a CronJob has a `pool` or `after` annotation. Until then the table causes no API request.
     needed: CancellationToken,
 }
 
+/// The caches of one API's controller, and the signals for its background tasks.
 struct Api {
     cronjobs: Cache<CronJobObject>,
     jobs: Cache<JobObject>,
-    has_wakeups: Notify,
+    has_keys_to_enqueue: Notify,
     has_unseen: Notify,
 }
 
@@ -88,30 +98,30 @@ struct Api {
 struct State {
     pools: Pools,
     chains: Chains,
-    /// By API: whether this term has listed its holders, or found that the cluster lacks it.
+    /// By API: whether the slot holders have been listed in this term, or the cluster lacks the API.
     is_listed: [bool; 2],
     /// By API: the CronJobs to enqueue. `None` on a standby replica, whose next term reconciles them all.
-    wakeups: [Option<Vec<ObjectKey>>; 2],
+    to_enqueue: [Option<Vec<ObjectKey>>; 2],
 }
 
 impl State {
-    fn wake(&mut self, cronjobs: impl IntoIterator<Item = Id>) {
+    fn enqueue(&mut self, cronjobs: impl IntoIterator<Item = Id>) {
         for id in cronjobs {
-            if let Some(wakeups) = &mut self.wakeups[id.flavor as usize] {
-                wakeups.push(id.key);
+            if let Some(to_enqueue) = &mut self.to_enqueue[id.flavor as usize] {
+                to_enqueue.push(id.key);
             }
         }
     }
 
-    fn wake_dependents(&mut self, upstream: &ObjectKey) {
-        self.wake(Vec::from_iter(self.chains.dependents(upstream)));
+    fn enqueue_dependents(&mut self, upstream: &ObjectKey) {
+        self.enqueue(Vec::from_iter(self.chains.dependents(upstream)));
     }
 }
 
 impl Table {
     pub(super) fn add_api(&self, shared: &Shared) {
         let (cronjobs, jobs) = (shared.cronjobs.clone(), shared.jobs.store.clone());
-        let api = || Api { cronjobs, jobs, has_wakeups: Notify::new(), has_unseen: Notify::new() };
+        let api = || Api { cronjobs, jobs, has_keys_to_enqueue: Notify::new(), has_unseen: Notify::new() };
         self.apis[shared.settings.flavor as usize].get_or_init(api);
     }
 
@@ -120,33 +130,34 @@ impl Table {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
-    /// How many keys wait to be enqueued.
-    pub(super) fn wakeups(&self, flavor: Flavor) -> usize {
-        self.lock().wakeups[flavor as usize].as_ref().map_or(0, Vec::len)
+    /// How many CronJobs of this API have yet to be enqueued.
+    pub(super) fn keys_to_enqueue(&self, flavor: Flavor) -> usize {
+        self.lock().to_enqueue[flavor as usize].as_ref().map_or(0, Vec::len)
     }
 
-    /// Whether a CronJob that no cache shows does not exist.
+    /// Whether no CronJob cache is still syncing, so that a CronJob missing from the caches can be taken not to exist.
     fn knows_all_cronjobs(&self) -> bool {
         self.apis.iter().filter_map(OnceLock::get).all(|api| api.cronjobs.status().state() != SyncState::Syncing)
     }
 
-    /// Changes the state, and passes on the wake-ups that follow.
+    /// Applies `change` under the lock, and then signals the tasks that enqueue the affected CronJobs.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.lock();
         let result = change(&mut state);
         let granted = std::mem::take(&mut state.pools.granted);
-        state.wake(granted);
-        for (api, _) in self.apis.iter().zip(&state.wakeups).filter(|(_, keys)| keys.iter().flatten().next().is_some())
+        state.enqueue(granted);
+        for (api, _) in
+            self.apis.iter().zip(&state.to_enqueue).filter(|(_, keys)| keys.iter().flatten().next().is_some())
         {
-            api.get().inspect(|api| api.has_wakeups.notify_one());
+            api.get().inspect(|api| api.has_keys_to_enqueue.notify_one());
         }
         result
     }
 
-    /// Call it before the CronJob's own actor is enqueued.
+    /// Updates pool membership and dependencies from a watch event. Call it before the CronJob itself is enqueued.
     pub(super) fn on_cronjob(&self, shared: &Shared, change: &Change<CronJobObject>) {
         let (key, old, new) = match change {
             Change::Applied { old, new, .. } => (&new.key, old.as_deref(), Some(&**new)),
@@ -166,30 +177,33 @@ impl Table {
                 jobs.for_each(|job| self.refresh_holder(state, &Id::new(id.flavor, &job.key)));
             }
             let has_dependents = state.chains.dependents(key).next().is_some();
-            let is_relinked = state.chains.set_upstreams(&id, ours.map_or(&[], |it| &it.policy().after));
+            let is_relinked = state.chains.set_upstreams(&id, ours.map_or(&[], |cronjob| &cronjob.policy().after));
             if is_relinked || has_dependents && old.is_none() {
                 let in_cycles = state.chains.forget_cycles(&key.namespace);
-                state.wake(in_cycles.filter(|it| *it != id));
+                state.enqueue(in_cycles.filter(|other| *other != id));
             }
-            if has_dependents && old.zip(new).is_none_or(|(old, new)| concerns_dependents(shared, old, new)) {
-                state.wake_dependents(key);
+            if has_dependents && old.zip(new).is_none_or(|(old, new)| affects_dependents(shared, old, new)) {
+                state.enqueue_dependents(key);
             }
             if let Some((pool, (old, new))) = ours.and_then(CronJobObject::pool).zip(old.zip(new))
                 && has_stuck_job(old) != has_stuck_job(new)
             {
-                state.wake(state.pools.waiters(&id.sibling(&pool.name)));
+                state.enqueue(state.pools.waiters(&id.sibling(&pool.name)));
             }
             if has_dependents && old.zip(new).is_some_and(|(old, new)| changes_root_cause(old, new)) {
-                state.wake(state.chains.descendants(key));
+                state.enqueue(state.chains.descendants(key));
             }
         });
     }
 
+    /// Updates the slot of a Job from a watch event. If the Job has just succeeded, the dependents of its CronJob are
+    /// enqueued.
     pub(super) fn on_job(&self, shared: &Shared, change: &Change<JobObject>) {
         let flavor = shared.settings.flavor;
         let (job, has_succeeded) = match change {
             Change::Applied { old, new, .. } => (new, new.succeeded && old.as_ref().is_none_or(|old| !old.succeeded)),
-            // A 404 for the whole collection empties the cache, and may have come from a proxy. So the Job keeps its slot.
+            // A 404 for the whole collection empties the cache, but it may have come from a proxy. So the Job keeps
+            // its slot.
             Change::Deleted { last } if !shared.jobs.store.has_synced() => {
                 let (id, unseen) = (Id::new(flavor, &last.key), leader::unseen(Some(last), &shared.clock));
                 return self.change(|state| self.hold_unseen(state, &id, None, unseen));
@@ -203,12 +217,12 @@ impl Table {
                 self.refresh_holder(state, &Id::new(flavor, &job.key));
             }
             if let Some(upstream) = has_succeeded.then(|| owner_of(job)).flatten() {
-                state.wake_dependents(&upstream);
+                state.enqueue_dependents(&upstream);
             }
         });
     }
 
-    /// Brings a Job's slot in line with the cache.
+    /// Takes or frees the slot of a Job according to its state in the cache.
     fn refresh_holder(&self, state: &mut State, id: &Id) {
         let Some(Api { jobs, .. }) = self.api(id.flavor) else { return };
         let job = jobs.get(&id.key);
@@ -230,11 +244,11 @@ impl Table {
         unseen.iter().for_each(|job| self.refresh_holder(state, job));
     }
 
-    /// Forgets the queue and the creates of the term that has ended.
+    /// Forgets the queues of the pools and the pending creates when a leadership term ends.
     pub(super) fn end_term(&self) {
         let mut state = self.lock();
         state.pools.close();
-        (state.is_listed, state.wakeups) = Default::default();
+        (state.is_listed, state.to_enqueue) = Default::default();
     }
 }
 
@@ -245,25 +259,26 @@ fn held_pool(state: &State, id: &Id, job: &JobObject) -> Option<ObjectKey> {
 }
 
 /// Whether the update of an upstream can release, skip or hold a run of its dependents.
-fn concerns_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject) -> bool {
-    let [old_facts, new_facts] = [old, new].map(|it| {
-        let history = it.history.get();
+fn affects_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject) -> bool {
+    let [old_facts, new_facts] = [old, new].map(|cronjob| {
+        let history = cronjob.history.get();
         let outcomes = (history.succeeded_through(), history.closed_through, history.cutoff);
-        (outcomes, history.skipped().next_back(), shared.role(it), &it.policy)
+        (outcomes, history.skipped().next_back(), shared.role(cronjob), &cronjob.policy)
     });
     old_facts != new_facts || old.spec.schedule != new.spec.schedule || old.spec.time_zone != new.spec.time_zone
 }
 
 /// Whether the update can begin or end a problem that the notifications of all CronJobs down the chain report.
 fn changes_root_cause(old: &CronJobObject, new: &CronJobObject) -> bool {
-    let [old, new] = [old, new].map(|it| {
-        let history = it.history.get();
-        (it.spec.suspend, history.last_failure.as_ref().map(|run| run.at), history.incident().stuck.is_some())
+    let [old, new] = [old, new].map(|cronjob| {
+        let history = cronjob.history.get();
+        (cronjob.spec.suspend, history.last_failure.as_ref().map(|run| run.at), history.incident().stuck.is_some())
     });
     old != new
 }
 
-/// A pool whose holders are all stuck blocks its waiters.
+/// Whether the CronJob's incident names a stuck Job with a known cause. It matters to the waiters of its pool, which
+/// are blocked if all holders are stuck.
 fn has_stuck_job(cronjob: &CronJobObject) -> bool {
     cronjob.history.get().incident().stuck.as_ref().is_some_and(|stuck| stuck.cause.is_some())
 }

@@ -1,4 +1,5 @@
-//! The cached CronJobs of both APIs as queries see them, so that an assessment can follow a chain or look into a pool.
+//! Gives the health assessment of one CronJob access to related objects: the upstreams that it waits for (`after`), and
+//! the Jobs that hold the slots of its pool.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,40 +8,49 @@ use super::{Id, Shared, Table};
 use crate::controllers::CronJobScope;
 use crate::model::{Adoption, Flavor, ObjectKey, Reason};
 use crate::plan::CronJobObject;
-use crate::query::{Controller, CronJobRecord, Holder, Neighbours, PoolState, Subject};
+use crate::query::{Controller, CronJobRecord, CronJobSnapshot, Holder, Neighbours, PoolState};
 use crate::reconcile::finalizer::owner_of;
 
-struct Caches {
+/// Implements the lookups of `query` on the caches of both APIs.
+struct CachedNeighbours {
     table: Arc<Table>,
+    /// Whether this controller runs all CronJobs, and not only the adopted ones.
     runs_all: bool,
-    /// That of the CronJob, if it waits for a slot.
+    /// The pool of the assessed CronJob, if the CronJob waits for a slot.
     pool: Option<(ObjectKey, PoolState)>,
 }
 
 impl Shared {
     /// `None` for a CronJob that has no upstreams and waits for no slot.
     pub(in crate::controllers::cronjob) fn neighbours(&self, cronjob: &CronJobObject) -> Option<Arc<dyn Neighbours>> {
-        let waits = cronjob.history.get().blocked.as_ref().is_some_and(|it| it.cause.reason == Reason::Pool);
-        let key =
-            cronjob.pool().filter(|_| waits).map(|it| ObjectKey::new(cronjob.key.namespace.clone(), it.name.clone()));
+        let waits = cronjob.history.get().blocked.as_ref().is_some_and(|blocked| blocked.cause.reason == Reason::Pool);
+        let key = cronjob
+            .pool()
+            .filter(|_| waits)
+            .map(|pool| ObjectKey::new(cronjob.key.namespace.clone(), pool.name.clone()));
         let pool = key.and_then(|key| Some((key.clone(), self.table.pool_state(&key)?)));
         let is_needed = pool.is_some() || !cronjob.policy().after.is_empty();
         is_needed.then(|| {
-            Arc::new(Caches { table: self.table.clone(), runs_all: self.options.scope == CronJobScope::All, pool }) as _
+            Arc::new(CachedNeighbours {
+                table: self.table.clone(),
+                runs_all: self.options.scope == CronJobScope::All,
+                pool,
+            }) as _
         })
     }
 }
 
 impl Table {
-    /// Without the members and the queue, which would make each waiter cost as much as all of them.
+    /// The limit and the holders of a pool. The members and the queue are left out, because copying them for each
+    /// waiter would take quadratic time.
     fn pool_state(&self, key: &ObjectKey) -> Option<PoolState> {
         let (limit, jobs) = self.lock().pools.holders(key)?;
         let holder = |job: Id| {
             let api = self.api(job.flavor);
             let owner = api.and_then(|api| api.cronjobs.get(&owner_of(&*api.jobs.get(&job.key)?)?));
-            let stuck = owner.as_ref().and_then(|it| it.history.get().stuck(&job.key.name)?.cause.clone());
+            let stuck = owner.as_ref().and_then(|owner| owner.history.get().stuck(&job.key.name)?.cause.clone());
             Holder {
-                cronjob: owner.map(|it| it.key.name.clone()).unwrap_or_default(),
+                cronjob: owner.map(|owner| owner.key.name.clone()).unwrap_or_default(),
                 job: job.key.name,
                 flavor: job.flavor,
                 stuck,
@@ -55,15 +65,15 @@ impl Table {
     }
 }
 
-impl Neighbours for Caches {
-    fn find(&self, flavor: Flavor, key: &ObjectKey) -> Option<Subject> {
+impl Neighbours for CachedNeighbours {
+    fn find(&self, flavor: Flavor, key: &ObjectKey) -> Option<CronJobSnapshot> {
         let api = self.table.api(flavor)?;
         let cronjob = CronJobObject::clone(&*api.cronjobs.get(key)?);
         let is_ours = self.runs_all || cronjob.adoption == Adoption::Marked;
         let (jobs, controller) =
             (api.jobs.children(&cronjob.uid), if is_ours { Controller::Ours } else { Controller::Other });
         let cronjob = Arc::new(CronJobRecord::of(flavor, cronjob, controller));
-        Some(Subject { cronjob, jobs: Some(jobs), calendar: None, leader: None, neighbours: None })
+        Some(CronJobSnapshot { cronjob, jobs: Some(jobs), calendar: None, leader: None, neighbours: None })
     }
 
     fn is_complete(&self) -> bool {
@@ -75,7 +85,7 @@ impl Neighbours for Caches {
     }
 }
 
-impl fmt::Debug for Caches {
+impl fmt::Debug for CachedNeighbours {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the caches of both APIs")
     }

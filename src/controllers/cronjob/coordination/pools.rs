@@ -1,7 +1,8 @@
-//! The slots of all pools, as a state machine without I/O. Each change costs a logarithm of the number of waiters.
+//! The slots of all pools, as a state machine without I/O. A pool limits how many Jobs of its member CronJobs run at
+//! once. Each change takes time logarithmic in the number of waiters.
 //!
-//! A slot is free, granted to a CronJob whose reconcile is on its way, or held by a Job. Nothing here is stored: the
-//! holders follow from the Jobs, and the queue from the run histories.
+//! A slot is free, granted to a CronJob that is about to be reconciled, or held by a Job. Nothing here is persisted:
+//! the holders are rebuilt from the Jobs, and the queue from the run histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,11 +12,11 @@ use tokio::time::Instant;
 
 use super::Id;
 use crate::model::{Flavor, ObjectKey, Uid};
-use crate::plan::{Place, Pool};
-use crate::reconcile::Full;
+use crate::plan::{Pool, QueuePosition};
+use crate::reconcile::PoolFull;
 
-/// Among equal places, the first to arrive goes first.
-type Ticket = (Place, u64);
+/// The sort key of a waiter: its position, and an arrival number that breaks ties.
+type Ticket = (QueuePosition, u64);
 
 #[derive(Default)]
 pub(super) struct Pools {
@@ -24,30 +25,33 @@ pub(super) struct Pools {
     holders: BTreeMap<Id, Holder>,
     /// Whether all holders are known. Until then no slot is granted.
     is_open: bool,
+    /// The counter from which tickets get their arrival number.
     arrivals: u64,
     /// The CronJobs that were granted a slot and have not been enqueued yet.
     pub(super) granted: Vec<Id>,
 }
 
+/// The state of one pool.
 #[derive(Default)]
 struct Slots {
-    /// The first is the one that applies.
+    /// The limit that each member declares. The smallest one applies.
     limits: BTreeSet<(u32, Id)>,
     holders: BTreeSet<Id>,
     granted: BTreeSet<Id>,
     queue: BTreeSet<(Ticket, Id)>,
 }
 
+/// A CronJob that declares a pool.
 struct Member {
     pool: ObjectKey,
     limit: u32,
-    /// Set while it waits or has a grant.
+    /// Set while the CronJob waits for a slot or has been granted one.
     ticket: Option<Ticket>,
 }
 
-/// A Job holds a slot while any of these says that it may have Pods.
+/// The reasons to assume that a Job may have Pods. It holds a slot while any of them applies.
 #[derive(Clone, Default)]
-pub(super) struct Evidence {
+pub(super) struct HolderEvidence {
     pub(super) is_cached: bool,
     pub(super) is_being_created: bool,
     pub(super) unseen: Option<Unseen>,
@@ -56,17 +60,18 @@ pub(super) struct Evidence {
 /// A Job that exists or may exist, and that the cache has not shown.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Unseen {
-    /// Its uid and `resourceVersion`; `None` after a create of unknown result.
+    /// Its uid and `resourceVersion`, or `None` after a create with an unknown result.
     pub(super) identity: Option<(Uid, Box<str>)>,
     /// When to read it from the API server.
     pub(super) check_at: Instant,
-    /// Until then its create can be repeated ahead of the queue. A create that never gets a result must not keep a slot.
+    /// Until this time, the create can be retried in the same slot, ahead of the queue. The limit keeps a create that
+    /// never gets a response from holding the slot forever.
     pub(super) retry_until: Instant,
 }
 
 struct Holder {
     pool: ObjectKey,
-    evidence: Evidence,
+    evidence: HolderEvidence,
 }
 
 impl Slots {
@@ -105,22 +110,25 @@ impl Pools {
         }
     }
 
+    /// Starts granting slots. Call it once all holders are known.
     pub(super) fn open(&mut self) {
         self.is_open = true;
         self.pools.keys().cloned().collect::<Vec<_>>().iter().for_each(|pool| self.change(pool, |_| {}));
     }
 
-    /// Forgets what only the leader knew.
+    /// Stops granting slots, and forgets what only the leader knew: the queues, the grants and the uncached holders.
     pub(super) fn close(&mut self) {
         self.is_open = false;
         self.members.keys().cloned().collect::<Vec<_>>().iter().for_each(|member| self.leave_queue(member));
         self.granted.clear();
         for job in self.holders.keys().cloned().collect::<Vec<_>>() {
-            self.update(&job, None, |it| *it = Evidence { is_cached: it.is_cached, ..Evidence::default() });
+            self.update(&job, None, |evidence| {
+                *evidence = HolderEvidence { is_cached: evidence.is_cached, ..HolderEvidence::default() }
+            });
         }
     }
 
-    /// Returns whether the CronJob has entered or left a pool.
+    /// Records the pool that a CronJob declares. Returns whether it has entered or left a pool.
     pub(super) fn set_member(&mut self, id: &Id, declared: Option<&Pool>) -> bool {
         let new = declared.map(|pool| (id.sibling(&pool.name), pool.limit));
         let old = self.members.get(id).map(|member| (member.pool.clone(), member.limit));
@@ -132,7 +140,7 @@ impl Pools {
             self.leave_queue(id);
         }
         let ticket = self.members.remove(id).and_then(|member| member.ticket);
-        // The new limit comes first, so that no larger one applies in between.
+        // The new limit is added before the old one is removed, so that no larger one applies in between.
         if let Some((pool, limit)) = new {
             self.change(&pool, |slots| _ = slots.limits.insert((limit, id.clone())));
             self.members.insert(id.clone(), Member { pool, limit, ticket });
@@ -147,6 +155,7 @@ impl Pools {
         self.members.get(member).map(|member| &member.pool)
     }
 
+    /// The limit of the pool of `member`, and the name of the CronJob that declares it.
     pub(super) fn strictest(&self, member: &Id) -> Option<(u32, Arc<str>)> {
         let (limit, strictest) = self.pools.get(self.pool_of(member)?)?.limits.first()?;
         Some((*limit, strictest.key.name.clone()))
@@ -156,12 +165,12 @@ impl Pools {
         self.pool_of(member).and_then(|pool| self.pools.get(pool)).is_some_and(|slots| slots.granted.contains(member))
     }
 
-    /// Puts a member into the queue of its pool. It keeps a better place that it has.
-    pub(super) fn join_queue(&mut self, id: &Id, place: Place) {
+    /// Puts a member into the queue of its pool. If it already has an earlier position, it keeps that.
+    pub(super) fn join_queue(&mut self, id: &Id, position: QueuePosition) {
         let Some(member) = self.members.get_mut(id) else { return };
         self.arrivals += 1;
         let old = member.ticket;
-        let ticket = *member.ticket.insert(old.into_iter().fold((place, self.arrivals), Ord::min));
+        let ticket = *member.ticket.insert(old.into_iter().fold((position, self.arrivals), Ord::min));
         let pool = member.pool.clone();
         self.change(&pool, |slots| {
             old.inspect(|old| _ = slots.queue.remove(&(*old, id.clone())));
@@ -173,12 +182,13 @@ impl Pools {
                 slots.queue.insert((ticket, id.clone()));
             }
         });
-        // The caller is its reconcile.
+        // The CronJob's own reconcile is the caller, so a grant need not enqueue it.
         self.granted.pop_if(|granted| granted == id);
     }
 
     pub(super) fn leave_queue(&mut self, id: &Id) {
-        let Some((ticket, pool)) = self.members.get_mut(id).and_then(|it| Some((it.ticket.take()?, it.pool.clone())))
+        let Some((ticket, pool)) =
+            self.members.get_mut(id).and_then(|member| Some((member.ticket.take()?, member.pool.clone())))
         else {
             return;
         };
@@ -188,35 +198,40 @@ impl Pools {
         });
     }
 
-    /// Whether `member` may create `job` in `pool` now. If not, it is in the queue.
-    pub(super) fn ask(
+    /// Whether `member` may create `job` in `pool` now. If the pool is full, the member joins the queue.
+    pub(super) fn request_slot(
         &mut self,
         member: &Id,
         pool: &ObjectKey,
         job: &Id,
-        place: Place,
+        position: QueuePosition,
         now: Instant,
-    ) -> Result<(), Full> {
-        // The reconcile has another version of the CronJob than the watch, whose event enqueues it again.
+    ) -> Result<(), PoolFull> {
+        // If the pools differ, the reconcile has read another version of the CronJob than the watch handler. The
+        // pending watch event will enqueue the CronJob again.
         let Some(slots) = self.pools.get(pool).filter(|_| self.pool_of(member) == Some(pool)) else {
-            return Err(Full { holder: None });
+            return Err(PoolFull { holder: None });
         };
         let own = self.holders.get(job).filter(|holder| holder.pool == *pool);
-        let may_retry = |unseen: &Unseen| now < unseen.retry_until || slots.queue.iter().all(|(_, it)| it == member);
+        let may_retry =
+            |unseen: &Unseen| now < unseen.retry_until || slots.queue.iter().all(|(_, waiter)| waiter == member);
         if own.is_some_and(|holder| holder.evidence.unseen.as_ref().is_none_or(may_retry)) {
             return Ok(());
         }
-        self.join_queue(member, place);
+        self.join_queue(member, position);
         if self.is_granted(member) {
             return Ok(());
         }
-        Err(Full { holder: self.pools.get(pool).and_then(|slots| Some(slots.holders.first()?.key.name.clone())) })
+        Err(PoolFull { holder: self.pools.get(pool).and_then(|slots| Some(slots.holders.first()?.key.name.clone())) })
     }
 
-    /// Changes what is known of a Job. `pool` is needed unless it holds a slot already.
-    pub(super) fn update(&mut self, job: &Id, pool: Option<ObjectKey>, change: impl FnOnce(&mut Evidence)) {
-        let (old, mut evidence) =
-            self.holders.remove(job).map_or((None, Evidence::default()), |it| (Some(it.pool), it.evidence));
+    /// Changes the evidence about a Job, and takes or frees its slot accordingly. `pool` may be `None` if the Job
+    /// already holds a slot.
+    pub(super) fn update(&mut self, job: &Id, pool: Option<ObjectKey>, change: impl FnOnce(&mut HolderEvidence)) {
+        let (old, mut evidence) = self
+            .holders
+            .remove(job)
+            .map_or((None, HolderEvidence::default()), |holder| (Some(holder.pool), holder.evidence));
         change(&mut evidence);
         let holds = evidence.is_cached || evidence.is_being_created || evidence.unseen.is_some();
         let new = pool.or(old.clone()).filter(|_| holds);
@@ -238,10 +253,10 @@ impl Pools {
         holders.filter_map(|(job, holder)| Some((job, holder.evidence.unseen.as_ref()?)))
     }
 
-    /// The limit, the holders and the waiters of each pool.
+    /// For each pool: its limit, the number of holders and the number of waiters.
     pub(super) fn usage(&self) -> impl Iterator<Item = (&ObjectKey, [usize; 3])> {
         let pools = self.pools.iter().filter(|_| self.is_open);
-        pools.map(|(pool, it)| (pool, [it.limit(), it.holders.len(), it.queue.len() + it.granted.len()]))
+        pools.map(|(pool, slots)| (pool, [slots.limit(), slots.holders.len(), slots.queue.len() + slots.granted.len()]))
     }
 }
 

@@ -12,15 +12,16 @@ use crate::controllers::cronjob::shared::Shared;
 use crate::model::{JobObject, ObjectKey, Policy, WallTime};
 use crate::plan::CronJobObject;
 
+/// The shortest interval between two reads for the same Job.
 const READ_AGAIN_AFTER: TimeDelta = TimeDelta::minutes(1);
-/// For one reconcile.
+/// The most Jobs for which one reconcile requests a read.
 const MOST_JOBS: usize = 3;
 /// How long a notification waits for the events.
-const PATIENCE: Duration = Duration::from_secs(3);
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Shared {
-    /// Queues a read only for a queued Job that has become a failure: it exceeds `max-duration`, or a run `is_due` that
-    /// it blocks or that replaces it.
+    /// Queues a read of the PodGroup events for each Job that has waited in its Volcano queue for too long: it exceeds
+    /// `max-duration`, or a run `is_due` that the Job blocks or that replaces it.
     pub(in crate::controllers::cronjob) fn request_admissions(
         &self,
         cronjob: &CronJobObject,
@@ -39,7 +40,7 @@ impl Shared {
             |job: &JobObject| job.creation_time <= expired || cronjob.spec.policy != Policy::Allow && is_due();
         let mut jobs = self.jobs.store.children(&cronjob.uid);
         jobs.retain(|job| is_unread(job) && has_failed(job));
-        // Another controller replaces a Job without notice. Its events outlast it.
+        // Another controller may have replaced a Job before its events were read. They outlast the Job.
         let deleted = self.jobs.deleted_of(&cronjob.uid).into_iter().map(|(job, _)| job);
         jobs.extend(deleted.filter(|job| job.is_queued() && pods.admission_read_at(&job.uid).is_none()));
         jobs.truncate(MOST_JOBS);
@@ -49,25 +50,27 @@ impl Shared {
         for job in &jobs {
             pods.set_admission(&job.uid, now, None);
         }
-        self.monitoring.awaited_admissions.insert(cronjob.key.clone(), self.clock.mono() + PATIENCE);
+        self.monitoring.awaited_admissions.insert(cronjob.key.clone(), self.clock.mono() + READ_TIMEOUT);
         self.monitoring.read(&cronjob.key, Read::Admissions(jobs));
     }
 
+    /// Whether the notifications of `cronjob` are waiting for such a read.
     pub(super) fn awaits_admissions(&self, cronjob: &ObjectKey) -> bool {
         self.monitoring.awaited_admissions.get(cronjob).is_some_and(|until| self.clock.mono() < *until)
     }
 
-    /// Reads the events of `jobs`, unless that was done since the request.
+    /// Reads the PodGroup events of `jobs` and enqueues the CronJob. Does nothing if the request was already served.
     pub(super) async fn read_admissions(&self, cronjob: &ObjectKey, jobs: &[Arc<JobObject>]) {
         let monitoring = &self.monitoring;
         if jobs.is_empty() || !monitoring.awaited_admissions.contains_key(cronjob) {
             return;
         }
         let read = async |job: &Arc<JobObject>| {
-            let listed = timeout(PATIENCE, monitoring.permits.during(self.calls.list_pod_group_events(job))).await;
+            let listed = timeout(READ_TIMEOUT, monitoring.permits.during(self.calls.list_pod_group_events(job))).await;
             let Ok(Ok(events)) = listed else { return };
-            let refusal = events.into_iter().filter(|event| event.refusal().is_some()).max_by_key(|event| event.last);
-            monitoring.pods.set_admission(&job.uid, self.clock.wall(), refusal);
+            let rejection =
+                events.into_iter().filter(|event| event.admission_failure().is_some()).max_by_key(|event| event.last);
+            monitoring.pods.set_admission(&job.uid, self.clock.wall(), rejection);
         };
         join_all(jobs.iter().map(read).collect::<Vec<_>>()).await;
         monitoring.awaited_admissions.remove(cronjob);

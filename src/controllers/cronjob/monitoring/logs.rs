@@ -9,7 +9,6 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use tokio::time::{sleep, timeout};
 
-use crate::bucket::Bucket;
 use crate::clock::Clock;
 use crate::controllers::cronjob::shared::Shared;
 use crate::diagnosis::FailedContainer;
@@ -17,9 +16,11 @@ use crate::model::{History, JobObject, KeepOutput, ObjectKey, Role, UnreadLog, W
 use crate::monitor::{LogRead, Sources};
 use crate::plan::CronJobObject;
 use crate::query::read_log_end;
+use crate::util::bucket::Bucket;
 
-/// Half of the time that a read is awaited, so that another namespace gets its turn behind reads that hang.
+/// Half of the time that a notification waits for a log, so that a read queued behind hanging ones can still finish.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// The token bucket allows this many reads at once, and then one for each [`PERIOD`].
 const BURST: u32 = 50;
 const PERIOD: Duration = Duration::from_millis(50);
 /// An older failure of a finished Job matters only if that Job is the newest.
@@ -71,7 +72,8 @@ impl Shared {
         containers
     }
 
-    /// Does the `reads` that are still awaited, one at a time.
+    /// Performs those of `reads` that the monitor still waits for, newest first and one at a time. Then enqueues the
+    /// CronJob.
     pub(super) async fn read_logs(&self, cronjob: &ObjectKey, reads: &[Weak<LogRead>]) {
         for read in reads.iter().rev().filter_map(Weak::upgrade) {
             if let Some(left) = read.time_left(self.clock.wall()) {
@@ -87,8 +89,8 @@ impl Shared {
     async fn read_log(&self, container: &FailedContainer) -> Result<Box<str>, UnreadLog> {
         self.monitoring.log_rate.wait().await;
         let output = read_log_end(self.calls.unqueued(), container, READ_TIMEOUT).await;
-        if let Err(why) = &output {
-            tracing::debug!(pod = %container.pod, container = &*container.name, "no log: {}", why.why());
+        if let Err(unread) = &output {
+            tracing::debug!(pod = %container.pod, container = &*container.name, "no log: {}", unread.why());
         }
         output
     }

@@ -1,4 +1,8 @@
-//! Connects the [`Monitor`] of each CronJob to the caches, the notifier, the log and the metrics.
+//! Connects the [`Monitor`] of each CronJob, which does no I/O, to the caches, the notifier, the log and the metrics.
+//!
+//! [`Monitoring`] holds the shared state. `sources` supplies the monitor's inputs, [`Shared::apply`] carries out its
+//! effects, and `notifications` passes its results to the notifier. API requests that only reports need run on the
+//! separate queue in `reads`.
 
 mod admission;
 mod logs;
@@ -9,7 +13,7 @@ mod reads;
 mod sources;
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use dashmap::DashMap;
 use tokio::time::Instant;
@@ -21,28 +25,29 @@ pub(in crate::controllers) use self::reads::ReadPermits;
 pub(super) use self::reads::Reads;
 use super::shared::Shared;
 use crate::controllers::Deps;
-use crate::controllers::term::WeakTerm;
+use crate::controllers::term::WeakTermQueue;
 use crate::model::{CronJob, Flavor, ObjectKey};
-use crate::monitor::{Effect, Monitor, MonitorState, Summary};
+use crate::monitor::{Effect, Monitor, MonitorState, MonitorSummary};
 use crate::plan::{CronJobObject, PREFIX};
 use crate::reconcile::HistoryHandle;
+use crate::util::lock::Mutex;
 
-/// What only reports need. No decision reads it.
+/// The state that only reporting needs. No scheduling decision reads it.
 pub(super) struct Monitoring {
     pub(super) pods: Pods,
     permits: ReadPermits,
     log_rate: LogRate,
     /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
     awaited_admissions: DashMap<ObjectKey, Instant>,
-    /// When this replica last became the leader after a long time without one.
+    /// When this replica last became the leader after a long time in which there was no leader.
     slow_failover: Mutex<Option<Instant>>,
     queues: OnceLock<Queues>,
 }
 
-/// Those of the current term.
+/// Handles to the CronJob queue and the read queue. They are set after construction, because the queues own this state.
 struct Queues {
     enqueue_cronjob: Box<dyn Fn(&ObjectKey) + Send + Sync>,
-    reads: WeakTerm<Reads>,
+    reads: WeakTermQueue<Reads>,
 }
 
 impl Monitoring {
@@ -57,11 +62,15 @@ impl Monitoring {
         }
     }
 
-    pub(super) fn connect(&self, enqueue_cronjob: impl Fn(&ObjectKey) + Send + Sync + 'static, reads: WeakTerm<Reads>) {
+    pub(super) fn connect(
+        &self,
+        enqueue_cronjob: impl Fn(&ObjectKey) + Send + Sync + 'static,
+        reads: WeakTermQueue<Reads>,
+    ) {
         self.queues.get_or_init(|| Queues { enqueue_cronjob: Box::new(enqueue_cronjob), reads });
     }
 
-    /// The queued reads go with the term.
+    /// The queued reads are dropped with the term, so nothing may wait for them any longer.
     pub(super) fn end_term(&self) {
         self.awaited_admissions.clear();
     }
@@ -79,21 +88,22 @@ impl Monitoring {
     }
 }
 
-/// What an actor keeps for its reports.
+/// The reporting state that the actor of a CronJob keeps between reconciles.
 #[derive(Default)]
 pub(super) struct Reported {
     pub(super) monitor: MonitorState,
-    /// Identifies what the notifier was last told.
+    /// A digest of what was last passed to the notifier, or `None` if there was nothing to pass.
     pub(super) notified: Option<NonZeroU32>,
 }
 
 impl Shared {
-    /// What is wrong with the receivers that `cronjob` names.
+    /// An error message for each receiver that `cronjob` names but that is unknown in its namespace.
     pub(super) fn unknown_receivers(&self, cronjob: &CronJobObject) -> Box<[String]> {
         let unknown = self.options.notifier.directory().unknown(&cronjob.key.namespace, cronjob.subscription());
         unknown.iter().map(|error| format!("{PREFIX}notify: {error}; the default receivers stand in for it")).collect()
     }
 
+    /// Carries out the effects that the monitor has returned: it emits events, logs outcomes and queues reads.
     pub(super) fn apply(&self, cronjob: &CronJob, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
@@ -109,8 +119,8 @@ impl Shared {
         }
     }
 
-    /// Exports the gauges of a finished reconcile. Those of the last one stay while the health is unknown.
-    pub(super) fn export(&self, monitor: &Monitor<'_>, handle: &mut HistoryHandle<'_, '_>) -> Summary {
+    /// Exports the CronJob's gauges after a reconcile. If its health is unknown, the previous values stay.
+    pub(super) fn export(&self, monitor: &Monitor<'_>, handle: &mut HistoryHandle<'_, '_>) -> MonitorSummary {
         let mut summary = monitor.summary(handle);
         let cronjob = handle.stored();
         if !handle.is_followed() || !self.options.metrics.selects(cronjob.metrics) {

@@ -1,4 +1,4 @@
-//! Hands the unsent notifications and the alerts of a CronJob to the notifier.
+//! Passes the unsent notifications and the firing alerts of a CronJob to the notifier.
 
 use std::hash::BuildHasher;
 use std::num::NonZeroU32;
@@ -9,14 +9,15 @@ use rustc_hash::FxBuildHasher;
 use crate::controllers::cronjob::shared::Shared;
 use crate::health::Assessment;
 use crate::model::{
-    Announcement, Condition, Health, Notification, NotificationKind, ObjectKey, Route, RunKey, WallTime,
+    Announcement, Health, IncidentCondition, Notification, NotificationKind, NotificationRoute, ObjectKey, RunKey,
+    WallTime,
 };
 use crate::monitor::{Monitor, Sources, announcements};
 use crate::notify::Alert;
 use crate::plan::CronJobObject;
 use crate::reconcile::HistoryHandle;
 
-/// Changes when the notifier has to be told something new.
+/// A hash of everything that is passed to the notifier, so that an unchanged state is not passed again.
 fn digest(
     cronjob: &CronJobObject,
     handle: &HistoryHandle<'_, '_>,
@@ -24,41 +25,43 @@ fn digest(
     now: WallTime,
 ) -> Option<NonZeroU32> {
     let history = handle.history();
-    let alerts =
-        assessment.alerts(history, now).map(|(it, concern)| (it.kinds, concern.health, &concern.run, &concern.cause));
+    let alerts = assessment
+        .alerts(history, now)
+        .map(|(condition, reason)| (condition.kinds, reason.health, &reason.run, &reason.cause));
     let state = (Vec::from_iter(alerts), announcements(handle), assessment.suspended_run, history.consecutive_failures);
     let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
 }
 
 impl Shared {
-    /// Once a receiver is done with a notification, the CronJob is reconciled to store that. `handed` is the digest of the last call
-    /// that had anything to hand over.
+    /// Passes the CronJob's notifications and alerts to the notifier if they have changed. `last_digest` identifies
+    /// what was passed before, and is updated. Once a receiver is done with a notification, the CronJob is enqueued to
+    /// store that in its history.
     pub(in crate::controllers::cronjob) fn notify(
         self: &Arc<Self>,
         monitor: &Monitor<'_>,
         handle: &HistoryHandle<'_, '_>,
-        handed: &mut Option<NonZeroU32>,
+        last_digest: &mut Option<NonZeroU32>,
     ) {
         let now = handle.now();
         let (base, history, notifier) = (handle.stored(), handle.history(), &self.options.notifier);
-        if !handle.is_followed() && handed.take().is_some() {
+        if !handle.is_followed() && last_digest.take().is_some() {
             return self.resolve(&base.key);
         }
         let Some(assessment) = monitor.announceable() else { return };
         let stored = base.history.get().incident();
         let is_quiet = history.unsent.is_empty()
             && assessment.suspended_run.is_none()
-            && history.incident().conditions().chain(stored.conditions()).all(|it| it.ended.is_some());
-        let route = if is_quiet && handed.is_none() { return } else { self.route(base) };
+            && history.incident().conditions().chain(stored.conditions()).all(|condition| condition.ended.is_some());
+        let route = if is_quiet && last_digest.is_none() { return } else { self.route(base) };
         let cronjob = handle.current();
         let digest = digest(&cronjob, handle, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
-        let previous = std::mem::replace(handed, digest);
+        let previous = std::mem::replace(last_digest, digest);
         if previous == digest {
             return;
         }
-        let (subject, evidence) = monitor.subject(handle);
-        let content = subject.notifications(self.as_of(now), &evidence, assessment);
+        let (snapshot, evidence) = monitor.snapshot(handle);
+        let content = snapshot.notifications(self.as_of(now), &evidence, assessment);
         let content = |announcement: &Announcement| Notification {
             shares_output: self.options.read_logs,
             ..content(announcement)
@@ -69,12 +72,14 @@ impl Shared {
                 shared.monitoring.enqueue(&key);
             }
         });
-        let unsettled = announcements(handle).iter().filter(|it| !notifier.is_settled(&it.key(&base.uid)));
+        let unsettled =
+            announcements(handle).iter().filter(|announcement| !notifier.is_settled(&announcement.key(&base.uid)));
         let notifications: Vec<_> = unsettled.map(|announcement| Arc::new(content(announcement))).collect();
         if notifier.submit(&route, &notifications, enqueue.clone()) {
             enqueue();
         }
-        // These are not stored, and the notifier chooses their receivers.
+        // Alerts and check-ins describe the current state. They are not stored, and the notifier chooses their
+        // receivers.
         let state = |kind, run, time| {
             let event = Announcement::new(kind, run, history.consecutive_failures, time);
             Arc::new(content(&Announcement { to: Some(Vec::new()), ..event }))
@@ -82,15 +87,17 @@ impl Shared {
         if let Some((at, start)) = assessment.suspended_run {
             notifier.keep_up(&route, &state(NotificationKind::Skipped, RunKey::scheduled(at), start));
         }
-        let alert = |condition: &Condition, health: Health, run| Alert {
+        let alert = |condition: &IncidentCondition, health: Health, run| Alert {
             notification: state(health.kind(), run, condition.since),
             kinds: condition.kinds,
             since: condition.since,
         };
-        let firing = assessment.alerts(history, now).map(|(it, why)| alert(it, why.health, why.subject()));
-        // The previous leader may have fired these.
-        let inherited = stored.conditions().filter(|it| previous.is_none() && it.is_open(now));
-        let inherited = inherited.map(|it| alert(it, it.health, it.run.clone()));
+        let firing = assessment
+            .alerts(history, now)
+            .map(|(condition, reason)| alert(condition, reason.health, reason.notified_run()));
+        // The previous leader may have fired the alerts of the stored incident.
+        let inherited = stored.conditions().filter(|condition| previous.is_none() && condition.is_open(now));
+        let inherited = inherited.map(|condition| alert(condition, condition.health, condition.run.clone()));
         notifier.set_alerts(
             &route,
             (self.settings.flavor, &base.key),
@@ -106,6 +113,6 @@ impl Shared {
         if !self.cronjobs.has_synced() {
             return notifier.forget_alerts(key);
         }
-        notifier.set_alerts(&Route::default(), key, &[], &[]);
+        notifier.set_alerts(&NotificationRoute::default(), key, &[], &[]);
     }
 }

@@ -1,7 +1,7 @@
-//! When the API server, or the whole control plane, was last down.
+//! Tracks when the API server, or the whole control plane, was last down, so that the monitor can take outages into
+//! account.
 
 use std::ops::RangeInclusive;
-use std::sync::PoisonError;
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -26,22 +26,23 @@ impl Shared {
         Some(self.wall_time(since)?..=self.wall_time(until)?)
     }
 
-    /// Call it when this replica becomes the leader.
+    /// Records a failover that followed a long time without a leader. Call it when this replica becomes the leader.
     pub(in crate::controllers::cronjob) fn note_failover(&self) {
         let previous_renewal = self.leadership.as_ref().and_then(Leadership::previous_renewal);
         if previous_renewal.is_some_and(|renewal| self.clock.wall() - renewal > ROUTINE_FAILOVER) {
-            *self.monitoring.slow_failover.lock().unwrap_or_else(PoisonError::into_inner) = Some(self.clock.mono());
+            *self.monitoring.slow_failover.lock() = Some(self.clock.mono());
         }
     }
 
-    /// When the last outage of either kind ended.
+    /// When the last outage ended: either one of the API server, or a long time without a leader.
     pub(super) fn outage_end(&self) -> Option<WallTime> {
-        let failover = *self.monitoring.slow_failover.lock().unwrap_or_else(PoisonError::into_inner);
+        let failover = *self.monitoring.slow_failover.lock();
         let api_restored = self.last_api_outage().map(|outage| *outage.end());
         failover.and_then(|at| self.wall_time(at)).max(api_restored)
     }
 
-    /// The times are kept on the monotonic clock, because the wall clock may be set in between.
+    /// Converts a monotonic time to wall time. Outages are kept on the monotonic clock, because the wall clock may jump
+    /// in between.
     fn wall_time(&self, at: Instant) -> Option<WallTime> {
         let elapsed = TimeDelta::from_std(self.clock.mono().saturating_duration_since(at)).ok()?;
         self.clock.wall().checked_sub_signed(elapsed)

@@ -1,43 +1,46 @@
-//! The Pods and Warning events from which causes are found. Both permissions are optional, and no run waits for these
-//! caches.
+//! The Pods and Warning events from which the cause of a failed or stuck Job is diagnosed. The RBAC permissions for
+//! both are optional, and no run waits for these caches.
 //!
-//! A Job can have thousands of Pods, so the handler of a watch event never looks at the siblings of its Pod.
+//! A Job can have thousands of Pods, so the handler of a watch event never iterates over the other Pods of the Job.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use chrono::TimeDelta;
 
-use crate::api::Resource;
-use crate::cache::{Cache, CachedPod, Caches, View};
+use crate::api::ResourceKind;
+use crate::cache::{Cache, CacheView, CachedPod, Caches};
 use crate::clock::Clock;
 use crate::cluster::Change;
-use crate::diagnosis::{Attempt, Event, FormerPods, PodStage};
-use crate::lru::Lru;
+use crate::diagnosis::{FormerPods, PodAttempt, PodStage, StoredEvent};
 use crate::model::{Flavor, JobObject, ObjectKey, Uid, WallTime};
 use crate::query::Evidence;
+use crate::util::lock::Mutex;
+use crate::util::lru::Lru;
 
 const REMEMBERED_JOBS: usize = 8192;
-/// How long announcements wait for the first lists.
+/// How long notifications wait for the first lists of Pods and events.
 const FIRST_LISTS: Duration = Duration::from_secs(15);
+/// A Pod that takes longer than this from its creation to its start counts as late.
 const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 
+/// The caches of Pods and events, and what is remembered about each Job after its Pods have left the cache.
 #[derive(Clone)]
 pub(in crate::controllers::cronjob) struct Pods {
-    current: View<CachedPod, Attempt>,
+    current: CacheView<CachedPod, PodAttempt>,
     remembered: Arc<Mutex<Lru<Uid, Remembered>>>,
-    events: Cache<Event>,
+    events: Cache<StoredEvent>,
 }
 
-/// What the caches lack about a Job.
+/// What the caches no longer show about a Job.
 #[derive(Clone, Default)]
 struct Remembered {
     /// The last state of Pods that have succeeded, or are being deleted, or are gone.
     pods: FormerPods,
-    /// One of its Pods has had a problem or a Warning.
-    had_trouble: bool,
+    /// Whether one of its Pods has had a problem or a Warning event.
+    had_problem: bool,
     /// When the events of its PodGroup were read, and the one that says why it is not admitted.
-    admission: Option<Box<(WallTime, Option<Arc<Event>>)>>,
+    admission: Option<Box<(WallTime, Option<Arc<StoredEvent>>)>>,
 }
 
 impl Pods {
@@ -52,16 +55,17 @@ impl Pods {
         self.events.demand();
     }
 
-    /// Whether the watches have just started, and may soon show a cause.
+    /// Whether a first list is still in progress, and may soon reveal a cause.
     pub(super) fn are_expected(&self) -> bool {
         self.current.cache.expected_until(FIRST_LISTS).or(self.events.expected_until(FIRST_LISTS)).is_some()
     }
 
+    /// Whether the controller has, or may turn out to have, the permission to list events.
     pub(super) fn may_list_events(&self) -> bool {
         self.events.has_synced() || self.events.expected_until(FIRST_LISTS).is_some()
     }
 
-    /// What is known about `jobs` and about their `cronjob`.
+    /// Collects the Pods and events of `jobs`, and the events of their `cronjob`.
     pub(super) fn evidence<'a>(
         &self,
         cronjob: Option<&Uid>,
@@ -70,7 +74,7 @@ impl Pods {
         let mut evidence = Evidence::default();
         let mut events = cronjob.map(|uid| self.events.children(uid)).unwrap_or_default();
         for job in jobs {
-            // In this order, because a Pod moves from the cache to the memory.
+            // The cache is read first, because a Pod moves from there to `remembered`, and must not be missed.
             let current = self.current.children(&job.uid);
             let remembered = self.remembered().get(&job.uid).cloned().unwrap_or_default();
             let pods = remembered.pods.with(current);
@@ -84,35 +88,36 @@ impl Pods {
         evidence
     }
 
-    /// Whether something may hold up `job`. It is much cheaper than a diagnosis.
+    /// Whether `job` has a Warning event or has had a Pod with a problem. This is much cheaper than a diagnosis.
     pub(super) fn may_hold_up(&self, job: &Uid) -> bool {
-        self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_trouble)
+        self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_problem)
     }
 
     fn has_events(&self, object: &Uid) -> bool {
         !self.events.children(object).is_empty()
     }
 
-    /// Keeps what the handlers have to know of `pod` when they see one of its siblings.
-    fn follow(&self, pod: &Arc<Attempt>, is_gone: bool) {
-        let has_trouble = !is_gone && (pod.is_troubled() || self.has_events(&pod.uid));
+    /// Records the problems of `pod` under its Job, so that the handlers of the Job's other Pods need not look for
+    /// them.
+    fn note_problems(&self, pod: &Arc<PodAttempt>, is_gone: bool) {
+        let has_problem = !is_gone && (pod.has_problem() || self.has_events(&pod.uid));
         let mut jobs = self.remembered();
-        if has_trouble || jobs.get(&pod.job).is_some_and(|remembered| remembered.had_trouble) {
+        if has_problem || jobs.get(&pod.job).is_some_and(|remembered| remembered.had_problem) {
             let remembered = jobs.get_or_put(pod.job.clone(), Remembered::default);
-            remembered.had_trouble = true;
+            remembered.had_problem = true;
             remembered.pods.follow_failures(pod);
         }
     }
 
     fn remembered(&self) -> MutexGuard<'_, Lru<Uid, Remembered>> {
-        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
+        self.remembered.lock()
     }
 
     pub(in crate::controllers::cronjob) fn forget(&self, job: &Uid) {
         self.remembered().remove(job);
     }
 
-    fn remember(&self, pod: Arc<Attempt>) {
+    fn remember(&self, pod: Arc<PodAttempt>) {
         self.remembered().get_or_put(pod.job.clone(), Remembered::default).pods.remember(pod);
     }
 
@@ -120,27 +125,27 @@ impl Pods {
         Some(self.remembered().get(job)?.admission.as_ref()?.0)
     }
 
-    /// Without a new `refusal`, the known one stays.
-    pub(super) fn set_admission(&self, job: &Uid, now: WallTime, refusal: Option<Event>) {
+    /// Records that the PodGroup events of `job` were read at `now`. Without a new `rejection`, the known one stays.
+    pub(super) fn set_admission(&self, job: &Uid, now: WallTime, rejection: Option<StoredEvent>) {
         let mut remembered = self.remembered();
         let admission = &mut remembered.get_or_put(job.clone(), Remembered::default).admission;
-        let refusal = refusal.map(Arc::new).or(admission.take().and_then(|read| read.1));
-        *admission = Some(Box::new((now, refusal)));
+        let rejection = rejection.map(Arc::new).or(admission.take().and_then(|read| read.1));
+        *admission = Some(Box::new((now, rejection)));
     }
 
-    /// Returns the Pod if its diagnosis has changed.
-    fn on_pod(&self, change: Change<Attempt>, clock: &Clock) -> Option<Arc<Attempt>> {
+    /// Handles a watch event of a Pod. Returns the Pod if the diagnosis of its Job may have changed.
+    fn on_pod(&self, change: Change<PodAttempt>, clock: &Clock) -> Option<Arc<PodAttempt>> {
         let (old, new) = match change {
             Change::Applied { old, new, .. } => (old, new),
             Change::Deleted { last } => (Some(last.clone()), last),
             _ => return None,
         };
         let is_gone = old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &new));
-        self.follow(&new, is_gone);
+        self.note_problems(&new, is_gone);
         if new.has_succeeded() {
-            // The deletion of a Pod that succeeded earlier is no news, and its Job may be forgotten by now.
-            let is_news = old.is_some() || !new.is_deleting();
-            if is_news && new.is_recent(clock.wall()) {
+            // Ignore the deletion of a Pod that succeeded earlier. Its Job may already be forgotten.
+            let is_new = old.is_some() || !new.is_deleting();
+            if is_new && new.is_recent(clock.wall()) {
                 self.remember(new.clone());
             }
         } else if is_gone {
@@ -149,7 +154,7 @@ impl Pods {
             self.remember(new.clone());
         }
         let kind =
-            |pod: &Attempt| Some((pod.kind(), pod.failed_at(), pod.is_lingering())).filter(|_| pod.is_troubled());
+            |pod: &PodAttempt| Some((pod.kind(), pod.failed_at(), pod.is_lingering())).filter(|_| pod.has_problem());
         // A Pod that starts late may end an incident.
         let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
         let is_ungated = old.as_ref().is_some_and(|old| old.stage == PodStage::Queued && new.stage != old.stage);
@@ -168,13 +173,13 @@ impl Pods {
     }
 
     /// Returns the Job that `event` is about, directly or through its Pod.
-    fn on_event(&self, event: &Event) -> Option<ObjectKey> {
+    fn on_event(&self, event: &StoredEvent) -> Option<ObjectKey> {
         let object = ObjectKey::new(event.key.namespace.clone(), &*event.object_name);
         match &*event.object_kind {
             "Job" => Some(object),
             "Pod" => {
                 let pod = self.current.get(&object)?;
-                self.follow(&pod, false);
+                self.note_problems(&pod, false);
                 Some(pod.job_key())
             }
             _ => None,
@@ -188,11 +193,11 @@ impl Pods {
         clock: Clock,
         enqueue: impl Fn(&ObjectKey) + Clone + Send + Sync + 'static,
     ) {
-        let (this, on_job, jobs) = (self.clone(), enqueue.clone(), Resource::Jobs(flavor));
+        let (this, on_job, jobs) = (self.clone(), enqueue.clone(), ResourceKind::Jobs(flavor));
         self.current.subscribe(format!("pods of {jobs}"), move |change| {
             let jobs = match change {
                 Change::Synced => {
-                    let matters = |pod: &Arc<Attempt>| pod.stage <= PodStage::Started || this.may_hold_up(&pod.job);
+                    let matters = |pod: &Arc<PodAttempt>| pod.stage <= PodStage::Started || this.may_hold_up(&pod.job);
                     this.current.list().into_iter().filter(matters).collect()
                 }
                 change => Vec::from_iter(this.on_pod(change, &clock).filter(|_| this.current.cache.has_synced())),

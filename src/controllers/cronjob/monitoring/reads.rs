@@ -1,5 +1,5 @@
-//! The queue of the reads that only reports need. It stores what it has read and enqueues the CronJob, so no reconcile
-//! waits for a response.
+//! A separate work queue for the API reads that only reporting needs. A worker stores the responses and enqueues the
+//! CronJob again, so no reconcile waits for them.
 
 use std::sync::{Arc, Weak};
 
@@ -7,12 +7,13 @@ use futures::future::join3;
 use tokio::sync::Semaphore;
 
 use crate::controllers::cronjob::shared::Shared;
-use crate::controllers::term::Renewable;
+use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{JobObject, ObjectKey, WallTime};
-use crate::monitor::{Confirmation, LogRead, Reading};
+use crate::monitor::{Confirmation, LiveObjects, LogRead};
 
-/// Of the whole process. Reads that hang must leave the client's request slots to the runs, even at its lowest limit.
+/// The limit for the whole process. It is low, so that hanging reads leave request slots for the runs even when the
+/// client's concurrency is at its minimum.
 const MOST_IN_FLIGHT: usize = 4;
 
 /// Limits the reads of all controllers and namespaces together.
@@ -32,6 +33,7 @@ impl ReadPermits {
     }
 }
 
+/// The reconciler of the read queue, which is keyed by CronJob.
 pub(in crate::controllers::cronjob) struct Reads(pub(in crate::controllers::cronjob) Arc<Shared>);
 
 impl Reads {
@@ -39,17 +41,20 @@ impl Reads {
     pub(in crate::controllers::cronjob) const CONCURRENCY: usize = MOST_IN_FLIGHT;
 }
 
+/// A request for a read.
 pub(in crate::controllers::cronjob) enum Read {
-    /// It is dropped once the monitor no longer needs it.
+    /// The CronJob and some of its Jobs, to confirm the caches. The reference is weak, so that the read is skipped once
+    /// the monitor no longer needs it.
     Confirmation(Weak<Confirmation>),
     /// The events that say why these Volcano Jobs are not admitted.
     Admissions(Vec<Arc<JobObject>>),
+    /// The log of a failed container.
     Log(Weak<LogRead>),
 }
 
-/// The reads for one CronJob: the latest of each kind, and every log.
+/// The requested reads for one CronJob: the latest confirmation, the latest admissions, and every log.
 #[derive(Clone, Default)]
-pub(in crate::controllers::cronjob) struct Wanted {
+pub(in crate::controllers::cronjob) struct RequestedReads {
     confirmation: Weak<Confirmation>,
     admissions: Vec<Arc<JobObject>>,
     logs: Vec<Weak<LogRead>>,
@@ -60,21 +65,22 @@ impl Reads {
         let Shared { calls, monitoring, .. } = &*self.0;
         let Some(confirmation) = confirmation.upgrade().filter(|confirmation| !confirmation.is_read()) else { return };
         let cronjob = monitoring.permits.during(calls.read_cronjob(key)).await;
-        let mut reading = Reading { version: cronjob.map(|live| live.resource_version.clone()), jobs: Vec::new() };
-        if reading.version.is_ok() {
+        let mut live_objects =
+            LiveObjects { version: cronjob.map(|live| live.resource_version.clone()), jobs: Vec::new() };
+        if live_objects.version.is_ok() {
             for key in &confirmation.jobs {
                 let job = monitoring.permits.during(calls.read_job(key)).await;
-                reading.jobs.push(job.map(|live| live.job));
+                live_objects.jobs.push(job.map(|live| live.job));
             }
         }
-        confirmation.store(reading);
+        confirmation.store(live_objects);
         monitoring.enqueue(key);
     }
 }
 
-/// A standby replica reconciles nothing, so it queues nothing.
-impl Renewable for Reads {
-    fn renewed(&self) -> Self {
+/// There is nothing to refill: a standby replica reconciles no CronJob, so it queues no reads.
+impl TermReconciler for Reads {
+    fn for_next_term(&self) -> Self {
         Self(self.0.clone())
     }
 }
@@ -82,39 +88,39 @@ impl Renewable for Reads {
 impl Reconciler for Reads {
     type Key = ObjectKey;
     type Message = Read;
-    type Mailbox = Wanted;
-    type Mail = Wanted;
+    type Mailbox = RequestedReads;
+    type Mail = RequestedReads;
     type State = ();
 
     fn tenant(key: &ObjectKey) -> u64 {
         stable_hash(&*key.namespace)
     }
 
-    fn fold(&self, _key: &ObjectKey, wanted: &mut Wanted, read: Read, _now: WallTime) -> Wake {
+    fn fold(&self, _key: &ObjectKey, requested: &mut RequestedReads, read: Read, _now: WallTime) -> Wake {
         match read {
-            Read::Confirmation(confirmation) => wanted.confirmation = confirmation,
-            Read::Admissions(jobs) => wanted.admissions = jobs,
+            Read::Confirmation(confirmation) => requested.confirmation = confirmation,
+            Read::Admissions(jobs) => requested.admissions = jobs,
             Read::Log(read) => {
-                wanted.logs.retain(|read| read.strong_count() > 0);
-                wanted.logs.push(read);
+                requested.logs.retain(|read| read.strong_count() > 0);
+                requested.logs.push(read);
             }
         }
         Wake::Now
     }
 
-    fn collect(&self, _key: &ObjectKey, wanted: &Wanted) -> Wanted {
-        wanted.clone()
+    fn collect(&self, _key: &ObjectKey, requested: &RequestedReads) -> RequestedReads {
+        requested.clone()
     }
 
-    fn due(&self, _key: &ObjectKey, _wanted: &Wanted, _now: WallTime) -> Option<WallTime> {
+    fn due(&self, _key: &ObjectKey, _requested: &RequestedReads, _now: WallTime) -> Option<WallTime> {
         None
     }
 
     fn new_state(&self, _key: &ObjectKey) {}
 
-    async fn step(&self, key: &ObjectKey, _state: &mut (), wanted: Wanted, _step: &StepContext) -> Next {
-        let admissions = self.0.read_admissions(key, &wanted.admissions);
-        join3(admissions, self.confirm(key, &wanted.confirmation), self.0.read_logs(key, &wanted.logs)).await;
+    async fn step(&self, key: &ObjectKey, _state: &mut (), requested: RequestedReads, _context: &StepContext) -> Next {
+        let admissions = self.0.read_admissions(key, &requested.admissions);
+        join3(admissions, self.confirm(key, &requested.confirmation), self.0.read_logs(key, &requested.logs)).await;
         Next::gone()
     }
 }

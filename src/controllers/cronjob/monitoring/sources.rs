@@ -1,14 +1,14 @@
-//! The caches and settings of a running controller, as the monitor reads them.
+//! Implements the monitor's [`Sources`] on the caches and settings of a running CronJob controller.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::controllers::cronjob::shared::Shared;
-use crate::diagnosis::{FailedContainer, Findings};
-use crate::model::{Job, JobObject, ObjectKey, OutputLimits, Route, Uid, WallTime};
+use crate::diagnosis::{FailedContainer, JobFindings};
+use crate::model::{Job, JobObject, NotificationRoute, ObjectKey, OutputLimits, Uid, WallTime};
 use crate::monitor::Sources;
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, CronJobRecord, Evidence, Subject, Watch};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, Watch};
 
 impl Shared {
     /// The Jobs of `cronjob`, and the recently deleted ones that had finished.
@@ -25,13 +25,13 @@ impl Sources for Shared {
         AsOf { now, local: self.settings.local_zone }
     }
 
-    fn subject(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (Subject, Evidence) {
+    fn snapshot(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (CronJobSnapshot, Evidence) {
         let jobs = self.jobs_of(&cronjob);
         let unsuccessful = jobs.iter().filter(|job| !job.succeeded).map(|job| &**job);
         let evidence = self.monitoring.pods.evidence(Some(&cronjob.uid), unsuccessful);
         let (controller, neighbours) = (self.role(&cronjob).into(), self.neighbours(&cronjob));
         let cronjob = Arc::new(CronJobRecord::of(self.settings.flavor, cronjob, controller));
-        (Subject { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)
+        (CronJobSnapshot { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)
     }
 
     fn watch(&self, cronjob: &Uid) -> Option<Watch> {
@@ -53,7 +53,7 @@ impl Sources for Shared {
         self.jobs.find(job)
     }
 
-    fn findings(&self, job: &JobObject) -> Findings {
+    fn findings(&self, job: &JobObject) -> JobFindings {
         self.monitoring.pods.evidence(None, [job]).findings(job, self.clock.wall())
     }
 
@@ -70,7 +70,7 @@ impl Sources for Shared {
         OutputLimits::new(cronjob.policy().keep_output, self.options.termination_messages)
     }
 
-    fn route(&self, cronjob: &CronJobObject) -> Route {
+    fn route(&self, cronjob: &CronJobObject) -> NotificationRoute {
         self.options.notifier.route(&cronjob.key.namespace, cronjob.subscription())
     }
 

@@ -1,4 +1,5 @@
-//! All-day rules, compared with what `rrule` makes of the same rule in the event's time zone.
+//! A property test: the days that a recurring all-day event excludes must be those that the `rrule` crate lists when it
+//! is given the same rule directly, in the event's time zone.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,7 @@ use super::{calendar, file};
 use crate::schedule::Zone;
 
 const YEARS: i64 = 6;
-/// None of them changes its clocks at midnight.
+/// None of these zones changes its clocks at midnight.
 const ZONES: [Tz; 9] = [
     Tz::UTC,
     Tz::Europe__Berlin,
@@ -39,6 +40,7 @@ const RULES: [&str; 13] = [
     "DAILY;BYDAY=MO,FR",
 ];
 
+/// How `DTSTART` is written: as a date, as a date in a file with `X-WR-TIMEZONE`, or as a midnight with a `TZID`.
 #[derive(Clone, Copy, Debug)]
 enum Start {
     Date,
@@ -46,11 +48,12 @@ enum Start {
     Zoned,
 }
 
+/// How the rule ends.
 #[derive(Clone, Copy, Debug)]
 enum End {
     Never,
     Count(usize),
-    /// Relative to the occurrence with this index: days, and seconds from the local midnight.
+    /// `UNTIL`, as the index of an occurrence, the days after it, and the seconds from that local midnight.
     Until(usize, i64, i64),
 }
 
@@ -58,6 +61,7 @@ fn midnight(day: NaiveDate, zone: Tz) -> DateTime<Tz> {
     day.and_time(NaiveTime::MIN).and_local_timezone(zone).unwrap()
 }
 
+/// The days of the occurrences that `rrule` lists for the first [`YEARS`] years.
 fn expansion(rule: &str, start: DateTime<Tz>) -> Vec<NaiveDate> {
     let set = rule.parse::<RRule<Unvalidated>>().unwrap().build(start).unwrap();
     set.into_iter().take_while(|at| *at < start + TimeDelta::days(366 * YEARS)).map(|at| at.date_naive()).collect()
@@ -90,7 +94,7 @@ proptest! {
             End::Never => {}
             End::Count(count) => rule += &format!(";COUNT={count}"),
             End::Until(index, days, seconds) => {
-                // A file without a zone can only be understood at the start or the end of a day.
+                // In a file without a zone, `UNTIL` identifies a day only if it is at the start or the end of that day.
                 let seconds = if matches!(start, Start::Date) { seconds.min(0) } else { seconds };
                 let day = all[index.min(all.len() - 1)].max(first + TimeDelta::days(1)) + TimeDelta::days(days);
                 let until = midnight(day, zone) + TimeDelta::seconds(seconds);

@@ -1,4 +1,4 @@
-//! Events with a time of day.
+//! Tests of iCalendar events that start at a time of day, and so exclude an exact period instead of whole days.
 
 use chrono::TimeDelta;
 
@@ -7,7 +7,7 @@ use crate::model::WallTime;
 use crate::plan::Calendar;
 use crate::schedule::Zone;
 
-/// What is excluded in 2027 for a CronJob in Tokyo, as `MM-DD HH:MM` in UTC.
+/// The periods of 2027 that are excluded for a CronJob in Tokyo, with their ends as `MM-DD HH:MM` in UTC.
 fn periods(calendar: &Calendar) -> String {
     let (exclusions, zone) = (calendar.exclusions.as_ref().unwrap(), Zone::load("Asia/Tokyo", Zone::UTC).unwrap());
     let [mut at, end] = ["2027", "2028"].map(|year| format!("{year}-01-01T00:00:00Z").parse::<WallTime>().unwrap());

@@ -52,7 +52,7 @@ fn keys() -> BTreeSet<String> {
     let text = code_in(&["src", CHART]).replace("{PREFIX}", PREFIX).replace("annotation(\"", PREFIX);
     let ours = words(&text).filter(|word| word.split_once(PREFIX).is_some_and(|(_, name)| !name.is_empty()));
     let foreign = words(&object_code).filter(|word| FOREIGN_PREFIXES.iter().any(|prefix| word.starts_with(prefix)));
-    let parser = read("src/plan/annotations.rs");
+    let parser = read("src/plan/annotations/table.rs");
     let (_, known) = parser.split_once("const ANNOTATIONS").expect("the list of annotations that the parser knows");
     let policies = literals(known.split_once("];").unwrap().0).map(|name| format!("{PREFIX}{name}"));
     let all = ours.chain(foreign).map(str::to_owned).chain(policies);

@@ -20,16 +20,16 @@ use std::time::Duration;
 
 use cronjob_controller::cli::Listing;
 use cronjob_controller::controllers::{CronJobScope, Observe};
-use cronjob_controller::notify::{DeliveryError, Notifier, Request, Response, Transport};
+use cronjob_controller::notify::{Notifier, Request};
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::Fault;
-use futures::future::BoxFuture;
 use http::Method;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::controller::apis::{APIS, Api, today};
 use crate::controller::world::World;
+use crate::transport::status_transport;
 
 const BATCH: Api = APIS[0];
 const DAILY: &str = "0 8 * * *";
@@ -52,16 +52,17 @@ struct Accepted {
     down: Mutex<Option<(&'static str, usize)>>,
 }
 
-impl Transport for Accepted {
-    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
+impl Accepted {
+    /// Records `request` unless its receiver is down, and returns the HTTP status.
+    fn respond(&self, request: Request) -> u16 {
         if let Some((receiver, rejected)) = &mut *self.down.lock().unwrap()
             && *receiver == request.receiver
         {
             *rejected += 1;
-            return Box::pin(async { Ok(Response::new(503, "")) });
+            return 503;
         }
         self.requests.lock().unwrap().push(request);
-        Box::pin(async { Ok(Response::new(200, "")) })
+        200
     }
 }
 
@@ -159,7 +160,9 @@ impl Scene {
     async fn restart(&mut self, config: Value) {
         self.world.kill().await;
         let (config, clock) = (serde_json::from_value(config).unwrap(), self.world.clock.clone());
-        self.world.run_options.notifier = Notifier::with_transport(&config, clock, 1, self.accepted.clone());
+        let accepted = self.accepted.clone();
+        let transport = status_transport(move |request| Some(accepted.respond(request)));
+        self.world.run_options.notifier = Notifier::with_transport(&config, clock, 1, transport);
         self.world.start();
     }
 

@@ -100,17 +100,15 @@ async fn an_upgrade_from_0_3_neither_repeats_nor_loses_an_alarm() {
 
 #[tokio::test(start_paused = true)]
 async fn a_resent_event_keeps_its_id_and_its_time() {
-    struct Lost(Arc<Accepted>);
-    impl Transport for Lost {
-        fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
-            drop(self.0.send(request));
-            Box::pin(std::future::pending())
-        }
-    }
     let cronjob = BATCH.cronjob("0,1 8 * * *", "1h", json!({"concurrencyPolicy": "Forbid"}));
     let mut scene = Scene::idle(Mode::Adopted, BATCH, cronjob).await;
     let (events, clock) = (config(&["cloudevents"]), scene.world.clock.clone());
-    let (typed, lost) = (serde_json::from_value(events.clone()).unwrap(), Arc::new(Lost(scene.accepted.clone())));
+    let (typed, accepted) = (serde_json::from_value(events.clone()).unwrap(), scene.accepted.clone());
+    // The receiver accepts the request, but its response never arrives.
+    let lost = status_transport(move |request| {
+        accepted.respond(request);
+        None
+    });
     scene.world.run_options.notifier = Notifier::with_transport(&typed, clock, 1, lost);
     scene.world.run_jobs();
     scene.world.start();

@@ -1,0 +1,146 @@
+//! The `Protocol` trait, which holds everything that differs between the types of receivers.
+//!
+//! To add a type, implement the trait in a file of its own, add a variant to `ReceiverType`, and map the variant in
+//! `ReceiverType::protocol`. No other code depends on the type of a receiver.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::TimeDelta;
+use reqwest::Url;
+use tokio::time::Instant;
+
+use super::alertmanager::Alertmanager;
+use super::alerts::AlertUpdate;
+use super::cloudevents::CloudEvents;
+use super::healthchecks::Healthchecks;
+use super::queue::FIRST_BACKOFF;
+use super::slack::Slack;
+use super::state::Outbox;
+use super::text::MessageContext;
+use super::{FileError, ReceiverType, Request};
+use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime};
+
+/// How long a notification is retried before it is dropped, unless the protocol sets a shorter time.
+pub(super) const DEFAULT_LIFETIME: Duration = Duration::from_secs(25 * 3600);
+/// The limit on concurrent requests to one receiver. Each of them is for a different CronJob.
+pub(super) const CONCURRENCY: usize = 8;
+
+impl ReceiverType {
+    pub(super) fn protocol(self) -> &'static dyn Protocol {
+        match self {
+            Self::Slack => &Slack,
+            Self::Alertmanager => &Alertmanager,
+            Self::Healthchecks => &Healthchecks,
+            Self::CloudEvents => &CloudEvents,
+        }
+    }
+}
+
+/// How notifications are delivered to one type of receiver.
+///
+/// An implementation has no state of its own: that is in each receiver's `Outbox`. The methods that take an `Outbox`
+/// run under the notifier's lock. The defaults suit a webhook that takes one notification per request.
+pub(super) trait Protocol: Sync {
+    /// Chooses what to send next, with one batch for each concurrent request. Returns none if nothing is ready.
+    fn next_batches(&self, outbox: &mut Outbox, now: Instant, wall: WallTime) -> Vec<Batch>;
+
+    /// Builds the request that `notify test` sends.
+    fn test_request(&self, sample: Notification, context: MessageContext) -> Request;
+
+    /// Whether the configuration may set `allOutcomes` for such a receiver.
+    fn supports_all_outcomes(&self) -> bool {
+        false
+    }
+
+    /// Rejects a valid HTTP URL that cannot work for this type. `url_file` is the file that it was read from.
+    fn check_url(&self, _url: &Url, _url_file: &Path) -> Result<(), FileError> {
+        Ok(())
+    }
+
+    /// Decides which kinds the receiver `name` gets for each run, when an incident changes, and as alerts. `subscribed`
+    /// has the kinds that the CronJob asks for.
+    fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
+        Recipient { name, runs: subscribed, changes: incident_changes(subscribed), alerts: Kinds::default() }
+    }
+
+    /// Whether the receiver takes alerts, which are repeated until they are resolved.
+    fn takes_alerts(&self) -> bool {
+        false
+    }
+
+    /// Whether the receiver is notified of a scheduled time that passed `age` ago while its CronJob was suspended.
+    fn takes_suspended_run(&self, _age: TimeDelta) -> bool {
+        false
+    }
+
+    /// Whether to queue a notification that is routed to the receiver. One that is left out does not count as dropped.
+    fn should_queue(&self, _outbox: &mut Outbox, _notification: &Notification, _recipient: &Recipient) -> bool {
+        true
+    }
+
+    /// How long a notification that is queued `now` may stay in the queue. Zero drops it at once.
+    fn lifetime(&self, _notification: &Notification, _now: WallTime) -> Duration {
+        DEFAULT_LIFETIME
+    }
+
+    /// Called when the receiver has accepted the notification of a `Batch::Single`.
+    fn on_accepted(&self, _outbox: &mut Outbox, _notification: &Notification, _now: Instant) {}
+
+    /// Whether to retry after this HTTP status. 408, 429 and 5xx are retried for every type.
+    fn retries_status(&self, _status: u16) -> bool {
+        false
+    }
+
+    /// The limit on the worker's backoff while all its requests fail.
+    ///
+    /// The default only limits the request rate, because the queue backs off for each `Batch::Single`. A type that
+    /// sends other batches needs a longer one.
+    fn max_backoff(&self) -> Duration {
+        FIRST_BACKOFF
+    }
+
+    /// How long the worker pauses after a request that is not retried. By default it does not pause.
+    fn pacing(&self) -> Option<Pacing> {
+        None
+    }
+
+    /// The name under which the receiver knows the notification's CronJob, if it has one of its own. It is logged when
+    /// the notification is dropped.
+    fn slug(&self, _notification: &Notification) -> Option<String> {
+        None
+    }
+}
+
+/// The content of one request, and the function that encodes it. The worker calls `encode` after it has released the
+/// notifier's lock.
+pub(super) enum Batch {
+    /// One notification. If the request fails, only the notifications of that CronJob back off.
+    Single { notification: Arc<Notification>, encode: fn(&Notification, MessageContext) -> Request },
+    /// Several notifications in one message.
+    Digest { notifications: Vec<Arc<Notification>>, encode: EncodeDigest },
+    /// The current state of several alerts.
+    Alerts { updates: Vec<AlertUpdate>, encode: fn(&[AlertUpdate], WallTime, MessageContext) -> Request },
+}
+
+/// Returns the request, and how many notifications from the start of the slice it covers. The others stay queued.
+pub(super) type EncodeDigest = fn(&[Arc<Notification>], MessageContext) -> (Request, usize);
+
+/// The pause between two requests to a receiver.
+pub(super) struct Pacing {
+    /// The usual pause. Shutdown ends it early.
+    pub(super) interval: Duration,
+    /// The part of the pause that is also kept during shutdown.
+    pub(super) min_interval: Duration,
+}
+
+/// Whether a notification of this kind opens, changes or ends an incident.
+pub(super) fn is_incident_change(kind: NotificationKind) -> bool {
+    kind.is_problem() || kind == NotificationKind::Recovered
+}
+
+/// Those of `kinds` that open, change or end an incident.
+pub(super) fn incident_changes(kinds: Kinds) -> Kinds {
+    kinds.iter().filter(|kind| is_incident_change(*kind)).collect()
+}
