@@ -9,7 +9,7 @@ use super::state::Unexplained;
 use super::{Effect, Monitor};
 use crate::model::{
     Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Reason, Role,
-    RunRecord, SkippedRuns, seconds_between,
+    RunRecord, SkippedRuns, Uid, seconds_between,
 };
 use crate::query::{Observed, Review};
 use crate::reconcile::{HistoryHandle, Notice};
@@ -55,7 +55,10 @@ impl Monitor<'_> {
     /// later.
     fn explain(&mut self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
         let known = self.sources.find_job(job);
-        let run = with_stuck(handle.history(), self.with_cause(run, job, known.as_deref()), job);
+        let mut run = self.with_cause(run, job, known.as_deref());
+        if !self.has_missed_deletion(&handle.stored().uid, job) {
+            run = with_stuck(handle.history(), run, job);
+        }
         let run = self.with_output(handle, run, job);
         handle.edit_lazily().amend(&run);
         if let Some(job) = known
@@ -64,6 +67,13 @@ impl Monitor<'_> {
         {
             self.state.add_unexplained(Unexplained { run, job, needs_report: false });
         }
+    }
+
+    /// Whether only a list has shown that `job` is gone. Its last state is then unknown: it may have succeeded before
+    /// a history limit or a TTL deleted it.
+    fn has_missed_deletion(&self, cronjob: &Uid, job: &Job) -> bool {
+        let Some(watch) = self.sources.watch(cronjob) else { return false };
+        watch.unfinished.iter().any(|(deleted, noticed_at)| deleted.uid == job.uid && *noticed_at <= watch.since)
     }
 
     /// Diagnoses a run again after its evidence has been read. Returns the outcome if it has yet to be logged.

@@ -132,6 +132,33 @@ async fn a_deleted_run_has_failed_if_it_was_stuck() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stuck_run_that_succeeds_and_is_deleted_while_the_watch_is_down_has_not_failed() {
+    let scene = Scene::without_jobs(Mode::Observed, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    scene.until("08:00:02").await;
+    create_pod(&scene.world, BATCH, "Pending", no_image()).await;
+    scene.set_job_status(json!({"active": 1, "ready": 0})).await;
+    scene.expect("08:01:00", "Blocked").await;
+
+    let sandbox = &scene.world.sandbox;
+    let refusal = Fault::refuse(500, None).on(Verb::List).on(Verb::Watch).resource("batch", "jobs");
+    let outage = sandbox.faults().install(refusal);
+    sandbox.cut_watches();
+    scene.world.run_jobs();
+    scene.until("08:02:00").await;
+    scene.world.delete(BATCH.jobs(), "default", &run_of("c", &today("08:00:00"))).await;
+    sandbox.compact(u64::MAX);
+    sandbox.faults().remove(outage);
+
+    scene.until("08:05:00").await;
+    assert_eq!(scene.counts().await[1], 0);
+    assert_eq!(BATCH.counted(&scene.world, "failed", ""), 0.0);
+    scene.run_by_hand("again", "fail").await;
+    scene.expect("08:06:00", "Failing").await;
+    assert_eq!(scene.counts().await[1], 1);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn deleting_a_stuck_job_pauses_no_runs() {
     let cronjob = annotated(BATCH.cronjob("0,5 8 * * *", "5s", json!({})), "pause-after-failures", "1");
     let scene = Scene::without_jobs(Mode::Adopted, BATCH, cronjob).await;
