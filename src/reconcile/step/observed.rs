@@ -43,14 +43,26 @@ impl Reconcile<'_> {
         self.memory.runs.forget_open();
         self.validity = CronJobValidity::Valid;
         self.active = ActiveList::new(self.base.status.active.clone());
-        let journal = &mut self.memory.runs.journal;
-        if journal.history().observed.is_none_or(|since| since > self.now) {
-            let history = journal.edit_and_flush();
-            (history.observed, history.paused) = (Some(self.now.trunc_subsecs(0)), None);
+        if self.memory.runs.journal.history().observed.is_none_or(|since| since > self.now) {
+            let since = self.observation_start();
+            let history = self.memory.runs.journal.edit_and_flush();
+            (history.observed, history.paused) = (Some(since), None);
         }
         self.todo = [Task::Assess, Task::WriteHistory].into();
         if let Some(job) = self.lost_job() {
             self.todo.push_front(Task::RecordLost(job));
+        }
+    }
+
+    /// The time after which the scheduled runs are recorded. A CronJob may be released while a run waits for an active
+    /// Job. That run has no outcome yet, so the record continues from the last run that started.
+    fn observation_start(&self) -> WallTime {
+        let now = self.now.trunc_subsecs(0);
+        let blocked = self.memory.runs.journal.history().blocked.as_ref();
+        let has_waiting_run = blocked.is_some_and(|blocked| blocked.cause.reason.is_concurrency());
+        match self.base.status.last_schedule_time {
+            Some(last_run) if has_waiting_run => last_run.min(now),
+            _ => now,
         }
     }
 

@@ -72,6 +72,19 @@ async fn a_triggered_run_counts_once_across_adoption_and_release() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_that_waits_at_the_release_counts_as_missed_if_it_never_starts() {
+    for api in APIS {
+        let cronjob = api.cronjob("*/5 * * * *", "12m", json!({"concurrencyPolicy": "Forbid"}));
+        let (scene, built_in) = Scene::adoptable(api, cronjob).await;
+        scene.adopt("08:01:00", &built_in).await;
+        scene.release("08:07:00").await;
+        scene.until("08:13:00").await;
+        assert_eq!(scene.counts().await, [1, 0, 1]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_triggered_run_whose_start_was_not_stored_is_settled_after_the_release() {
     let (mut scene, built_in) = Scene::adoptable(BATCH, BATCH.cronjob(YEARLY, "90s", json!({}))).await;
     scene.adopt("08:00:10", &built_in).await;
