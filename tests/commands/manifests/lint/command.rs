@@ -57,7 +57,7 @@ fn the_manual_lists_every_rule_and_the_policy_samples_have_no_errors() {
     for rule in help.split_once("Rules:\n").unwrap().1.lines().take_while(|line| !line.is_empty()) {
         let words: Vec<&str> = rule.split_whitespace().collect();
         assert!(
-            include_str!("../../../../docs/guides/lint.md").contains(&format!("| `{}` | {} |", words[0], words[1])),
+            include_str!("../../../../docs/reference/lint.md").contains(&format!("| `{}` | {} |", words[0], words[1])),
             "{rule}"
         );
     }
