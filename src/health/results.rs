@@ -22,11 +22,12 @@ fn describe(run: &Run) -> &str {
 
 impl Facts<'_> {
     /// The runs that succeeded, failed or were missed, newest first. They are sorted again by their last time, because
-    /// a range of skips can contain a manual run.
+    /// a range of skips can contain a manual run. Among Jobs that were created in the same second, the successes count
+    /// as the newer ones, because they repair the others.
     pub(super) fn results(&self) -> impl Iterator<Item = &Run> {
         let mut runs: Vec<&Run> =
             self.runs.iter().filter(|run| run.outcome == RunOutcome::Succeeded || run.is_problem()).collect();
-        runs.sort_by_key(|run| std::cmp::Reverse(run.last_time()));
+        runs.sort_by_key(|run| std::cmp::Reverse((run.last_time(), run.outcome == RunOutcome::Succeeded)));
         runs.into_iter()
     }
 

@@ -232,8 +232,11 @@ fn flapping_ends_with_three_successes_or_an_hour_after_one() {
     let flapping = || failed().schedule("0 8 * * *").stored("problem", condition.clone());
     let repaired = || flapping().by_hand("08:10", RunOutcome::Succeeded);
     let thrice = repaired().by_hand("08:20", RunOutcome::Succeeded).by_hand("08:30", RunOutcome::Succeeded);
+    let at_once = || repaired().by_hand("08:10", RunOutcome::Failed);
     expect_health(&[
         ("no success", flapping(), "12:00", Health::Failing),
+        ("a success and a failure of the same second", at_once(), "09:14:59", Health::Failing),
+        ("an hour after them", at_once(), "09:15", Health::Healthy),
         ("one success", repaired(), "09:14:59", Health::Failing),
         ("an hour after it", repaired(), "09:15", Health::Healthy),
         ("three successes", thrice, "08:35", Health::Healthy),

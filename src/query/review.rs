@@ -52,7 +52,8 @@ pub(crate) struct Review {
     /// For an observed CronJob, a new value of [`History::wrong_zone`](crate::model::History::wrong_zone) and the
     /// message of the Warning to emit.
     pub(crate) wrong_zone: Option<(u32, String)>,
-    /// Whether the assessment reflects a miss that is not recorded yet. The incident is updated only once it is.
+    /// Whether the assessment reflects a miss or a deletion that is not recorded yet. The incident is updated only once
+    /// it is.
     pub(crate) is_ahead: bool,
     /// When there may be further outcomes even without a watch event.
     pub(crate) revisit_at: Option<WallTime>,
@@ -133,8 +134,16 @@ impl Analysis<'_> {
             }
         }
         for (job, deleted_at) in &watch.unfinished {
-            if self.is_foreign(job) {
-                runs.push((job, self.outcome_of_deleted(job, *deleted_at)));
+            if !self.is_foreign(job) {
+                continue;
+            }
+            let run = self.outcome_of_deleted(job, *deleted_at);
+            let final_at = *deleted_at + SETTLED_AFTER;
+            if self.may_be_replaced(&run) && self.now < final_at {
+                review.is_ahead = true;
+                review.revisit(final_at);
+            } else {
+                runs.push((job, run));
             }
         }
         runs.retain(|(_, run)| self.adds_to_history(run));
@@ -184,10 +193,23 @@ impl Analysis<'_> {
         FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) }
     }
 
-    /// Whether `concurrencyPolicy: Replace` explains the deletion of the run scheduled `at`, because the next was due.
+    /// Whether a later run can still show that `concurrencyPolicy: Replace` has deleted the Job of `run`.
+    fn may_be_replaced(&self, run: &FinishedRun) -> bool {
+        self.snapshot.cronjob.spec.policy == Policy::Replace
+            && run.request.is_none()
+            && run.result == JobResult::Unknown
+    }
+
+    /// Whether `concurrencyPolicy: Replace` explains the deletion of the run scheduled `at`: the next one was due, or it
+    /// has started because the other controller's clock is ahead of ours.
     fn was_replaced(&self, at: WallTime, deleted_at: WallTime) -> bool {
         if self.snapshot.cronjob.spec.policy != Policy::Replace {
             return false;
+        }
+        // Once the deletion is recorded, a run that starts later says nothing about it.
+        let is_recorded = self.history().scheduled().any(|run| run.at == at && run.result == JobResult::Unknown);
+        if !is_recorded && self.scheduled().any(|run| run.scheduled_time > at && run.job.is_some()) {
+            return true;
         }
         let Ok(pending_runs) = &self.pending_runs else { return false };
         let next = pending_runs.times_after(at).next();

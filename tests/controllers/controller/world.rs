@@ -236,7 +236,11 @@ impl World {
 
     /// Starts a controller that keeps no history, in place of the built-in one. It runs until the token is cancelled.
     pub(crate) fn start_built_in(&self) -> CancellationToken {
-        let setup = default_setup(self.sandbox.client(), self.clock.clone(), 12);
+        self.start_built_in_with(self.clock.clone())
+    }
+
+    pub(crate) fn start_built_in_with(&self, clock: Clock) -> CancellationToken {
+        let setup = default_setup(self.sandbox.client(), clock, 12);
         let mut run_options = RunOptions::default();
         (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
         let stop = self.background.child_token();

@@ -1,5 +1,7 @@
 //! A run is its Job, whoever has started or recorded it.
 
+use chrono::TimeDelta;
+use cronjob_controller::clock::Clock;
 use cronjob_controller::sandbox::call::Subresource;
 
 use super::*;
@@ -182,5 +184,28 @@ async fn deleting_a_stuck_job_pauses_no_runs() {
     scene.world.delete(BATCH.jobs(), "default", &run_of("c", &today("08:00:00"))).await;
     scene.expect("08:05:05", "Failing").await;
     assert_eq!(scene.world.created("batch"), 2);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_that_a_controller_with_a_fast_clock_replaces_has_failed() {
+    let cronjob = BATCH.cronjob("*/5 * * * *", "20m", json!({"concurrencyPolicy": "Replace"}));
+    let mut scene = Scene::idle(Mode::Observed, BATCH, cronjob).await;
+    scene.world.run_jobs_with_pods();
+    scene.world.start_built_in_with(Clock::starting_at(scene.world.clock.wall() + TimeDelta::seconds(14)));
+    scene.restart(config(&TYPES)).await;
+    scene.expect("08:06:00", "Failing").await;
+    assert_eq!(BATCH.outcomes(&scene.world), ["08:00 replaced"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_that_a_user_deletes_is_not_replaced_by_the_next() {
+    let cronjob = BATCH.cronjob("*/5 * * * *", "20m", json!({"concurrencyPolicy": "Replace"}));
+    let scene = Scene::new(Mode::Observed, BATCH, cronjob).await;
+    scene.until("08:04:30").await;
+    scene.world.delete(BATCH.jobs(), "default", &run_of("c", &today("08:00:00"))).await;
+    scene.until("08:06:00").await;
+    assert_eq!(BATCH.outcomes(&scene.world), ["08:00 unknown"]);
     scene.end().await;
 }
