@@ -1,4 +1,4 @@
-//! The rules of the `lint` command, which finds mistakes in CronJobs. `docs/guides/lint.md` describes it for users.
+//! The rules of the `lint` command, which finds mistakes in CronJobs. `docs/reference/lint.md` describes it for users.
 //!
 //! Begin with [`LintReport::of`]. It takes an [`Input`] (the objects from manifests or from a cluster) and
 //! [`LintOptions`], and applies the rules to each object. A rule reports a [`LintFinding`] to the [`Check`] of that

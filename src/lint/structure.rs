@@ -12,8 +12,8 @@ use crate::model::Flavor;
 use crate::plan::CronJobObject;
 use crate::schema::{Inspection, names, path};
 
-/// Fields that newer Kubernetes releases have, but the schema of this build lacks.
-const NEWER_JOB_FIELDS: [&str; 1] = ["spec.jobTemplate.spec.scheduling"];
+/// A field of Jobs that our Job controller does not implement.
+const SCHEDULING: &str = "spec.jobTemplate.spec.scheduling";
 
 pub(super) const JOB_SPEC: &str = "spec.jobTemplate.spec";
 /// The maximum length of a CronJob's name. The names of its Jobs are 11 characters longer, and are limited to 63.
@@ -60,6 +60,7 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool
     report_unknown(check, flavor, &mut value, &found.unknown);
     if flavor == Flavor::Kubernetes {
         check_ranges(check, &value);
+        report_scheduling(check, &value);
     }
     for (field, error) in &found.invalid {
         check.report(LintRule::InvalidValue, field, error, value_fix(field, check.get(field), error));
@@ -79,16 +80,22 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool
     decode_cronjob_object(&value.to_string()).map_err(report).ok()
 }
 
+fn report_scheduling(check: &mut Check<'_>, cronjob: &Value) {
+    if path::get(cronjob, SCHEDULING).is_null() {
+        return;
+    }
+    let message = "an alpha field of Kubernetes 1.37, which only the built-in Job controller implements";
+    let fix = "keep it if the cluster has it enabled; its Jobs are left to the built-in Job controller";
+    let finding = LintFinding::new(LintRule::UnknownField, message, fix);
+    check.add(SCHEDULING, LintFinding { severity: Severity::Warning, ..finding });
+}
+
 /// Reports the `unknown` fields. They are errors, unless they may come from a newer Kubernetes release.
 fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unknown: &[String]) {
     let mut allowed = None;
     for field in unknown {
         let fix = allowed.get_or_insert_with(|| AllowedFields::of(flavor, value)).fix(value, field);
-        let finding = if flavor == Flavor::Kubernetes && NEWER_JOB_FIELDS.contains(&&**field) {
-            let message = "an alpha field of Kubernetes 1.37, which only the built-in Job controller implements";
-            let fix = "keep it if the cluster has it enabled; its Jobs are left to the built-in Job controller";
-            LintFinding { severity: Severity::Warning, ..LintFinding::new(LintRule::UnknownField, message, fix) }
-        } else if check.object.source_of(field).is_none() {
+        let finding = if check.object.source_of(field).is_none() {
             LintFinding::new(
                 LintRule::NotChecked,
                 "the cluster has a field that this version does not know",

@@ -8,7 +8,7 @@ use super::ManifestObject;
 use crate::api::{decode_calendar, decode_cronjob_object, wire};
 use crate::model::Flavor;
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
-use crate::schema::{Inspection, typed, volcano};
+use crate::schema::{Inspection, typed, versions, volcano};
 
 /// A CronJob of a manifest.
 #[derive(Debug)]
@@ -95,12 +95,12 @@ impl ManifestObject {
 /// Compares `cronjob` with the schema of its API, and replaces each invalid value with `null`.
 pub(crate) fn inspect_cronjob(flavor: Flavor, cronjob: &mut Value, found: &mut Inspection) {
     match flavor {
-        Flavor::Kubernetes => typed::inspect::<batch::CronJob>(cronjob, "", found),
+        Flavor::Kubernetes => versions::inspect::<batch::CronJob>(cronjob, "", found),
         Flavor::Volcano => {
             if let Some(metadata) = cronjob.get_mut("metadata") {
                 typed::inspect::<ObjectMeta>(metadata, "metadata", found);
             }
-            volcano::root("cronjobs").inspect(cronjob, "", found, typed::inspect::<PodTemplateSpec>);
+            volcano::root("cronjobs").inspect(cronjob, "", found, versions::inspect::<PodTemplateSpec>);
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Reads Kubernetes manifests as kubectl does, for `lint` and for every command that takes `-f`. `docs/guides/lint.md`
-//! describes the behavior for users.
+//! Reads Kubernetes manifests as kubectl does, for `lint` and for every command that takes `-f`.
+//! `docs/reference/lint.md` describes the behavior for users.
 //!
 //! There are two entry points. [`Manifests`] reads the given files and directories, and expects them to hold manifests.
 //! [`Search`] is for `lint`, and finds the CronJobs in a whole repository. Both return [`ManifestObject`]s and

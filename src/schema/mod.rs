@@ -1,9 +1,10 @@
 //! The schemas of the kinds that this program handles, shared by the manifest reader, `lint` and the sandbox (the
 //! in-process API server).
 //!
-//! Kubernetes' own kinds are checked against their k8s-openapi types by [`typed`]. Volcano's kinds are described in
-//! [`volcano`], in terms of [`structural::Schema`]. Both report to an [`Inspection`]. [`names`] and [`quantity`]
-//! validate single values, and [`path`] looks up fields.
+//! Kubernetes' own kinds are checked against their k8s-openapi types by [`typed`], to which [`versions`] adds the
+//! fields of other Kubernetes versions. Volcano's kinds are described in [`volcano`], in terms of
+//! [`structural::Schema`]. Both report to an [`Inspection`]. [`names`] and [`quantity`] validate single values, and
+//! [`path`] looks up fields.
 
 pub(crate) mod names;
 pub(crate) mod path;
@@ -12,6 +13,7 @@ pub(crate) mod quantity;
 #[cfg_attr(not(feature = "sandbox"), allow(dead_code, reason = "only the sandbox applies defaults and limits"))]
 pub(crate) mod structural;
 pub(crate) mod typed;
+pub(crate) mod versions;
 pub(crate) mod volcano;
 
 /// The result of comparing an object with its schema.

@@ -1,6 +1,8 @@
 //! A smoke test that must pass on every supported Kubernetes release: the shipped manifests apply, and the binary runs
 //! CronJobs and Jobs with their permissions. `KUBEBUILDER_ASSETS` selects the API server (CONTRIBUTING.md).
 
+mod fields;
+
 use std::process::Command;
 
 use cronjob_controller::jobs::names::MANAGED_BY_US;
@@ -82,6 +84,7 @@ async fn cronjobs_and_jobs_run_on_this_release() {
     println!("kube-apiserver {}", client.apiserver_version().await.unwrap().git_version);
     TaskTracker::new().spawn(kubelet::run(client));
     install(&plane);
+    fields::lint_knows_every_field(&plane);
     let (scheduled, _) = plane.create_overdue_cronjob("daily");
     create_job(&plane, "indexed", "complete", json!({"completionMode": "Indexed", "completions": 3, "parallelism": 2}));
     create_job(&plane, "marked", "complete", json!({"managedBy": MANAGED_BY_US}));

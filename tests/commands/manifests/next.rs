@@ -17,6 +17,17 @@ fn next_accepts_and_rejects_as_a_cluster_does() {
 }
 
 #[test]
+fn a_field_that_only_some_supported_versions_have_is_no_error() {
+    for field in ["volumes: [{name: a, emptyDir: {mode: 448}}]", "resourceClaims: [{name: a, source: {}}]"] {
+        let manifest = with("containers", field);
+        check("next -f a", &[("a", &manifest)], 0, &[LISTED]);
+        assert!(!check("lint a", &[("a", &manifest)], 0, &[]).contains("unknown"), "{field}");
+    }
+    let misplaced = with("containers", "volumes: [{name: a, emptyDir: {}, mode: 448}]");
+    check("next -f a", &[("a", &misplaced)], 2, &["volumes[0].mode"]);
+}
+
+#[test]
 fn unknown_fields_of_volcano_are_named_and_other_custom_cronjobs_are_skipped() {
     let volcano = "{apiVersion: batch.volcano.sh/v1alpha1, kind: CronJob, metadata: {name: v}, spec: {schedule: '@daily', \
                    timezone: UTC, jobTemplate: {spec: {tasks: [{template: {spec: {container: []}}}]}}}}";
