@@ -9,6 +9,7 @@ use cronjob_controller::clock::Clock;
 use cronjob_controller::controllers::{Manager, Options, REGISTRY, Registration};
 use cronjob_controller::sandbox::call::Subresource;
 use cronjob_controller::sandbox::counters::RequestKey;
+use cronjob_controller::sandbox::faults::Fault;
 use cronjob_controller::sandbox::resources::find;
 use cronjob_controller::sandbox::runner::{Outcome, RunnerOptions};
 use cronjob_controller::sandbox::{self, Sandbox};
@@ -151,4 +152,12 @@ pub(crate) fn volcano_status(clock: &Clock, ending: Ending) -> Value {
         Ending::Fail => "Failed",
     };
     json!({"status": {"state": {"phase": phase, "lastTransitionTime": now(clock)}}})
+}
+
+#[tokio::test]
+async fn a_get_of_the_tests_survives_a_broken_connection() {
+    let sandbox = Sandbox::new(Clock::system(), 1, sandbox::Options::default());
+    sandbox.faults().install(Fault::lost_answer().times(1));
+    let response = request(&sandbox.client(), Method::GET, "/api/v1/namespaces/default", &Value::Null).await;
+    assert_eq!((response.unwrap()["kind"].as_str(), sandbox.faults().hits()), (Some("Namespace"), 1));
 }
