@@ -101,7 +101,7 @@ impl ControllerMetrics {
         registry.register("cron_runs", help, all.runs);
         registry.register(
             "cron_missed_runs",
-            "Scheduled times that will get no Job, except those that Forbid blocked",
+            "Scheduled times that will get no Job, except for Forbid, max-active, schedule edits, suspensions and policies",
             all.missed,
         );
         registry.register("cron_invalid", "CronJobs that cannot run, by reason", all.invalid);
@@ -109,7 +109,7 @@ impl ControllerMetrics {
         registry.register("cron_broken_invariants", "Requests that violated an invariant; each is a bug", all.broken);
         registry.register(
             "cron_schedule_lag_seconds",
-            "Time from the scheduled time until the Job is created, except for runs that Forbid blocked",
+            "Time from the scheduled time until the Job is created, except for runs that waited for other Jobs",
             all.lag,
         );
         registry.register(
