@@ -86,6 +86,7 @@ pub(crate) async fn backfill(
             time(at)
         ));
     }
+    target.warn_of_freeze();
     target.submit(&parameters.value(&format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0)))?).await?;
     let runs = match times.len() {
         1 => format!("1 run, {}", time(first)),

@@ -54,6 +54,13 @@ impl Target<'_> {
         self.report.warning(format!("{}: {text}", self.snapshot.cronjob));
     }
 
+    /// Warns that a requested run starts although a change freeze is in effect.
+    pub(super) fn warn_of_freeze(&self) {
+        if let Some(freeze) = self.snapshot.current_freeze(self.as_of) {
+            self.warn(&format!("{freeze}. It does not stop the runs that you request"));
+        }
+    }
+
     /// The scheduled time of the oldest run that is due and that nothing blocks, as text.
     pub(super) fn startable_run(&self) -> Option<String> {
         let runs = self.snapshot.runs(self.as_of, &Evidence::default());

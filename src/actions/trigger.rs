@@ -36,6 +36,7 @@ pub(crate) async fn trigger(
     if let Some(job) = blocker(target, is_direct).filter(|_| !parameters.force) {
         bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
     }
+    target.warn_of_freeze();
     let name = if is_direct {
         direct::create(target, parameters).await?
     } else {

@@ -25,8 +25,10 @@ pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
     let binary = binary_data.into_iter().flatten().map(|(name, data)| (format!("binaryData.{name}"), text_of(data)));
     let texts = data.into_iter().flatten().map(|(name, text)| (format!("data.{name}"), text));
     let (paths, texts): (Vec<_>, Vec<_>) = texts.chain(binary).unzip();
-    let calendar = Calendar::parse_fields(metadata.key(), paths.into_iter().zip(texts.iter().map(String::as_str)));
-    Ok(Calendar { uid: metadata.uid(), resource_version: metadata.resource_version(), ..calendar })
+    let mut calendar = Calendar::parse_fields(metadata.key(), paths.into_iter().zip(texts.iter().map(String::as_str)));
+    calendar.uid = metadata.uid();
+    calendar.resource_version = metadata.resource_version();
+    Ok(calendar)
 }
 
 /// Converts a value of `binaryData` to text. UTF-16 is recognized by its byte order mark. Anything else is read as

@@ -69,6 +69,8 @@ struct Record<'a> {
     ping: Option<u32>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     marked: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    calendar_unreadable: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     create_error: Option<WireError>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -258,6 +260,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         resume: history.resume,
         ping: history.ping,
         marked: history.marked,
+        calendar_unreadable: history.calendar_unreadable,
         create_error: history
             .create_error
             .clone()
@@ -330,6 +333,7 @@ impl Record<'_> {
             resume: self.resume,
             ping: self.ping,
             marked: self.marked,
+            calendar_unreadable: self.calendar_unreadable,
             create_error: self
                 .create_error
                 .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),

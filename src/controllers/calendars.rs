@@ -9,7 +9,7 @@ use tokio::time::timeout_at;
 use crate::cache::Cache;
 use crate::cluster::{Change, Store};
 use crate::model::ObjectKey;
-use crate::plan::{Calendar, CronJobObject, Mistake};
+use crate::plan::{Calendar, CronJobObject};
 
 /// How long reconciles wait for the first list before they report the calendar as unavailable.
 const FIRST_LIST: Duration = Duration::from_secs(3);
@@ -33,13 +33,8 @@ impl Calendars {
         if let Some(until) = self.0.expected_until(FIRST_LIST) {
             _ = Box::pin(timeout_at(until, self.0.status().settled())).await;
         }
-        let fix = "give the controller list and watch on configmaps (chart value rbac.calendars)";
         self.0.get(&key).or_else(|| {
-            Some(Arc::new(if self.0.has_synced() {
-                Calendar::missing(key)
-            } else {
-                Calendar::unusable(key, None, Mistake::new("cannot be read", fix))
-            }))
+            Some(Arc::new(if self.0.has_synced() { Calendar::missing(key) } else { Calendar::unreadable(key) }))
         })
     }
 

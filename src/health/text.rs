@@ -83,7 +83,7 @@ pub(crate) fn cause(cause: &SkipCause, is_current: bool) -> String {
         Reason::NotBefore => format!("The time {is} earlier than the annotation not-before"),
         Reason::NotAfter => format!("The time {is} later than the annotation not-after"),
         Reason::Excluded => format!("The time {is} listed in the annotation exclude"),
-        Reason::Calendar => format!("The time {is} listed in the CronJob's calendar"),
+        Reason::Calendar => format!("The run {is} excluded by the CronJob's calendar"),
         Reason::NoCatchUp => format!("The run {is} late, and the annotation missed-runs {is} skip"),
         Reason::Failures => format!("The CronJob {is} paused after repeated failures"),
     }

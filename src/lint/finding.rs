@@ -49,7 +49,7 @@ impl LintFinding {
             ProblemKind::Invalid => LintRule::InvalidAnnotation,
             ProblemKind::Ignored | ProblemKind::Ineffective => LintRule::IgnoredAnnotation,
             ProblemKind::Doubtful => LintRule::AmbiguousAnnotation,
-            ProblemKind::InvalidCalendar(_) => LintRule::InvalidCalendar,
+            ProblemKind::InvalidCalendar(_) | ProblemKind::UnreadableCalendar(_) => LintRule::InvalidCalendar,
             ProblemKind::IncompleteCalendar(_) | ProblemKind::WorkingDay(_) => LintRule::IncompleteCalendar,
             ProblemKind::EndingCalendar(_) => LintRule::CalendarEnds,
         };

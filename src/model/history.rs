@@ -116,6 +116,8 @@ pub(crate) struct History {
     /// Whether the CronJob was adopted when this was written. If it is not adopted any more, the built-in controller
     /// runs it.
     pub(crate) marked: bool,
+    /// Whether the controller holds the runs because it cannot read the calendar.
+    pub(crate) calendar_unreadable: bool,
     pub(crate) requests: Vec<RunRequestProgress>,
     /// When this controller began to record the runs that another controller starts.
     pub(crate) observed: Option<WallTime>,
@@ -156,6 +158,7 @@ impl History {
             resume: None,
             ping: None,
             marked: false,
+            calendar_unreadable: false,
             requests: Vec::new(),
             observed: None,
             observed_schedule: None,

@@ -45,6 +45,8 @@ struct Merged {
     local: Spans,
     /// Rules that repeat from day to day, in the time zone of the CronJob.
     recurring: Recurring,
+    /// The change freezes among the above: the periods in which no scheduled run starts, whenever it was due.
+    freezes: Exclusions,
 }
 
 /// How many days are excluded from midnight to midnight, and how many others in part.
@@ -59,21 +61,46 @@ impl Exclusions {
     pub(crate) fn parse(text: &str) -> Result<(Self, Vec<Mistake>), Mistake> {
         let mut reader = ListReader::default();
         let warnings = reader.read(text)?;
-        Ok((Self::merge(reader.rules), warnings))
+        Ok((Self::merge(&reader.rules), warnings))
     }
 
-    pub(super) fn merge(rules: Vec<Rule>) -> Self {
+    pub(super) fn merge(rules: &[Rule]) -> Self {
+        Self::with_freezes(rules, Self::default())
+    }
+
+    /// `rules` must include those of the `freezes`.
+    pub(super) fn with_freezes(rules: &[Rule], freezes: Self) -> Self {
         let (mut exact, mut local, mut recurring) = (Vec::new(), Vec::new(), Vec::new());
-        for rule in &rules {
+        for rule in rules {
             match *rule {
                 Rule::Exact(from, to) => exact.push((from, to)),
                 Rule::Local(from, to) => local.push((from, to)),
                 Rule::Recurring(days, part) => recurring.push((days, part)),
             }
         }
-        let merged =
-            Merged { exact: Spans::new(exact), local: Spans::new(local), recurring: Recurring::new(recurring) };
+        let merged = Merged {
+            exact: Spans::new(exact),
+            local: Spans::new(local),
+            recurring: Recurring::new(recurring),
+            freezes,
+        };
         Self((!rules.is_empty()).then(|| Arc::new(merged)))
+    }
+
+    /// The change freezes, if there are any.
+    pub(super) fn freezes(&self) -> Option<&Self> {
+        let freezes = &self.0.as_deref()?.freezes;
+        freezes.0.is_some().then_some(freezes)
+    }
+
+    /// The start of the first period after `at`. Rules without an end are not considered.
+    pub(super) fn next_start(&self, at: WallTime, zone: Zone) -> Option<WallTime> {
+        let merged = self.0.as_deref()?;
+        let time = |seconds| WallTime::from_timestamp(seconds, 0);
+        let exact = merged.exact.start_after(at.timestamp()).and_then(time);
+        let local = merged.local.start_after(at.timestamp() + i64::from(zone.offset_s(at))).and_then(time);
+        let local = local.map(|local| UserTime::Local(local.naive_utc()).resolve(zone));
+        exact.into_iter().chain(local).filter(|start| *start > at).min()
     }
 
     /// If `at` is excluded, the end of the excluded period, or [`WallTime::MAX_UTC`] if it has none. If finding the end

@@ -202,13 +202,34 @@ impl PendingRuns {
     /// Why the annotations or the calendar exclude the scheduled time `at`, or `None` if they allow it.
     pub(crate) fn exclusion(&self, at: WallTime) -> Option<Reason> {
         let listed = || self.lists().find(|(_, list)| list.contains(at, self.zone())).map(|(reason, _)| reason);
-        self.bound(at).map(|(reason, _)| reason).or_else(listed)
+        let frozen = || self.starts_in_freeze(at).then_some(Reason::Calendar);
+        self.bound(at).map(|(reason, _)| reason).or_else(listed).or_else(frozen)
+    }
+
+    fn freezes(&self) -> Option<&Exclusions> {
+        self.calendar.as_deref()?.freezes()
+    }
+
+    /// Whether a change freeze keeps every scheduled run from starting at `time`.
+    pub(crate) fn is_frozen(&self, time: WallTime) -> bool {
+        self.freezes().is_some_and(|freezes| freezes.contains(time, self.zone()))
+    }
+
+    /// When the first change freeze after `time` begins.
+    pub(crate) fn next_freeze(&self, time: WallTime) -> Option<WallTime> {
+        self.freezes()?.next_start(time, self.zone())
+    }
+
+    /// Whether the start time of the run scheduled at `at`, which jitter may have moved, lies in a change freeze.
+    fn starts_in_freeze(&self, at: WallTime) -> bool {
+        self.freezes().is_some() && self.is_frozen(self.start_time(at))
     }
 
     /// If `at` is excluded, a later time such that everything from `at` up to that time is excluded too.
     fn excluded_until(&self, at: WallTime) -> Option<WallTime> {
         let listed = || self.lists().find_map(|(_, list)| list.excluded_until(at, self.zone()));
-        self.bound(at).map(|(_, until)| until).or_else(listed)
+        let frozen = || self.starts_in_freeze(at).then(|| at + SECOND);
+        self.bound(at).map(|(_, until)| until).or_else(listed).or_else(frozen)
     }
 
     /// Which of `not-after`, `not-before` and `pause-until` excludes `at`, and until when.

@@ -1,4 +1,4 @@
-//! [`RunPolicy`]: the parsed annotations of one CronJob. `docs/guides/schedules.md` describes them for users.
+//! [`RunPolicy`]: the parsed annotations of one CronJob. `docs/reference/policies.md` describes them for users.
 
 use std::sync::Arc;
 

@@ -23,7 +23,7 @@ pub(crate) struct PolicyProblem {
     pub(crate) mistake: Mistake,
 }
 
-/// What a problem means for the CronJob. Only `Invalid` and `InvalidCalendar` keep runs from starting.
+/// What a problem means for the CronJob. [`PolicyProblem::holds_runs`] says which keep runs from starting.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ProblemKind {
     /// The value of a policy is invalid.
@@ -36,6 +36,8 @@ pub(crate) enum ProblemKind {
     Doubtful,
     /// The calendar is missing or invalid.
     InvalidCalendar(CalendarField),
+    /// The controller cannot list ConfigMaps, usually because it lacks the RBAC permission.
+    UnreadableCalendar(CalendarField),
     /// A part of the calendar is left out, or may not mean what its author meant.
     IncompleteCalendar(CalendarField),
     /// An event of the calendar is left out because it marks a working day. This needs no correction.
@@ -72,7 +74,7 @@ impl Mistake {
 impl PolicyProblem {
     /// Whether the problem keeps all runs from starting.
     pub(crate) fn holds_runs(&self) -> bool {
-        matches!(self.kind, ProblemKind::Invalid | ProblemKind::InvalidCalendar(_))
+        matches!(self.kind, ProblemKind::Invalid | ProblemKind::InvalidCalendar(_) | ProblemKind::UnreadableCalendar(_))
     }
 
     /// Whether the key is `notify`, `notify-on` or `succeed-within`, or an unknown key that begins like them.
@@ -83,6 +85,7 @@ impl PolicyProblem {
     /// The field of the calendar's ConfigMap that has the problem.
     pub(crate) fn calendar_path(&self) -> Option<&str> {
         let (ProblemKind::InvalidCalendar(field)
+        | ProblemKind::UnreadableCalendar(field)
         | ProblemKind::IncompleteCalendar(field)
         | ProblemKind::WorkingDay(field)
         | ProblemKind::EndingCalendar(field)) = &self.kind
@@ -108,6 +111,7 @@ impl fmt::Display for PolicyProblem {
             ProblemKind::Invalid | ProblemKind::Doubtful => write!(f, "{key}: {mistake}"),
             ProblemKind::Ignored | ProblemKind::Ineffective => write!(f, "{key} is ignored: {mistake}"),
             ProblemKind::InvalidCalendar(field)
+            | ProblemKind::UnreadableCalendar(field)
             | ProblemKind::IncompleteCalendar(field)
             | ProblemKind::WorkingDay(field)
             | ProblemKind::EndingCalendar(field) => {

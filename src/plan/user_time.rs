@@ -63,17 +63,22 @@ impl UserTime {
         })
     }
 
-    /// Converts to UTC, reading a local time in `zone`. A local time that a clock change repeats means its first
-    /// occurrence. One that a clock change skips is read with the offset before the change.
+    /// Converts to UTC, reading a local time in `zone` as [`resolve_local`] does.
     pub(crate) fn resolve(self, zone: Zone) -> WallTime {
-        let local = match self {
-            Self::Exact(at) => return at,
-            Self::Local(local) => local.and_utc(),
-        };
-        let with_offset_at = |at| local - offset(zone, at);
-        let candidates = [-1, 1].map(|days| with_offset_at(local + TimeDelta::days(days)));
-        candidates.into_iter().find(|at| with_offset_at(*at) == *at).unwrap_or(candidates[0])
+        match self {
+            Self::Exact(at) => at,
+            Self::Local(local) => resolve_local(local, |at| offset(zone, at)),
+        }
     }
+}
+
+/// Converts a local time to UTC, given the UTC offset at each time. A local time that a clock change repeats means its
+/// first occurrence. One that a clock change skips is read with the offset before the change.
+pub(super) fn resolve_local(local: NaiveDateTime, offset_at: impl Fn(WallTime) -> TimeDelta) -> WallTime {
+    let local = local.and_utc();
+    let with_offset_at = |at| local - offset_at(at);
+    let candidates = [-1, 1].map(|days| with_offset_at(local + TimeDelta::days(days)));
+    candidates.into_iter().find(|at| with_offset_at(*at) == *at).unwrap_or(candidates[0])
 }
 
 /// The UTC offset of `zone` at the time `at`.

@@ -157,6 +157,9 @@ impl Analysis<'_> {
 
     /// Points to the calendar's ConfigMap if the first error is there, and otherwise to the CronJob.
     fn for_invalid(&self) -> Advice {
+        if self.plan.calendar().is_some_and(|calendar| calendar.is_unreadable()) {
+            return suggest("List what the controller lacks", format!("doctor -n {}", self.cronjob.key.namespace));
+        }
         if self.pending_runs.is_ok()
             && let Some(error) = self.plan.errors().next()
             && let ProblemKind::InvalidCalendar(field) = &error.kind

@@ -53,11 +53,19 @@ impl CronJobSnapshot {
     pub(crate) fn plan(&self, as_of: AsOf) -> Plan {
         let policy = if self.cronjob.controller == Controller::Other { None } else { self.cronjob.policy.clone() };
         let cronjob = Arc::new(CronJobObject { policy, ..self.with_assumed_cutoff(as_of.now).into_owned() });
-        let mut plan = Plan::of(cronjob, self.calendar.clone(), as_of.local, as_of.now);
+        let mut plan = Plan::of(cronjob, self.calendar_of_controller(), as_of.local, as_of.now);
         if let Some(broken) = self.broken_chain() {
             plan.set_broken_chain(&broken);
         }
         plan
+    }
+
+    /// The calendar as the controller sees it. A user may be allowed to read a ConfigMap that the controller may not.
+    fn calendar_of_controller(&self) -> Option<Arc<Calendar>> {
+        if self.cronjob.history.get().calendar_unreadable {
+            return self.cronjob.calendar().map(|key| Arc::new(Calendar::unreadable(key)));
+        }
+        self.calendar.clone()
     }
 
     /// The CronJob. If it is observed and its schedule has an [edit](CronJobObject::unstored_edit) that the history

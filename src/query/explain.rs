@@ -44,11 +44,13 @@ impl CronJobSnapshot {
         if analysis.has_other_times() {
             notes.push(analysis.zone_warning() + ".");
         }
+        notes.extend(self.current_freeze(as_of).map(|freeze| freeze + ". No scheduled run starts during it."));
         notes.extend(self.notes(as_of, evidence));
+        let chosen = chosen.map(|run| analysis.with_calendar_event(analysis.with_root_cause(run)));
 
         let mut explanation = Explanation {
             cron_job: analysis.summary(self.starts(as_of).next()),
-            run: chosen.map(|run| analysis.with_delay_cause(analysis.with_root_cause(run))),
+            run: chosen.map(|run| analysis.with_delay_cause(run)),
             last_problem,
             is_about_last_problem: false,
             active: None,

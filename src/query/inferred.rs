@@ -131,8 +131,14 @@ impl Analysis<'_> {
             (if is_unknown { RunOutcome::Unknown } else { RunOutcome::Skipped }, no_start)
         } else {
             let can_start = self.can_still_start(pending_runs, at);
-            let outcome = if can_start { RunOutcome::Waiting } else { RunOutcome::Skipped };
-            (outcome, self.recent_no_start(pending_runs, at, can_start))
+            let no_start = self.recent_no_start(pending_runs, at, can_start);
+            if !can_start {
+                (RunOutcome::Skipped, no_start)
+            } else if no_start.is_none() && pending_runs.is_frozen(self.now) {
+                (RunOutcome::Skipped, Some(NoStart::new(Reason::Calendar, None, RunSource::Inferred)))
+            } else {
+                (RunOutcome::Waiting, no_start)
+            }
         };
         match no_start {
             Some(no_start) => no_start.into_run(at, outcome),

@@ -10,6 +10,7 @@
 
 mod advice;
 mod analysis;
+mod calendar;
 mod details;
 mod evidence;
 mod explain;

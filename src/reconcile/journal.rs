@@ -163,6 +163,13 @@ impl Journal {
         }
     }
 
+    /// Stores whether the controller cannot read the CronJob's calendar, which a command has no other way to learn.
+    pub(super) fn set_calendar_unreadable(&mut self, is_unreadable: bool) {
+        if self.history().calendar_unreadable != is_unreadable {
+            self.edit_and_flush().calendar_unreadable = is_unreadable;
+        }
+    }
+
     /// Stores when the schedule was last edited, with the fingerprint of the new schedule. Its scheduled times before
     /// the edit do not start.
     pub(super) fn set_cutoff(&mut self, cutoff: Option<(Cutoff, u32)>) {

@@ -154,7 +154,7 @@ impl ReconcileRequest {
     }
 }
 
-/// When a request about the CronJob itself is cancelled, even if it has been sent.
+/// When a request is cancelled, even if it has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Expiry {
     /// It then fails like a request without a response.

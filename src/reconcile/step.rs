@@ -364,6 +364,7 @@ impl<'a> Reconcile<'a> {
                 Some(Expiry::At(self.time + observed::HORIZON))
             }
             Some(Task::Refresh) => Some(Expiry::NewVersion),
+            Some(Task::Create(RunId::Scheduled(_))) => self.next_freeze().map(Expiry::At),
             Some(Task::WriteStatus(_)) if run.is_none() => self.status_write_expiry().map(Expiry::At),
             _ => None,
         };
@@ -374,6 +375,11 @@ impl<'a> Reconcile<'a> {
             _ => None,
         };
         Priority { run, needed_at, give_up_at, expiry, relieves_built_in }
+    }
+
+    /// When the next change freeze begins. A request to create a Job must not stay queued beyond that.
+    fn next_freeze(&self) -> Option<WallTime> {
+        self.plan.pending_runs().ok()?.next_freeze(self.now)
     }
 
     /// Returns the result, including when to reconcile again.

@@ -2,7 +2,7 @@
 //!
 //! A set is a `u64` in which bit i is set if the field matches the value i. Bit 63 ([`STAR`]) is set if one of the
 //! field's comma-separated pieces is a star with no step or a step of 1. That flag decides whether both day fields must
-//! match or only one (see "The day rule" in `docs/guides/schedules.md`).
+//! match or only one (see "The day rule" in `docs/reference/policies.md`).
 
 use super::error::FieldError;
 

@@ -1,6 +1,6 @@
 //! What `explain`, `next` and `doctor` read from a cluster about one CronJob.
 
-use chrono::TimeDelta;
+use chrono::{DurationRound, TimeDelta};
 use cronjob_controller::model::WallTime;
 use cronjob_controller::sandbox::call::Subresource;
 use cronjob_controller::sandbox::faults::Fault;
@@ -145,4 +145,34 @@ async fn doctor_says_why_the_last_failure_has_no_output() {
     doctor.args(["doctor", "-n", "shop", "--kubeconfig"]).arg(cluster.kubeconfig.path());
     let findings = text(&doctor.output().unwrap().stderr);
     assert_shows(&findings, &["shop/task has no output, because the permission to get pods/log is missing"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn explain_and_trigger_name_the_change_freeze_and_its_end() {
+    let cluster = Cluster::start().await;
+    let (start, end) = (cluster.due + TimeDelta::minutes(30), cluster.due + TimeDelta::hours(50));
+    // An end just before a quarter of an hour would be rounded up.
+    let end = end.duration_trunc(TimeDelta::hours(1)).unwrap();
+    let times = format!("DTSTART:{}\nDTEND:{}", start.format("%Y%m%dT%H%M%SZ"), end.format("%Y%m%dT%H%M%SZ"));
+    let file = format!("BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:Sale\u{1b}\n{times}\nEND:VEVENT\nEND:VCALENDAR");
+    let calendar = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"a.ics": file},
+        "metadata": {"name": "freeze", "labels": {"cronjob-controller.dev/calendar": "true"}}});
+    cluster.send(http::Method::POST, "/api/v1/namespaces/shop/configmaps", calendar).await;
+    let metadata = json!({"creationTimestamp": cluster.due - TimeDelta::hours(1),
+        "annotations": {"cronjob-controller.dev/calendar": "freeze"}});
+    cluster.add("shop", "task", json!({"metadata": metadata})).await;
+    let event = format!("the event \"Sale\\u{{1b}}\" of calendar shop/freeze, until {}", end.format("%a %F %R UTC"));
+
+    let explained =
+        |flags: &str| -> Value { cluster.run(&format!("explain task -o json{flags}"), 0).0.parse().unwrap() };
+    let late = explained("");
+    assert_eq!((&late["run"]["outcome"], &late["run"]["reason"]), (&json!("Skipped"), &json!("Calendar")), "{late}");
+    assert_shows(late["run"]["message"].as_str().unwrap(), &["It would have started late", &event]);
+    assert_shows(late["notes"][0].as_str().unwrap(), &["A change freeze is in effect", &event]);
+    let tomorrow = explained(&format!(" --at {}", (cluster.due + TimeDelta::days(1)).format("%FT%TZ")));
+    assert_shows(tomorrow["run"]["message"].as_str().unwrap(), &["Its time lies in", &event]);
+
+    let (created, warnings) = cluster.run("trigger task --direct", 0);
+    assert_shows(&(created + &warnings), &["created", &event]);
+    assert!(!cluster.run("trigger report --direct", 0).1.contains("freeze"));
 }

@@ -1,5 +1,5 @@
-//! Cancels a request about a CronJob once its response is no longer useful: at a deadline, or when the watch delivers a
-//! newer version of the CronJob.
+//! Cancels a request once it is no longer useful: at a deadline, or when the watch delivers a newer version
+//! of the CronJob.
 
 use std::time::Duration;
 
@@ -26,7 +26,10 @@ impl Shared {
         tokio::select! {
             biased;
             response = self.calls.perform(priority, request) => response,
-            failure = self.expire(expiry, cached) => ReconcileResponse::CronJob(Err(failure)),
+            failure = self.expire(expiry, cached) => match request {
+                ReconcileRequest::CreateJob(_) => ReconcileResponse::Job(Err(failure)),
+                _ => ReconcileResponse::CronJob(Err(failure)),
+            },
         }
     }
 

@@ -11,9 +11,9 @@ use super::property::{Component, Property};
 use super::recurrence::Recurrence;
 use super::stamp::Stamp;
 use super::working_day;
+use super::zone::{EventZone, Zones};
 use crate::plan::exclusions::Rule;
 use crate::plan::list;
-use crate::schedule::Zone;
 
 /// The properties with which some vendors mark an event that has times as an all-day event.
 const ALL_DAY_FLAGS: [&str; 3] =
@@ -21,45 +21,72 @@ const ALL_DAY_FLAGS: [&str; 3] =
 /// How many `RRULE`s of one event are read. RFC 5545 advises against having more than one.
 const MAX_RULES: usize = 2;
 
-pub(super) struct Event {
+pub(super) struct Event<'a> {
     pub(super) title: String,
     /// The day of the first occurrence, from `DTSTART`.
     pub(super) first: NaiveDate,
-    pub(super) extent: Extent,
+    pub(super) extent: Extent<'a>,
     /// The time zone of `DTSTART`, or else that of the calendar.
-    zone: Option<Zone>,
+    zone: Option<EventZone<'a>>,
     /// The recurrence rules, from `RRULE`.
     pub(super) rules: Vec<Recurrence>,
     /// Additional occurrences, from `RDATE`.
-    pub(super) added: Vec<(NaiveDate, Extent)>,
+    pub(super) added: Vec<(NaiveDate, Extent<'a>)>,
     /// The days without an occurrence, from `EXDATE`.
     removed: BTreeSet<NaiveDate>,
     /// The days whose occurrence is moved or cancelled by another event with the same `UID` and a `RECURRENCE-ID`.
     pub(super) replaced: Option<Rc<BTreeSet<NaiveDate>>>,
+    /// What its occurrences exclude. [`expand`](super::recurrence::expand) fills this in.
+    pub(super) occurrences: Vec<Rule>,
+}
+
+/// What reading an event depends on in the rest of its `VCALENDAR`.
+#[derive(Clone, Copy)]
+pub(super) struct Surroundings<'a> {
+    pub(super) zones: &'a Zones,
+    /// The zone that `X-WR-TIMEZONE` names.
+    pub(super) zone: Option<EventZone<'a>>,
+    /// Whether any event [is an all-day one](is_all_day), as in a holiday feed. Events of less than a day are then
+    /// taken for reminders.
+    pub(super) has_all_day_events: bool,
 }
 
 /// The state while one event is read.
 struct Reader<'a, 'b> {
-    component: &'b Component<'a>,
-    zone: Option<Zone>,
-    /// Whether one of [`ALL_DAY_FLAGS`] is set.
-    is_flagged: bool,
+    component: &'b Component<'b>,
+    surroundings: Surroundings<'a>,
+    /// The time zone of `DTSTART`, or else that of the calendar.
+    zone: Option<EventZone<'a>>,
     omitted: BTreeSet<Omission>,
 }
 
-impl Event {
-    /// Reads an event, and adds its warnings to `omissions`. `zone` is the time zone of the calendar. Returns
-    /// `Ok(None)` if the event is not meant to exclude anything, because it is cancelled or marks a working day.
+/// Whether `component` is written as an all-day event, and is not cancelled.
+pub(super) fn is_all_day(component: &Component<'_>) -> bool {
+    let has_date = matches!(Stamp::parse(component.value("DTSTART"), None), Some(Stamp::Date(_)));
+    (has_date || is_flagged(component)) && !is_cancelled(component)
+}
+
+fn is_flagged(component: &Component<'_>) -> bool {
+    ALL_DAY_FLAGS.iter().any(|flag| component.has(flag, "TRUE") || component.has(flag, "1"))
+}
+
+fn is_cancelled(component: &Component<'_>) -> bool {
+    component.has("STATUS", "CANCELLED") || component.has("STATUS", "CANCELED")
+}
+
+impl<'a> Event<'a> {
+    /// Reads an event, and adds its warnings to `omissions`. Returns `Ok(None)` if the event is not meant to exclude
+    /// anything, because it is cancelled or marks a working day.
     pub(super) fn read(
         component: &Component<'_>,
-        zone: Option<Zone>,
+        surroundings: Surroundings<'a>,
         omissions: &mut Omissions,
     ) -> Result<Option<Self>, Omission> {
-        let zone = component.first("DTSTART").and_then(Property::zone).or(zone);
-        let is_flagged = ALL_DAY_FLAGS.iter().any(|flag| component.has(flag, "TRUE") || component.has(flag, "1"));
-        let mut reader = Reader { component, zone, is_flagged, omitted: BTreeSet::new() };
+        let zones = surroundings.zones;
+        let zone = component.first("DTSTART").and_then(|start| zones.of(start)).or(surroundings.zone);
+        let mut reader = Reader { component, surroundings, zone, omitted: BTreeSet::new() };
         let event = reader.event();
-        let is_unreadable = |id: &Property<'_>| id.stamp().is_none() || id.parameter("RANGE").is_some();
+        let is_unreadable = |id: &Property<'_>| zones.stamp(id).is_none() || id.parameter("RANGE").is_some();
         reader.note(Omission::Exception, component.first("RECURRENCE-ID").is_some_and(is_unreadable));
         for omission in reader.omitted.iter().chain(event.as_ref().err()) {
             omissions.add(*omission, || component.name());
@@ -68,12 +95,12 @@ impl Event {
     }
 
     /// The day of the occurrence that starts at `stamp`.
-    pub(super) fn day(&self, stamp: Stamp) -> NaiveDate {
+    pub(super) fn day(&self, stamp: Stamp<'a>) -> NaiveDate {
         self.extent.day(stamp, self.zone)
     }
 
     /// The exclusion for the occurrence on `day`, or `None` if that day is one of the [`Self::exceptions`].
-    pub(super) fn on(&self, day: NaiveDate, extent: Extent) -> Option<Rule> {
+    pub(super) fn on(&self, day: NaiveDate, extent: Extent<'a>) -> Option<Rule> {
         (!self.exceptions().any(|days| days.contains(&day))).then(|| extent.on(day))
     }
 
@@ -83,31 +110,31 @@ impl Event {
     }
 }
 
-impl Reader<'_, '_> {
-    fn event(&mut self) -> Result<Option<Event>, Omission> {
-        let (component, zone) = (self.component, self.zone);
-        if component.has("STATUS", "CANCELLED") || component.has("STATUS", "CANCELED") {
+impl<'a> Reader<'a, '_> {
+    fn event(&mut self) -> Result<Option<Event<'a>>, Omission> {
+        let (component, zone, zones) = (self.component, self.zone, self.surroundings.zones);
+        if is_cancelled(component) {
             return Ok(None);
         }
-        let special = |kind| component.has("X-APPLE-SPECIAL-DAY", kind);
-        if special("ALTERNATE-WORKDAY") || (working_day::is_marked(component.title()) && !special("WORK-HOLIDAY")) {
+        let start = component.first("DTSTART").and_then(|start| zones.stamp(start)).ok_or(Omission::NoStart)?;
+        let end = component.first("DTEND").or_else(|| component.first("DURATION"));
+        let extent = self.extent(start, end.map_or(Some(End::AT_START), |end| End::parse(end.value, zones.of(end))))?;
+        let (first, title) = (extent.day(start, zone), component.title().to_owned());
+        if self.marks_working_day(first, extent) {
             self.omitted.insert(Omission::WorkingDay);
             return Ok(None);
         }
-        let start = component.first("DTSTART").and_then(Property::stamp).ok_or(Omission::NoStart)?;
-        let end = component.first("DTEND").or_else(|| component.first("DURATION"));
-        let extent = self.extent(start, end.map_or(Some(End::AT_START), |end| End::parse(end.value, end.zone())))?;
-        let (first, title) = (extent.day(start, zone), component.title().to_owned());
+        self.check_length(first, extent)?;
         let has_unknown_zone = |time: &Property<'_>| {
-            matches!(time.stamp(), Some(Stamp::Local(_, None))) && time.parameter("TZID").is_some()
+            matches!(zones.stamp(time), Some(Stamp::Local(_, None))) && time.parameter("TZID").is_some()
         };
         let is_period = matches!(extent, Extent::Period { .. });
         self.note(Omission::Zone, is_period && component.first("DTSTART").into_iter().chain(end).any(has_unknown_zone));
-        self.note(Omission::Title, title.contains(char::REPLACEMENT_CHARACTER));
+        self.note(Omission::Title, !is_period && title.contains(char::REPLACEMENT_CHARACTER));
         self.note(Omission::Exception, component.first("EXRULE").is_some());
         self.note(Omission::Rule, component.all("RRULE").nth(MAX_RULES).is_some());
-        let (rules, added, removed) = Default::default();
-        let mut event = Event { title, first, extent, zone, rules, added, removed, replaced: None };
+        let (rules, added, removed, occurrences) = Default::default();
+        let mut event = Event { title, first, extent, zone, rules, added, removed, replaced: None, occurrences };
         for rule in component.all("RRULE").take(MAX_RULES) {
             match Recurrence::parse(rule.value, first, extent, |until| extent.last_day(until, start, zone)) {
                 Some(rule) => event.rules.push(rule),
@@ -115,7 +142,7 @@ impl Reader<'_, '_> {
             }
         }
         let listed = |name| {
-            let lists = component.all(name).map(|dates| (dates.value, dates.zone()));
+            let lists = component.all(name).map(|dates| (dates.value, zones.of(dates)));
             lists.flat_map(|(dates, zone)| list::split(dates, ',').map(move |text| (text, zone)))
         };
         for (text, own_zone) in listed("EXDATE") {
@@ -133,8 +160,36 @@ impl Reader<'_, '_> {
         Ok(Some(event))
     }
 
+    /// Whether the event marks a make-up working day. The title counts only for whole days and for reminders, so that
+    /// it cannot lift a change freeze.
+    fn marks_working_day(&self, day: NaiveDate, extent: Extent<'a>) -> bool {
+        let is_special = |kind| self.component.has("X-APPLE-SPECIAL-DAY", kind);
+        if is_special("ALTERNATE-WORKDAY") {
+            return true;
+        }
+        let is_freeze = matches!(extent, Extent::Period { .. }) && !self.is_reminder(day, extent);
+        !is_freeze && !is_special("WORK-HOLIDAY") && working_day::is_marked(self.component.title())
+    }
+
+    fn is_reminder(&self, day: NaiveDate, extent: Extent<'a>) -> bool {
+        self.surroundings.has_all_day_events && extent.is_short(day)
+    }
+
+    /// Rejects an occurrence on `day` that is too short to count.
+    fn check_length(&self, day: NaiveDate, extent: Extent<'a>) -> Result<(), Omission> {
+        if self.is_reminder(day, extent) {
+            return Err(Omission::PartOfDay);
+        }
+        if extent.is_empty() { Err(Omission::NoEnd) } else { Ok(()) }
+    }
+
     /// Parses one value of `RDATE`: a date, or a period written as `START/END` or `START/DURATION`.
-    fn added(&mut self, text: &str, own_zone: Option<Zone>, extent: Extent) -> Option<(NaiveDate, Extent)> {
+    fn added(
+        &mut self,
+        text: &str,
+        own_zone: Option<EventZone<'a>>,
+        extent: Extent<'a>,
+    ) -> Option<(NaiveDate, Extent<'a>)> {
         let (start, end) = text.split_once('/').map_or((text, None), |(start, end)| (start, Some(end)));
         let start = Stamp::parse(start, own_zone)?;
         let extent = match (end, extent, start) {
@@ -144,13 +199,17 @@ impl Reader<'_, '_> {
             }
             (None, ..) => extent,
         };
-        Some((extent.day(start, self.zone), extent))
+        let day = extent.day(start, self.zone);
+        if end.is_some() {
+            self.check_length(day, extent).ok()?;
+        }
+        Some((day, extent))
     }
 
     /// Like [`Extent::of`], but an all-day event with an invalid end lasts one day and gets a warning.
-    fn extent(&mut self, start: Stamp, end: Option<End>) -> Result<Extent, Omission> {
+    fn extent(&mut self, start: Stamp<'a>, end: Option<End<'a>>) -> Result<Extent<'a>, Omission> {
         let zone = if let Stamp::Local(_, own) = start { own.or(self.zone) } else { self.zone };
-        match Extent::of(start, end, zone, self.is_flagged) {
+        match Extent::of(start, end, zone, is_flagged(self.component)) {
             Err(Omission::End) => {
                 self.omitted.insert(Omission::End);
                 Ok(Extent::Days(DAY))

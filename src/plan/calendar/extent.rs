@@ -1,5 +1,4 @@
-//! Determines how long an iCalendar event lasts: a number of whole days, or an exact period of at least a day. Shorter
-//! events are left out.
+//! Determines how long an iCalendar event lasts: a number of whole days, or an exact period.
 //!
 //! Calendar programs write all-day events in many ways, including times in UTC, so [`Extent::of`] has to recognize
 //! them.
@@ -9,9 +8,8 @@ use jiff::{Span, SpanRelativeTo};
 
 use super::omission::Omission;
 use super::stamp::Stamp;
-use crate::plan::UserTime;
+use super::zone::EventZone;
 use crate::plan::exclusions::{Rule, midnight_s};
-use crate::schedule::Zone;
 
 pub(super) const DAY: TimeDelta = TimeDelta::days(1);
 /// The length of a day on which the clocks go forward.
@@ -21,18 +19,18 @@ const MAX_DURATION: TimeDelta = TimeDelta::days(10_000 * 366);
 
 /// What one occurrence of an event excludes, relative to the day on which it starts.
 #[derive(Clone, Copy)]
-pub(super) enum Extent {
+pub(super) enum Extent<'a> {
     /// This many whole days, in the time zone of the CronJob.
     Days(TimeDelta),
     /// A period from the time of day `start`. `start` and `length` are in the local time of `zone`, or of the CronJob
     /// if `zone` is `None`.
-    Period { start: NaiveTime, length: TimeDelta, zone: Option<Zone> },
+    Period { start: NaiveTime, length: TimeDelta, zone: Option<EventZone<'a>> },
 }
 
 /// The end of an event: its `DTEND` or its `DURATION`.
 #[derive(Clone, Copy)]
-pub(super) enum End {
-    At(Stamp),
+pub(super) enum End<'a> {
+    At(Stamp<'a>),
     /// A duration. `days` are calendar days, whose length a clock change affects, and `time` is elapsed time.
     After {
         days: TimeDelta,
@@ -40,12 +38,12 @@ pub(super) enum End {
     },
 }
 
-impl End {
+impl<'a> End<'a> {
     /// The end of an event that has neither `DTEND` nor `DURATION`.
     pub(super) const AT_START: Self = Self::After { days: TimeDelta::zero(), time: TimeDelta::zero() };
 
     /// Parses a date, a date with a time, or a duration such as `P2DT16H`.
-    pub(super) fn parse(text: &str, zone: Option<Zone>) -> Option<Self> {
+    pub(super) fn parse(text: &str, zone: Option<EventZone<'a>>) -> Option<Self> {
         Stamp::parse(text, zone).map(Self::At).or_else(|| {
             let span = text.parse::<Span>().ok()?;
             let total = TimeDelta::try_seconds(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_secs())?;
@@ -56,7 +54,7 @@ impl End {
     }
 
     /// The length of an event from `start` to this end, ignoring clock changes. `None` if it is negative.
-    fn nominal_length(self, start: Stamp, zone: Option<Zone>) -> Option<TimeDelta> {
+    fn nominal_length(self, start: Stamp<'a>, zone: Option<EventZone<'a>>) -> Option<TimeDelta> {
         let from = start.as_written();
         let to = match (start, self) {
             // Only the end is in UTC, so convert it to the local date at whose start the event ends.
@@ -70,14 +68,23 @@ impl End {
     }
 }
 
-impl Extent {
+impl<'a> Extent<'a> {
     /// The extent of an event. `end` is `None` if it is invalid, `zone` is the time zone of the event, and `is_flagged`
     /// is whether a vendor's property marks the event as all-day.
-    pub(super) fn of(start: Stamp, end: Option<End>, zone: Option<Zone>, is_flagged: bool) -> Result<Self, Omission> {
+    pub(super) fn of(
+        start: Stamp<'a>,
+        end: Option<End<'a>>,
+        zone: Option<EventZone<'a>>,
+        is_flagged: bool,
+    ) -> Result<Self, Omission> {
         let in_days = |length: TimeDelta| Ok(Self::Days(TimeDelta::days(length.num_days().max(1))));
         let starts_day = start.as_written().time() == NaiveTime::MIN;
+        // A time in UTC is midnight only if it is so in the zone that the file names.
+        let has_length = end.is_some_and(|end| end.nominal_length(start, zone) != Some(TimeDelta::zero()));
+        let is_timed = matches!(start, Stamp::Utc(_)) && has_length && !start.is_midnight(zone);
         let ends_day = match end {
-            Some(End::At(end @ Stamp::Utc(_))) if zone.is_some() => end.is_midnight(zone),
+            _ if is_timed => false,
+            Some(End::At(end @ Stamp::Utc(_))) if zone.is_some() && has_length => end.is_midnight(zone),
             _ => true,
         };
         match (start, end.and_then(|end| end.nominal_length(start, zone))) {
@@ -91,11 +98,11 @@ impl Extent {
         }
     }
 
-    /// The extent of an event that does not consist of whole days. It is an error if it lasts less than a day.
-    fn period(start: Stamp, end: End, zone: Option<Zone>) -> Result<Self, Omission> {
+    /// The extent of an event that does not consist of whole days.
+    fn period(start: Stamp<'a>, end: End<'a>, zone: Option<EventZone<'a>>) -> Result<Self, Omission> {
         let is_utc = matches!(start, Stamp::Utc(_));
-        let (from, zone) = (start.as_written(), if is_utc { Some(Zone::UTC) } else { zone });
-        let resolve = |at| UserTime::Local(at).resolve(zone.unwrap_or(Zone::UTC));
+        let (from, zone) = (start.as_written(), if is_utc { Some(EventZone::UTC) } else { zone });
+        let resolve = |at| zone.unwrap_or(EventZone::UTC).resolve(at);
         let to = match end {
             End::At(end) => end.in_zone(zone),
             End::After { days, time } => Stamp::Utc((resolve(from + days) + time).naive_utc()).in_zone(zone),
@@ -103,12 +110,22 @@ impl Extent {
         let to = if is_utc { Stamp::Utc(to) } else { Stamp::Local(to, zone) }.rounded_up().as_written();
         let length = to - from;
         if length < TimeDelta::zero() {
-            Err(Omission::NoEnd)
-        } else if length.max(resolve(to) - resolve(from)) >= DAY || (is_utc && length == SHORT_DAY) {
-            Ok(Self::Period { start: from.time(), length, zone })
-        } else {
-            Err(Omission::PartOfDay)
+            return Err(Omission::NoEnd);
         }
+        Ok(Self::Period { start: from.time(), length, zone })
+    }
+
+    /// Whether an occurrence that starts on `day` lasts less than a day. In UTC, 23 hours may be a local day with a
+    /// clock change.
+    pub(super) fn is_short(self, day: NaiveDate) -> bool {
+        let Self::Period { start, length, zone } = self else { return false };
+        let (from, local) = (day.and_time(start), zone.unwrap_or(EventZone::UTC));
+        let elapsed = local.resolve(from + length) - local.resolve(from);
+        length.max(elapsed) < DAY && !(zone == Some(EventZone::UTC) && length == SHORT_DAY)
+    }
+
+    pub(super) fn is_empty(self) -> bool {
+        matches!(self, Self::Period { length, .. } if length.is_zero())
     }
 
     /// The rule for an occurrence that starts on `day`.
@@ -117,14 +134,14 @@ impl Extent {
             Self::Days(length) => Rule::Local(midnight_s(day), midnight_s(day) + length.num_seconds()),
             Self::Period { start, length, zone } => {
                 let [from, to] = [day.and_time(start), day.and_time(start) + length]
-                    .map(|at| UserTime::Local(at).resolve(zone.unwrap_or(Zone::UTC)).timestamp());
+                    .map(|at| zone.unwrap_or(EventZone::UTC).resolve(at).timestamp());
                 if zone.is_some() { Rule::Exact(from, to) } else { Rule::Local(from, to) }
             }
         }
     }
 
     /// The day of the occurrence that starts at `stamp`. `zone` is the time zone of the event.
-    pub(super) fn day(self, stamp: Stamp, zone: Option<Zone>) -> NaiveDate {
+    pub(super) fn day(self, stamp: Stamp<'a>, zone: Option<EventZone<'a>>) -> NaiveDate {
         match self {
             Self::Days(_) => stamp.day(zone),
             Self::Period { zone, .. } => stamp.in_zone(zone).date(),
@@ -133,7 +150,7 @@ impl Extent {
 
     /// The last day on which the `UNTIL` of a recurrence rule lets an occurrence start. `first` is the event's
     /// `DTSTART`.
-    pub(super) fn last_day(self, until: Stamp, first: Stamp, zone: Option<Zone>) -> NaiveDate {
+    pub(super) fn last_day(self, until: Stamp<'a>, first: Stamp<'a>, zone: Option<EventZone<'a>>) -> NaiveDate {
         match (self, first, until) {
             (_, _, Stamp::Date(day)) => day,
             (Self::Period { start, zone, .. }, ..) => (until.in_zone(zone) - (start - NaiveTime::MIN)).date(),

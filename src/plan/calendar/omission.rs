@@ -11,6 +11,7 @@ pub(super) enum Omission {
     NoStart,
     NoEnd,
     PartOfDay,
+    Cancelled,
     Nested,
     Revised,
     End,
@@ -50,8 +51,12 @@ impl Omission {
             Self::NoStart => ("is left out because it has no valid DTSTART", "write a date as in DTSTART:20261225"),
             Self::NoEnd => ("is left out because it has no valid DTEND or DURATION", "let it end after its start"),
             Self::PartOfDay => (
-                "is left out because it lasts less than a day",
-                "make it an all-day event, or remove it and list a period such as 2026-12-24T18:00..2026-12-25T06:00",
+                "is left out because it lasts less than a day, and its file has all-day events",
+                "if it is a change freeze, move it to a file without all-day events",
+            ),
+            Self::Cancelled => (
+                "is left out because its file cancels it (METHOD:CANCEL)",
+                "remove that file, and remove the event from any other file that still has it",
             ),
             Self::Nested => ("is left out because it is part of another component", "move it out of that component"),
             Self::Revised => (
@@ -60,7 +65,7 @@ impl Omission {
             ),
             Self::Zone => (
                 "has an unknown TZID, so it is read in X-WR-TIMEZONE or else in the time zone of the CronJob",
-                "write an IANA name, as in TZID=Europe/Berlin",
+                "write an IANA name, as in TZID=Europe/Berlin, or define the zone in a VTIMEZONE with yearly rules",
             ),
             Self::Ambiguous => (
                 "has an RRULE that calendar programs read differently",

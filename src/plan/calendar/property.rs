@@ -1,11 +1,10 @@
 //! The building blocks of an iCalendar file: a [`Property`] is one content line, and a [`Component`] has the properties
-//! of one event.
+//! of one event or observance.
 
 use chrono::NaiveDate;
 
-use super::stamp::{Stamp, zone_named};
+use super::stamp::Stamp;
 use crate::plan::quoted;
-use crate::schedule::Zone;
 
 /// A content line: `NAME;PARAMETERS:VALUE`.
 #[derive(Clone, Copy)]
@@ -44,19 +43,9 @@ impl<'a> Property<'a> {
         let mut pairs = self.parameters.split(';').filter_map(|pair| pair.split_once('='));
         pairs.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_matches('"'))
     }
-
-    /// The zone that the `TZID` parameter names, if it is a known one.
-    pub(super) fn zone(&self) -> Option<Zone> {
-        zone_named(self.parameter("TZID")?)
-    }
-
-    /// The value as a date or a date with a time.
-    pub(super) fn stamp(&self) -> Option<Stamp> {
-        Stamp::parse(self.value, self.zone())
-    }
 }
 
-/// The properties of one `VEVENT`.
+/// The properties of one `VEVENT`, or of one observance in a `VTIMEZONE`.
 #[derive(Default)]
 pub(super) struct Component<'a>(pub(super) Vec<Property<'a>>);
 
@@ -83,7 +72,8 @@ impl<'a> Component<'a> {
     }
 
     pub(super) fn name(&self) -> String {
-        name(self.title(), self.first("DTSTART").and_then(Property::stamp).map(|start| start.as_written().date()))
+        let start = Stamp::parse(self.value("DTSTART"), None);
+        name(self.title(), start.map(|start| start.as_written().date()))
     }
 }
 

@@ -8,7 +8,7 @@ use chrono::{Datelike, NaiveDate, NaiveTime, TimeDelta, Timelike, Weekday};
 use rrule::{Frequency, NWeekday, RRule, RRuleSet, Tz, Unvalidated};
 
 use super::event::Event;
-use super::extent::Extent;
+use super::extent::{DAY, Extent};
 use super::omission::{Omission, Omissions};
 use super::property::name;
 use super::stamp::Stamp;
@@ -29,6 +29,8 @@ const RULE_COST: i64 = 400;
 const OCCURRENCE_COST: i64 = 40;
 const MAX_RULE_BYTES: usize = 400;
 const FIRST_YEAR: i32 = 1900;
+/// The first year for which the clock changes of a `VTIMEZONE` are listed.
+const FIRST_ZONE_YEAR: i32 = 2000;
 
 /// One parsed `RRULE`.
 pub(super) struct Recurrence {
@@ -60,11 +62,11 @@ enum Stop {
 impl Recurrence {
     /// Parses the rule of an event that starts on the day `first`. `last_day` converts the value of `UNTIL` to a day.
     /// Returns `None` if the rule is invalid or not supported.
-    pub(super) fn parse(
+    pub(super) fn parse<'a>(
         text: &str,
         first: NaiveDate,
-        extent: Extent,
-        last_day: impl Fn(Stamp) -> NaiveDate,
+        extent: Extent<'_>,
+        last_day: impl Fn(Stamp<'a>) -> NaiveDate,
     ) -> Option<Self> {
         let text =
             Some(text).filter(|text| text.len() <= MAX_RULE_BYTES)?.to_ascii_uppercase().replace([' ', '\\'], "");
@@ -120,7 +122,7 @@ impl Recurrence {
     }
 
     /// If the rule has no end and [`Days`] can express it, the days that it excludes and the length of one occurrence.
-    fn endless(&self, event: &Event) -> Option<(Vec<Days>, TimeDelta)> {
+    fn endless(&self, event: &Event<'_>) -> Option<(Vec<Days>, TimeDelta)> {
         let (rule, first) = (&self.rule, event.first);
         let Extent::Days(length) = event.extent else { return None };
         let is_plain =
@@ -197,7 +199,7 @@ impl Recurrence {
     /// Adds the occurrences after the first to `rules`, and subtracts their cost from `share`, this rule's part of the
     /// budget. The last search may make `share` negative. Returns whether calendar programs disagree about the
     /// occurrences.
-    fn expand(&self, event: &Event, share: &mut i64, rules: &mut Vec<Rule>) -> Result<bool, Stop> {
+    fn expand(&self, event: &Event<'_>, share: &mut i64, rules: &mut Vec<Rule>) -> Result<bool, Stop> {
         let (first, mut last) = (event.first, self.until.map_or(HORIZON, |until| until.min(HORIZON)));
         if let Some((days, length)) = self.endless(event) {
             // The endless exclusion begins after the last exception. The occurrences before that are listed one by one.
@@ -214,7 +216,7 @@ impl Recurrence {
         }
         *share -= self.fixed_cost();
         let (set, mut reached) = (self.build(first).ok_or(Stop::Invalid)?, first);
-        let mut days = set.into_iter().filter_map(|at| at.date_naive().with_year(at.year() - SHIFT_YEARS)).peekable();
+        let mut days = days_of(&set).peekable();
         is_ambiguous |= self.ambiguity == Ambiguity::UnlessStartMatches && days.peek() != Some(&first);
         // DTSTART is the first occurrence, whether the rule matches it or not.
         for (count, day) in (2..).zip(days.filter(|day| *day > first)) {
@@ -232,13 +234,49 @@ impl Recurrence {
     }
 }
 
-/// Adds the occurrences of all events to `rules`.
-pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule>) {
+/// The days of a rule that [`Recurrence::build`] has built.
+fn days_of(set: &RRuleSet) -> impl Iterator<Item = NaiveDate> {
+    set.into_iter().filter_map(|at| at.date_naive().with_year(at.year() - SHIFT_YEARS))
+}
+
+/// The days on which a `VTIMEZONE` changes its clocks by the rule `text`, which starts on the day `first`. `last_day`
+/// converts the value of `UNTIL` to a day. Returns `None` unless the rule matches about one day in every year.
+pub(super) fn yearly_days<'a>(
+    text: &str,
+    first: NaiveDate,
+    last_day: impl Fn(Stamp<'a>) -> NaiveDate,
+) -> Option<Vec<NaiveDate>> {
+    let recurrence = Recurrence::parse(text, first, Extent::Days(DAY), last_day)?;
+    let rule = &recurrence.rule;
+    let values = rule.get_by_weekday().len() + rule.get_by_month_day().len() + rule.get_by_set_pos().len();
+    let is_simple = rule.get_by_month().len() <= 1 && rule.get_by_year_day().is_empty() && values <= 8;
+    if rule.get_freq() != Frequency::Yearly || rule.get_interval() != 1 || !is_simple {
+        return None;
+    }
+    // Outlook starts its rules in 1601.
+    let start = first.with_year(first.year().max(FIRST_ZONE_YEAR))?;
+    let last_year = recurrence.count.map_or(HORIZON.year(), |count| first.year() + count.min(10_000) as i32 - 1);
+    let last = recurrence.until.map_or(HORIZON, |until| until.min(HORIZON));
+    let set = recurrence.build(start)?;
+    let mut found = days_of(&set).peekable();
+    found.peek()?;
+    let mut days: Vec<NaiveDate> = Vec::new();
+    for day in found.take_while(|day| *day <= last && day.year() <= last_year) {
+        if days.last().is_some_and(|previous| previous.year() == day.year()) {
+            return None;
+        }
+        days.push(day);
+    }
+    Some(days)
+}
+
+/// Fills in the [`occurrences`](Event::occurrences) of all events.
+pub(super) fn expand(files: &mut [(Vec<Event<'_>>, Omissions)]) {
     let mut pending = Vec::new();
-    for (file, (events, _)) in files.iter().enumerate() {
-        for (index, event) in events.iter().enumerate() {
+    for (file, (events, _)) in files.iter_mut().enumerate() {
+        for (index, event) in events.iter_mut().enumerate() {
             let listed = [(event.first, event.extent)].into_iter().chain(event.added.iter().copied());
-            rules.extend(listed.filter_map(|(day, extent)| event.on(day, extent)));
+            event.occurrences = listed.filter_map(|(day, extent)| event.on(day, extent)).collect();
             pending.extend(event.rules.iter().enumerate().map(|(number, rule)| {
                 let last = rule.until.map_or(HORIZON, |until| until.min(HORIZON));
                 let days = rule.count.map_or((last - event.first).num_days(), |count| count.min(1000) as i64 * 366);
@@ -256,8 +294,8 @@ pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule
         let event = &events[index];
         let named = || name(&event.title, Some(event.first));
         let share = (budget / left).max(budget.min(25 * RULE_COST));
-        let mut unspent = share;
-        match event.rules[number].expand(event, &mut unspent, rules) {
+        let (mut unspent, mut occurrences) = (share, Vec::new());
+        match event.rules[number].expand(event, &mut unspent, &mut occurrences) {
             Ok(false) => {}
             Ok(true) => omissions.add(Omission::Ambiguous, named),
             Err(Stop::Invalid) => omissions.add(Omission::Rule, named),
@@ -265,6 +303,7 @@ pub(super) fn expand(files: &mut [(Vec<Event>, Omissions)], rules: &mut Vec<Rule
                 omissions.add(Omission::Budget, || format!("{} lacks occurrences after {day}", named()))
             }
         }
+        events[index].occurrences.extend(occurrences);
         budget -= share - unspent;
     }
 }

@@ -6,22 +6,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::event::Event;
+use super::event::{Event, Surroundings, is_all_day};
 use super::omission::{Omission, Omissions};
-use super::property::{Component, Property};
-use crate::schedule::Zone;
+use super::property::Component;
+use super::zone::{EventZone, Zones};
 
 /// Reads each of the `VEVENT` `components` that no revision replaces, with [`Event::read`]. `zone` is the time zone of
 /// the calendar.
-pub(super) fn read(
+pub(super) fn read<'a>(
     components: &[Component<'_>],
-    zone: Option<Zone>,
+    zones: &'a Zones,
+    zone: Option<EventZone<'a>>,
     omissions: &mut Omissions,
-) -> Vec<Result<Option<Event>, Omission>> {
+) -> Vec<Result<Option<Event<'a>>, Omission>> {
     let current = last_revisions(components, omissions);
+    let has_all_day_events = current.iter().any(|component| is_all_day(component));
+    let surroundings = Surroundings { zones, zone, has_all_day_events };
     let mut moved = BTreeMap::<_, Vec<_>>::new();
     for component in current.iter().filter(|component| !component.value("UID").is_empty()) {
-        if let Some(start) = component.first("RECURRENCE-ID").and_then(Property::stamp) {
+        if let Some(start) = component.first("RECURRENCE-ID").and_then(|id| zones.stamp(id)) {
             moved.entry(component.value("UID")).or_default().push(start);
         }
     }
@@ -29,7 +32,7 @@ pub(super) fn read(
     // events.
     let mut replaced = BTreeMap::<_, Rc<BTreeSet<_>>>::new();
     let read = |component: &Component<'_>| {
-        let Some(mut event) = Event::read(component, zone, omissions)? else { return Ok(None) };
+        let Some(mut event) = Event::read(component, surroundings, omissions)? else { return Ok(None) };
         let series = moved.get_key_value(component.value("UID"));
         if let Some((uid, starts)) = series.filter(|_| component.first("RECURRENCE-ID").is_none()) {
             let days = || Rc::new(starts.iter().map(|start| event.day(*start)).collect());

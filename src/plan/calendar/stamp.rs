@@ -1,10 +1,8 @@
 //! Parses the `DATE` and `DATE-TIME` values of iCalendar, and converts them between time zones.
 
 use chrono::{NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike};
-use windows_timezones::WindowsTimezone;
 
-use crate::plan::{UserTime, offset};
-use crate::schedule::Zone;
+use super::zone::EventZone;
 
 /// The UTC offset of the Chatham Islands in summer, which is the largest one assumed when a UTC time stands for the
 /// midnight of an unknown zone. Midnight there and in New Zealand is also midnight, one day earlier, in sparsely
@@ -12,18 +10,18 @@ use crate::schedule::Zone;
 const LARGEST_OFFSET: TimeDelta = TimeDelta::minutes(13 * 60 + 45);
 
 /// A `DATE` or `DATE-TIME` value, such as that of `DTSTART`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stamp {
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Stamp<'a> {
     Date(NaiveDate),
     /// A local time, with the zone of its `TZID` parameter if that names a known zone.
-    Local(NaiveDateTime, Option<Zone>),
+    Local(NaiveDateTime, Option<EventZone<'a>>),
     Utc(NaiveDateTime),
 }
 
-impl Stamp {
+impl<'a> Stamp<'a> {
     /// Parses `20261225`, `20261225T180000` or `20261225T180000Z`, also with dashes and colons or without seconds.
     /// `zone` is the zone of the `TZID` parameter.
-    pub(super) fn parse(text: &str, zone: Option<Zone>) -> Option<Self> {
+    pub(super) fn parse(text: &str, zone: Option<EventZone<'a>>) -> Option<Self> {
         let text = text.trim();
         let (rest, is_utc) = text.strip_suffix(['Z', 'z']).map_or((text, false), |rest| (rest, true));
         let (date, time) = rest.split_once(['T', 't']).unwrap_or((rest, ""));
@@ -54,13 +52,13 @@ impl Stamp {
     }
 
     /// The local time in `zone`. If the value's own zone or `zone` is unknown, it is the time as written.
-    pub(super) fn in_zone(self, zone: Option<Zone>) -> NaiveDateTime {
+    pub(super) fn in_zone(self, zone: Option<EventZone<'a>>) -> NaiveDateTime {
         let (at, zone) = match (self, zone) {
             (Self::Utc(at), Some(zone)) => (at.and_utc(), zone),
-            (Self::Local(at, Some(own)), Some(zone)) if own != zone => (UserTime::Local(at).resolve(own), zone),
+            (Self::Local(at, Some(own)), Some(zone)) if own != zone => (own.resolve(at), zone),
             _ => return self.as_written(),
         };
-        at.naive_utc() + offset(zone, at)
+        at.naive_utc() + zone.offset(at)
     }
 
     /// Many programs end a day at 23:59 or 23:59:59. This rounds a time that could be such an end up to the next
@@ -75,17 +73,16 @@ impl Stamp {
         }
     }
 
-    /// Whether a day starts or ends at this time, either as written or in `zone`.
-    pub(super) fn is_midnight(self, zone: Option<Zone>) -> bool {
-        let boundary = self.rounded_up();
-        [boundary.as_written(), boundary.in_zone(zone)].iter().any(|at| at.time() == NaiveTime::MIN)
+    /// Whether a day starts or ends at this time, in `zone` if that is known and otherwise as written.
+    pub(super) fn is_midnight(self, zone: Option<EventZone<'a>>) -> bool {
+        self.rounded_up().in_zone(zone).time() == NaiveTime::MIN
     }
 
     /// The day that starts at this time, or that ends at it if it is a time such as 23:59.
     ///
     /// Programs write their user's midnight in UTC. Such a time is read in `zone` if it is midnight there, and
     /// otherwise in the zone where it is midnight.
-    pub(super) fn day(self, zone: Option<Zone>) -> NaiveDate {
+    pub(super) fn day(self, zone: Option<EventZone<'a>>) -> NaiveDate {
         let Self::Utc(at) = self else { return self.as_written().date() };
         let boundary = self.rounded_up();
         let (utc, local) = (boundary.as_written(), boundary.in_zone(zone));
@@ -95,15 +92,6 @@ impl Stamp {
         let starting = if local.time() == NaiveTime::MIN { local } else { utc + LARGEST_OFFSET };
         starting.date() - TimeDelta::days((utc != at).into())
     }
-}
-
-/// The zone that a `TZID` names: an IANA name, which may follow a prefix such as `/example.org/2024/`, or a Windows
-/// time zone name.
-pub(super) fn zone_named(name: &str) -> Option<Zone> {
-    let name = name.parse().map_or(name, |zone: WindowsTimezone| zone.tzdb_id());
-    let ends = name.rmatch_indices('/').take(3).map(|(index, _)| &name[index + 1..]);
-    let zones = ends.chain([name]).filter(|name| !name.is_empty()).filter_map(|name| Zone::load(name, Zone::UTC).ok());
-    zones.last()
 }
 
 /// Parses up to eight digits, ignoring `separator`. Returns their value and their count.

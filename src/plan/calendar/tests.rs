@@ -2,6 +2,7 @@
 
 mod against_rrule;
 mod periods;
+mod zones;
 
 use chrono::{NaiveDate, TimeDelta};
 

@@ -24,6 +24,11 @@ impl Spans {
         self.first_after(at).filter(|(from, _)| *from <= at).map(|(_, to)| to)
     }
 
+    /// The first start of a period that is later than `at`.
+    pub(super) fn start_after(&self, at: i64) -> Option<i64> {
+        self.0.get(self.0.partition_point(|(from, _)| *from <= at)).map(|(from, _)| *from)
+    }
+
     pub(super) fn overlaps(&self, from: i64, to: i64) -> bool {
         self.first_after(from).is_some_and(|(start, _)| start < to)
     }

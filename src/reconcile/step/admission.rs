@@ -65,7 +65,25 @@ impl Reconcile<'_> {
             return None;
         }
         let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || self.may_catch_up(newest);
-        (may_start && self.has_slot(&RunId::Scheduled(at))).then_some(at)
+        if !may_start || !self.has_slot(&RunId::Scheduled(at)) {
+            return None;
+        }
+        // This check is the last, so that a run whose wait outlasts a change freeze starts, however often the CronJob
+        // is reconciled meanwhile.
+        if pending_runs.is_frozen(self.time) {
+            self.skip_for(pending_runs, at, Reason::Calendar.into());
+            return None;
+        }
+        Some(at)
+    }
+
+    /// Skips the run scheduled at `at` for good, for a `cause` that cannot be derived later.
+    pub(super) fn skip_for(&mut self, pending_runs: &PendingRuns, at: WallTime, cause: SkipCause) {
+        self.observe(at, Observation::Blocked(cause));
+        self.close(pending_runs, at);
+        self.memory.runs.journal.set_blocked(None);
+        // Under `missed-runs: all`, a later run may be pending.
+        self.requeue_by(Some(self.now).filter(|_| pending_runs.newest() > Some(at)));
     }
 
     /// Returns whether a policy annotation, such as an exclusion or a pause, skips the newest pending run.
@@ -81,7 +99,7 @@ impl Reconcile<'_> {
     }
 
     /// Skips the runs up to `at` for good, even if the policy is removed later.
-    pub(super) fn close(&mut self, pending_runs: &PendingRuns, at: WallTime) {
+    fn close(&mut self, pending_runs: &PendingRuns, at: WallTime) {
         self.skip_through(pending_runs, at);
         self.observe(at, Observation::Closed);
     }

@@ -35,13 +35,10 @@ impl Reconcile<'_> {
     /// skipped.
     pub(super) fn follows_upstreams(&mut self, pending_runs: &PendingRuns, at: WallTime) -> bool {
         let Some(cause) = self.upstream_obstacle(at) else { return true };
-        let is_skipped = cause.reason == Reason::UpstreamSkipped;
-        self.observe(at, Observation::Blocked(cause));
-        if is_skipped {
-            self.close(pending_runs, at);
-            self.memory.runs.journal.set_blocked(None);
-            // Under `missed-runs: all`, a later run may be pending.
-            self.requeue_by(Some(self.now).filter(|_| pending_runs.newest() > Some(at)));
+        if cause.reason == Reason::UpstreamSkipped {
+            self.skip_for(pending_runs, at, cause);
+        } else {
+            self.observe(at, Observation::Blocked(cause));
         }
         false
     }

@@ -26,6 +26,10 @@ impl Reconcile<'_> {
         self.observe_unlisted();
         self.skip_replaced_schedule();
         self.memory.runs.journal.confirm_ping(self.base.policy().ping);
+        self.memory
+            .runs
+            .journal
+            .set_calendar_unreadable(self.plan.calendar().is_some_and(|calendar| calendar.is_unreadable()));
         self.update_pause();
         self.report_problems();
         let invalid = self.plan.pending_runs().err();

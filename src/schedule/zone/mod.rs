@@ -55,7 +55,7 @@ impl Zone {
     }
 
     /// The zone with this exact IANA name. The empty name means UTC, and `Local` means `local`. See "Zones" in
-    /// `docs/guides/schedules.md`.
+    /// `docs/reference/policies.md`.
     ///
     /// # Errors
     ///

@@ -1,6 +1,7 @@
 //! Manifests as users write them, read by the commands and compared with kubectl and a real API server.
 
 mod cluster;
+mod freezes;
 mod lint;
 mod next;
 #[cfg(feature = "sandbox")]

@@ -4,11 +4,11 @@ use chrono::TimeDelta;
 
 use super::{calendar, file};
 use crate::model::WallTime;
-use crate::plan::Calendar;
+use crate::plan::{Calendar, ProblemKind};
 use crate::schedule::Zone;
 
 /// The periods of 2027 that are excluded for a CronJob in Tokyo, with their ends as `MM-DD HH:MM` in UTC.
-fn periods(calendar: &Calendar) -> String {
+pub(super) fn periods(calendar: &Calendar) -> String {
     let (exclusions, zone) = (calendar.exclusions.as_ref().unwrap(), Zone::load("Asia/Tokyo", Zone::UTC).unwrap());
     let [mut at, end] = ["2027", "2028"].map(|year| format!("{year}-01-01T00:00:00Z").parse::<WallTime>().unwrap());
     let mut found = Vec::new();
@@ -86,4 +86,58 @@ fn a_period_that_is_not_read_exactly_gets_a_warning() {
         let [warning] = &calendar.warnings[..] else { panic!("{event}: {:?}", calendar.warnings) };
         assert!(warning.to_string().contains(words), "{warning}");
     }
+}
+
+#[test]
+fn a_short_event_counts_unless_its_calendar_has_all_day_events() {
+    let (short, period) = ("DTSTART:20270108T000000Z|DTEND:20270108T060000Z", "01-08 00:00..01-08 06:00");
+    let holiday = "DTSTART:20260101";
+    for (text, expected, warnings) in [
+        (file(&[short]), period, 0),
+        (file(&[short, "DTSTART:20260101T000000|DTEND:20260102T000000"]), period, 0),
+        (file(&[short, "DTSTART:20260101|STATUS:CANCELLED"]), period, 0),
+        (file(&[holiday]) + &file(&[short]), period, 0),
+        (file(&[short, "DTSTART:20270109T100000Z"]), period, 1),
+        (file(&[short, holiday]), "", 1),
+        (
+            file(&["DTSTART;TZID=Europe/Berlin:20270327T220000|DTEND:20270328T060000|RRULE:FREQ=DAILY;COUNT=2"]),
+            "03-27 21:00..03-28 04:00, 03-28 20:00..03-29 04:00",
+            0,
+        ),
+    ] {
+        let calendar = calendar(&text);
+        assert_eq!((&*periods(&calendar), calendar.warnings.len()), (expected, warnings), "{text}");
+    }
+}
+
+#[test]
+fn a_title_marks_a_working_day_only_among_holidays() {
+    let event = "SUMMARY:补班|DTSTART:20270109T090000Z|DTEND:20270109T180000Z";
+    assert_eq!(periods(&calendar(&file(&[event]))), "01-09 09:00..01-09 18:00");
+    let feed = calendar(&file(&[event, "DTSTART:20260101"]));
+    assert_eq!(periods(&feed), "");
+    assert!(matches!(feed.warnings[0].kind, ProblemKind::WorkingDay(_)), "{:?}", feed.warnings);
+}
+
+#[test]
+fn midnight_in_utc_is_a_time_of_day_in_the_zone_that_the_file_names() {
+    for (zone, event, expected) in [
+        ("America/Los_Angeles", "DTSTART:20270703T000000Z|DTEND:20270706T000000Z", "07-03 00:00..07-06 00:00"),
+        ("America/Los_Angeles", "DTSTART:20270703T000000Z|DURATION:P3D", "07-03 00:00..07-06 00:00"),
+        ("America/Los_Angeles", "DTSTART:20270703T000000|DTEND:20270706T000000Z", "07-03 07:00..07-06 00:00"),
+        // These are whole days, which the CronJob has in Tokyo.
+        ("America/Los_Angeles", "DTSTART:20270703T000000Z", "07-02 15:00..07-03 15:00"),
+        ("UTC", "DTSTART:20270703T000000Z|DTEND:20270706T000000Z", "07-02 15:00..07-05 15:00"),
+    ] {
+        let text = file(&[event]).replacen('\n', &format!("\nX-WR-TIMEZONE:{zone}\n"), 1);
+        assert_eq!(periods(&calendar(&text)), expected, "{zone} {event}");
+    }
+}
+
+#[test]
+fn a_cancellation_affects_only_its_own_calendar_and_gets_a_warning() {
+    let cancelled = file(&["DTSTART:20270108T000000Z|DURATION:PT6H"]).replacen('\n', "\nMETHOD:CANCEL\n", 1);
+    let calendar = calendar(&(cancelled + &file(&["DTSTART:20270109T000000Z|DURATION:PT6H"])));
+    assert_eq!(periods(&calendar), "01-09 00:00..01-09 06:00");
+    assert!(calendar.warnings[0].to_string().contains("METHOD:CANCEL"), "{:?}", calendar.warnings);
 }

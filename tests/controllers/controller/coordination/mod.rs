@@ -1,6 +1,7 @@
 //! The annotations `pool` and `after`.
 
 mod after;
+mod freezes;
 mod pools;
 
 use std::ops::{Deref, DerefMut};

@@ -1,0 +1,167 @@
+//! Runs that are due before a change freeze, and would start during it.
+
+use std::time::Duration;
+
+use cronjob_controller::cli::Listing;
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::{Action, Fault};
+use http::Method;
+use serde_json::{Value, json};
+
+use super::{Crowd, HOURLY};
+use crate::controller::apis::APIS;
+
+const DAILY: &str = "0 8 * * *";
+
+impl Crowd {
+    async fn add_calendar(&self, text: &str) {
+        let calendar = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": text},
+            "metadata": {"name": "days", "labels": {"cronjob-controller.dev/calendar": "true"}}});
+        self.request(Method::POST, "/api/v1/namespaces/default/configmaps", &calendar).await.unwrap();
+    }
+
+    /// Adds the calendar `days` with one event. `start` is like `0810`.
+    async fn add_freeze(&self, start: &str, duration: &str) {
+        let event = format!("BEGIN:VEVENT\nDTSTART:20260301T{start}00Z\nDURATION:{duration}\nEND:VEVENT");
+        self.add_calendar(&format!("BEGIN:VCALENDAR\n{event}\nEND:VCALENDAR")).await;
+    }
+
+    async fn listed(&self, name: &str) -> Value {
+        let listing = Listing::read(self.sandbox.client(), self.clock.wall()).await.unwrap();
+        listing.items.into_iter().find(|item| item["name"] == name).unwrap()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_whose_upstream_ends_in_a_freeze_is_skipped() {
+    for api in APIS {
+        let crowd = Crowd::new(api);
+        crowd.add_freeze("0810", "P2D").await;
+        crowd.add("build", DAILY, "30m", json!({})).await;
+        crowd.add("deploy", DAILY, "1m", json!({"after": "build", "calendar": "days"})).await;
+        crowd.add("verify", DAILY, "1m", json!({"after": "deploy"})).await;
+        crowd.add("report", DAILY, "1m", json!({"after": "build"})).await;
+        crowd.until("08:40:00").await;
+        assert_eq!(crowd.order(), "build report");
+        assert_eq!(crowd.outcomes("deploy"), ["08:00 Calendar"]);
+        assert_eq!(crowd.outcomes("verify"), ["08:00 UpstreamSkipped deploy"]);
+        assert_eq!((crowd.missed(), crowd.listed("deploy").await["health"].take()), (0.0, json!("Healthy")));
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_whose_wait_outlasts_a_freeze_starts() {
+    let mut crowd = Crowd::new(APIS[0]);
+    crowd.add_freeze("0810", "PT10M").await;
+    crowd.add("build", DAILY, "30m", json!({"pool": "db=1"})).await;
+    crowd.add("deploy", DAILY, "1m", json!({"after": "build", "calendar": "days"})).await;
+    crowd.add("pooled", "1 8 * * *", "1m", json!({"pool": "db=1", "calendar": "days"})).await;
+    crowd.until("08:15:00").await;
+    crowd.kill().await;
+    crowd.start();
+    crowd.until("08:40:00").await;
+    assert_eq!([crowd.outcomes("deploy"), crowd.outcomes("pooled")], [["08:00 succeeded"], ["08:01 succeeded"]]);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pool_slot_that_comes_in_a_freeze_goes_to_the_next_waiter() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add_freeze("0810", "P2D").await;
+    crowd.add("first", DAILY, "30m", json!({"pool": "db=1"})).await;
+    crowd.add("frozen", "1 8 * * *", "1m", json!({"pool": "db=1", "calendar": "days"})).await;
+    crowd.add("last", "2 8 * * *", "1m", json!({"pool": "db=1"})).await;
+    crowd.until("08:40:00").await;
+    assert_eq!((crowd.order(), crowd.outcomes("frozen")), ("first last".into(), vec!["08:01 Calendar".into()]));
+    crowd.assert_follows(1, 0);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_run_is_caught_up_in_a_freeze_or_after_it() {
+    for (missed_runs, is_outage) in [("latest", false), ("latest", true), ("all", false), ("all", true)] {
+        let mut crowd = Crowd::new(APIS[0]);
+        crowd.add_freeze("0910", "PT30M").await;
+        crowd.add("deploy", HOURLY, "1m", json!({"calendar": "days", "missed-runs": missed_runs})).await;
+        crowd.edit("deploy", json!({"spec": {"suspend": !is_outage}})).await;
+        if is_outage {
+            crowd.kill().await;
+        }
+        crowd.until("09:20:00").await;
+        crowd.edit("deploy", json!({"spec": {"suspend": false}})).await;
+        if is_outage {
+            crowd.start();
+        }
+        crowd.until("09:45:00").await;
+        crowd.kill().await;
+        crowd.start();
+        crowd.until("09:59:00").await;
+        assert_eq!(crowd.order(), "", "{missed_runs} {is_outage}");
+        let skipped = crowd.outcomes("deploy");
+        assert!(skipped.last().unwrap().ends_with("Calendar"), "{missed_runs} {is_outage}: {skipped:?}");
+        crowd.until("10:02:00").await;
+        assert_eq!(crowd.order(), "deploy");
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn whole_days_and_lists_judge_only_the_scheduled_time() {
+    let all_day = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20260302\nEND:VEVENT\nEND:VCALENDAR";
+    for text in [all_day, "2026-03-01T23:55..2026-03-03T00:00"] {
+        let crowd = Crowd::new(APIS[0]);
+        crowd.add_calendar(text).await;
+        crowd.add("build", "50 23 * * *", "30m", json!({})).await;
+        crowd.add("deploy", "50 23 * * *", "1m", json!({"after": "build", "calendar": "days"})).await;
+        crowd.pass_until("2026-03-02T00:30:00Z").await;
+        assert_eq!(crowd.order(), "build deploy");
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn jitter_moves_no_run_into_a_freeze() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add_freeze("0801", "PT10H").await;
+    crowd.add("deploy", DAILY, "1m", json!({"calendar": "days", "jitter": "9h"})).await;
+    crowd.until("07:59:50").await;
+    let next = crowd.listed("deploy").await["nextRun"].to_string();
+    assert!(next.contains("2026-03-02"), "{next}");
+    crowd.until("19:00:00").await;
+    assert_eq!(crowd.outcomes("deploy"), ["08:00 Calendar"]);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_create_request_that_is_still_on_its_way_is_cancelled_when_a_freeze_begins() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add_freeze("0801", "P2D").await;
+    crowd.add("deploy", DAILY, "1m", json!({"calendar": "days"})).await;
+    crowd.edit("deploy", json!({"spec": {"suspend": true}})).await;
+    crowd.until("08:00:50").await;
+    let slow = Fault::new(Action::Delay(Duration::from_secs(20))).on(Verb::Create).resource("batch", "jobs");
+    crowd.sandbox.faults().install(slow);
+    crowd.edit("deploy", json!({"spec": {"suspend": false}})).await;
+    crowd.until("08:05:00").await;
+    assert_eq!((crowd.order(), crowd.outcomes("deploy")), (String::new(), vec!["08:00 Calendar".into()]));
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cronjob_is_invalid_while_only_the_controller_may_not_read_its_calendar() {
+    let crowd = Crowd::new(APIS[0]);
+    let forbidden = Fault::refuse(403, None).on(Verb::List).on(Verb::Watch).resource("", "configmaps");
+    let fault = crowd.sandbox.faults().install(forbidden);
+    crowd.add_calendar("12-25").await;
+    crowd.add("deploy", "0 9 * * *", "1m", json!({"calendar": "days"})).await;
+    crowd.until("08:10:00").await;
+    let held = crowd.listed("deploy").await;
+    assert!(held["health"] == "Invalid" && held.to_string().contains("rbac.calendars"), "{held}");
+    crowd.sandbox.faults().remove(fault);
+    crowd.until("08:30:00").await;
+    assert_eq!(crowd.listed("deploy").await["health"], "Healthy");
+    crowd.until("09:02:00").await;
+    assert_eq!(crowd.outcomes("deploy"), ["09:00 succeeded"]);
+    crowd.end().await;
+}
