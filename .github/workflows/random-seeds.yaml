@@ -22,6 +22,6 @@ jobs:
           seed=$SRANDOM
           printf '%s\n' "PROPTEST_RNG_SEED=$seed" "HANDOVER_SEED=$seed" "SIM_SEEDS=$seed..$((seed + 50))" SIM_HOURS=2 |
             tee -a "$GITHUB_ENV" "$GITHUB_STEP_SUMMARY"
-      - run: cargo test --locked --no-fail-fast
+      - run: cargo test --locked --no-fail-fast -- --include-ignored
         env:
           SIM_SHRINK: "1"

@@ -58,6 +58,7 @@ async fn three_hundred_due_at_once_all_start_within_ten_seconds_or_tell_that_the
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "takes minutes; .ci/run includes it"]
 async fn a_thousand_minutely_cronjobs_keep_pace_for_half_an_hour() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     for number in 0..1_000 {
@@ -90,6 +91,7 @@ async fn a_thousand_minutely_cronjobs_keep_pace_for_half_an_hour() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "takes minutes; .ci/run includes it"]
 async fn a_new_cronjob_beside_twenty_thousand_runs_on_time_from_its_first_minute() {
     let mut world = World::new("2026-03-01T09:59:30Z");
     for number in 0..20_000 {

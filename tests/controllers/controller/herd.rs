@@ -30,6 +30,7 @@ async fn create_all(world: &World) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "takes minutes; .ci/run includes it"]
 async fn twenty_thousand_start_in_their_second_and_leave_nothing_behind() {
     let mut world = World::new("2026-03-01T11:58:00Z");
     create_all(&world).await;

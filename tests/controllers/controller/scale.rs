@@ -45,6 +45,7 @@ async fn a_quarter_of_a_million_foreign_jobs_cost_one_list_and_no_step() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "takes minutes; .ci/run includes it"]
 async fn a_day_of_jobs_that_never_end_starts_them_all_and_leaves_an_object_that_can_be_written() {
     let mut world = World::new("2026-03-01T00:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Allow"}))).await;

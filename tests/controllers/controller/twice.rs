@@ -243,6 +243,7 @@ async fn a_resync_that_still_shows_the_old_record_starts_nothing_again() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "takes minutes; .ci/run includes it"]
 async fn a_thousand_runs_whose_own_echo_comes_before_their_record_start_once_each() {
     let mut world = World::new("2026-03-01T00:00:30Z");
     for (name, policy) in [("allow", "Allow"), ("forbid", "Forbid")] {
