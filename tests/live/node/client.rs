@@ -60,7 +60,11 @@ impl Node {
     /// Imports the image of deploy/Dockerfile under this name.
     pub(crate) fn import_controller(&self, image: &str) {
         let binary = env::var("CRONJOB_STATIC_BINARY").expect("CRONJOB_STATIC_BINARY, from deploy/static-build");
-        succeed(self.cluster().args(["import", image, &binary]));
+        self.import_binary(image, &binary);
+    }
+
+    pub(crate) fn import_binary(&self, image: &str, binary: &str) {
+        succeed(self.cluster().args(["import", image, binary]));
     }
 
     /// A command on the node, in the repository's root. This build's `kubectl-cron` is on its `PATH`.

@@ -13,8 +13,8 @@ pub(crate) const NAME: &str = "cronjob-controller";
 /// The `spec.managedBy` of the Jobs of adopted CronJobs.
 pub(crate) const JOB_CONTROLLER: &str = "cronjob-controller.dev/job-controller";
 
-const CHART: &str = "deploy/helm/cronjob-controller";
-const REPOSITORY: &str = "localhost/cronjob-controller";
+pub(crate) const CHART: &str = "deploy/helm/cronjob-controller";
+pub(crate) const REPOSITORY: &str = "localhost/cronjob-controller";
 
 pub(crate) fn install(node: &Node) {
     let version = node.run("helm", &["version", "--short"]);
@@ -29,7 +29,7 @@ pub(crate) fn upgrade(node: &Node) {
     deploy(node, &["upgrade"], "second");
 }
 
-/// Runs a Helm command with the managed preset, and waits until two replicas have the tag and one of them leads.
+/// Runs a Helm command with the managed preset, and waits for the replicas.
 fn deploy(node: &Node, command: &[&str], tag: &str) {
     let node = node.in_namespace(NAMESPACE);
     let image = format!("{REPOSITORY}:{tag}");
@@ -37,6 +37,12 @@ fn deploy(node: &Node, command: &[&str], tag: &str) {
     let preset = format!("--values={CHART}/values-managed.yaml");
     let values = format!("--set-string=image.repository={REPOSITORY},image.tag={tag}");
     node.helm(&[command, &[NAME, CHART, &preset, &values]].concat());
+    wait_for_replicas(&node, &image);
+}
+
+/// Waits until two replicas have this image, and one of them leads.
+pub(crate) fn wait_for_replicas(node: &Node, image: &str) {
+    let node = node.in_namespace(NAMESPACE);
     node.wait_until(&format!("two ready replicas of {image}"), || {
         let pods = replica::all(&node);
         pods.len() == 2

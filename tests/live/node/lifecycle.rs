@@ -1,7 +1,4 @@
 //! CronJobs from `adopt` to `release`, through a crash of the leader and a rolling update.
-//!
-//! Each container appends its Job's name to a file on the node. That record outlasts Jobs and Pods, and does not depend
-//! on what a controller reports.
 
 use std::fs;
 
@@ -12,55 +9,16 @@ use serde_json::{Value, json};
 use crate::node::client::{Node, has_condition, name};
 use crate::node::installation::{self, JOB_CONTROLLER};
 use crate::node::replica;
-use crate::node::workload::{LEAP_DAY, MANAGED, cronjob, history, pod_spec};
+use crate::node::starts::{FINISH, next_minute, recording_cronjob, started, wait_for_containers};
+use crate::node::workload::{LEAP_DAY, MANAGED, cronjob, history};
 
 /// The CronJobs that run every minute.
 const SCHEDULED: [&str; 4] = ["allow", "forbid", "zero-ttl", "slow"];
 
-/// Lets the Pods of `slow` end. Until then they run through every disturbance.
-const FINISH: &str = "finish";
-
-fn recording_cronjob(node: &Node, name: &str) -> Value {
-    let wait =
-        if name == "slow" { format!("; until [ -e /record/{FINISH} ]; do sleep 1; done") } else { String::new() };
-    let mut cronjob = cronjob(name, &format!("echo $JOB >>/record/{name}{wait}"));
-    cronjob["spec"]["startingDeadlineSeconds"] = json!(300);
-    cronjob["spec"]["successfulJobsHistoryLimit"] = json!(20);
-    match name {
-        "forbid" => cronjob["spec"]["concurrencyPolicy"] = json!("Forbid"),
-        "zero-ttl" => cronjob["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = json!(0),
-        _ => {}
-    }
-    let job = json!({"fieldRef": {"fieldPath": "metadata.labels['batch.kubernetes.io/job-name']"}});
-    let pod = pod_spec(&mut cronjob);
-    pod["volumes"] = json!([{"name": "record", "hostPath": {"path": node.directory()}}]);
-    pod["containers"][0]["volumeMounts"] = json!([{"name": "record", "mountPath": "/record"}]);
-    pod["containers"][0]["env"] = json!([{"name": "JOB", "valueFrom": job}]);
-    cronjob
-}
-
-/// The scheduled time of each container that has started, in minutes since 1970 and in ascending order.
-fn started(node: &Node, cronjob: &str) -> Vec<i64> {
-    let record = fs::read_to_string(node.directory().join(cronjob)).unwrap_or_default();
-    let mut minutes: Vec<_> = record.lines().map(|job| job.rsplit_once('-').unwrap().1.parse().unwrap()).collect();
-    minutes.sort_unstable();
-    minutes
-}
-
-fn next_minute() -> i64 {
-    Clock::system().wall().timestamp() / 60 + 1
-}
-
 /// Waits for the runs of `minute`, and checks that each scheduled time so far has started exactly one container.
 /// Returns the Job of `allow` once it is complete.
 fn wait_for_runs(node: &Node, minute: i64) -> Value {
-    for cronjob in SCHEDULED {
-        let minutes = node.wait_for(&format!("the container of {cronjob}-{minute}"), || {
-            Some(started(node, cronjob)).filter(|minutes| minutes.last() >= Some(&minute))
-        });
-        let expected: Vec<_> = (minutes[0].min(minute)..=minutes[minutes.len() - 1]).collect();
-        assert_eq!(minutes, expected, "{cronjob} lost or repeated a run");
-    }
+    wait_for_containers(node, &SCHEDULED, minute);
     node.wait_for(&format!("allow-{minute} to complete"), || {
         Some(node.get(&format!("job/allow-{minute}"))).filter(|job| has_condition(job, "Complete"))
     })

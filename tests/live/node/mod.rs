@@ -17,6 +17,8 @@ mod readme;
 mod receiver;
 mod recording;
 mod replica;
+mod starts;
+mod upgrade;
 pub(crate) mod workload;
 
 use std::thread;
@@ -39,6 +41,9 @@ const CASES: [(&str, Case); 7] = [
 /// Runs first, with an installation of its own.
 const README: &str = "readme";
 
+/// Runs second, with an installation of its own.
+const UPGRADE: &str = "upgrade";
+
 /// Starts beside `CASES`, and disturbs the installation once they have ended.
 const LIFECYCLE: &str = "lifecycle";
 
@@ -46,7 +51,7 @@ const LIFECYCLE: &str = "lifecycle";
 const MANIFEST: &str = "manifest";
 
 fn selected_cases() -> Vec<String> {
-    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([README, LIFECYCLE, MANIFEST]).collect();
+    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([README, UPGRADE, LIFECYCLE, MANIFEST]).collect();
     let selection = std::env::var("CRONJOB_NODE_CASES").unwrap_or_else(|_| known.join(","));
     let check = |name: &&str| assert!(known.contains(name), "CRONJOB_NODE_CASES: {name:?} is not one of {known:?}");
     selection.split(',').inspect(check).map(str::to_owned).collect()
@@ -59,6 +64,9 @@ fn the_managed_preset_runs_containers_on_a_real_node() {
     let is_selected = |name: &str| selected.iter().any(|it| it == name);
     if is_selected(README) {
         readme::the_readme_leads_to_an_alert_and_an_adoption(&node);
+    }
+    if is_selected(UPGRADE) {
+        upgrade::an_upgrade_and_a_rollback_lose_and_repeat_nothing(&node.create_namespace(UPGRADE));
     }
     installation::install(&node);
 

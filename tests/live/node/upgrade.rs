@@ -1,0 +1,125 @@
+//! From the last release, installed with its own chart, to this version and back. Throughout, CronJobs run every
+//! minute, one Job keeps running and one incident is open.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::node::client::{Node, has_condition, name};
+use crate::node::installation::{self, CHART, JOB_CONTROLLER, NAME, NAMESPACE, REPOSITORY};
+use crate::node::receiver::Receiver;
+use crate::node::starts::{FINISH, next_minute, recording_cronjob, started, wait_for_containers};
+use crate::node::workload::{LEAP_DAY, cronjob, history, mark_adopted, pod_spec};
+
+/// The CronJobs that run every minute. All but `observed` are adopted.
+const SCHEDULED: [&str; 4] = ["allow", "forbid", "zero-ttl", "observed"];
+
+pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
+    let release = std::env::var("CRONJOB_LAST_RELEASE").expect("CRONJOB_LAST_RELEASE, from .ci/run");
+    let released_binary = format!("{release}/cronjob-controller");
+    let run_released = |args: &[&str]| node.run(&released_binary, &[args, &["--namespace", &node.namespace]].concat());
+    let (old_image, new_image) = (format!("{REPOSITORY}:released"), format!("{REPOSITORY}:upgraded"));
+    node.import_binary(&old_image, &released_binary);
+    node.import_controller(&new_image);
+    let receiver = Receiver::start(node);
+    let system = node.in_namespace(NAMESPACE);
+
+    install(&system, &format!("{release}/{CHART}"), &receiver);
+    installation::wait_for_replicas(node, &old_image);
+    create_cronjobs(node);
+    run_released(&["trigger", "slow"]);
+    run_released(&["trigger", "broken"]);
+    let alert = node.wait_for("the alert", || receiver.messages().into_iter().next());
+    assert!(alert.contains("`upgrade/broken` *failed*"), "{alert}");
+    wait_for_containers(node, &SCHEDULED, next_minute());
+
+    system.helm(&["upgrade", NAME, CHART, "--reuse-values", "--set-string=image.tag=upgraded"]);
+    installation::wait_for_replicas(node, &new_image);
+    wait_for_containers(node, &SCHEDULED, next_minute());
+    assert_only_broken_fails(&node.cron(&["list", "--output=json"]).0);
+    assert_eq!(receiver.messages(), std::slice::from_ref(&alert));
+
+    system.helm(&["rollback", NAME, "1"]);
+    installation::wait_for_replicas(node, &old_image);
+    wait_for_containers(node, &SCHEDULED, next_minute());
+    assert_only_broken_fails(&run_released(&["list", "--output=json"]));
+    assert_eq!(receiver.messages(), [alert]);
+
+    finish_the_slow_job(node);
+    assert_every_run_is_recorded_once(node);
+    run_released(&["trigger", "broken", "--wait", "--env", "CODE=0"]);
+    let recovery = node.wait_for("the recovery", || receiver.messages().into_iter().nth(1));
+    assert!(recovery.contains("`upgrade/broken` *recovered*"), "{recovery}");
+
+    node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
+    assert_eq!(receiver.messages().len(), 2, "{:?}", receiver.messages());
+    system.kubectl(&["delete", "secret", "team"]);
+    installation::uninstall(node);
+    node.kubectl(&["delete", "namespace", &node.namespace, "--wait=false"]);
+}
+
+/// Installs the managed preset of `chart`, with a default receiver.
+fn install(system: &Node, chart: &str, receiver: &Receiver) {
+    if system.list(&["namespaces"]).iter().all(|namespace| name(namespace) != NAMESPACE) {
+        system.create_namespace(NAMESPACE);
+    }
+    system.kubectl(&["create", "secret", "generic", "team", &format!("--from-literal=url={}", receiver.url)]);
+    let receivers = json!([{"name": "team", "type": "slack", "secretName": "team", "default": true}]);
+    system.helm(&[
+        "install",
+        NAME,
+        chart,
+        &format!("--values={chart}/values-managed.yaml"),
+        &format!("--set-string=image.repository={REPOSITORY},image.tag=released"),
+        &format!("--set-json=notifications.receivers={receivers}"),
+    ]);
+}
+
+fn create_cronjobs(node: &Node) {
+    let mut cronjobs = Vec::from(SCHEDULED.map(|name| recording_cronjob(node, name)));
+    let mut broken = cronjob("broken", "exit $CODE");
+    pod_spec(&mut broken)["containers"][0]["env"] = json!([{"name": "CODE", "value": "3"}]);
+    for mut by_hand in [broken, recording_cronjob(node, "slow")] {
+        by_hand["spec"]["schedule"] = json!(LEAP_DAY);
+        cronjobs.push(by_hand);
+    }
+    for mut cronjob in cronjobs {
+        if name(&cronjob) != "observed" {
+            mark_adopted(&mut cronjob, 300);
+        }
+        node.create(&cronjob);
+    }
+}
+
+fn assert_only_broken_fails(listing: &str) {
+    let listing: Value = listing.parse().unwrap();
+    let items = listing["items"].as_array().unwrap();
+    assert_eq!(items.len(), SCHEDULED.len() + 2, "{listing}");
+    for item in items {
+        let expected: &[&str] = if item["name"] == "broken" { &["Failing"] } else { &["Healthy", "Waiting"] };
+        assert!(expected.iter().any(|health| item["health"] == *health), "{item}");
+    }
+}
+
+/// The Job that was started before the upgrade completes, and its container has run only once.
+fn finish_the_slow_job(node: &Node) {
+    let slow_job = || node.list(&["jobs"]).into_iter().find(|job| name(job).starts_with("slow-")).unwrap();
+    let job = slow_job();
+    assert!(job["status"]["active"] == 1 && job["spec"]["managedBy"] == JOB_CONTROLLER, "{job}");
+    fs::write(node.directory().join(FINISH), "").unwrap();
+    node.wait_until("the slow Job to complete", || has_condition(&slow_job(), "Complete"));
+    assert_eq!(fs::read_to_string(node.directory().join("slow")).unwrap().trim(), name(&job));
+    let run = node.wait_for("the slow run in the history", || history(node, "slow").pop());
+    assert_eq!(run["result"], "succeeded", "{run}");
+}
+
+fn assert_every_run_is_recorded_once(node: &Node) {
+    for cronjob in SCHEDULED {
+        node.wait_for_ok(&format!("one success in the history for each container of {cronjob}"), || {
+            let (runs, containers) = (history(node, cronjob), started(node, cronjob).len());
+            // The history keeps ten entries.
+            let is_complete = runs.len() == containers.min(10) && runs.iter().all(|run| run["result"] == "succeeded");
+            if is_complete { Ok(()) } else { Err(format!("{containers} containers, and {runs:?}")) }
+        });
+    }
+}
