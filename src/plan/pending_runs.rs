@@ -260,16 +260,24 @@ impl PendingRuns {
         own == others
     }
 
-    /// The newest pending run within the starting deadline. If that run is excluded, the result is `None`, and older
-    /// runs do not start either.
+    /// The newest pending run within the starting deadline, unless it is excluded.
     pub(crate) fn newest_due(&self) -> Option<WallTime> {
         self.due().ok()?.newest.filter(|newest| self.exclusion(*newest).is_none())
     }
 
     /// The scheduled time of the run to start now: the newest, or under `missed-runs: all` the oldest to catch up on.
+    ///
+    /// While the newest time is excluded, older runs do not start either. A change freeze needs no such hold, because
+    /// it is checked when a run would start.
     pub(crate) fn candidate(&self, budget: &mut Budget) -> Option<WallTime> {
-        let newest = self.newest_due()?;
-        self.oldest_to_catch_up(budget).or(Some(newest))
+        let newest = self.due().ok()?.newest?;
+        match self.exclusion(newest) {
+            None => self.oldest_to_catch_up(budget).or(Some(newest)),
+            Some(Reason::Calendar) if self.is_frozen(newest) || self.starts_in_freeze(newest) => {
+                self.oldest_to_catch_up(budget)
+            }
+            Some(_) => None,
+        }
     }
 
     /// The time that divides the past from the future: the runs scheduled after it are still to come.

@@ -25,9 +25,10 @@ impl Analysis<'_> {
         }
         let at = run.last_time();
         let source = if let Some(event) = calendar.event_at(at, self.zone) {
-            format!("Its time lies in {}", describe(calendar, &event, self.zone))
+            let time = if run.through.is_some() { "The last time" } else { "Its time" };
+            format!("{time} lies in {}", describe(calendar, &event, self.zone))
         } else if let Some(event) = self.freeze_at_start(calendar, pending_runs, &run) {
-            format!("It would have started late, during {}", describe(calendar, &event, self.zone))
+            format!("A change freeze began after it was due: {}", describe(calendar, &event, self.zone))
         } else {
             format!("The calendar is ConfigMap {}", calendar.key)
         };
@@ -35,8 +36,8 @@ impl Analysis<'_> {
         run
     }
 
-    /// The change freeze in which `run` would have started. The history does not store when that was, so the freeze
-    /// must be the only one that fits.
+    /// The change freeze in which `run` would have started. The history stores neither that time nor the calendar as
+    /// it was, so this is the only freeze that fits today.
     fn freeze_at_start<'c>(
         &self,
         calendar: &'c Calendar,

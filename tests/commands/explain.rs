@@ -167,7 +167,7 @@ async fn explain_and_trigger_name_the_change_freeze_and_its_end() {
         |flags: &str| -> Value { cluster.run(&format!("explain task -o json{flags}"), 0).0.parse().unwrap() };
     let late = explained("");
     assert_eq!((&late["run"]["outcome"], &late["run"]["reason"]), (&json!("Skipped"), &json!("Calendar")), "{late}");
-    assert_shows(late["run"]["message"].as_str().unwrap(), &["It would have started late", &event]);
+    assert_shows(late["run"]["message"].as_str().unwrap(), &["A change freeze began after it was due", &event]);
     assert_shows(late["notes"][0].as_str().unwrap(), &["A change freeze is in effect", &event]);
     let tomorrow = explained(&format!(" --at {}", (cluster.due + TimeDelta::days(1)).format("%FT%TZ")));
     assert_shows(tomorrow["run"]["message"].as_str().unwrap(), &["Its time lies in", &event]);

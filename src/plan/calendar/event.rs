@@ -209,7 +209,7 @@ impl<'a> Reader<'a, '_> {
     /// Like [`Extent::of`], but an all-day event with an invalid end lasts one day and gets a warning.
     fn extent(&mut self, start: Stamp<'a>, end: Option<End<'a>>) -> Result<Extent<'a>, Omission> {
         let zone = if let Stamp::Local(_, own) = start { own.or(self.zone) } else { self.zone };
-        match Extent::of(start, end, zone, is_flagged(self.component)) {
+        match Extent::of(start, end, zone, is_flagged(self.component), self.surroundings.has_all_day_events) {
             Err(Omission::End) => {
                 self.omitted.insert(Omission::End);
                 Ok(Extent::Days(DAY))

@@ -70,18 +70,20 @@ impl<'a> End<'a> {
 
 impl<'a> Extent<'a> {
     /// The extent of an event. `end` is `None` if it is invalid, `zone` is the time zone of the event, and `is_flagged`
-    /// is whether a vendor's property marks the event as all-day.
+    /// is whether a vendor's property marks the event as all-day. `is_in_feed` is whether its calendar has all-day
+    /// events.
     pub(super) fn of(
         start: Stamp<'a>,
         end: Option<End<'a>>,
         zone: Option<EventZone<'a>>,
         is_flagged: bool,
+        is_in_feed: bool,
     ) -> Result<Self, Omission> {
         let in_days = |length: TimeDelta| Ok(Self::Days(TimeDelta::days(length.num_days().max(1))));
         let starts_day = start.as_written().time() == NaiveTime::MIN;
-        // A time in UTC is midnight only if it is so in the zone that the file names.
         let has_length = end.is_some_and(|end| end.nominal_length(start, zone) != Some(TimeDelta::zero()));
-        let is_timed = matches!(start, Stamp::Utc(_)) && has_length && !start.is_midnight(zone);
+        // If the file names a zone, times are taken for whole days only in a feed, and only at midnight in that zone.
+        let is_timed = has_length && zone.is_some() && !(is_in_feed && start.is_midnight(zone));
         let ends_day = match end {
             _ if is_timed => false,
             Some(End::At(end @ Stamp::Utc(_))) if zone.is_some() && has_length => end.is_midnight(zone),

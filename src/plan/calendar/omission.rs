@@ -55,8 +55,8 @@ impl Omission {
                 "if it is a change freeze, move it to a file without all-day events",
             ),
             Self::Cancelled => (
-                "is left out because its file cancels it (METHOD:CANCEL)",
-                "remove that file, and remove the event from any other file that still has it",
+                "is cancelled (METHOD:CANCEL), but still counts if another file has it",
+                "remove the cancellation, and in any other file remove the event or add an EXDATE",
             ),
             Self::Nested => ("is left out because it is part of another component", "move it out of that component"),
             Self::Revised => (

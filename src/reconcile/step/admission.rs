@@ -86,10 +86,13 @@ impl Reconcile<'_> {
         self.requeue_by(Some(self.now).filter(|_| pending_runs.newest() > Some(at)));
     }
 
-    /// Returns whether a policy annotation, such as an exclusion or a pause, skips the newest pending run.
+    /// Returns whether no run starts because a policy annotation, such as an exclusion or a pause, skips the newest.
     fn skip_by_policy(&mut self, pending_runs: &PendingRuns) -> bool {
         let Some(newest) = pending_runs.newest().filter(|at| !pending_runs.is_taken(*at)) else { return false };
         let Some(reason) = self.policy_reason(pending_runs, newest) else { return false };
+        if reason == Reason::Calendar && pending_runs.candidate(&mut Budget::full()).is_some() {
+            return false;
+        }
         match pending_runs.oldest_to_catch_up(&mut Budget::full()).filter(|_| reason != Reason::Failures) {
             // Skips are recorded in order, so this one has to wait for the older runs.
             Some(owed) => self.skip_before(pending_runs, owed),

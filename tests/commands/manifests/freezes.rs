@@ -47,6 +47,13 @@ fn a_freeze_from_five_in_the_pacific_is_not_taken_for_whole_days() {
 }
 
 #[test]
+fn a_freeze_from_midnight_to_midnight_keeps_its_zone_unless_it_is_among_holidays() {
+    let freeze = event("DTSTART;TZID=America/Los_Angeles:20270703T000000|DURATION:P2D");
+    assert_eq!(days_with_a_run(2, "UTC", &freeze), [2, 3, 6]);
+    assert_eq!(days_with_a_run(2, "UTC", &format!("{freeze}|{HOLIDAY}")), [2, 5, 6]);
+}
+
+#[test]
 fn a_freeze_is_read_in_the_zone_that_its_file_defines() {
     let zone = "TZID=\"(UTC-05:00) East coast\"";
     let freeze = event(&format!("DTSTART;{zone}:20270702T170000|DTEND;{zone}:20270705T090000"));

@@ -125,9 +125,10 @@ fn midnight_in_utc_is_a_time_of_day_in_the_zone_that_the_file_names() {
         ("America/Los_Angeles", "DTSTART:20270703T000000Z|DTEND:20270706T000000Z", "07-03 00:00..07-06 00:00"),
         ("America/Los_Angeles", "DTSTART:20270703T000000Z|DURATION:P3D", "07-03 00:00..07-06 00:00"),
         ("America/Los_Angeles", "DTSTART:20270703T000000|DTEND:20270706T000000Z", "07-03 07:00..07-06 00:00"),
+        ("UTC", "DTSTART:20270703T000000Z|DTEND:20270706T000000Z", "07-03 00:00..07-06 00:00"),
         // These are whole days, which the CronJob has in Tokyo.
         ("America/Los_Angeles", "DTSTART:20270703T000000Z", "07-02 15:00..07-03 15:00"),
-        ("UTC", "DTSTART:20270703T000000Z|DTEND:20270706T000000Z", "07-02 15:00..07-05 15:00"),
+        ("Unknown", "DTSTART:20270703T000000Z|DTEND:20270706T000000Z", "07-02 15:00..07-05 15:00"),
     ] {
         let text = file(&[event]).replacen('\n', &format!("\nX-WR-TIMEZONE:{zone}\n"), 1);
         assert_eq!(periods(&calendar(&text)), expected, "{zone} {event}");

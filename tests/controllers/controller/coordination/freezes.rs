@@ -107,6 +107,26 @@ async fn no_run_is_caught_up_in_a_freeze_or_after_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_newer_time_in_a_freeze_does_not_hold_the_runs_to_catch_up() {
+    for (upstream_takes, expected) in [("70m", "08:00 Calendar"), ("90m", "08:00 succeeded")] {
+        let crowd = Crowd::new(APIS[0]);
+        crowd.add_freeze("0850", "PT30M").await;
+        crowd.add("build", DAILY, upstream_takes, json!({})).await;
+        let policy = json!({"after": "build", "calendar": "days", "missed-runs": "all"});
+        crowd.add("deploy", "0 8,9 * * *", "1m", policy).await;
+        crowd.until("09:40:00").await;
+        // Removing the calendar revives no run.
+        crowd.annotate("deploy", json!({"calendar": null})).await;
+        crowd.until("09:50:00").await;
+        let mut outcomes = crowd.outcomes("deploy");
+        outcomes.sort();
+        assert_eq!(outcomes[0], expected, "{outcomes:?}");
+        assert_eq!(crowd.order(), if expected.ends_with("Calendar") { "build" } else { "build deploy" });
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn whole_days_and_lists_judge_only_the_scheduled_time() {
     let all_day = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20260302\nEND:VEVENT\nEND:VCALENDAR";
     for text in [all_day, "2026-03-01T23:55..2026-03-03T00:00"] {
