@@ -3,6 +3,8 @@
 
 use std::fs;
 
+use chrono::Timelike;
+use cronjob_controller::clock::Clock;
 use serde_json::{Value, json};
 
 use crate::node::client::{Node, has_condition, name};
@@ -33,12 +35,14 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     assert!(alert.contains("`upgrade/broken` *failed*"), "{alert}");
     wait_for_containers(node, &SCHEDULED, next_minute());
 
+    wait_for_the_end_of_a_minute(node);
     system.helm(&["upgrade", NAME, CHART, "--reuse-values", "--set-string=image.tag=upgraded"]);
     installation::wait_for_replicas(node, &new_image);
     wait_for_containers(node, &SCHEDULED, next_minute());
     assert_only_broken_fails(&node.cron(&["list", "--output=json"]).0);
     assert_eq!(receiver.messages(), std::slice::from_ref(&alert));
 
+    wait_for_the_end_of_a_minute(node);
     system.helm(&["rollback", NAME, "1"]);
     installation::wait_for_replicas(node, &old_image);
     wait_for_containers(node, &SCHEDULED, next_minute());
@@ -56,6 +60,11 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     system.kubectl(&["delete", "secret", "team"]);
     installation::uninstall(node);
     node.kubectl(&["delete", "namespace", &node.namespace, "--wait=false"]);
+}
+
+/// What follows then overlaps a scheduled time.
+fn wait_for_the_end_of_a_minute(node: &Node) {
+    node.wait_until("the end of a minute", || (56..60).contains(&Clock::system().wall().second()));
 }
 
 /// Installs the managed preset of `chart`, with a default receiver.
@@ -84,7 +93,9 @@ fn create_cronjobs(node: &Node) {
         cronjobs.push(by_hand);
     }
     for mut cronjob in cronjobs {
-        if name(&cronjob) != "observed" {
+        if name(&cronjob) == "observed" {
+            cronjob["metadata"]["labels"] = json!({"cronjob-controller.dev/observed": "true"});
+        } else {
             mark_adopted(&mut cronjob, 300);
         }
         node.create(&cronjob);
