@@ -200,8 +200,8 @@ impl Analysis<'_> {
             && run.result == JobResult::Unknown
     }
 
-    /// Whether `concurrencyPolicy: Replace` explains the deletion of the run scheduled `at`: the next one was due, or it
-    /// has started because the other controller's clock is ahead of ours.
+    /// Whether `concurrencyPolicy: Replace` explains the deletion of the run scheduled `at`: the next one was due, or
+    /// it has started because the other controller's clock is ahead of ours.
     fn was_replaced(&self, at: WallTime, deleted_at: WallTime) -> bool {
         if self.snapshot.cronjob.spec.policy != Policy::Replace {
             return false;
