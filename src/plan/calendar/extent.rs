@@ -81,21 +81,20 @@ impl<'a> Extent<'a> {
     ) -> Result<Self, Omission> {
         let in_days = |length: TimeDelta| Ok(Self::Days(TimeDelta::days(length.num_days().max(1))));
         let starts_day = start.as_written().time() == NaiveTime::MIN;
-        let has_length = end.is_some_and(|end| end.nominal_length(start, zone) != Some(TimeDelta::zero()));
+        let length = end.and_then(|end| end.nominal_length(start, zone));
+        let has_length = length != Some(TimeDelta::zero());
         // If the file names a zone, times are taken for whole days only in a feed, and only at midnight in that zone.
         let is_timed = has_length && zone.is_some() && !(is_in_feed && start.is_midnight(zone));
         let ends_day = match end {
-            _ if is_timed => false,
             Some(End::At(end @ Stamp::Utc(_))) if zone.is_some() && has_length => end.is_midnight(zone),
             _ => true,
         };
-        match (start, end.and_then(|end| end.nominal_length(start, zone))) {
+        let may_be_days = starts_day && ends_day && !is_timed;
+        match (start, length) {
             (_, None) if starts_day || is_flagged => Err(Omission::End),
             (Stamp::Date(_), Some(length)) => in_days(length + DAY - TimeDelta::seconds(1)),
             (_, Some(length)) if is_flagged => in_days(length + DAY / 2),
-            (_, Some(length)) if starts_day && ends_day && length.num_seconds() % DAY.num_seconds() == 0 => {
-                in_days(length)
-            }
+            (_, Some(length)) if may_be_days && length.num_seconds() % DAY.num_seconds() == 0 => in_days(length),
             _ => Self::period(start, end.ok_or(Omission::NoEnd)?, zone),
         }
     }

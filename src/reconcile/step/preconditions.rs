@@ -26,10 +26,8 @@ impl Reconcile<'_> {
         self.observe_unlisted();
         self.skip_replaced_schedule();
         self.memory.runs.journal.confirm_ping(self.base.policy().ping);
-        self.memory
-            .runs
-            .journal
-            .set_calendar_unreadable(self.plan.calendar().is_some_and(|calendar| calendar.is_unreadable()));
+        let is_unreadable = self.plan.calendar().is_some_and(|calendar| calendar.is_unreadable());
+        self.memory.runs.journal.set_calendar_unreadable(is_unreadable);
         self.update_pause();
         self.report_problems();
         let invalid = self.plan.pending_runs().err();
