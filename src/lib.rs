@@ -30,6 +30,7 @@ pub mod latest;
 mod links;
 mod lint;
 mod manifest;
+mod mask;
 mod migration;
 pub mod model;
 mod monitor;

@@ -71,6 +71,8 @@ struct Record<'a> {
     marked: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     calendar_unreadable: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    reads_logs: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     create_error: Option<WireError>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -260,6 +262,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         resume: history.resume,
         ping: history.ping,
         marked: history.marked,
+        reads_logs: history.reads_logs,
         calendar_unreadable: history.calendar_unreadable,
         create_error: history
             .create_error
@@ -333,6 +336,7 @@ impl Record<'_> {
             resume: self.resume,
             ping: self.ping,
             marked: self.marked,
+            reads_logs: self.reads_logs,
             calendar_unreadable: self.calendar_unreadable,
             create_error: self
                 .create_error

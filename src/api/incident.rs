@@ -38,6 +38,8 @@ pub(super) struct WireDetails {
     /// The receivers that have accepted the notification, or for which it was dropped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     settled: Vec<Arc<str>>,
+    #[serde(default, rename = "followUp", skip_serializing_if = "std::ops::Not::not")]
+    is_follow_up: bool,
 }
 
 /// The field `succeedWithin`. [`SuccessClock`] documents its parts.
@@ -70,6 +72,8 @@ pub(super) struct WireCondition<'a> {
     needs: Option<u8>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     notified: Vec<Arc<str>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    without_output: Vec<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     notified_at: Option<Time>,
     /// Whether the condition has changed since the receivers were last notified.
@@ -108,6 +112,7 @@ impl WireAnnouncement<'_> {
             time,
             to: to.flatten(),
             settled: details.settled,
+            is_follow_up: details.is_follow_up,
         })
     }
 
@@ -134,7 +139,11 @@ impl WireDetails {
     pub(super) fn of(unsent: &[Announcement]) -> Vec<Self> {
         let mut all: Vec<_> = unsent
             .iter()
-            .map(|announcement| Self { job: announcement.run.job.clone(), settled: announcement.settled.clone() })
+            .map(|announcement| Self {
+                job: announcement.run.job.clone(),
+                settled: announcement.settled.clone(),
+                is_follow_up: announcement.is_follow_up,
+            })
             .collect();
         while all.last() == Some(&Self::default()) {
             all.pop();
@@ -168,6 +177,7 @@ impl WireCondition<'_> {
             kinds: condition.kinds.iter().map(NotificationKind::as_str).collect(),
             needs: Some(condition.needs).filter(|needs| *needs > 0),
             notified: condition.notified.clone()?,
+            without_output: condition.without_output.clone(),
             notified_at: (condition.notified_at != condition.since).then_some(Time(condition.notified_at)),
             news: condition.has_unreported_change,
         })
@@ -182,6 +192,7 @@ impl WireCondition<'_> {
             kinds: self.kinds.into_iter().filter_map(NotificationKind::parse).collect(),
             needs: self.needs.unwrap_or(0),
             notified: Some(self.notified),
+            without_output: self.without_output,
             notified_at: self.notified_at.unwrap_or(self.since).0,
             has_unreported_change: self.news,
         })

@@ -3,10 +3,11 @@
 //! [`WirePod`] and its parts mirror the `core/v1` types, with only the fields that this crate reads. The Job controller
 //! converts it to a [`Pod`], and `crate::diagnosis` reads it directly to find out why a Pod failed.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer};
 
 use super::decode::{DecodeError, decode, decode_field, or_default};
 use super::job_policy::condition_status;
@@ -83,6 +84,28 @@ pub(crate) struct Container {
     pub(crate) startup_probe: Option<Probe>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) lifecycle: Lifecycle,
+    /// The names of the variables in `env` that have a `secretKeyRef`.
+    #[serde(rename = "env", deserialize_with = "secret_variables")]
+    secret_variables: Vec<Box<str>>,
+}
+
+fn secret_variables<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Box<str>>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Variable<'a> {
+        #[serde(borrow, default)]
+        name: Cow<'a, str>,
+        value_from: Option<Source>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Source {
+        secret_key_ref: Option<IgnoredAny>,
+    }
+    let is_secret =
+        |variable: &Variable<'_>| variable.value_from.as_ref().is_some_and(|source| source.secret_key_ref.is_some());
+    let variables = Option::<Vec<Variable<'de>>>::deserialize(deserializer)?.unwrap_or_default();
+    Ok(variables.into_iter().filter(is_secret).map(|variable| variable.name.into()).collect())
 }
 
 #[derive(Default, Deserialize)]
@@ -179,6 +202,12 @@ impl WirePod {
             container.name == status.name && container.restart_policy.as_deref() == Some("Always")
         };
         self.spec.init_containers.iter().any(is_sidecar)
+    }
+
+    /// The names of the environment variables that any of its containers gets from a Secret.
+    pub(crate) fn secret_variables(&self) -> Box<[Box<str>]> {
+        let containers = self.spec.init_containers.iter().chain(&self.spec.containers);
+        containers.flat_map(|container| container.secret_variables.iter().cloned()).collect()
     }
 
     pub(crate) fn into_model(mut self) -> Result<Pod, DecodeError> {

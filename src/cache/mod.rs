@@ -27,6 +27,7 @@ use crate::api::{
 use crate::cluster::{Cached, Variant, cached_without_owner, identity_from_fields};
 use crate::diagnosis::{PodAttempt, StoredEvent};
 use crate::jobs::Mandate;
+use crate::mask::Mask;
 use crate::model::{BatchJob, Flavor, JobCondition, JobObject, LabelSelector, ObjectKey, Pod, PodTemplate, Uid};
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
 
@@ -47,6 +48,8 @@ pub(crate) struct Needs {
     pub(crate) job_scope: Option<Mandate>,
     /// Whether Pods are kept for diagnosing failed runs.
     pub(crate) diagnosis: bool,
+    /// Masks the termination messages of those Pods.
+    pub(crate) mask: Mask,
 }
 
 /// All caches of one namespace scope. The arrays are indexed by [`Flavor`], that is by Kubernetes' or Volcano's API.
@@ -110,17 +113,18 @@ impl Caches {
             );
             self.jobs[index].run(source, watch, self.job_watch(flavor));
             let (store, clock) = ((*self.labelled_pods[index]).clone(), source.clock.clone());
+            let mask = self.needs.mask.clone();
             let pods = WatchConfig {
                 selector: format!("?labelSelector={}", job_name_label(flavor)),
                 is_optional: true,
                 variant: Variant { reports_unkept: true, ..Variant::default() },
-                ..WatchConfig::new(5, move |text| CachedPod::decode_attempt(text, &store, clock.wall()))
+                ..WatchConfig::new(5, move |text| CachedPod::decode_attempt(text, &store, clock.wall(), &mask))
             };
             self.labelled_pods[index].run(source, watch, pods);
         }
         let (store, diagnosis) = ((*self.all_pods).clone(), self.needs.diagnosis);
-        let clock = source.clock.clone();
-        let decode = move |text: &str| CachedPod::decode(text, diagnosis.then_some(&store), clock.wall());
+        let (clock, mask) = (source.clock.clone(), self.needs.mask.clone());
+        let decode = move |text: &str| CachedPod::decode(text, diagnosis.then_some(&store), clock.wall(), &mask);
         // Jobs are listed first. A Pod that is listed before its finished Job is stored in full at first, and the
         // allocator does not return that memory.
         let after = Some(self.jobs[Flavor::Kubernetes as usize].status().clone());

@@ -7,6 +7,7 @@ use crate::api::pod::WirePod;
 use crate::api::{DecodeError, job_name_label};
 use crate::cluster::{Cached, Store};
 use crate::diagnosis::{PodAttempt, PodStage};
+use crate::mask::Mask;
 use crate::model::{Flavor, ObjectKey, Pod, PodPhase, Uid, WallTime};
 
 pub(crate) enum CachedPod {
@@ -38,24 +39,35 @@ pub(crate) struct CountedPod {
 
 impl CachedPod {
     /// Decodes a Pod for diagnosis only. `store` supplies its previous version.
-    pub(super) fn decode_attempt(text: &str, store: &Store<Self>, now: WallTime) -> Result<Self, DecodeError> {
+    pub(super) fn decode_attempt(
+        text: &str,
+        store: &Store<Self>,
+        now: WallTime,
+        mask: &Mask,
+    ) -> Result<Self, DecodeError> {
         let wire = WirePod::decode(text)?;
         let old = store.get(&wire.metadata.key());
         Ok(Self::PodAttempt(
-            PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now).into(),
+            PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now, mask).into(),
         ))
     }
 
     /// Decodes a Pod for the Job controller. If diagnosis is enabled, `diagnosed` is the store that has the previous
     /// version. A succeeded Pod gets a `PodAttempt` only if it ended recently and the previous version had not
     /// succeeded yet.
-    pub(super) fn decode(text: &str, diagnosed: Option<&Store<Self>>, now: WallTime) -> Result<Self, DecodeError> {
+    pub(super) fn decode(
+        text: &str,
+        diagnosed: Option<&Store<Self>>,
+        now: WallTime,
+        mask: &Mask,
+    ) -> Result<Self, DecodeError> {
         let wire = WirePod::decode(text)?;
         let is_co_owned = wire.metadata.owners().len() > 1;
         let flavor = Flavor::ALL.into_iter().find(|flavor| wire.metadata.label(job_name_label(*flavor)).is_some());
         let attempt = flavor.zip(diagnosed).and_then(|(flavor, store)| {
             let old = store.get(&wire.metadata.key());
-            let attempt = PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now);
+            let attempt =
+                PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now, mask);
             let is_known = old.is_some_and(|old| *old.uid() == attempt.uid && old.has_succeeded());
             let is_needed = !attempt.has_succeeded() || attempt.is_recent(now) && !is_known;
             is_needed.then(|| (flavor, Arc::new(attempt)))
@@ -173,7 +185,7 @@ mod tests {
         let metadata = json!({"namespace": "n", "name": "p", "uid": "pod", "resourceVersion": "7",
             "labels": {job_name_label(Flavor::Kubernetes): "j"}, "ownerReferences": [owner], "finalizers": finalizers});
         let pod = json!({"metadata": metadata, "status": {"phase": phase}});
-        CachedPod::decode(&pod.to_string(), Some(&Store::default()), WallTime::UNIX_EPOCH).unwrap()
+        CachedPod::decode(&pod.to_string(), Some(&Store::default()), WallTime::UNIX_EPOCH, &Mask::default()).unwrap()
     }
 
     #[test]

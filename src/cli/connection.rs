@@ -15,6 +15,7 @@ use super::program;
 use super::values::{parse_duration, parse_key};
 use crate::client::{Client, CommandScope, DryRun, Invocation, RequestIdentity, Selection};
 use crate::cluster::{ConfigSource, Protocol, Timing, connect};
+use crate::mask::Mask;
 use crate::model::{Flavor, ObjectKey};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -186,6 +187,7 @@ impl Connection {
             streams: clients.watches,
             host: clients.host,
             invocation,
+            mask: Mask::default(),
             timeout: match self.request_timeout {
                 Some(Duration::ZERO) => Duration::MAX,
                 timeout => timeout.unwrap_or(DEFAULT_TIMEOUT),

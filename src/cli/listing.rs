@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::terminal::Terminal;
 use crate::client::{Client, CommandScope, DryRun, FIELD_MANAGER, Invocation, RequestIdentity, Selection};
+use crate::mask::Mask;
 use crate::model::WallTime;
 use crate::query::{AsOf, Evidence, read_snapshots};
 use crate::schedule::Zone;
@@ -34,6 +35,7 @@ impl Listing {
             dry_run: DryRun::None,
             field_manager: FIELD_MANAGER.to_owned(),
             identity: RequestIdentity::Own,
+            mask: Mask::default(),
         };
         let (scope, as_of) = (CommandScope { api: None, namespaces: vec![None] }, AsOf { now, local: Zone::UTC });
         let snapshots = read_snapshots(&client, &scope, &Selection::All, &Terminal::default()).await?;

@@ -30,6 +30,7 @@ use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, RunOptions, Setup};
 use crate::dashboard::{self, Dashboard};
 use crate::manifest::Manifests;
+use crate::mask::Mask;
 use crate::notify::NotificationConfig;
 use crate::sandbox::runner::RunnerOptions;
 use crate::sandbox::server::kubeconfig;
@@ -274,6 +275,7 @@ async fn bind_dashboard(
         dry_run: DryRun::Client,
         field_manager: String::new(),
         identity: RequestIdentity::Own,
+        mask: Mask::default(),
     };
     let options = dashboard::DashboardOptions {
         client,

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use super::Invocation;
 use crate::api::Page;
 use crate::cluster::exchange;
+use crate::mask::Mask;
 use crate::model::{ApiFailure, Uid, WallTime};
 use crate::util::percent;
 
@@ -48,6 +49,8 @@ pub(crate) struct Client {
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,
     pub(crate) identity: RequestIdentity,
+    /// Masks the output of containers that is read for a diagnosis.
+    pub(crate) mask: Mask,
 }
 
 /// The user that requests are made as.

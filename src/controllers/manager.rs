@@ -244,6 +244,7 @@ fn needs(controllers: &[&Registration], options: &Options, run_options: &RunOpti
     let runs = |serves| controllers.iter().any(|registration| registration.serves == serves);
     Needs {
         labels: run_options.notifier.labels(),
+        mask: run_options.notifier.mask().clone(),
         batch_jobs: runs(Serves::Jobs) || runs(Serves::ExpiredJobs),
         job_scope: runs(Serves::Jobs).then(|| options.mandate.clone()),
         diagnosis: run_options.diagnose && Flavor::ALL.map(Serves::CronJobs).into_iter().any(runs),

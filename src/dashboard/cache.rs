@@ -15,7 +15,7 @@ use crate::client::{Leader, find_leader};
 use crate::cluster::Cached;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
-use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_links};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_settings};
 use crate::util::lock::Mutex;
 use crate::util::percent;
 
@@ -108,8 +108,8 @@ impl Cache {
     /// controller's ConfigMap.
     pub(super) async fn poll_links(&self, options: &DashboardOptions) {
         loop {
-            let links = read_links(&options.client, options.lease.as_ref()).await;
-            *self.links() = links.map_err(|error| format!("{error:#}"));
+            let settings = read_settings(&options.client, options.lease.as_ref()).await;
+            *self.links() = settings.map(|settings| settings.links).map_err(|error| format!("{error:#}"));
             tokio::time::sleep(LINKS_INTERVAL).await;
         }
     }

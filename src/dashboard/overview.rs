@@ -28,6 +28,8 @@ const PAGE_SIZE: usize = 50;
 struct Overview<'a> {
     frame: Frame,
     filter: Filter,
+    /// Whether the request has the token, without which the output of containers is hidden.
+    has_token: bool,
     /// The number of CronJobs before any filter is applied.
     total: usize,
     /// The number of CronJobs that match all filters but that for health. The headline shows it with `unhealthy`.
@@ -64,7 +66,7 @@ struct HealthCount {
     is_current: bool,
 }
 
-pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Response {
+pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token: bool) -> Response {
     let (views, local) = (app.cache.views(&app.options), app.options.local);
     let frame = Frame::new(&app.options, &views, filter.zone.unwrap_or(local));
     if let Some(placeholder) = frame.placeholder() {
@@ -124,6 +126,7 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
         rows: rows.iter().skip(filter.page * PAGE_SIZE).take(PAGE_SIZE).map(|row| (*row, strip(row))).collect(),
         frame,
         filter,
+        has_token,
     };
     respond(StatusCode::OK, &page)
 }

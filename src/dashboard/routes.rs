@@ -42,16 +42,17 @@ fn asset(content_type: &'static str, body: &'static str) -> MethodRouter<Arc<App
 }
 
 /// Serves the overview.
-async fn list(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Response {
+async fn list(State(app): State<Arc<App>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let filter = match Filter::parse(query.as_deref()) {
         Ok(filter) => filter,
         Err(error) => return bad_request(&app, &error),
     };
     let is_loading = CacheStatus::of(&app.cache.views(&app.options)).is_loading();
     let evidence = if is_loading { None } else { app.evidence.of_all(app.clone()).latest().await };
+    let has_token = app.token.is_in(&headers);
     // Computing the health of thousands of CronJobs takes long enough to delay the watches, so it runs on another
     // thread.
-    tokio::task::spawn_blocking(move || overview::page(&app, filter, &evidence.unwrap_or_default()))
+    tokio::task::spawn_blocking(move || overview::page(&app, filter, &evidence.unwrap_or_default(), has_token))
         .await
         .unwrap_or_else(|_panic| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }

@@ -15,6 +15,7 @@ use super::status::PodView;
 use super::{Instance, StoredEvent, text};
 use crate::api::DecodeError;
 use crate::api::pod::WirePod;
+use crate::mask::Mask;
 use crate::model::{COMPLETION_INDEX, Diagnosis, FailureKind, JobObject, Member, ObjectKey, Uid, WallTime};
 
 const TASK: &str = "volcano.sh/task-spec";
@@ -71,6 +72,8 @@ pub(super) struct PodProblem {
     pub(super) probes: Vec<Probe>,
     /// Which of the container's logs may give more information.
     pub(super) log: Option<Instance>,
+    /// The names of the variables that the Pod fills from Secrets, for masking that log.
+    pub(super) secret_variables: Box<[Box<str>]>,
 }
 
 /// How far a Pod has come in its life cycle.
@@ -86,20 +89,20 @@ pub(crate) enum PodStage {
 }
 
 impl PodAttempt {
-    pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
-        WirePod::decode(text).map(|pod| Self::of(&pod, None, WallTime::UNIX_EPOCH))
+    pub(crate) fn decode(text: &str, mask: &Mask) -> Result<Self, DecodeError> {
+        WirePod::decode(text).map(|pod| Self::of(&pod, None, WallTime::UNIX_EPOCH, mask))
     }
 
     /// Reduces one version of a Pod. `earlier` is the last known state of the Pod with that name, and `now` is when the
     /// watch event arrived.
-    pub(crate) fn of(pod: &WirePod, earlier: Option<&Self>, now: WallTime) -> Self {
+    pub(crate) fn of(pod: &WirePod, earlier: Option<&Self>, now: WallTime, mask: &Mask) -> Self {
         let uid = pod.metadata.uid();
         let Some(earlier) = earlier.filter(|earlier| earlier.uid == uid) else {
-            let view = PodView::new(pod, None);
+            let view = PodView::new(pod, None, mask);
             return Self::of_version(uid, &view, view.problem().map(Box::new));
         };
 
-        let view = PodView::new(pod, earlier.deleted);
+        let view = PodView::new(pod, earlier.deleted, mask);
         let problem = match view.problem() {
             Some(problem) => Some(Box::new(problem)),
             None => earlier.problem.clone().filter(|problem| view.has_forgotten(problem)),

@@ -4,11 +4,8 @@
 use std::sync::Arc;
 
 use super::{JobFindings, output};
-use crate::model::{Diagnosis, FailureKind, Job, ObjectKey, Uid, UnreadLog, WallTime};
-
-/// If the container or its log file was removed, the kubelet responds with status 200 and a body that begins like this.
-const KUBELET_ERRORS: [&str; 3] =
-    ["unable to retrieve container logs for ", "failed to try resolving symlinks in path ", "failed to open log file "];
+use crate::mask::Mask;
+use crate::model::{CauseDetail, Diagnosis, FailureKind, Job, ObjectKey, Uid, UnreadLog, WallTime};
 
 /// Which instance of a container has failed. The kubelet keeps the logs of the current and the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +29,7 @@ pub(crate) struct FailedContainer {
     exit_code: Option<i32>,
     /// The termination message in the Pod's status.
     termination_message: Option<Box<str>>,
+    secret_variables: Box<[Box<str>]>,
 }
 
 /// The end of the log of a [`FailedContainer`], or why it could not be read.
@@ -42,31 +40,49 @@ pub(crate) struct LogEnd {
 }
 
 impl JobFindings {
-    /// The container that the cause is about, if its log is worth reading.
+    /// The container whose failure the cause is about, if its log is worth reading.
     pub(crate) fn failed_container(&self, job: &Job) -> Option<FailedContainer> {
         let cause = self.cause.as_ref()?;
         let pod = self.pod.as_ref()?;
-        if !has_log(cause) {
+        let problem = pod.problem.as_ref()?;
+        let failure = if is_failure_beside_sidecar(cause) { &problem.diagnosis } else { cause };
+        if !has_log(failure) {
             return None;
         }
         Some(FailedContainer {
             job: job.key.name.clone(),
             pod: pod.pod.clone(),
             pod_uid: pod.uid.clone(),
-            name: cause.container.clone()?,
-            instance: pod.problem.as_ref()?.log?,
+            name: failure.container.clone()?,
+            instance: problem.log?,
             failed_at: pod.failed_at()?,
-            exit_code: cause.exit_code,
-            termination_message: cause.termination_message.clone(),
+            exit_code: failure.exit_code,
+            termination_message: failure.termination_message.clone(),
+            secret_variables: problem.secret_variables.clone(),
         })
     }
 }
 
+/// Whether the container of `cause` has run.
 fn has_log(cause: &Diagnosis) -> bool {
-    matches!(cause.kind, FailureKind::Exit | FailureKind::OomKilled | FailureKind::ProbeFailed | FailureKind::Deadline)
+    match cause.kind {
+        FailureKind::Exit | FailureKind::OomKilled | FailureKind::ProbeFailed | FailureKind::Deadline => true,
+        FailureKind::StartError => cause.detail == Some(CauseDetail::PostStartHook),
+        _ => false,
+    }
+}
+
+/// Such a cause names the sidecar, and has the failure of the main container as its message.
+fn is_failure_beside_sidecar(cause: &Diagnosis) -> bool {
+    cause.kind == FailureKind::Sidecar && cause.message.is_some()
 }
 
 impl FailedContainer {
+    /// Extracts a masked excerpt from the body of a response for its log.
+    pub(crate) fn output_of(&self, body: &str, mask: &Mask) -> Result<Box<str>, UnreadLog> {
+        output::of(body, mask, &self.secret_variables).ok_or(UnreadLog::Empty)
+    }
+
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (&self.pod_uid, &self.name, self.failed_at) == (&other.pod_uid, &other.name, other.failed_at)
     }
@@ -78,21 +94,13 @@ impl FailedContainer {
 }
 
 impl LogEnd {
-    /// Extracts an excerpt from the body of a response for `pods/log`.
-    pub(crate) fn output_of(body: &str) -> Result<Box<str>, UnreadLog> {
-        if KUBELET_ERRORS.iter().any(|error| body.starts_with(error)) {
-            return Err(UnreadLog::Gone);
-        }
-        output::of(body).ok_or(UnreadLog::Empty)
-    }
-
     /// Adds the output to `cause`, if that is the failure of this container in the Job named `job`.
     pub(crate) fn add_to(&self, job: &str, cause: &mut Diagnosis) {
         let container = &self.container;
-        let is_its_failure = *container.job == *job
-            && has_log(cause)
+        let names_container = has_log(cause)
             && cause.container.as_ref() == Some(&container.name)
             && cause.exit_code == container.exit_code;
+        let is_its_failure = *container.job == *job && (names_container || is_failure_beside_sidecar(cause));
         if !is_its_failure {
             return;
         }

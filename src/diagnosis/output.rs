@@ -1,24 +1,26 @@
-//! Turns a container's log or termination message into plain text that is short enough to store and send.
+//! Turns a container's log or termination message into masked plain text that is short enough to store and send. No
+//! output enters a diagnosis in any other way.
 
-use serde_json::{Map, Value};
-
+use super::record;
+use crate::mask::Mask;
 use crate::model::{OutputLimits, excerpt};
 
-const LEVEL_FIELDS: [&str; 4] = ["level", "severity", "levelname", "log.level"];
-const MESSAGE_FIELDS: [&str; 3] = ["msg", "message", "event"];
-const TIME_FIELDS: [&str; 5] = ["time", "ts", "timestamp", "@timestamp", "asctime"];
-const ERROR_FIELDS: [&str; 7] = ["error", "err", "exception", "exc_info", "stack", "stack_trace", "stacktrace"];
-/// The level `error` of pino and bunyan.
-const NUMERIC_ERROR_LEVEL: u64 = 50;
+/// A masked excerpt of `text`. `variables` are the names of those that the Pod fills from Secrets.
+pub(super) fn of(text: &str, mask: &Mask, variables: &[Box<str>]) -> Option<Box<str>> {
+    excerpt(masked(text, mask, variables).trim_matches('\n'), OutputLimits::WHOLE_BYTES)
+}
 
-/// An excerpt of `text`, without escape sequences and control characters.
-pub(super) fn of(text: &str) -> Option<Box<str>> {
+/// All of `text`, masked, and without escape sequences and control characters.
+pub(super) fn masked(text: &str, mask: &Mask, variables: &[Box<str>]) -> String {
+    if text.is_empty() {
+        return String::new();
+    }
     let mut lines = Vec::new();
     for line in text.lines() {
-        let record = log_record(line);
+        let record = record::flattened(line);
         lines.extend(record.as_deref().unwrap_or(line).split(['\n', '\r']).map(plain));
     }
-    excerpt(lines.join("\n").trim_matches('\n'), OutputLimits::WHOLE_BYTES)
+    mask.apply(&lines.join("\n"), variables)
 }
 
 /// Strips escape sequences and control characters. It works on one line, so that an unterminated sequence cannot
@@ -28,61 +30,18 @@ fn plain(line: &str) -> String {
     text.replace(|c: char| c.is_control() && c != '\t', "").trim_end().to_owned()
 }
 
-/// Converts a line of a JSON log to text: the level, the message, the error, the other scalar fields, and then any
-/// stack trace. Returns `None` for other JSON, which must stay unchanged because a program may parse the termination
-/// message.
-fn log_record(line: &str) -> Option<String> {
-    let mut fields: Map<String, Value> = serde_json::from_str(line).ok()?;
-    let message = take(&mut fields, &MESSAGE_FIELDS)?;
-    let level = take(&mut fields, &LEVEL_FIELDS);
-    let time = take(&mut fields, &TIME_FIELDS);
-    if level.is_none() && time.is_none() {
-        return None;
-    }
-    let mut text = match level {
-        Some(Value::String(level)) => format!("{level} "),
-        Some(level) if level.as_u64() >= Some(NUMERIC_ERROR_LEVEL) => "error ".to_owned(),
-        _ => String::new(),
-    };
-    text += &as_text(&message);
-    let mut traces = String::new();
-    for error in ERROR_FIELDS.iter().filter_map(|name| fields.remove(*name)) {
-        let error = as_text(error.get("stack").or(error.get("message")).unwrap_or(&error));
-        if error.contains('\n') {
-            traces = traces + "\n" + &error;
-        } else if !error.is_empty() {
-            text = text + ": " + &error;
-        }
-    }
-    for (name, value) in &fields {
-        if !value.is_object() && !value.is_array() && !value.is_null() {
-            text += &format!(" {name}={}", as_text(value));
-        }
-    }
-    Some(text + &traces)
-}
-
-/// Removes the first of these fields that exists.
-fn take(fields: &mut Map<String, Value>, names: &[&str]) -> Option<Value> {
-    names.iter().find_map(|name| fields.remove(*name))
-}
-
-fn as_text(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Null => String::new(),
-        other => other.to_string(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
 
-    /// The size limits of the last failure in the history, of a Slack message, and of `--store-termination-messages`.
-    const SIZES: [usize; 3] = [OutputLimits::WHOLE_BYTES, 300, 200];
+    /// The size limits of the last failure in the history, of Slack's messages, and of `--store-termination-messages`.
+    const SIZES: [usize; 4] = [OutputLimits::WHOLE_BYTES, 600, 300, 200];
+
+    fn of(text: &str) -> Option<Box<str>> {
+        super::of(text, &Mask::default(), &[])
+    }
 
     fn assert_kept(log: &str, line: &str) {
         let output = of(log).unwrap();
@@ -117,6 +76,28 @@ mod tests {
         let stack = format!("Error: connect ECONNREFUSED\u{1b}[0m{}", "\n    at step (/app/export.js:3:47)".repeat(60));
         let record = json!({"level": 50, "time": 1, "msg": "export failed", "err": {"stack": stack}});
         assert_kept(&record.to_string(), "Error: connect ECONNREFUSED\n    at step");
+    }
+
+    #[test]
+    fn every_field_of_a_record_is_kept_and_masked() {
+        let context = json!({"db": {"host": "db", "password": "two words"}, "exception": {"message": "no route"}});
+        let record = json!({"message": "import stopped", "context": context, "level": 400, "level_name": "ERROR"});
+        let expected = r#"ERROR import stopped context.exception.message="no route" context.db.host=db context.db.password="***" level=400"#;
+        assert_eq!(of(&record.to_string()).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn a_numeric_level_is_named_only_where_the_loggers_agree() {
+        let text = |level: u32| of(&json!({"level": level, "msg": "m"}).to_string()).unwrap().into_string();
+        assert_eq!([20, 40, 50, 200, 400].map(text), ["info m", "level=40 m", "error m", "info m", "error m"]);
+    }
+
+    #[test]
+    fn a_secret_is_masked_before_its_line_is_cut() {
+        for padding in (0..1200).step_by(7) {
+            let line = format!("error: {} password=made-up-made-up-made-up {}", "a ".repeat(padding), "b ".repeat(300));
+            assert!(!of(&line).unwrap().contains("-up"), "{padding}");
+        }
     }
 
     #[test]

@@ -96,7 +96,8 @@ impl Lingering {
         let exit = failure.filter(|failure| failure.exit_code.is_some());
         Some(Diagnosis {
             container: Some(self.container.clone()),
-            message: exit.map(|exit| text::head(&exit.to_string())),
+            message: exit.as_ref().map(|exit| text::head(&exit.to_string())),
+            termination_message: exit.and_then(|exit| exit.termination_message),
             ..FailureKind::Sidecar.into()
         })
     }

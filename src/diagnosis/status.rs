@@ -8,8 +8,9 @@ use chrono::TimeDelta;
 
 use super::attempt::{PodProblem, PodStage};
 use super::probe::Probe;
-use super::{Instance, output, text};
+use super::{Instance, kubelet, output, text};
 use crate::api::pod::{Condition, Container, ContainerStatus, Detail, Resources, WirePod};
+use crate::mask::Mask;
 use crate::model::{CauseDetail, Diagnosis, FailureKind, WallTime, earlier_of};
 
 /// The exit codes after SIGKILL and SIGTERM.
@@ -23,22 +24,30 @@ const RESTARTING_ALL: &str = "RestartingAllContainers";
 const NOT_FOUND: &str = "ContainerStatusUnknown";
 const OOM_KILLED: &str = "OOMKilled";
 const BY_KUBELET: &str = "TerminationByKubelet";
-/// With `FallbackToLogsOnError`, the kubelet copies up to 80 lines and 2,048 bytes of the log into the termination
-/// message. A smaller message is either the whole log or one that the container wrote itself.
-const COPIED_LINES: usize = 80;
-const COPIED_BYTES: usize = 2000;
 
 /// One version of a Pod.
 pub(super) struct PodView<'a> {
     pub(super) pod: &'a WirePod,
     /// When the Pod's deletion was requested. A container that ends from then on was stopped.
     pub(super) deleted: Option<WallTime>,
+    mask: &'a Mask,
 }
 
 impl<'a> PodView<'a> {
     /// `deleted` is the time of the deletion request, if an earlier version of the Pod has shown it.
-    pub(super) fn new(pod: &'a WirePod, deleted: Option<WallTime>) -> Self {
-        Self { pod, deleted: deleted.or_else(|| deletion_request_time(pod)) }
+    pub(super) fn new(pod: &'a WirePod, deleted: Option<WallTime>, mask: &'a Mask) -> Self {
+        Self { pod, deleted: deleted.or_else(|| deletion_request_time(pod)), mask }
+    }
+
+    /// What the container wrote into the termination message of `end`.
+    fn output(&self, end: &Detail) -> Option<Box<str>> {
+        output::of(kubelet::own_message(&end.message), self.mask, &self.pod.secret_variables())
+    }
+
+    /// The message of a container that did not start. It may quote the command, or the output of a hook.
+    fn start_error(&self, state: &Detail) -> Option<Box<str>> {
+        let message = output::masked(&state.message, self.mask, &self.pod.secret_variables());
+        (!message.trim().is_empty()).then(|| text::tail(&message))
     }
 
     pub(super) fn stage(&self) -> PodStage {
@@ -146,7 +155,7 @@ impl<'a> PodView<'a> {
     fn with_last_output(&self, mut problem: PodProblem) -> PodProblem {
         let ends = self.workers().filter_map(|status| status.state.terminated.as_ref());
         let mut stopped = ends.filter(|end| matches!(&*end.reason, "Error" | OOM_KILLED));
-        problem.diagnosis.termination_message = stopped.find_map(|end| output::of(&end.message));
+        problem.diagnosis.termination_message = stopped.find_map(|end| self.output(end));
         problem
     }
 
@@ -209,6 +218,7 @@ impl<'a> PodView<'a> {
             diagnosis,
             probes: Vec::new(),
             log: Some(Instance::Current),
+            secret_variables: if is_failure { self.pod.secret_variables() } else { Box::default() },
         }
     }
 
@@ -304,10 +314,14 @@ impl<'a> PodView<'a> {
                 text::missing_object(&waiting.message)
                     .unwrap_or(Diagnosis { message, ..FailureKind::ContainerConfig.into() })
             }
-            "RunContainerError" | "PreStartHookError" => Diagnosis { message, ..FailureKind::StartError.into() },
-            "PostStartHookError" => {
-                Diagnosis { message, detail: Some(CauseDetail::PostStartHook), ..FailureKind::StartError.into() }
+            "RunContainerError" | "PreStartHookError" => {
+                Diagnosis { message: self.start_error(waiting), ..FailureKind::StartError.into() }
             }
+            "PostStartHookError" => Diagnosis {
+                message: self.start_error(waiting),
+                detail: Some(CauseDetail::PostStartHook),
+                ..FailureKind::StartError.into()
+            },
             _ => return None,
         };
         Some(self.problem_at(None, Diagnosis { container: Some(status.name.clone()), ..diagnosis }))
@@ -365,8 +379,7 @@ impl<'a> PodView<'a> {
         let exited = |kind: FailureKind| Diagnosis { exit_code: Some(end.exit_code), ..kind.into() };
         let diagnosis = match (&*end.reason, end.exit_code) {
             ("StartError" | "ContainerCannotRun", _) => {
-                let message = (!end.message.trim().is_empty()).then(|| text::tail(&end.message));
-                Diagnosis { message, ..exited(FailureKind::StartError) }
+                Diagnosis { message: self.start_error(end), ..exited(FailureKind::StartError) }
             }
             (OOM_KILLED, _) => {
                 let container_limit = container.and_then(|container| memory_limit(&container.resources));
@@ -375,14 +388,14 @@ impl<'a> PodView<'a> {
                 Diagnosis {
                     detail: has_only_pod_limit.then_some(CauseDetail::PodMemoryLimit),
                     memory_limit: container_limit.or(pod_limit),
-                    termination_message: output::of(&end.message),
+                    termination_message: self.output(end),
                     ..exited(FailureKind::OomKilled)
                 }
             }
             ("Unknown", 255) | (NOT_FOUND, _) => {
                 with_message(FailureKind::PodFailed, &format!("the node lost container {name}, as after a reboot"))
             }
-            _ => Diagnosis { termination_message: output::of(&end.message), ..exited(FailureKind::Exit) },
+            _ => Diagnosis { termination_message: self.output(end), ..exited(FailureKind::Exit) },
         };
         let probes = match container {
             Some(container) if diagnosis.kind == FailureKind::Exit => Probe::all(self.pod, container),
@@ -398,8 +411,7 @@ impl<'a> PodView<'a> {
     /// Which instance of the container terminated with `end`. Returns `None` if its log has nothing to add to its
     /// termination message.
     fn log_of(&self, status: &ContainerStatus, end: &Detail) -> Option<Instance> {
-        let message = &end.message;
-        if !message.trim().is_empty() && message.len() < COPIED_BYTES && message.lines().count() < COPIED_LINES {
+        if !kubelet::may_lack_lines(&end.message) {
             return None;
         }
         let is_current = status.state.terminated.as_ref().is_some_and(|current| std::ptr::eq(current, end));

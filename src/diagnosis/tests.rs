@@ -92,7 +92,7 @@ fn waiting(reason: &str, message: &str) -> Value {
 }
 
 fn attempt(pod: &Value) -> PodAttempt {
-    PodAttempt::decode(&pod.to_string()).unwrap()
+    PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap()
 }
 
 fn event(object: &str, reason: &str, message: &str, count: u32) -> Arc<StoredEvent> {
@@ -149,12 +149,13 @@ fn a_termination_message_stays_out_of_the_sentence_and_a_start_error_keeps_its_e
     let mut state = ended(1, "Error", 5);
     state["terminated"]["message"] = format!(
         "{}\n  in main\r\n10%\r100%\nbinary \0\u{7}\u{fffd}\u{1b}]0;open\n\u{1b}[31mFATAL\u{1b}[0m: password é\n\n",
-        "é".repeat(600)
+        "é".repeat(400)
     )
     .into();
     let cause = attempt(&pod("Failed", state.clone())).failure(&[]).unwrap();
     assert_eq!(cause.to_string(), "Container main exited with code 1");
-    assert_eq!(&*cause.termination_message.unwrap(), "  in main\n10%\n100%\nbinary \u{fffd}\nFATAL: password é");
+    let output = cause.termination_message.unwrap();
+    assert_eq!(output.trim_start_matches('é'), "\n  in main\n10%\n100%\nbinary \u{fffd}\nFATAL: password é");
     state["terminated"]["reason"] = "StartError".into();
     state["terminated"]["message"] =
         format!("{}stat /app/run.sh: no such file", "failed to create task: ".repeat(20)).into();
@@ -236,7 +237,12 @@ fn the_status_or_an_event_shows_why_a_pod_does_not_start_or_end() {
 fn a_deadline_names_what_the_job_was_waiting_for() {
     let unknown = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
     let last = WirePod::decode(&deleted(pod("Failed", unknown)).to_string()).unwrap();
-    let last = PodAttempt::of(&last, Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))), at(42));
+    let last = PodAttempt::of(
+        &last,
+        Some(&attempt(&pod("Pending", waiting("ErrImagePull", "")))),
+        at(42),
+        &Default::default(),
+    );
     let cause = diagnose(&job(Some("DeadlineExceeded")), &[last.into()], &[], at(50)).cause.unwrap();
     assert_eq!(cause.to_string(), "The Job exceeded its deadline. The image report:v9 cannot be pulled");
     let killed = deleted(pod("Failed", ended(137, "Error", 42)));

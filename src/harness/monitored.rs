@@ -102,6 +102,10 @@ impl Sources for FixedSources {
         Vec::new()
     }
 
+    fn reads_logs(&self) -> bool {
+        false
+    }
+
     fn awaits_evidence(&self, _cronjob: &CronJobObject) -> bool {
         false
     }
@@ -112,7 +116,13 @@ impl Sources for FixedSources {
 
     fn route(&self, _cronjob: &CronJobObject) -> NotificationRoute {
         let all = NotificationKind::ALL.iter().copied().collect();
-        NotificationRoute(vec![Recipient { name: "all".into(), runs: all, changes: all, alerts: all }])
+        NotificationRoute(vec![Recipient {
+            name: "all".into(),
+            runs: all,
+            changes: all,
+            alerts: all,
+            gets_output: false,
+        }])
     }
 
     fn is_settled(&self, key: &str) -> bool {

@@ -80,6 +80,11 @@ impl HealthReason {
         }
     }
 
+    /// The container's output that a notification of this reason has.
+    pub(crate) fn output(&self) -> Option<&str> {
+        self.job.as_ref().filter(|run| run.is(&self.notified_run()))?.output()
+    }
+
     pub(super) fn new(health: Health, message: impl Into<String>, at: WallTime) -> Self {
         Self {
             health,

@@ -50,6 +50,7 @@ pub(crate) fn advance(
 
     if let Some(problem) = &mut incident.problem {
         change.announce_problem(problem, assessment.problem.unacknowledged(), route);
+        change.announce_late_output(problem, assessment.problem.unacknowledged(), route);
     }
     if let Some(behind) = &mut incident.behind {
         change.announce_problem(behind, assessment.behind.unacknowledged(), route);
@@ -140,10 +141,14 @@ impl IncidentChange {
             if most_urgent.is_acknowledged {
                 return None;
             }
-            let notified = stored.take().and_then(|ended| ended.notified).unwrap_or_default();
+            let (notified, without_output) = stored
+                .take()
+                .map(|ended| (ended.notified.unwrap_or_default(), ended.without_output))
+                .unwrap_or_default();
             *stored = Some(IncidentCondition {
                 needs: state.needs,
                 notified: Some(notified),
+                without_output,
                 ..IncidentCondition::new(most_urgent.health, most_urgent.run.clone(), since)
             });
         }
@@ -207,7 +212,11 @@ impl IncidentChange {
             self.unsent.push(self.announcement(NotificationKind::Stuck, reason.notified_run()));
         }
         let stuck = stuck_run(reason);
-        if !incident.stuck.as_ref().is_some_and(|stored| is_same_problem(stored, &stuck)) {
+        if !incident
+            .stuck
+            .as_ref()
+            .is_some_and(|stored| is_same_problem(stored, &stuck) && !has_late_log(stored, &stuck))
+        {
             incident.stuck = Some(stuck);
         }
     }
@@ -227,7 +236,9 @@ impl IncidentChange {
         let has_changed = condition.has_unreported_change && condition.health != Health::Behind;
         let notified = condition.notified.get_or_insert_default();
         notified.retain(|name| route.0.iter().any(|recipient| recipient.name == *name));
+        condition.without_output.retain(|name| notified.contains(name));
 
+        let has_output = reasons.iter().any(|reason| reason.output().is_some());
         let mut notified_now: Vec<Arc<str>> = Vec::new();
         for reason in reasons {
             let kind = reason.health.kind();
@@ -237,9 +248,15 @@ impl IncidentChange {
                     continue;
                 }
                 let is_new = !notified.contains(&recipient.name);
-                let needs_reminder = has_changed && !recipient.runs.contains(kind);
+                let is_chat = !recipient.runs.contains(kind);
+                let needs_reminder = has_changed && is_chat;
                 if is_new || (needs_reminder && remind_at <= self.now) {
                     to.push(recipient.name.clone());
+                    if recipient.gets_output && has_output {
+                        condition.without_output.retain(|name| *name != recipient.name);
+                    } else if is_new && is_chat && kind != NotificationKind::Behind {
+                        condition.without_output.push(recipient.name.clone());
+                    }
                 } else if needs_reminder {
                     self.look_again(remind_at);
                 }
@@ -254,6 +271,29 @@ impl IncidentChange {
         notified.append(&mut notified_now);
         condition.notified_at = self.now;
         condition.has_unreported_change = false;
+    }
+
+    /// Sends the first output that is found to the chat receivers that were notified without any.
+    fn announce_late_output(
+        &mut self,
+        condition: &mut IncidentCondition,
+        reasons: &[HealthReason],
+        route: &NotificationRoute,
+    ) {
+        if !condition.is_open(self.now) {
+            return;
+        }
+        for reason in reasons.iter().filter(|reason| !reason.is_over && reason.output().is_some()) {
+            let kind = reason.health.kind();
+            let waiting = route.of(kind, Some(&condition.without_output));
+            let ready = waiting.filter(|recipient| recipient.gets_output && recipient.changes.contains(kind));
+            let to: Vec<Arc<str>> = ready.map(|recipient| recipient.name.clone()).collect();
+            if !to.is_empty() {
+                condition.without_output.retain(|name| !to.contains(name));
+                let announcement = self.announcement(kind, reason.notified_run());
+                self.unsent.push(Announcement { to: Some(to), is_follow_up: true, ..announcement });
+            }
+        }
     }
 
     /// Reports the recovery to the receivers that were not also notified of a condition that is still open.
@@ -287,6 +327,7 @@ impl IncidentChange {
                 && let Some(notified) = &mut condition.notified
             {
                 notified.retain(|name| !recovered_for.contains(name));
+                condition.without_output.retain(|name| notified.contains(name));
             }
             // A corrected configuration error must not make a later failure count as flapping.
             stored.take_if(|condition| condition.ended.is_some() && condition.health == Health::Invalid);
@@ -344,6 +385,13 @@ fn stuck_run(reason: &HealthReason) -> Stuck {
 fn is_same_problem(one: &Stuck, other: &Stuck) -> bool {
     let kind = |stuck: &Stuck| stuck.cause.as_ref().map(|cause| cause.kind);
     one.job == other.job && kind(one) == kind(other)
+}
+
+/// Whether the log that `stored` lacks has been read since.
+fn has_late_log(stored: &Stuck, current: &Stuck) -> bool {
+    let (Some(stored), Some(current)) = (&stored.cause, &current.cause) else { return false };
+    let has_new_output = stored.termination_message.is_none() && current.termination_message.is_some();
+    has_new_output || stored.unread_log.is_some() && current.unread_log.is_none()
 }
 
 impl Assessment {

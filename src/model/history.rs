@@ -118,6 +118,8 @@ pub(crate) struct History {
     pub(crate) marked: bool,
     /// Whether the controller holds the runs because it cannot read the calendar.
     pub(crate) calendar_unreadable: bool,
+    /// Whether the controller runs with `--read-logs`. Users may not be permitted to see its flags.
+    pub(crate) reads_logs: bool,
     pub(crate) requests: Vec<RunRequestProgress>,
     /// When this controller began to record the runs that another controller starts.
     pub(crate) observed: Option<WallTime>,
@@ -159,6 +161,7 @@ impl History {
             ping: None,
             marked: false,
             calendar_unreadable: false,
+            reads_logs: false,
             requests: Vec::new(),
             observed: None,
             observed_schedule: None,

@@ -82,6 +82,8 @@ pub(crate) struct IncidentCondition {
     /// The receivers that were notified of it, but not yet of its end. It is `None` in a history of release 0.3.0,
     /// which notified all receivers.
     pub(crate) notified: Option<Vec<Arc<str>>>,
+    /// The chat receivers among `notified` that have not been sent any output of a container.
+    pub(crate) without_output: Vec<Arc<str>>,
     pub(crate) notified_at: WallTime,
     /// Whether it has changed since `notified_at`.
     pub(crate) has_unreported_change: bool,
@@ -128,6 +130,7 @@ impl IncidentCondition {
             kinds: Kinds::default().with(health.kind()),
             needs: 0,
             notified: Some(Vec::new()),
+            without_output: Vec::new(),
             notified_at: since,
             has_unreported_change: false,
         }

@@ -46,7 +46,7 @@ pub(crate) use days::{Day, DayCounts, Days};
 pub(crate) use diagnosis::{CauseDetail, Diagnosis, FailureKind, Member};
 pub(crate) use event::StoredEvent;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
-pub(crate) use excerpt::excerpt;
+pub(crate) use excerpt::{best_line, excerpt, first_error_word};
 pub use failure::ApiFailure;
 pub(crate) use history::{Blocked, CreateError, Cutoff, History, RunRequestProgress, StoredHistory, TrimmedEnds};
 pub(crate) use incident::{Health, Incident, IncidentCondition, Stuck, SuccessClock, Suspension};

@@ -83,6 +83,15 @@ pub(crate) struct Recipient {
     pub(crate) changes: Kinds,
     /// The kinds that fire its alerts.
     pub(crate) alerts: Kinds,
+    /// Whether its notifications include the output of containers.
+    pub(crate) gets_output: bool,
+}
+
+impl Recipient {
+    pub(crate) fn of_nothing(name: Arc<str>) -> Self {
+        let none = Kinds::default();
+        Self { name, runs: none, changes: none, alerts: none, gets_output: false }
+    }
 }
 
 /// The receivers of one CronJob.
@@ -120,12 +129,14 @@ pub(crate) struct Announcement {
     pub(crate) to: Option<Vec<Arc<str>>>,
     /// The receivers that have accepted it, or for which it was dropped.
     pub(crate) settled: Vec<Arc<str>>,
+    /// Whether it only adds the output to an incident that was announced without any.
+    pub(crate) is_follow_up: bool,
 }
 
 impl Announcement {
     /// An announcement for the receivers that get this `kind` for each run.
     pub(crate) fn new(kind: NotificationKind, run: RunKey, failures_in_a_row: u32, time: WallTime) -> Self {
-        Self { kind, run, failures_in_a_row, time: Some(time), to: None, settled: Vec::new() }
+        Self { kind, run, failures_in_a_row, time: Some(time), to: None, settled: Vec::new(), is_follow_up: false }
     }
 
     /// The announcement of a run's final outcome, or `None` if its result is unknown.
@@ -151,6 +162,7 @@ impl Announcement {
     /// Whether both are the same delivery, regardless of which receivers have accepted it.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (self.kind, &self.run, self.time, &self.to) == (other.kind, &other.run, other.time, &other.to)
+            && self.is_follow_up == other.is_follow_up
     }
 
     pub(crate) fn add_settled(&mut self, receivers: &[Arc<str>]) {
@@ -174,7 +186,8 @@ impl Announcement {
     /// The [`Notification::key`] for the CronJob with this `uid`.
     pub(crate) fn key(&self, uid: &Uid) -> String {
         let Some((to, time)) = self.to.as_ref().zip(self.time) else { return self.id(uid) };
-        format!("{}/{}/{}", self.id(uid), time.timestamp(), to.join(","))
+        let follow_up = if self.is_follow_up { "/output" } else { "" };
+        format!("{}/{}/{}{follow_up}", self.id(uid), time.timestamp(), to.join(","))
     }
 }
 
@@ -230,6 +243,8 @@ pub(crate) struct Notification {
     pub(crate) termination_message: Option<String>,
     /// Whether `--read-logs` asks for `termination_message` on behalf of every receiver.
     pub(crate) shares_output: bool,
+    /// See [`Announcement::is_follow_up`].
+    pub(crate) is_follow_up: bool,
     pub(crate) duration_s: Option<u32>,
     pub(crate) failures_in_a_row: u32,
     /// The `kubectl cron` command that shows more.

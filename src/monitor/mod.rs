@@ -25,11 +25,13 @@ use self::confirmation::CacheTrust;
 pub(crate) use self::confirmation::{Confirmation, LiveObjects};
 pub(crate) use self::incident::announcements;
 pub(crate) use self::logs::LogRead;
+use self::logs::Logs;
 pub(crate) use self::state::MonitorState;
 use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::health::Assessment;
 use crate::model::{
-    CronJobGauges, EventContent, Job, JobObject, NotificationRoute, ObjectKey, OutputLimits, RunRecord, Uid, WallTime,
+    CronJobGauges, EventContent, Job, JobObject, JobResult, NotificationRoute, ObjectKey, OutputLimits, RunRecord, Uid,
+    WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Review, Watch};
@@ -63,6 +65,9 @@ pub(crate) trait Sources: Sync {
 
     /// The recent failures whose logs are wanted, one for each Job at most, oldest first.
     fn failed_containers(&self, cronjob: &CronJobObject, now: WallTime) -> Vec<FailedContainer>;
+
+    /// The flag `--read-logs`.
+    fn reads_logs(&self) -> bool;
 
     /// Whether a Job of `cronjob` may need a diagnosis, and the Pods or events for it are still being read.
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool;
@@ -119,14 +124,15 @@ impl<'a> Monitor<'a> {
         Self { sources, state, awaits_evidence: sources.awaits_evidence(cronjob), assessment: None, revisit_at: None }
     }
 
-    /// Asks for the logs of new failures. Call it before the reconcile advances.
+    /// Asks for the logs of new failures, and again for those that could not be read. Call it before the reconcile
+    /// advances.
     pub(crate) fn request_logs(&mut self, cronjob: &CronJobObject, now: WallTime) -> Vec<Effect> {
         let containers = self.sources.failed_containers(cronjob, now);
         if containers.is_empty() && self.state.logs().is_none() {
             return Vec::new();
         }
         let mut logs = self.state.take_logs();
-        let reads = logs.read_new_failures(&containers, cronjob.history.get(), now);
+        let reads = logs.advance(&containers, cronjob.history.get(), now);
         self.awaits_evidence |= logs.are_awaited(now);
         self.state.set_logs(logs);
         reads.into_iter().map(Effect::ReadLog).collect()
@@ -136,7 +142,7 @@ impl<'a> Monitor<'a> {
     pub(crate) fn snapshot(&self, handle: &HistoryHandle<'_, '_>) -> (CronJobSnapshot, Evidence) {
         let (snapshot, mut evidence) = self.sources.snapshot(handle.current(), handle.calendar());
         if let Some(logs) = self.state.logs() {
-            evidence.logs = logs.ends(handle.time());
+            evidence.logs = logs.ends(handle.now());
         }
         (snapshot, evidence)
     }
@@ -144,7 +150,9 @@ impl<'a> Monitor<'a> {
     /// Records the runs that users or other controllers have started, assesses the health and updates the incident.
     /// Call it at the end of the decision, before the writes, and after [`Self::handle_notices`].
     pub(crate) fn assess(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
+        self.record_new_logs(handle);
         let effects = self.assess_health(handle);
+        self.record_log_setting(handle);
         self.limit_output(handle);
         effects
     }
@@ -199,6 +207,16 @@ impl<'a> Monitor<'a> {
         Some(review)
     }
 
+    /// Stores whether logs are read, so that `explain` gives the right advice. Only a failure makes that worth a write.
+    fn record_log_setting(&self, handle: &mut HistoryHandle<'_, '_>) {
+        let (history, reads_logs) = (handle.history(), self.sources.reads_logs());
+        let has_failure = history.finished().chain(&history.last_failure).any(|run| run.result != JobResult::Succeeded)
+            || history.incident().stuck.is_some();
+        if has_failure && history.reads_logs != reads_logs && handle.is_followed() {
+            handle.edit_and_flush().reads_logs = reads_logs;
+        }
+    }
+
     /// Removes container output from the history that exceeds the current limits. If the stored history has any, it is
     /// written at once.
     fn limit_output(&self, handle: &mut HistoryHandle<'_, '_>) {
@@ -220,10 +238,11 @@ impl<'a> Monitor<'a> {
     pub(crate) fn summary(&self, handle: &mut HistoryHandle<'_, '_>) -> MonitorSummary {
         let assessment = self.assessment.as_deref();
         let look_again_at = assessment.and_then(|assessment| assessment.look_again_at);
+        let retry_at = self.state.logs().and_then(Logs::retry_at);
         MonitorSummary {
             gauges: assessment.map(|assessment| gauges::gauges(handle, assessment)),
             revisit_at: self.revisit_at,
-            assess_at: look_again_at.into_iter().chain(incident::unstored_until(handle)).min(),
+            assess_at: look_again_at.into_iter().chain(incident::unstored_until(handle)).chain(retry_at).min(),
         }
     }
 }

@@ -156,11 +156,32 @@ impl Monitor<'_> {
         }
     }
 
+    /// Adds the outputs that have arrived to the runs that were recorded without them.
+    pub(super) fn record_new_logs(&mut self, handle: &mut HistoryHandle<'_, '_>) {
+        let new_logs = self.state.logs_mut().map(|logs| logs.take_new(handle.now())).unwrap_or_default();
+        if new_logs.is_empty() {
+            return;
+        }
+        let (snapshot, _) = self.sources.snapshot(handle.current(), handle.calendar());
+        let limit = self.sources.output_limits(handle.stored()).last;
+        for log in new_logs {
+            let Some(run) = snapshot.history_entry_of(&log.container.job, handle.now()) else { continue };
+            let Some(mut cause) = run.cause.as_deref().filter(|_| run.result != JobResult::Succeeded).cloned() else {
+                continue;
+            };
+            log.add_to(&log.container.job, &mut cause);
+            let cause = Some(Arc::new(cause.with_output_within(limit)));
+            if cause != run.cause {
+                handle.edit_and_flush().amend(&FinishedRun { cause, ..run.clone() });
+            }
+        }
+    }
+
     /// Adds the output from the log of `job` to the cause of `run`, cut to the size that may be stored.
     fn with_output(&self, handle: &HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) -> FinishedRun {
         let Some(mut cause) = run.cause.as_deref().cloned() else { return run };
         if let Some(logs) = self.state.logs().filter(|_| run.result != JobResult::Succeeded) {
-            for log in logs.ends(handle.time()) {
+            for log in logs.ends(handle.now()) {
                 log.add_to(&job.key.name, &mut cause);
             }
         }

@@ -52,6 +52,10 @@ impl MonitorState {
         Some(&self.0.as_ref()?.logs).filter(|logs| !logs.is_empty())
     }
 
+    pub(super) fn logs_mut(&mut self) -> Option<&mut Logs> {
+        Some(&mut self.0.as_mut()?.logs)
+    }
+
     pub(super) fn set_logs(&mut self, logs: Logs) {
         if !logs.is_empty() {
             self.0.get_or_insert_default().logs = logs;

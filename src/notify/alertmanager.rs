@@ -41,7 +41,7 @@ impl Protocol for Alertmanager {
     }
 
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
-        Recipient { name, runs: Kinds::default(), changes: Kinds::default(), alerts: incident_changes(subscribed) }
+        Recipient { alerts: incident_changes(subscribed), ..Recipient::of_nothing(name) }
     }
 
     fn takes_alerts(&self) -> bool {

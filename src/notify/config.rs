@@ -10,6 +10,7 @@ use super::Directory;
 use super::alerts::IDENTITY_LABELS;
 use super::files::{self, EndpointFiles, FileError};
 use crate::links::{LinkConfig, LinkProblem, Links};
+use crate::mask::{Mask, MaskProblem};
 
 const MAX_LABELS: usize = 10;
 
@@ -33,6 +34,9 @@ pub struct NotificationConfig {
     /// Links from a run to a log store or a runbook. At most five.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkConfig>,
+    /// Regular expressions to mask in the output of containers, besides the built-in rules. At most 50.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mask: Vec<String>,
 }
 
 /// One destination of notifications.
@@ -136,6 +140,8 @@ pub enum ConfigProblem {
     InvalidLabelKey(String),
     #[error(transparent)]
     Link(LinkProblem),
+    #[error(transparent)]
+    Mask(MaskProblem),
 }
 
 impl ReceiverConfig {
@@ -213,6 +219,9 @@ impl NotificationConfig {
         }
         let (_, link_problems) = Links::new(&self.links, self.cluster_name.as_deref());
         errors.extend(link_problems.into_iter().map(|(field, problem)| error(&field, ConfigProblem::Link(problem))));
+        for (index, problem) in Mask::new(&self.mask).1 {
+            errors.push(error(&format!("mask[{index}]"), ConfigProblem::Mask(problem)));
+        }
         for (section, files) in self.sections() {
             let misplaced = files.fields().filter(|(_, path)| !files::is_path(path));
             errors.extend(misplaced.map(|(field, _)| error(&format!("{section}.{field}"), ConfigProblem::NotAPath)));

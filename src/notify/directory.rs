@@ -102,5 +102,6 @@ fn recipient(receiver: &ReceiverConfig, subscription: &Subscription) -> Recipien
         None => is_incident_change(kind),
     };
     let subscribed: Kinds = NotificationKind::ALL.iter().copied().filter(|kind| is_subscribed(*kind)).collect();
-    receiver.kind.protocol().recipient(receiver.name.as_str().into(), subscribed)
+    let recipient = receiver.kind.protocol().recipient(receiver.name.as_str().into(), subscribed);
+    Recipient { gets_output: receiver.termination_messages, ..recipient }
 }

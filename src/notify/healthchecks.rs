@@ -62,7 +62,7 @@ impl Protocol for Healthchecks {
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
         let all = NotificationKind::ALL.iter().copied();
         let runs: Kinds = all.filter(|kind| !kind.is_problem() || subscribed.contains(*kind)).collect();
-        Recipient { name, runs, changes: incident_changes(runs), alerts: Kinds::default() }
+        Recipient { runs, changes: incident_changes(runs), ..Recipient::of_nothing(name) }
     }
 
     /// The check of a suspended CronJob would otherwise go down.

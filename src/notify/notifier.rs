@@ -20,6 +20,7 @@ use super::worker::{self, Worker};
 use super::{Alert, DeliveryError, Directory, NotificationConfig, Request, Response, Sample, Transport};
 use crate::clock::Clock;
 use crate::links::Links;
+use crate::mask::Mask;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Subscription, WallTime};
 use crate::telemetry::Registry;
 use crate::util::bucket::Bucket;
@@ -35,6 +36,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
 #[non_exhaustive]
 pub struct Notifier {
     directory: Arc<Directory>,
+    mask: Mask,
     /// `None` if there is neither a receiver nor a heartbeat.
     shared: Option<Arc<Shared>>,
 }
@@ -84,8 +86,9 @@ impl Notifier {
 
     /// A notifier that sends through `transport` and ignores the files in `config`.
     pub fn with_transport(config: &NotificationConfig, clock: Clock, seed: u64, transport: Arc<dyn Transport>) -> Self {
+        let (mask, _) = Mask::new(&config.mask);
         if config.receivers.is_empty() && config.heartbeat.is_none() {
-            return Self::default();
+            return Self { mask, ..Self::default() };
         }
         let metrics = NotifierMetrics::default();
         let receivers = config.receivers.iter().enumerate().map(|(index, receiver)| {
@@ -98,7 +101,7 @@ impl Notifier {
         let (heartbeat, (links, _)) = (Notify::new(), Links::new(&config.links, config.cluster_name.as_deref()));
         let shared =
             Shared { config: config.clone(), clock, seed, metrics, heartbeat, links, transport, workers, state };
-        Self { directory: Arc::new(config.directory()), shared: Some(Arc::new(shared)) }
+        Self { directory: Arc::new(config.directory()), mask, shared: Some(Arc::new(shared)) }
     }
 
     /// Adds the metrics, if there is a receiver or a heartbeat.
@@ -126,6 +129,11 @@ impl Notifier {
 
     pub(crate) fn directory(&self) -> &Directory {
         &self.directory
+    }
+
+    /// The patterns of `notifications.mask`. They apply to stored output too, so also without a receiver.
+    pub(crate) fn mask(&self) -> &Mask {
+        &self.mask
     }
 
     /// The receivers of a CronJob in `namespace` with this subscription, and the kinds that each of them gets.

@@ -62,7 +62,7 @@ pub(super) trait Protocol: Sync {
     /// Decides which kinds the receiver `name` gets for each run, when an incident changes, and as alerts. `subscribed`
     /// has the kinds that the CronJob asks for.
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
-        Recipient { name, runs: subscribed, changes: incident_changes(subscribed), alerts: Kinds::default() }
+        Recipient { runs: subscribed, changes: incident_changes(subscribed), ..Recipient::of_nothing(name) }
     }
 
     /// Whether the receiver takes alerts, which are repeated until they are resolved.

@@ -101,6 +101,26 @@ impl Queue {
         fifos.flat_map(|fifo| outdated(fifo, &is_outdated)).collect()
     }
 
+    /// Copies the output of each follow-up into the notification that it follows, if that is still queued. Returns
+    /// those follow-ups, which then say nothing new.
+    pub(super) fn merge_follow_ups(&mut self) -> Vec<Arc<Notification>> {
+        let mut merged = Vec::new();
+        for fifo in self.namespaces.entries.values_mut().flat_map(|namespace| namespace.entries.values_mut()) {
+            let notifications = fifo.iter().map(|item| &item.notification);
+            let follow_ups: Vec<_> = notifications.filter(|it| it.is_follow_up).cloned().collect();
+            for follow_up in follow_ups {
+                let is_first =
+                    |item: &&mut Item| item.notification.id == follow_up.id && !item.notification.is_follow_up;
+                if let Some(first) = fifo.iter_mut().find(is_first) {
+                    let output = follow_up.termination_message.clone();
+                    Arc::make_mut(&mut first.notification).termination_message = output;
+                    merged.push(follow_up);
+                }
+            }
+        }
+        merged
+    }
+
     /// Returns the oldest notification of up to `at_most` CronJobs, in round-robin order. CronJobs that are backing off
     /// are skipped.
     pub(super) fn next(&mut self, at_most: usize, now: Instant) -> Vec<Arc<Notification>> {

@@ -55,6 +55,7 @@ impl Sample {
             exit_code: None,
             termination_message: None,
             shares_output: false,
+            is_follow_up: false,
             duration_s: Some(0),
             failures_in_a_row: 0,
             command: format!("kubectl cron list -n {namespace}"),

@@ -28,8 +28,10 @@ const OUTDATED_AFTER: TimeDelta = TimeDelta::minutes(2);
 /// The limit for the entries of a message. Together with the cluster's name and the heading, a message then stays
 /// within the 2,000 characters that Discord's Slack-compatible webhooks accept.
 const MAX_DETAIL_BYTES: usize = 1400;
-/// The limit for a container's termination message.
-const MAX_OUTPUT_BYTES: usize = 300;
+/// The limit for a container's output, if no other notification of the message has any.
+const MAX_OUTPUT_BYTES: usize = 600;
+/// The limit for each of several outputs.
+const MAX_SHARED_OUTPUT_BYTES: usize = 300;
 /// The limit for the summary of the notifications that did not fit.
 const MAX_COUNTS_BYTES: usize = 350;
 /// If at most this many notifications do not fit, they wait for the next message. If there are more, the message only
@@ -44,19 +46,21 @@ impl Protocol for Slack {
         if outbox.queue.len() == 0 {
             return Vec::new();
         }
+        let merged = outbox.queue.merge_follow_ups();
+        outbox.withdraw(&merged);
         let outdated = outbox.queue.all_outdated(|old: &Notification, later| is_outdated(old, later, wall));
         outbox.withdraw(&outdated);
         vec![Batch::Digest { notifications: outbox.queue.all(), encode: digest }]
     }
 
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
-        request(&entry(&sample, context), context)
+        request(&entry(&sample, context, MAX_OUTPUT_BYTES), context)
     }
 
     /// Slack is notified of problems and recoveries only when the incident changes, not for each run.
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
         let runs = subscribed.iter().filter(|kind| !is_incident_change(*kind)).collect();
-        Recipient { name, runs, changes: incident_changes(subscribed), alerts: Kinds::default() }
+        Recipient { runs, changes: incident_changes(subscribed), ..Recipient::of_nothing(name) }
     }
 
     fn should_queue(&self, outbox: &mut Outbox, notification: &Notification, _recipient: &Recipient) -> bool {
@@ -87,9 +91,11 @@ fn is_outdated(notification: &Notification, later: Kinds, now: WallTime) -> bool
 
 /// Builds one message. Also returns how many notifications from the start of `waiting` it covers.
 fn digest(waiting: &[Arc<Notification>], context: MessageContext) -> (Request, usize) {
+    let outputs = waiting.iter().filter(|notification| notification.termination_message.is_some()).count();
+    let output_bytes = if outputs > 1 { MAX_SHARED_OUTPUT_BYTES } else { MAX_OUTPUT_BYTES };
     let (mut parts, mut bytes) = (Vec::new(), 0);
     for notification in waiting {
-        let entry = entry(notification, context);
+        let entry = entry(notification, context, output_bytes);
         bytes += entry.len() + 2;
         if bytes > MAX_DETAIL_BYTES && !parts.is_empty() {
             break;
@@ -114,20 +120,21 @@ fn request(text: &str, context: MessageContext) -> Request {
 }
 
 /// The part of a message that describes one notification.
-fn entry(notification: &Notification, context: MessageContext) -> String {
+fn entry(notification: &Notification, context: MessageContext, output_bytes: usize) -> String {
     let Notification { flavor, cronjob, kind, cause, message, .. } = notification;
     let outcome = text::outcome(notification);
     let name = code_span(&cronjob.to_string(), 120);
     let cause = cause.as_ref().map(|cause| format!(": {}", code_span(cause, 100))).unwrap_or_default();
     let failures =
         text::failures(notification).map(|count| format!(" Failures in a row: {count}.")).unwrap_or_default();
+    let follow_up = if notification.is_follow_up { " (follow-up with its output)" } else { "" };
     let mut lines = vec![
-        format!("{} {name} *{}*{cause}", text::noun(*flavor), text::predicate(*kind)),
+        format!("{} {name} *{}*{cause}{follow_up}", text::noun(*flavor), text::predicate(*kind)),
         format!("Scheduled time: {}. Outcome: {outcome}.{failures}", text::timestamp(notification.scheduled_time)),
     ];
     lines.extend(message.as_ref().map(|message| code_span(message, 450)));
     if let Some(output) = context.termination_message(notification) {
-        lines.extend(code_block(&output));
+        lines.extend(code_block(&output, output_bytes));
     }
     lines.push(format!("Next: {}", code_span(&notification.command, 200)));
     let (mut text, mut separator) = (lines.join("\n"), "\n");
@@ -145,7 +152,8 @@ fn entry(notification: &Notification, context: MessageContext) -> String {
 fn overflow_summary(rest: &[Arc<Notification>]) -> String {
     let mut groups = BTreeMap::new();
     for notification in rest {
-        let group = (&notification.cronjob.namespace, notification.kind.as_str(), &notification.cause);
+        let kind = if notification.is_follow_up { "follow-ups" } else { notification.kind.as_str() };
+        let group = (&notification.cronjob.namespace, kind, &notification.cause);
         *groups.entry(group).or_insert(0_usize) += 1;
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
@@ -165,9 +173,16 @@ fn overflow_summary(rest: &[Arc<Notification>]) -> String {
     format!("{text}\nNext: `kubectl cron list --all-namespaces{filter}`")
 }
 
-fn code_block(output: &str) -> Option<String> {
-    let text = excerpt(&escape_markup(&escape::lines(output.trim_end())), MAX_OUTPUT_BYTES)?;
-    Some(format!("```\n{text}\n```"))
+/// An excerpt of `output` that has at most `max_bytes` once it is escaped.
+fn code_block(output: &str, max_bytes: usize) -> Option<String> {
+    let mut bytes = max_bytes;
+    loop {
+        let text = escape_markup(&escape::lines(&excerpt(output.trim_end(), bytes)?));
+        if text.len() <= max_bytes {
+            return Some(format!("```\n{text}\n```"));
+        }
+        bytes = (bytes * max_bytes / text.len()).min(bytes * 9 / 10);
+    }
 }
 
 fn code_span(text: &str, max_bytes: usize) -> String {

@@ -362,7 +362,8 @@ impl Analysis<'_> {
                 advice.push(suggest_kubectl(text, format!("{annotate} {PREFIX}keep-output=true --overwrite")));
             }
         }
-        if !is_ours && !has_output_policy(&cronjob.spec.template) {
+        let is_observed_without_logs = self.snapshot.is_observed() && !self.history().reads_logs;
+        if is_observed_without_logs && !has_output_policy(&cronjob.spec.template) {
             advice.push(advise("To keep the end of the log, the controller needs the chart value readLogs=true."));
         }
         if advice.is_empty() {

@@ -34,7 +34,8 @@ impl Evidence {
             if self.logs.iter().any(|log| log.container.is_same(&container)) {
                 continue;
             }
-            match read_log_end(&client.streams, &container, client.timeout).await {
+            let body = read_log_end(&client.streams, &container, client.timeout).await;
+            match body.and_then(|body| container.output_of(&body, &client.mask)) {
                 Ok(text) => self.logs.push(LogEnd { container, output: Ok(text) }),
                 Err(UnreadLog::Gone | UnreadLog::Empty) => {}
                 Err(why) => {

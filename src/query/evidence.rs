@@ -110,7 +110,7 @@ impl Evidence {
     /// Lists the Pods of `jobs`, and the events that match each field selector in `events`.
     async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobObject], events: &[String]) -> Self {
         let mut pods = Vec::new();
-        let visit = |text: &str| pods.extend(PodAttempt::decode(text).map(Arc::new));
+        let visit = |text: &str| pods.extend(PodAttempt::decode(text, &client.mask).map(Arc::new));
         let (events, listed) =
             futures::join!(read_events(client, namespace, events), pods::list(client, flavor, jobs, visit));
         let failures = [("Events", events.as_ref().err()), ("Pods", listed.as_ref().err())].into_iter();

@@ -45,7 +45,7 @@ fn reported_reason<'a>(announcement: &Announcement, assessment: &'a Assessment) 
 impl Analysis<'_> {
     fn notification(&self, announcement: &Announcement, assessment: &Assessment) -> Notification {
         let cronjob = &self.snapshot.cronjob;
-        let Announcement { kind, run: key, failures_in_a_row, time, to, settled } = announcement.clone();
+        let Announcement { kind, run: key, failures_in_a_row, time, to, settled, is_follow_up } = announcement.clone();
         let unrecorded = self.newest_unrecorded();
         let run = self.announced_run(kind, &key, unrecorded.as_ref());
         let blocker = self.blocker_of(&run);
@@ -94,6 +94,7 @@ impl Analysis<'_> {
             exit_code: run.cause.as_ref().and_then(|cause| cause.exit_code),
             termination_message: output.map(str::to_owned),
             shares_output: false,
+            is_follow_up,
             duration_s: if run.outcome == RunOutcome::Running { None } else { run.duration_seconds },
             failures_in_a_row,
             command: format!("kubectl cron {command}"),

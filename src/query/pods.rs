@@ -9,6 +9,7 @@ use super::CronJobRecord;
 use crate::api::{job_name_label, pods_path};
 use crate::client::Client;
 use crate::diagnosis::PodAttempt;
+use crate::mask::Mask;
 use crate::model::{ApiFailure, Flavor, JobObject};
 
 /// Calls `visit` with the JSON of each Pod whose job-name label names one of `jobs`. The Jobs must share a namespace.
@@ -50,5 +51,5 @@ pub(super) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
 }
 
 pub(super) fn attempt(pod: &Pod) -> Option<Arc<PodAttempt>> {
-    PodAttempt::decode(&serde_json::to_string(pod).ok()?).ok().map(Arc::new)
+    PodAttempt::decode(&serde_json::to_string(pod).ok()?, &Mask::default()).ok().map(Arc::new)
 }

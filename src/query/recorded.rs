@@ -59,6 +59,27 @@ pub(super) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence: &Evidenc
     runs
 }
 
+impl CronJobSnapshot {
+    /// The entry in the run history of the newest run whose Job is named `job`.
+    pub(crate) fn history_entry_of(&self, job: &str, now: WallTime) -> Option<&FinishedRun> {
+        let run = runs(self, now, &Evidence::default()).into_iter().find(|run| run.job.as_deref() == Some(job))?;
+        entry_of(self.cronjob.history.get(), &run.key())
+    }
+}
+
+fn entry_of<'a>(history: &'a History, key: &RunKey) -> Option<&'a FinishedRun> {
+    history.finished().chain(&history.last_failure).find(|run| run.key().is_same(key))
+}
+
+/// The output of a container that `history` stores for `run`.
+pub(super) fn stored_output<'a>(history: &'a History, run: &Run) -> Option<&'a str> {
+    let cause = match entry_of(history, &run.key()) {
+        Some(entry) => &entry.cause,
+        None => &history.stuck(run.job.as_deref()?)?.cause,
+    };
+    cause.as_ref()?.termination_message.as_deref()
+}
+
 /// The scheduled time in the name of a Job, if it is plausible.
 fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
     RunId::minute_in(cronjob, job)
@@ -95,7 +116,7 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
     };
     let history = cronjob.history.get();
     let key = RunKey { at, request: request.clone(), job: request.as_ref().map(|_| job.key.name.clone()) };
-    let entry = history.finished().chain(&history.last_failure).find(|run| run.key().is_same(&key));
+    let entry = entry_of(history, &key);
     let stored_cause = entry.and_then(|run| run.cause.as_deref());
     let JobFindings { cause: live_cause, survived_failure, warning, started, .. } = evidence.findings(job, now);
 

@@ -4,10 +4,12 @@
 use rustc_hash::FxHashMap;
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, Run};
+use super::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, Run, recorded};
 use crate::api::wire;
 use crate::health::{Active, Assessment, Facts, assess};
-use crate::model::{JobObject, WallTime};
+use crate::model::{JobObject, WallTime, best_line};
+
+const ERROR_LINE_BYTES: usize = 160;
 
 impl CronJobSnapshot {
     pub(crate) fn summary(&self, as_of: AsOf, evidence: &Evidence) -> CronJobSummary {
@@ -38,6 +40,7 @@ impl Analysis<'_> {
             observed: self.snapshot.is_observed(),
             health: assessment.health(),
             cause: assessment.shown.as_ref().and_then(|reason| reason.cause.clone()),
+            error_line: self.error_line(&assessment),
             message: assessment.shown.map(|reason| reason.message),
             no_leader_since: self.snapshot.no_leader_since(),
             active: self.running().count(),
@@ -47,6 +50,15 @@ impl Analysis<'_> {
             open_requests: cronjob.open_requests().map(|request| request.id.clone()).collect(),
             last_30_days: self.past_days(),
         }
+    }
+
+    fn error_line(&self, assessment: &Assessment) -> Option<String> {
+        if !assessment.health().is_unhealthy() {
+            return None;
+        }
+        let mut runs = assessment.shown.iter().chain(assessment.reasons()).filter_map(|reason| reason.job.as_deref());
+        let output = runs.find_map(|run| recorded::stored_output(self.history(), run))?;
+        best_line(output, ERROR_LINE_BYTES)
     }
 
     pub(super) fn assess(&self) -> Assessment {

@@ -300,7 +300,7 @@ fn pod_in(phase: &str, containers: &str, state: Value) -> Evidence {
         "status": {"phase": phase, containers: [{"name": "main", "state": state}]},
     });
     let mut evidence = Evidence::default();
-    evidence.add_pods(&"08:00".into(), vec![PodAttempt::decode(&pod.to_string()).unwrap().into()]);
+    evidence.add_pods(&"08:00".into(), vec![PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap().into()]);
     evidence
 }
 

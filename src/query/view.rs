@@ -29,6 +29,9 @@ pub(crate) struct CronJobSummary {
     pub(crate) cause: Option<String>,
     /// Why it is not healthy.
     pub(crate) message: Option<String>,
+    /// If it is unhealthy, the line of the stored output that most likely names the cause.
+    #[serde(skip)]
+    pub(crate) error_line: Option<String>,
     /// Set while our controller is in charge and its Lease shows no leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,

@@ -1,10 +1,12 @@
 //! Small helpers that are independent of Kubernetes and of each other.
 //!
 //! They are a token bucket (`bucket::Bucket`), escaping of control characters (`escape`), locks without poisoning
-//! (`lock::Mutex`, `lock::RwLock`), a bounded map (`lru::Lru`) and percent-encoding (`percent`).
+//! (`lock::Mutex`, `lock::RwLock`), a bounded map (`lru::Lru`), constant regular expressions (`pattern::Pattern`) and
+//! percent-encoding (`percent`).
 
 pub(crate) mod bucket;
 pub(crate) mod escape;
 pub(crate) mod lock;
 pub(crate) mod lru;
+pub(crate) mod pattern;
 pub(crate) mod percent;

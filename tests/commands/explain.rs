@@ -5,6 +5,7 @@ use cronjob_controller::model::WallTime;
 use cronjob_controller::sandbox::call::Subresource;
 use cronjob_controller::sandbox::faults::Fault;
 use cronjob_controller::sandbox::resources::find;
+use http::Method;
 use serde_json::{Value, json};
 
 use crate::dashboard::cluster::Cluster;
@@ -56,6 +57,24 @@ async fn the_exception_in_the_log_is_printed_if_the_user_may_read_it() {
     let (output, notes) = cluster.run("explain task", 0);
     assert!(!output.contains("OSError"), "{output}");
     assert_shows(&(output + &notes), &["exited with code 1", "the permission to get pods/log is missing"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn explain_masks_the_log_as_the_controller_does_and_logs_does_not() {
+    let cluster = Cluster::start().await;
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "cronjob-controller-system"}});
+    cluster.send(Method::POST, "/api/v1/namespaces", namespace).await;
+    let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cronjob-controller"},
+        "data": {"config.yaml": "notifications: {mask: ['ACME-[0-9]+']}"}});
+    cluster.send(Method::POST, "/api/v1/namespaces/cronjob-controller-system/configmaps", config).await;
+    let cronjob = task(&cluster, json!({})).await;
+    let job =
+        cluster.add_job(&cronjob, cluster.due, json!({"type": "Failed", "reason": "BackoffLimitExceeded"}), 3).await;
+    cluster.put_pod(&job, "a", status("Failed", ended(0, "Completed"), ended(1, "Error"))).await;
+    let log = "licence ACME-4711 has expired, token=made-up-1";
+    cluster.sandbox.set_log("shop", "a", "work", log);
+    assert_shows(&explain(&cluster), &["licence *** has expired, token=***"]);
+    assert_shows(&cluster.run("logs task -c work", 0).0, &[log]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,7 +21,7 @@ struct Module {
 }
 
 /// Every module may use these.
-const EVERYWHERE: [&str; 2] = ["util::lock", "util::percent"];
+const EVERYWHERE: [&str; 3] = ["util::lock", "util::pattern", "util::percent"];
 const KUBERNETES: [&str; 2] = ["kube", "k8s_openapi"];
 const RUNTIMES: [&str; 4] = ["kube", "k8s_openapi", "tokio", "dashmap"];
 
@@ -34,6 +34,7 @@ const MODULES: &[Module] = &[
     },
     Module { name: "util", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "util::lock", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "util::pattern", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "util::percent", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "latest", may_use: &[], forbidden_crates: &KUBERNETES },
     Module { name: "util::lru", may_use: &[], forbidden_crates: &RUNTIMES },
@@ -43,6 +44,7 @@ const MODULES: &[Module] = &[
     Module { name: "util::escape", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "schema", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "links", may_use: &["model", "schema::names"], forbidden_crates: &RUNTIMES },
+    Module { name: "mask", may_use: &["model"], forbidden_crates: &RUNTIMES },
     Module { name: "schedule", may_use: &["model::WallTime"], forbidden_crates: &RUNTIMES },
     Module { name: "plan", may_use: &["model", "schedule"], forbidden_crates: &RUNTIMES },
     Module { name: "workqueue", may_use: &["clock"], forbidden_crates: &KUBERNETES },
@@ -62,6 +64,7 @@ const MODULES: &[Module] = &[
             "util::escape",
             "schema::names",
             "links",
+            "mask",
             "telemetry",
         ],
         forbidden_crates: &KUBERNETES,
@@ -69,7 +72,7 @@ const MODULES: &[Module] = &[
     Module { name: "api", may_use: &["model", "plan"], forbidden_crates: &["tokio", "dashmap"] },
     Module {
         name: "diagnosis",
-        may_use: &["model", "api"],
+        may_use: &["model", "mask", "api"],
         forbidden_crates: &["kube", "k8s_openapi", "tokio", "dashmap", "serde"],
     },
     Module {
@@ -120,10 +123,14 @@ const MODULES: &[Module] = &[
         forbidden_crates: &[],
     },
     Module { name: "sandbox", may_use: &["model", "latest", "clock", "schema", "schedule"], forbidden_crates: &[] },
-    Module { name: "client", may_use: &["model", "plan", "api", "cluster"], forbidden_crates: &["axum", "clap"] },
+    Module {
+        name: "client",
+        may_use: &["model", "mask", "plan", "api", "cluster"],
+        forbidden_crates: &["axum", "clap"],
+    },
     Module {
         name: "query",
-        may_use: &["model", "links", "schedule", "plan", "api", "health", "reconcile", "diagnosis", "client"],
+        may_use: &["model", "links", "mask", "schedule", "plan", "api", "health", "reconcile", "diagnosis", "client"],
         forbidden_crates: &["axum", "clap"],
     },
     Module {
@@ -133,7 +140,7 @@ const MODULES: &[Module] = &[
     },
     Module {
         name: "cache",
-        may_use: &["model", "latest", "clock", "plan", "api", "diagnosis", "jobs", "cluster"],
+        may_use: &["model", "latest", "clock", "mask", "plan", "api", "diagnosis", "jobs", "cluster"],
         forbidden_crates: &["axum", "clap"],
     },
     Module {
@@ -195,6 +202,7 @@ const MODULES: &[Module] = &[
         name: "cli",
         may_use: &[
             "model",
+            "mask",
             "clock",
             "file",
             "util::escape",

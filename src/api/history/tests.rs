@@ -156,7 +156,7 @@ fn the_output_of_the_last_failure_and_the_days_do_not_count_toward_the_size_limi
     };
     assert_eq!(stored(false, false), [0; 10]);
     assert_eq!(stored(true, false), [0, 0, 0, 0, 0, 0, 0, 0, 0, 1007]);
-    assert_eq!(stored(false, true)[9], 199);
+    assert_eq!(stored(false, true)[9], 197);
 }
 
 #[test]
@@ -196,6 +196,17 @@ fn the_fields_of_0_5_are_read_and_written_without_loss() {
         r#""deliveries":[[3600],[9,["team","log"]]],"unsentDetails":[{},{"job":"first","settled":["team"]}],"runs":["#,
         r#"{"at":"2026-03-01T08:00:00Z","result":"skipped","reason":"Deadline","apiServerDown":true},"#,
         r#"{"at":"2026-03-01T09:00:00Z","request":"manual","result":"unknown","job":"first","stuck":true}]}"#,
+    );
+    assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+}
+
+#[test]
+fn the_fields_of_0_6_are_read_and_written_without_loss() {
+    let text = concat!(
+        r#"{"v":1,"uid":"u","readsLogs":true,"problem":{"health":"Failing","since":"2026-03-01T08:00:09Z","#,
+        r#""at":"2026-03-01T08:00:00Z","kinds":["failed"],"notified":["team","shop"],"withoutOutput":["shop"]},"#,
+        r#""alarm":["failed","2026-03-01T08:00:00Z",0],"unsent":[["failed","2026-03-01T08:00:00Z",0]],"#,
+        r#""deliveries":[[30,["team"]]],"unsentDetails":[{"followUp":true}],"runs":[]}"#,
     );
     assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
 }

@@ -8,7 +8,7 @@ use super::session::CommonArgs;
 use super::when::{Direction, When};
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal::{self, TableCell};
-use crate::query::{Advice, Evidence, Explanation, Run, RunOutcome, RunSource, text};
+use crate::query::{Advice, Evidence, Explanation, Run, RunOutcome, RunSource, SharedSettings, text};
 
 #[derive(Debug, Args)]
 #[command(
@@ -31,9 +31,11 @@ pub(in crate::cli) struct ExplainArgs {
 }
 
 pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
-    let session = args.common.connect(None).await?;
+    let mut session = args.common.connect(None).await?;
     let mut snapshot = session.snapshot(args.name).await?;
     session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
+    let SharedSettings { links, mask } = session.settings(&args.lease).await;
+    session.client.mask = mask;
     let (client, zone, now) = (&session.client, session.zone(&snapshot), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
     let mut evidence = Evidence::read(client, &snapshot).await;
@@ -45,7 +47,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     evidence.read_logs(client, &snapshot, &runs, now).await;
     let mut explanation = snapshot.explain_within(session.as_of, period, &evidence).with_invocation(&client.invocation);
     let linked = explanation.active.as_ref().or(explanation.advised_run());
-    explanation.links = session.links(&args.lease, &snapshot, linked).await;
+    explanation.links = snapshot.links(&links, linked, now);
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }

@@ -156,6 +156,7 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         summary.cause.clone().or_else(|| Some(failed?.cause_kind()?.to_owned()))
     };
     let has_days = rows.iter().any(|row| row.results().is_some());
+    let has_error_line = rows.iter().any(|row| row.summary.error_line.is_some());
     let rate = |results: Results| Some(format!("{} of {}", results.percent()?, results.runs()));
     let columns: [Column<'_, Row>; _] = [
         ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
@@ -181,6 +182,7 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("MISSED", has_days && wide, &|row| optional(row.results().map(|results| results.missed))),
         ("CAUSE", rows.iter().any(|row| cause(row).is_some()), &|row| optional(cause(row))),
         ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
+        ("ERROR LINE", (wide || unhealthy) && has_error_line, &|row| optional(row.summary.error_line.as_ref())),
     ];
     output::print_table(&columns, rows, headers)?;
     output::print_legend(rows.iter().filter_map(|row| row.summary.last_run.as_ref()));

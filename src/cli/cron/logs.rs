@@ -14,6 +14,7 @@ use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::CommandReporter;
+use crate::model::FailureKind;
 use crate::model::Member;
 use crate::query::follow::{LogSink, Reader};
 use crate::query::logs::{ContainerLog, Containers, Gone, ReadError};
@@ -80,11 +81,14 @@ pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyh
     let Some(run) = runs.iter().find(|run| error.is::<Gone>() && run.job.as_ref() == Some(&name)) else {
         return Err(error);
     };
-    for link in session.links(&args.lease, &snapshot, Some(run)).await {
+    let links = session.settings(&args.lease).await.links;
+    for link in snapshot.links(&links, Some(run), session.as_of.now) {
         terminal::note(format!("{}: {}", link.name, link.url));
     }
     let container = run.cause.as_ref().and_then(|cause| cause.container.as_deref());
-    let is_wanted = args.container.as_deref().is_none_or(|wanted| Some(wanted) == container);
+    // The cause `Sidecar` names the sidecar, but has the output of the container that failed.
+    let is_named = run.cause.as_ref().is_none_or(|cause| cause.kind != FailureKind::Sidecar);
+    let is_wanted = args.container.as_deref().is_none_or(|wanted| (Some(wanted) == container) == is_named);
     let Some(output) = run.output().filter(|_| is_wanted) else {
         if run.outcome.is_failure() {
             terminal::note("`explain` says how to keep the end of a failed run's log");

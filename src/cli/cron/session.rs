@@ -9,7 +9,7 @@ use crate::cli::terminal::Terminal;
 use crate::cli::values::parse_zone;
 use crate::client::{Client, CommandReporter, CommandScope, Selection};
 use crate::clock::Clock;
-use crate::query::{self, AsOf, CronJobSnapshot, Link, Run, text};
+use crate::query::{self, AsOf, CronJobSnapshot, SharedSettings, text};
 use crate::schedule::Zone;
 
 #[derive(Debug, Args)]
@@ -69,12 +69,10 @@ impl Session {
         Ok(())
     }
 
-    /// The configured links for `run`, such as those to a log store or a runbook. URL templates that cannot be read
-    /// cause only a warning.
-    pub(super) async fn links(&self, lease: &LeaseArg, snapshot: &CronJobSnapshot, run: Option<&Run>) -> Vec<Link> {
-        let links = query::read_links(&self.client, lease.lease.as_ref()).await;
-        let links = links.inspect_err(|error| self.report.warning(format!("{error:#}"))).unwrap_or_default();
-        snapshot.links(&links, run, self.as_of.now)
+    /// The controller's link templates and masking patterns. If they cannot be read, that causes only a warning.
+    pub(super) async fn settings(&self, lease: &LeaseArg) -> SharedSettings {
+        let settings = query::read_settings(&self.client, lease.lease.as_ref()).await;
+        settings.inspect_err(|error| self.report.warning(format!("{error:#}"))).unwrap_or_default()
     }
 
     /// The time zone in which times are parsed and printed: `--time-zone`, or else the CronJob's own.

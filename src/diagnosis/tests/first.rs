@@ -6,7 +6,7 @@ use super::*;
 /// The state of a Pod after the cache has seen each of its `versions` in turn.
 fn followed(versions: &[Value]) -> Arc<PodAttempt> {
     let follow = |earlier: Option<PodAttempt>, pod: &Value| {
-        Some(PodAttempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref(), at(0)))
+        Some(PodAttempt::of(&WirePod::decode(&pod.to_string()).unwrap(), earlier.as_ref(), at(0), &Default::default()))
     };
     versions.iter().fold(None, follow).unwrap().into()
 }
@@ -372,7 +372,12 @@ fn a_pod_is_stuck_from_when_the_watch_or_a_warning_first_shows_it() {
     let since = |versions: &[(u32, Value)]| {
         let mut attempt = None;
         for (second, pod) in versions {
-            attempt = Some(PodAttempt::of(&WirePod::decode(&pod.to_string()).unwrap(), attempt.as_ref(), at(*second)));
+            attempt = Some(PodAttempt::of(
+                &WirePod::decode(&pod.to_string()).unwrap(),
+                attempt.as_ref(),
+                at(*second),
+                &Default::default(),
+            ));
         }
         attempt.unwrap().since.unwrap()
     };

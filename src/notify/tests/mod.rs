@@ -168,6 +168,7 @@ impl Rig {
             blocker: None,
             is_pending: false,
             shares_output: false,
+            is_follow_up: false,
             outcome: if problem { "Failed" } else { "Succeeded" }.to_owned(),
             cause: problem.then(|| "OOMKilled".to_owned()),
             message: problem.then(|| "container main ran out of memory".to_owned()),

@@ -50,6 +50,7 @@ impl Replay {
                     &wire,
                     self.pods.remove(&wire.metadata.key()).as_deref(),
                     WallTime::UNIX_EPOCH,
+                    &Default::default(),
                 ));
                 self.objects.insert(pod.pod.clone(), object.clone());
                 match is_gone {

@@ -133,6 +133,24 @@ async fn without_the_output_the_advice_says_what_is_missing() {
     cronjob["metadata"]["annotations"]["cronjob-controller.dev/keep-output"] = "true".into();
     cluster.store(&cronjob);
     assert_eq!(advised(), [false, true]);
+    history["readsLogs"] = true.into();
+    cronjob["metadata"]["annotations"]["cronjob-controller.dev/history"] = history.to_string().into();
+    cluster.store(&cronjob);
+    assert_eq!(advised(), [false, false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_unhealthy_list_and_the_overview_have_the_best_stored_line() {
+    let cluster = Cluster::start().await;
+    cluster.add_invoices_with(Some(format!("connecting\n{ERROR} {MARKUP}\nexport failed\nclosing"))).await;
+    let list = cluster.run("list --unhealthy", 0).0;
+    assert!(list.contains(ERROR) && !list.contains("closing"), "{list}");
+    assert!(!cluster.run("list", 0).0.contains(ERROR));
+
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    let overview = served.get_as("/?namespace=shop", &served.token, 200).await;
+    assert_shows(&overview, &[&format!("{ERROR} &#60;img")]);
+    assert!(!served.get("/?namespace=shop", 200).await.contains(ERROR));
 }
 
 #[tokio::test(flavor = "multi_thread")]

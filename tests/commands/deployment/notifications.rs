@@ -71,6 +71,16 @@ fn the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications()
 }
 
 #[test]
+fn the_controller_and_the_commands_get_the_patterns_to_mask() {
+    let test = "the_controller_and_the_commands_get_the_patterns_to_mask";
+    let Some(objects) = charted(test, "cronjob-controller", &[r#"notifications.mask=["ACME-\\d+"]"#]) else { return };
+    let shared = parse(text(&object(&objects, "ConfigMap/cronjob-controller")["data"]["config.yaml"]));
+    for config in [parse(&configuration(&objects)), shared] {
+        assert_eq!(config[0]["notifications"], json!({"mask": [r"ACME-\d+"]}));
+    }
+}
+
+#[test]
 fn the_commands_get_the_links_without_the_receivers() {
     let links = json!([{"name": "logs", "url": "https://logs.example/?c=${cluster}"}]);
     let value = format!("notifications.links={links}");

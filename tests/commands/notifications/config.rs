@@ -25,6 +25,19 @@ fn an_empty_section_and_null_fields_are_unset() {
 }
 
 #[test]
+fn an_invalid_pattern_is_reported_with_its_line_and_without_its_text() {
+    Directory::new("  mask: ['ACME-[0-9]+']\n").check("config validate config.yaml", 0, &["is valid"]);
+    let expected = [
+        ":6: notifications.mask[1]: not a valid regular expression: unclosed group",
+        ":7: notifications.mask[2]: must not match the empty text",
+    ];
+    for line in ["config validate config.yaml", "run --config config.yaml"] {
+        let shown = Directory::new("  mask:\n  - a\n  - 'hunter(2'\n  - 'b*'\n").check(line, 2, &expected);
+        assert!(!shown.contains("hunter"), "{shown}");
+    }
+}
+
+#[test]
 fn every_invalid_receiver_is_reported_with_its_line_and_without_its_url() {
     let shapes = "  receivers:
     - {name: a, type: mail, urlFile: a}

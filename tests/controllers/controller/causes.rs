@@ -75,7 +75,7 @@ async fn the_cause_of_a_deleted_pod_is_stored_with_the_outcome_and_its_output_on
         let mut cause = json!({"kind": "OOMKilled", "jobReason": "Failed", "container": "main", "exitCode": 137,
             "memoryLimit": "24Mi", "attempts": 1});
         if stores_output {
-            cause["terminationMessage"] = "password=hunter2".into();
+            cause["terminationMessage"] = "password=***".into();
         }
         assert_eq!(history["causes"], json!([cause]));
         assert_eq!((&history["runs"][0]["cause"], &history["runs"][0]["start"]), (&json!(0), &json!(3)));

@@ -63,7 +63,12 @@ fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) 
     restarted["spec"]["jobTemplate"]["spec"]["backoffLimit"] = json!(1);
     let mut deleted = cronjob("deleted", "echo token expired; exit 1");
     deleted["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = json!(0);
+    let traced = "set -ex; export PGPASSWORD=made-up-1; : http://app:made-up-2@partner.invalid/upload; cat /missing";
+    let rows = "for i in $(seq 1100); do printf 'row %0520d\\n' $i; done";
+    let wide = cronjob("wide", &format!("{rows}; echo java.sql.SQLException: refused; {frames}; exit 1"));
     let cases = [
+        (cronjob("traced", traced), "can't open '/missing'"),
+        (wide, "java.sql.SQLException: refused"),
         (shell, "No space left on device"),
         (trace, "java.lang.IllegalStateException: no rows"),
         (restarted, "connection refused"),
@@ -74,8 +79,13 @@ fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) 
     }
     for (cronjob, line) in &cases {
         let name = format!("`readme/{}`", name(cronjob));
-        let message = node.wait_for(&name, || receiver.messages().into_iter().find(|text| text.contains(&name)));
-        assert!(message.contains(line), "{message}");
+        // The line of a slow read comes in a follow-up.
+        node.wait_for_ok(&format!("the line of {name}"), || {
+            let messages = receiver.messages();
+            let has_line = messages.iter().any(|text| text.contains(&name) && text.contains(line));
+            if has_line { Ok(()) } else { Err(format!("{messages:?}")) }
+        });
     }
+    assert!(!receiver.messages().concat().contains("made-up"), "{:?}", receiver.messages());
     node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
 }

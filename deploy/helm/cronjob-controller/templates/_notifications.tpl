@@ -21,6 +21,7 @@
 {{- with $values.clusterName -}}{{- $_ := set $config "clusterName" . -}}{{- end -}}
 {{- with $values.labels -}}{{- $_ := set $config "labels" . -}}{{- end -}}
 {{- with $values.links -}}{{- $_ := set $config "links" . -}}{{- end -}}
+{{- with $values.mask -}}{{- $_ := set $config "mask" . -}}{{- end -}}
 {{- with $values.heartbeat -}}
 {{- $_ := required "notifications.heartbeat.secretName is required" .secretName -}}
 {{- $_ := set $config "heartbeat" dict -}}

@@ -7,7 +7,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use tokio::time::{sleep, timeout};
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use crate::clock::Clock;
 use crate::controllers::cronjob::shared::Shared;
@@ -20,23 +22,34 @@ use crate::util::bucket::Bucket;
 
 /// Half of the time that a notification waits for a log, so that a read queued behind hanging ones can still finish.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time limit of a retry for which no notification waits. Only [`LONG_READS`] get it at once, so that the other
+/// workers of the queue stay free for new failures.
+const LONG_READ_TIMEOUT: Duration = Duration::from_secs(10);
+const LONG_READS: usize = 2;
+/// Masking a larger log takes milliseconds. That is done off the threads that reconcile, and the worker then pauses,
+/// so that it reads no more than [`BYTES_PER_SECOND`].
+const LARGE_BYTES: usize = 16 << 10;
+const BYTES_PER_SECOND: f64 = 512.0 * 1024.0;
 /// The token bucket allows this many reads at once, and then one for each [`PERIOD`].
 const BURST: u32 = 50;
 const PERIOD: Duration = Duration::from_millis(50);
 /// An older failure of a finished Job matters only if that Job is the newest.
 const RECENT: TimeDelta = TimeDelta::minutes(1);
 
-/// Limits the rate of the reads of all controllers and namespaces together.
+/// Limits the reads of all controllers and namespaces together.
 #[derive(Clone)]
-pub(in crate::controllers) struct LogRate(Arc<Bucket>);
+pub(in crate::controllers) struct LogRate {
+    tokens: Arc<Bucket>,
+    long_reads: Arc<Semaphore>,
+}
 
 impl LogRate {
     pub(in crate::controllers) fn new(clock: &Clock) -> Self {
-        Self(Arc::new(Bucket::new(clock, BURST, PERIOD)))
+        Self { tokens: Arc::new(Bucket::new(clock, BURST, PERIOD)), long_reads: Arc::new(Semaphore::new(LONG_READS)) }
     }
 
     async fn wait(&self) {
-        while let Err(delay) = self.0.take() {
+        while let Err(delay) = self.tokens.take() {
             sleep(delay).await;
         }
     }
@@ -72,26 +85,42 @@ impl Shared {
         containers
     }
 
-    /// Performs those of `reads` that the monitor still waits for, newest first and one at a time. Then enqueues the
-    /// CronJob.
+    /// Performs those of `reads` that the monitor still wants, newest first and one at a time. Enqueues the CronJob
+    /// after each.
     pub(super) async fn read_logs(&self, cronjob: &ObjectKey, reads: &[Weak<LogRead>]) {
-        for read in reads.iter().rev().filter_map(Weak::upgrade) {
-            if let Some(left) = read.time_left(self.clock.wall()) {
-                let output = timeout(left.to_std().unwrap_or_default(), self.read_log(&read.container)).await;
-                read.store(output.unwrap_or(Err(UnreadLog::Late)));
+        for read in reads.iter().rev().filter_map(Weak::upgrade).filter(|read| !read.is_done()) {
+            let body = self.read_log(&read).await;
+            let bytes = body.as_ref().map_or(0, String::len);
+            let output = match body {
+                Ok(body) => self.output_of(&read, body).await,
+                Err(unread) => Err(unread),
+            };
+            if let Err(unread) = &output {
+                let FailedContainer { pod, name, .. } = &read.container;
+                tracing::debug!(%pod, container = &**name, "no log: {}", unread.why());
             }
-        }
-        if !reads.is_empty() {
+            read.store(output);
             self.monitoring.enqueue(cronjob);
+            if bytes > LARGE_BYTES {
+                sleep(Duration::from_secs_f64(bytes as f64 / BYTES_PER_SECOND)).await;
+            }
         }
     }
 
-    async fn read_log(&self, container: &FailedContainer) -> Result<Box<str>, UnreadLog> {
-        self.monitoring.log_rate.wait().await;
-        let output = read_log_end(self.calls.unqueued(), container, READ_TIMEOUT).await;
-        if let Err(unread) = &output {
-            tracing::debug!(pod = %container.pod, container = &*container.name, "no log: {}", unread.why());
+    async fn read_log(&self, read: &LogRead) -> Result<String, UnreadLog> {
+        if read.has_expired(self.clock.wall()) {
+            return Err(UnreadLog::Late);
         }
-        output
+        let rate = &self.monitoring.log_rate;
+        rate.wait().await;
+        let permit = if read.is_awaited(self.clock.wall()) { None } else { rate.long_reads.try_acquire().ok() };
+        let limit = if permit.is_some() { LONG_READ_TIMEOUT } else { READ_TIMEOUT };
+        read_log_end(self.calls.unqueued(), &read.container, limit).await
+    }
+
+    async fn output_of(&self, read: &Arc<LogRead>, body: String) -> Result<Box<str>, UnreadLog> {
+        let (read, mask, is_large) = (read.clone(), self.options.notifier.mask().clone(), body.len() > LARGE_BYTES);
+        let work = move || read.container.output_of(&body, &mask);
+        if is_large { spawn_blocking(work).await.unwrap_or(Err(UnreadLog::Failed)) } else { work() }
     }
 }

@@ -27,7 +27,7 @@ fn digest(
     let history = handle.history();
     let alerts = assessment
         .alerts(history, now)
-        .map(|(condition, reason)| (condition.kinds, reason.health, &reason.run, &reason.cause));
+        .map(|(condition, reason)| (condition.kinds, reason.health, &reason.run, &reason.cause, reason.output()));
     let state = (Vec::from_iter(alerts), announcements(handle), assessment.suspended_run, history.consecutive_failures);
     let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
@@ -62,9 +62,13 @@ impl Shared {
         }
         let (snapshot, evidence) = monitor.snapshot(handle);
         let content = snapshot.notifications(self.as_of(now), &evidence, assessment);
-        let content = |announcement: &Announcement| Notification {
-            shares_output: self.options.read_logs,
-            ..content(announcement)
+        let content = |announcement: &Announcement| {
+            let mut notification = Notification { shares_output: self.options.read_logs, ..content(announcement) };
+            // Stored output may be older than a rule or a pattern.
+            if let Some(output) = &mut notification.termination_message {
+                *output = notifier.mask().apply(output, &[]);
+            }
+            notification
         };
         let (shared, key) = (Arc::downgrade(self), base.key.clone());
         let enqueue = Arc::new(move || {

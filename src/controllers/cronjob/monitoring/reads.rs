@@ -101,7 +101,7 @@ impl Reconciler for Reads {
             Read::Confirmation(confirmation) => requested.confirmation = confirmation,
             Read::Admissions(jobs) => requested.admissions = jobs,
             Read::Log(read) => {
-                requested.logs.retain(|read| read.strong_count() > 0);
+                requested.logs.retain(|read| read.upgrade().is_some_and(|read| !read.is_done()));
                 requested.logs.push(read);
             }
         }

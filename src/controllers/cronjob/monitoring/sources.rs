@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::diagnosis::{FailedContainer, JobFindings};
-use crate::model::{Job, JobObject, NotificationRoute, ObjectKey, OutputLimits, Uid, WallTime};
+use crate::model::{Job, JobObject, KeepOutput, NotificationRoute, ObjectKey, OutputLimits, Uid, WallTime};
 use crate::monitor::Sources;
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, Watch};
@@ -61,6 +61,10 @@ impl Sources for Shared {
         self.containers_to_read(cronjob, now)
     }
 
+    fn reads_logs(&self) -> bool {
+        self.options.read_logs
+    }
+
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool {
         let may_need_cause = || self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded);
         self.awaits_admissions(&cronjob.key) || self.monitoring.pods.are_expected() && may_need_cause()
@@ -71,7 +75,12 @@ impl Sources for Shared {
     }
 
     fn route(&self, cronjob: &CronJobObject) -> NotificationRoute {
-        self.options.notifier.route(&cronjob.key.namespace, cronjob.subscription())
+        let mut route = self.options.notifier.route(&cronjob.key.namespace, cronjob.subscription());
+        let is_allowed = cronjob.policy().keep_output != KeepOutput::No;
+        for recipient in &mut route.0 {
+            recipient.gets_output = is_allowed && (recipient.gets_output || self.options.read_logs);
+        }
+        route
     }
 
     fn is_settled(&self, key: &str) -> bool {

@@ -58,7 +58,7 @@ async fn only_the_last_failure_keeps_its_output_and_only_while_the_annotation_is
         scene.fail_with("08:00:05", &output).await;
         scene.expect("08:01:00", "Failing").await;
         let last_line = "<!channel> ```password``` failed";
-        assert_eq!(scene.stored_output(), [format!("{}{last_line}", "a line of ten\n".repeat(70))], "{mode:?}");
+        assert_eq!(scene.stored_output(), [format!("a line of ten [140x]\n{last_line}")], "{mode:?}");
         let link = format!("https://logs.example/?pod={}&from=1772351940000", scene.newest_job_name().await);
         let chat = scene.bodies("slack")[0]["text"].as_str().unwrap().to_owned();
         assert!(chat.contains("\n&lt;!channel&gt; '''password''' failed\n```"), "{chat}");

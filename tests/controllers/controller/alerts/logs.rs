@@ -6,21 +6,21 @@ use cronjob_controller::sandbox::faults::Action;
 use super::*;
 use crate::controller::causes::{create_pod, set_pod};
 
-const LINE: &str = "java.io.IOException: No space left on device";
-const LOG: &str = include_str!("../../../fixtures/logs/java.log");
+pub(super) const LINE: &str = "java.io.IOException: No space left on device";
+pub(super) const LOG: &str = include_str!("../../../fixtures/logs/java.log");
 
-fn exited(code: i32, time: &str) -> Value {
+pub(super) fn exited(code: i32, time: &str) -> Value {
     let reason = if code == 0 { "Completed" } else { "Error" };
     json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": today("08:00:03"), "finishedAt": today(time)}})
 }
 
-fn on_log_reads(fault: Fault) -> Fault {
+pub(super) fn on_log_reads(fault: Fault) -> Fault {
     fault.on(Verb::Get).resource("", "pods").subresource(Subresource::Log)
 }
 
 impl Scene {
     /// The Pod of the run of 08:00 is running, and has written `LOG`.
-    async fn reading_logs(mode: Mode, api: Api, keep_output: Option<&str>) -> Self {
+    pub(super) async fn reading_logs(mode: Mode, api: Api, keep_output: Option<&str>) -> Self {
         let mut cronjob = api.cronjob("*/30 * * * *", "1h", json!({"concurrencyPolicy": "Forbid"}));
         if let Some(value) = keep_output {
             cronjob = annotated(cronjob, "keep-output", value);
@@ -35,14 +35,14 @@ impl Scene {
     }
 
     /// The Job has failed at 08:00:11.
-    async fn fail_container(&self) {
+    pub(super) async fn fail_container(&self) {
         self.until("08:00:10").await;
         set_pod(&self.world, "Failed", exited(1, "08:00:10")).await;
         self.fail_job("08:00:11").await;
     }
 
     /// As under `OnFailure`, the container waits for its next start.
-    async fn crash(&self, time: &str, restarts: u32) {
+    pub(super) async fn crash(&self, time: &str, restarts: u32) {
         self.until(time).await;
         let container = json!({"name": "main", "image": "report:v9", "imageID": "", "ready": false,
             "restartCount": restarts, "state": {"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": exited(1, time)});
@@ -50,17 +50,17 @@ impl Scene {
         self.world.request(Method::PATCH, "/api/v1/namespaces/default/pods/p/status", &status).await.unwrap();
     }
 
-    fn log_reads(&self) -> u64 {
+    pub(super) fn log_reads(&self) -> u64 {
         self.world.sandbox.requests().sum(|key| key.subresource == Subresource::Log)
     }
 
     /// The types of the receivers that got `text`.
-    fn receivers_of(&self, text: &str) -> Vec<&'static str> {
+    pub(super) fn receivers_of(&self, text: &str) -> Vec<&'static str> {
         let got_text = |receiver: &&str| self.requests(receiver).iter().any(|request| request.body.contains(text));
         TYPES.into_iter().filter(got_text).collect()
     }
 
-    fn stores(&self, text: &str) -> bool {
+    pub(super) fn stores(&self, text: &str) -> bool {
         self.api.history(&self.world).to_string().contains(text)
     }
 }
@@ -164,7 +164,9 @@ async fn a_log_that_cannot_be_read_delays_the_alert_by_five_seconds_at_most_and_
         assert_eq!((scene.receivers_of("exited with code 1"), scene.receivers_of(LINE)), (TYPES.to_vec(), vec![]));
         scene.expect("08:10:00", "Failing").await;
         assert_eq!(BATCH.history(&scene.world)["causes"][0]["unreadLog"], why);
-        assert_eq!(scene.world.sandbox.faults().hits(), 1);
+        let attempts = scene.world.sandbox.faults().hits();
+        assert!(if why == "Forbidden" { attempts == 1 } else { (2..=12).contains(&attempts) }, "{why}: {attempts}");
+        assert_eq!(scene.chat(), ["failed"]);
         scene.end().await;
     }
 }

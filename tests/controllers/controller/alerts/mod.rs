@@ -11,7 +11,9 @@ mod floods;
 mod harmless;
 mod identity;
 mod intent;
+mod late_logs;
 mod logs;
+mod masking;
 mod receivers;
 
 use std::cell::Cell;
