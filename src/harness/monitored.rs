@@ -110,6 +110,10 @@ impl Sources for FixedSources {
         false
     }
 
+    fn mask_again(&self, _output: &str) -> Option<String> {
+        None
+    }
+
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {
         OutputLimits::new(cronjob.policy().keep_output, false)
     }

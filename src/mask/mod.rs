@@ -74,12 +74,26 @@ impl Mask {
         ranges.extend(values.into_iter().map(|value| value.range));
         ranges.extend(rules::url_parts(text));
         ranges.extend(commands::arguments(text));
+        ranges.extend(self.matches(text));
+        replace(text, ranges)
+    }
+
+    /// Applies the patterns to text that was masked earlier, perhaps without them. Returns `None` if they find nothing
+    /// more to mask.
+    pub(crate) fn update(&self, masked: &str) -> Option<String> {
+        let mut ranges = self.matches(masked);
+        ranges.retain(|range| masked[range.clone()].contains(|character| character != '*'));
+        (!ranges.is_empty()).then(|| replace(masked, ranges))
+    }
+
+    fn matches(&self, text: &str) -> Vec<Range<usize>> {
+        let mut ranges = Vec::new();
         for pattern in self.patterns.iter() {
             for groups in pattern.captures_iter(text) {
                 ranges.extend(groups.name(SECRET_GROUP).or(groups.get(0)).map(|found| found.range()));
             }
         }
-        replace(text, ranges)
+        ranges
     }
 }
 

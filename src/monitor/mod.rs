@@ -72,6 +72,9 @@ pub(crate) trait Sources: Sync {
     /// Whether a Job of `cronjob` may need a diagnosis, and the Pods or events for it are still being read.
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool;
 
+    /// `output` with the administrator's current patterns applied, or `None` if that changes nothing.
+    fn mask_again(&self, output: &str) -> Option<String>;
+
     /// How much container output may be stored in the history of `cronjob`.
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits;
 
@@ -217,9 +220,12 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// Removes container output from the history that exceeds the current limits. If the stored history has any, it is
-    /// written at once.
+    /// Removes container output from the history that matches the current patterns or exceeds the current limits. If
+    /// the stored history has any, it is written at once.
     fn limit_output(&self, handle: &mut HistoryHandle<'_, '_>) {
+        if let Some(masked) = handle.history().with_output(|output| self.sources.mask_again(output)) {
+            *handle.edit_and_flush() = masked;
+        }
         let limits = self.sources.output_limits(handle.stored());
         if let Some(limited) = handle.history().with_output_within(limits) {
             *handle.edit_lazily() = limited;

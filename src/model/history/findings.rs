@@ -56,26 +56,43 @@ impl History {
 
     /// Returns a copy whose termination messages are cut to `limits`, or `None` if none is too long.
     pub(crate) fn with_output_within(&self, limits: OutputLimits) -> Option<Self> {
+        self.with_causes(|cause, is_last| {
+            let bytes = if is_last { limits.last } else { limits.others };
+            (cause.output_bytes() > bytes).then(|| cause.with_output_within(bytes))
+        })
+    }
+
+    /// Returns a copy with the termination messages that `replace` returns, or `None` if it returns none.
+    pub(crate) fn with_output(&self, replace: impl Fn(&str) -> Option<String>) -> Option<Self> {
+        self.with_causes(|cause, _| {
+            let output = replace(cause.termination_message.as_deref()?)?;
+            Some(Diagnosis { termination_message: Some(output.into()), ..cause.clone() })
+        })
+    }
+
+    /// Returns a copy with the causes that `replace` returns, or `None` if it returns none. Its second argument is true
+    /// for the cause of a stuck Job, and for that of the last run with output.
+    fn with_causes(&self, replace: impl Fn(&Diagnosis, bool) -> Option<Diagnosis>) -> Option<Self> {
         let last = self.last_output();
-        let shortened_cause = |run: &FinishedRun| {
+        let new_cause = |run: &FinishedRun| {
             let is_last = last.is_some_and(|last| last.is_same(run));
-            with_shorter_output(run.cause.as_deref(), if is_last { limits.last } else { limits.others })
+            replace(run.cause.as_deref()?, is_last).map(Arc::new)
         };
         let stuck_cause = self.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_deref());
-        let shortened_stuck_cause = with_shorter_output(stuck_cause, limits.last);
-        let is_within_limits = shortened_stuck_cause.is_none()
-            && self.finished().chain(&self.last_failure).all(|run| shortened_cause(run).is_none());
-        if is_within_limits {
+        let new_stuck_cause = stuck_cause.and_then(|cause| replace(cause, true)).map(Arc::new);
+        let is_unchanged =
+            new_stuck_cause.is_none() && self.finished().chain(&self.last_failure).all(|run| new_cause(run).is_none());
+        if is_unchanged {
             return None;
         }
 
         let mut copy = self.clone();
         for run in copy.finished_mut() {
-            if let Some(cause) = shortened_cause(run) {
+            if let Some(cause) = new_cause(run) {
                 run.cause = Some(cause);
             }
         }
-        if let Some(cause) = shortened_stuck_cause
+        if let Some(cause) = new_stuck_cause
             && let Some(incident) = &mut copy.incident
             && let Some(stuck) = &mut incident.stuck
         {
@@ -194,15 +211,6 @@ fn has_specific_cause(run: &FinishedRun) -> bool {
 
 fn has_output(run: &FinishedRun) -> bool {
     run.cause.as_ref().is_some_and(|cause| cause.output_bytes() > 0)
-}
-
-/// Returns a copy of `cause` with its termination message cut to `bytes`, or `None` if that is not too long.
-fn with_shorter_output(cause: Option<&Diagnosis>, bytes: usize) -> Option<Arc<Diagnosis>> {
-    let cause = cause?;
-    if cause.output_bytes() <= bytes {
-        return None;
-    }
-    Some(Arc::new(cause.with_output_within(bytes)))
 }
 
 fn without_messages(cause: &Diagnosis) -> Diagnosis {

@@ -70,6 +70,10 @@ impl Sources for Shared {
         self.awaits_admissions(&cronjob.key) || self.monitoring.pods.are_expected() && may_need_cause()
     }
 
+    fn mask_again(&self, output: &str) -> Option<String> {
+        self.options.notifier.mask().update(output)
+    }
+
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {
         OutputLimits::new(cronjob.policy().keep_output, self.options.termination_messages)
     }

@@ -101,7 +101,7 @@ async fn the_patterns_of_the_administrator_apply_to_logs_and_termination_message
 }
 
 #[tokio::test(start_paused = true)]
-async fn output_that_was_stored_without_a_pattern_is_masked_when_it_is_sent_again() {
+async fn output_that_was_stored_without_a_pattern_is_masked_once_the_pattern_is_added() {
     let mut scene = Scene::reading_logs(Mode::Adopted, BATCH, Some("true")).await;
     scene.fail_with_message("Error", &format!("licence ACME-4\n{ERROR}")).await;
     scene.delete_pod().await;
@@ -114,5 +114,6 @@ async fn output_that_was_stored_without_a_pattern_is_masked_when_it_is_sent_agai
     scene.expect("08:03:00", "Failing").await;
     let alert = scene.firing()[0].to_string();
     assert!(alert.contains(ERROR) && !alert.contains("ACME-4"), "{alert}");
+    assert_eq!(scene.stored_output().last(), Some(&format!("licence ***\n{ERROR}")));
     scene.end().await;
 }
