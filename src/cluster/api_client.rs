@@ -11,10 +11,11 @@
 //! - Every failure is an [`ApiFailure`]. Code 0 means that it is unknown whether the request was applied.
 //! - A client with a write gate ([`ApiClient::gated`]) sends writes only while this process holds the leader Lease, and
 //!   stops waiting for the response to a write when the gate closes.
+//! - A request with a [`Check`] is checked before each attempt, and is withdrawn if the check fails.
 //! - Dropping a call at any point releases its slot. The API server may still apply a request that was already sent.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,6 +25,7 @@ use kube::Client;
 use tokio::sync::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio_util::sync::CancellationToken;
 
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
@@ -99,6 +101,7 @@ struct Inner {
     options: ApiClientOptions,
     /// The write gate, which is open while this process holds the leader Lease. `None` allows writes at any time.
     gate: Option<Validity>,
+    stop: OnceLock<CancellationToken>,
 }
 
 impl ApiClient {
@@ -118,7 +121,18 @@ impl ApiClient {
         let lanes = Lanes::new(Limit::new(options.concurrency), metrics.lanes.clone());
         let rate = options.rate.map(|rate| RateLimiter::new(&clock, rate));
         let window = Window::new(clock.clone(), metrics.lanes.clone());
-        Self { inner: Arc::new(Inner { client, clock, window, lanes, rate, metrics, options, gate }) }
+        let stop = OnceLock::new();
+        Self { inner: Arc::new(Inner { client, clock, window, lanes, rate, metrics, options, gate, stop }) }
+    }
+
+    /// Sets the token that asks this process to stop.
+    pub(crate) fn stop_with(&self, stop: CancellationToken) {
+        self.inner.stop.get_or_init(|| stop);
+    }
+
+    /// Whether this process is stopping. It then leaves new work to the next leader.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.inner.stop.get().is_some_and(CancellationToken::is_cancelled)
     }
 
     /// Waits in the queue, sends `request` and returns the response body.
@@ -155,7 +169,7 @@ impl ApiClient {
         &'a self,
         urgency: &'a Urgency,
         is_write: bool,
-        hints: QueueHints,
+        hints: QueueHints<'a>,
     ) -> Result<Turn<'a>, ApiFailure> {
         // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.
         self.inner.pass_gate(is_write)?;
@@ -164,25 +178,36 @@ impl ApiClient {
     }
 }
 
+/// Returns whether the decision behind a request still stands. It must not block.
+pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
+
 /// What affects the queueing of a request besides its [`Urgency`].
 #[derive(Clone, Copy, Default)]
-pub(crate) struct QueueHints {
+pub(crate) struct QueueHints<'a> {
     /// Set for a write that passes admission webhooks. Such a write first waits for the write window.
     pub(crate) kind: Option<WriteKind>,
-    /// The time from which a CronJob run is blocked on the response. A status write or a deletion that is still queued
-    /// then moves to the create lane.
+    /// The write only takes the place of one of that `kind`, so its latency says nothing about such writes.
+    pub(crate) is_stand_in: bool,
+    /// When the response is needed. A request that is still queued then moves to the create lane.
     pub(crate) needed_at: Option<WallTime>,
+    pub(crate) check: Option<Check<'a>>,
+}
+
+impl QueueHints<'_> {
+    fn stands(&self) -> bool {
+        self.check.is_none_or(|stands| stands())
+    }
 }
 
 /// A permit to send one request now. Dropping it releases the slot.
 pub struct Turn<'a> {
     client: &'a Inner,
     urgency: &'a Urgency,
-    hints: QueueHints,
+    hints: QueueHints<'a>,
     slot: Admitted,
 }
 
-/// How long a status write or a deletion yields to creates if no run is blocked on it. Most bursts are over by then.
+/// The longest time for which a request yields to creates. Most bursts are over by then.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// What one attempt holds while it is in flight: its slot in the lanes and, if it needs one, its permit from the write
@@ -205,12 +230,12 @@ impl Inner {
     async fn send_with_retries(
         &self,
         urgency: &Urgency,
-        hints: QueueHints,
+        hints: QueueHints<'_>,
         request: ApiRequest,
         slot: Admitted,
     ) -> Result<Bytes, ApiFailure> {
         let deadline = self.clock.mono() + self.options.deadline;
-        let mut result = self.attempt(&request, slot, deadline).await;
+        let mut result = self.attempt(&request, &hints, slot, deadline).await;
         for attempt in 0..self.options.retries {
             let Err(failure) = &result else { break };
             let Some(wait) = wait_before_retry(&request.method, failure, attempt) else { break };
@@ -220,37 +245,37 @@ impl Inner {
             sleep(wait).await;
             let Ok(slot) = timeout_at(deadline, self.enter(urgency, hints)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
-            result = self.attempt(&request, slot, deadline).await;
+            result = self.attempt(&request, &hints, slot, deadline).await;
         }
         result
     }
 
     /// Waits until the request may be sent. The branches are boxed, because thousands of requests wait in a burst and
     /// each needs only one of them.
-    async fn enter(&self, urgency: &Urgency, hints: QueueHints) -> Admitted {
+    async fn enter(&self, urgency: &Urgency, hints: QueueHints<'_>) -> Admitted {
         match urgency.lane {
-            Lane::Status | Lane::Delete => Box::pin(self.enter_or_promote(urgency, hints)).await,
-            _ => Box::pin(self.admit(urgency, hints.kind)).await,
+            Lane::Status | Lane::Delete | Lane::Read => Box::pin(self.enter_or_promote(urgency, hints)).await,
+            Lane::Create | Lane::Event => Box::pin(self.admit(urgency, &hints)).await,
         }
     }
 
-    /// Waits in the write's own lane, and moves it to the create lane once a run is blocked on it or it has waited for
+    /// Waits in the request's own lane, and moves it to the create lane once it is needed or has waited for
     /// [`LONGEST_WAIT`].
-    async fn enter_or_promote(&self, urgency: &Urgency, hints: QueueHints) -> Admitted {
+    async fn enter_or_promote(&self, urgency: &Urgency, hints: QueueHints<'_>) -> Admitted {
         let promote_after = hints.needed_at.map_or(LONGEST_WAIT, |at| self.clock.until(at).min(LONGEST_WAIT));
         if !promote_after.is_zero()
-            && let Ok(admitted) = timeout(promote_after, self.admit(urgency, hints.kind)).await
+            && let Ok(admitted) = timeout(promote_after, self.admit(urgency, &hints)).await
         {
             return admitted;
         }
         let due = urgency.due.or(hints.kind.map(|_| due::CLEANUP));
-        self.admit(&Urgency { lane: Lane::Create, due, ..urgency.clone() }, hints.kind).await
+        self.admit(&Urgency { lane: Lane::Create, due, ..urgency.clone() }, &hints).await
     }
 
     /// Passes the write window, the lanes and the rate limit. Cancel safe.
-    async fn admit(&self, urgency: &Urgency, kind: Option<WriteKind>) -> Admitted {
+    async fn admit(&self, urgency: &Urgency, hints: &QueueHints<'_>) -> Admitted {
         // Boxed, because most requests need neither the window nor a rate limit.
-        let permit = match kind {
+        let permit = match hints.kind {
             Some(kind) => Some(Box::new(Box::pin(self.window.enter(kind, urgency)).await)),
             None => None,
         };
@@ -260,8 +285,9 @@ impl Inner {
         let urgency = first.as_ref().unwrap_or(urgency);
         let slot = self.lanes.enter(urgency).await;
         match &self.rate {
-            Some(rate) => (Box::pin(rate.throttle(urgency, slot)).await, permit),
-            None => (slot, permit),
+            // A request that is about to be withdrawn takes no token.
+            Some(rate) if hints.stands() => (Box::pin(rate.throttle(urgency, slot)).await, permit),
+            _ => (slot, permit),
         }
     }
 
@@ -270,11 +296,15 @@ impl Inner {
     async fn attempt(
         &self,
         request: &ApiRequest,
+        hints: &QueueHints<'_>,
         (slot, permit): Admitted,
         deadline: Instant,
     ) -> Result<Bytes, ApiFailure> {
         let begun = self.clock.mono();
         let gate_closes_at = self.gate_deadline(request.is_write())?;
+        if !hints.stands() {
+            return Err(ApiFailure::withdrawn());
+        }
         let response = self.await_response(request, gate_closes_at, deadline).await;
         let (signal, code) = match &response {
             Ok(Ok((code, _))) => (LoadSignal::Fine, *code),
@@ -283,7 +313,7 @@ impl Inner {
         };
         slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
-        if let Some(permit) = permit {
+        if let Some(permit) = permit.filter(|_| !hints.is_stand_in) {
             permit.finish(code, took);
         }
         self.metrics.on_attempt(code, &request.method, &self.options.host, took);

@@ -61,15 +61,15 @@ impl Lane {
 pub struct Urgency {
     /// The priority class, which is compared first.
     pub lane: Lane,
-    /// The scheduled time of the run that the request belongs to. Within one lane and namespace, earlier times go first
-    /// and `None` goes last.
+    /// The time by which the request's run should start. Within one lane and namespace, earlier times go first and
+    /// `None` goes last.
     pub due: Option<WallTime>,
     /// The namespace. Slots are shared fairly among namespaces, so that a burst in one does not delay the others.
     pub tenant: Arc<str>,
 }
 
 /// Values of [`Urgency::due`] for requests that belong to no particular run. The order within a lane is [`due::FIRST`],
-/// the runs by their scheduled time, [`due::PODS`], [`due::CLEANUP`], [`due::CRONJOB_STATUS`], and then the requests
+/// the runs by their deadline, [`due::PODS`], [`due::CLEANUP`], [`due::CRONJOB_STATUS`], and then the requests
 /// without a value.
 pub(crate) mod due {
     use crate::model::WallTime;

@@ -17,6 +17,7 @@ pub mod lease;
 mod limit;
 mod metrics;
 mod objects;
+mod read_limit;
 pub mod reflector;
 mod reviews;
 mod stack;
@@ -26,6 +27,7 @@ mod testing;
 mod validity;
 mod window;
 
+pub(crate) use api_client::Check;
 pub use api_client::{ApiClient, ApiClientOptions, RateLimit, Turn};
 pub use api_request::ApiRequest;
 pub use events::{EventOptions, EventRecorder, EventTask, event_recorder};
@@ -36,6 +38,7 @@ pub use lease::{Election, ElectionError, Elector, ElectorSetup, LeaderMetrics, L
 pub use limit::Concurrency;
 pub use metrics::{EventMetrics, ReflectorMetrics, RequestMetrics};
 pub(crate) use objects::{JSON, Objects, Patch, Received};
+pub(crate) use read_limit::ReadLimit;
 pub use reflector::store::Store;
 pub use reflector::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorOptions, Sink};
 pub(crate) use reflector::{Decode, Variant, cached_without_owner, identity_from_fields};

@@ -11,16 +11,16 @@ use http::Method;
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use super::api_client::QueueHints;
+use super::api_client::{Check, QueueHints};
 use super::window::WriteKind;
-use super::{ApiClient, ApiRequest, Lane, Urgency};
+use super::{ApiClient, ApiRequest, Lane, ReadLimit, Urgency};
 use crate::api::{DecodeError, Page, ResourceKind, decode_list_version};
-use crate::model::{ApiFailure, ObjectKey, WallTime};
+use crate::model::{ApiFailure, Flavor, ObjectKey, WallTime};
 use crate::util::percent;
 
 pub(crate) const JSON: &str = "application/json";
 
-/// The longest queue wait of a write in the create lane that has a queue timeout, if its webhook is known to time out.
+/// The longest queue wait of a Job's deletion that has a queue timeout, if its webhook is known to time out.
 const SLOW_WEBHOOK_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A builder for one request to a resource. The body is built only when the request can be sent, because the bodies of
@@ -30,12 +30,12 @@ pub(crate) struct Objects<'a> {
     api: &'a ApiClient,
     resource: ResourceKind,
     lane: Lane,
-    /// The scheduled time of the run that the request belongs to.
+    /// See [`Urgency::due`].
     due: Option<WallTime>,
-    /// The time from which a run is blocked on the response, which raises the request's priority.
-    needed_at: Option<WallTime>,
-    /// If the request is queued for longer than this, it is not sent and fails as `ApiFailure::withheld`.
+    hints: QueueHints<'a>,
+    /// If the request is queued for longer than this, it is withdrawn.
     queue_timeout: Option<Duration>,
+    read_limit: Option<&'a ReadLimit>,
 }
 
 /// The type of a patch: JSON patch, JSON merge patch or strategic merge patch.
@@ -75,7 +75,15 @@ impl Received {
 
 impl ApiClient {
     pub(crate) fn objects(&self, resource: ResourceKind, lane: Lane) -> Objects<'_> {
-        Objects { api: self, resource, lane, due: None, needed_at: None, queue_timeout: None }
+        Objects {
+            api: self,
+            resource,
+            lane,
+            due: None,
+            hints: QueueHints::default(),
+            queue_timeout: None,
+            read_limit: None,
+        }
     }
 }
 
@@ -85,7 +93,23 @@ impl<'a> Objects<'a> {
     }
 
     pub(crate) fn needed_at(self, needed_at: Option<WallTime>) -> Self {
-        Self { needed_at, ..self }
+        Self { hints: QueueHints { needed_at, ..self.hints }, ..self }
+    }
+
+    pub(crate) fn checked_by(self, check: Option<Check<'a>>) -> Self {
+        Self { hints: QueueHints { check, ..self.hints }, ..self }
+    }
+
+    /// Makes a deletion wait for the write window as the create of a Job does. The create that follows it then need not
+    /// wait again.
+    pub(crate) fn in_place_of_create(self, flavor: Flavor) -> Self {
+        let kind = Some(WriteKind::CreateJob(flavor));
+        Self { hints: QueueHints { kind, is_stand_in: true, ..self.hints }, ..self }
+    }
+
+    /// Makes a read count against `limit` while it is in flight.
+    pub(crate) fn limited_by(self, limit: &'a ReadLimit) -> Self {
+        Self { read_limit: Some(limit), ..self }
     }
 
     pub(crate) fn giving_up_after(self, queue_timeout: Option<Duration>) -> Self {
@@ -158,23 +182,26 @@ impl<'a> Objects<'a> {
         verb: Verb<'_>,
         body: impl FnOnce() -> Result<Vec<u8>, ApiFailure>,
     ) -> impl Future<Output = Result<Received, ApiFailure>> {
-        let Self { api, resource, lane, due, needed_at, queue_timeout } = self;
+        let Self { api, resource, lane, due, hints, queue_timeout, read_limit } = self;
         let is_write = !matches!(verb, Verb::Get(_) | Verb::List(_));
         let urgency = Urgency { lane, due, tenant: verb.namespace() };
-        let hints = QueueHints { kind: verb.write_kind(resource), needed_at };
-        let is_slow = || hints.kind.is_some_and(|kind| api.is_slow(kind, &urgency.tenant));
-        let queue_timeout = match queue_timeout {
-            Some(queue_timeout) if lane == Lane::Create && is_slow() => {
+        let hints = QueueHints { kind: hints.kind.or(verb.write_kind(resource)), ..hints };
+        let queue_timeout = match (queue_timeout, hints.kind) {
+            (Some(queue_timeout), Some(kind @ WriteKind::DeleteJob(_))) if api.is_slow(kind, &urgency.tenant) => {
                 Some(queue_timeout.min(SLOW_WEBHOOK_QUEUE_TIMEOUT))
             }
-            queue_timeout => queue_timeout,
+            _ => queue_timeout,
         };
         async move {
+            if let Some(limit) = read_limit {
+                let sending = Box::pin(limit.send(api, &urgency, verb.request(resource, Vec::new())?));
+                return verb.check(resource, sending.await?);
+            }
             let sending = match queue_timeout {
                 None => api.turn_with_hints(&urgency, is_write, hints).await,
                 Some(queue_timeout) => Box::pin(timeout(queue_timeout, api.turn_with_hints(&urgency, is_write, hints)))
                     .await
-                    .unwrap_or_else(|_elapsed| Err(ApiFailure::withheld())),
+                    .unwrap_or_else(|_elapsed| Err(ApiFailure::withdrawn())),
             }
             .and_then(|turn| Ok(turn.send(verb.request(resource, body()?)?)))?;
             verb.check(resource, sending.await?)

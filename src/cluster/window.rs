@@ -15,6 +15,8 @@
 //! - A request without a credit is a *probe*, and needs one of [`PROBES`] permits that all flows share. [`RESERVED`]
 //!   more are for idle flows that are not known to be slow, so that a webhook that hangs for one namespace delays no
 //!   other.
+//! - However many probes the writes to Pods hold, the writes to Jobs and CronJobs get one, or [`RESERVED`] for idle
+//!   flows, and the other way round. A webhook on Pods thus holds up no Job.
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
@@ -34,8 +36,8 @@ use crate::clock::Clock;
 use crate::model::{Flavor, WallTime};
 use crate::util::lock::Mutex;
 
-/// The number of concurrent writes without a credit. Together with [`RESERVED`] and [`LONGEST_CREDIT`], this keeps a
-/// webhook that handles one request at a time, in 1 s each, below the default timeout of 10 s.
+/// The number of concurrent writes without a credit. Together with twice [`RESERVED`] and [`LONGEST_CREDIT`], this
+/// keeps a webhook that handles one request at a time, in 1 s each, below the default timeout of 10 s.
 const PROBES: usize = 4;
 /// Additional probes, only for flows that have no request in flight and are not known to be slow.
 const RESERVED: usize = 2;
@@ -66,6 +68,12 @@ pub(crate) enum WriteKind {
     CreatePod,
     PatchPod,
     DeletePod,
+}
+
+impl WriteKind {
+    fn is_for_pods(self) -> bool {
+        matches!(self, Self::CreatePod | Self::PatchPod | Self::DeletePod)
+    }
 }
 
 /// Order within a flow: lane, scheduled time, arrival.
@@ -101,8 +109,6 @@ pub(super) struct Window {
 #[derive(Default)]
 struct State {
     kinds: BTreeMap<WriteKind, Flows>,
-    /// The number of probes in flight.
-    probes: usize,
     last_turn: FlowTurn,
     next_sweep: Option<Instant>,
 }
@@ -114,6 +120,8 @@ struct Flows {
     /// The namespaces that have a waiting write, in the order in which they are served.
     waiting: BTreeMap<Position, Arc<str>>,
     credits: SharedCredits,
+    /// The number of probes in flight.
+    probes: usize,
 }
 
 /// One kind of write in one namespace.
@@ -186,7 +194,7 @@ impl Window {
             let is_scarce = match source {
                 Source::Flow => false,
                 Source::Kind => true,
-                Source::Probe => state.probes_in_use() >= PROBES,
+                Source::Probe => state.probes_in_use(|_| true) >= PROBES,
             };
             let Some((sender, first)) = state.take(kind, &namespace, source, now) else { return };
             // Unlock first: if the waiter is gone, the permit is dropped below, which takes the lock again.
@@ -233,7 +241,7 @@ impl State {
 
     /// The flow that may send next. Only the given flow and its kind can have gained credits.
     fn next(&mut self, kind: WriteKind, namespace: &Arc<str>, now: Instant) -> Option<(WriteKind, Arc<str>, Source)> {
-        let Flows { flows, waiting, credits } = self.kinds.get_mut(&kind)?;
+        let Flows { flows, waiting, credits, .. } = self.kinds.get_mut(&kind)?;
         if flows.get_mut(namespace).is_some_and(|flow| flow.credits.has_spare(now) && !flow.waiting.is_empty()) {
             return Some((kind, namespace.clone(), Source::Flow));
         }
@@ -243,16 +251,21 @@ impl State {
             return Some((kind, idle.clone(), Source::Kind));
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
-        let ((position, namespace), kind) = heads.min()?;
-        let allowed = if position.is_idle() { PROBES + RESERVED } else { PROBES };
-        (self.probes_in_use() < allowed).then(|| (*kind, namespace.clone(), Source::Probe))
+        let ((_, namespace), kind) = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min()?;
+        Some((*kind, namespace.clone(), Source::Probe))
     }
 
-    /// The number of probes in flight. Requests whose shared credit has expired or was cancelled count too, because
-    /// they are just as likely to overload a webhook.
-    fn probes_in_use(&self) -> usize {
-        let lapsed: usize = self.kinds.values().map(|flows| flows.credits.earned.overdrawn()).sum();
-        self.probes + lapsed
+    fn may_probe(&self, kind: WriteKind, position: &Position) -> bool {
+        let (shared, guaranteed) = if position.is_idle() { (PROBES + RESERVED, RESERVED) } else { (PROBES, 1) };
+        self.probes_in_use(|_| true) < shared
+            || self.probes_in_use(|other| other.is_for_pods() == kind.is_for_pods()) < guaranteed
+    }
+
+    /// The number of probes in flight for the `selected` kinds of write. Requests whose shared credit has expired or
+    /// was cancelled count too, because they are just as likely to overload a webhook.
+    fn probes_in_use(&self, selected: impl Fn(WriteKind) -> bool) -> usize {
+        let kinds = self.kinds.iter().filter(|(kind, _)| selected(**kind));
+        kinds.map(|(_, flows)| flows.probes + flows.credits.earned.overdrawn()).sum()
     }
 
     /// Starts the first waiting write of a flow, and charges it to `source`.
@@ -264,20 +277,22 @@ impl State {
         now: Instant,
     ) -> Option<(oneshot::Sender<Permit>, Option<FirstRequest>)> {
         let turn = self.next_turn(now);
-        self.kinds.get_mut(&kind)?.update(namespace, |flow, shared| {
+        let flows = self.kinds.get_mut(&kind)?;
+        let started = flows.update(namespace, |flow, shared| {
             let (_, sender) = flow.waiting.pop_first()?;
             flow.in_flight += 1;
             flow.turn = turn;
-            *source.counter(flow, shared, &mut self.probes) += 1;
             Some((sender, flow.lowest_latency.is_none().then(|| shared.on_sent(now, turn.ticket))))
-        })
+        })?;
+        *flows.counter(source, namespace) += 1;
+        Some(started)
     }
 
     fn release(&mut self, permit: &Permit, now: Instant) {
         let flows = self.kinds.entry(permit.kind).or_default();
+        *flows.counter(permit.source, &permit.namespace) -= 1;
         flows.update(&permit.namespace, |flow, shared| {
             flow.in_flight -= 1;
-            *permit.source.counter(flow, shared, &mut self.probes) -= 1;
             let fell_behind = permit.first.is_some_and(|first| shared.on_returned(first));
             if let Some((code, latency)) = permit.response {
                 flow.lagging = (flow.lagging || fell_behind) && latency >= QUEUE_DELAY;
@@ -303,6 +318,15 @@ impl Flows {
             self.waiting.insert(position, namespace.clone());
         }
         result
+    }
+
+    /// The number of requests in flight that are charged to `source`.
+    fn counter(&mut self, source: Source, namespace: &Arc<str>) -> &mut usize {
+        match source {
+            Source::Flow => &mut self.flows.entry(namespace.clone()).or_default().credits.used,
+            Source::Kind => &mut self.credits.earned.used,
+            Source::Probe => &mut self.probes,
+        }
     }
 }
 
@@ -348,16 +372,6 @@ impl Flow {
 impl Position {
     fn is_idle(&self) -> bool {
         self.in_flight == 0 && !self.slow
-    }
-}
-
-impl Source {
-    fn counter<'a>(self, flow: &'a mut Flow, shared: &'a mut SharedCredits, probes: &'a mut usize) -> &'a mut usize {
-        match self {
-            Self::Flow => &mut flow.credits.used,
-            Self::Kind => &mut shared.earned.used,
-            Self::Probe => probes,
-        }
     }
 }
 

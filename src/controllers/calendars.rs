@@ -28,11 +28,17 @@ impl Calendars {
     /// The calendar that `cronjob` names, if any. If its ConfigMap is missing or cannot be listed, the result is a
     /// placeholder that carries the error.
     pub(super) async fn of(&self, cronjob: &CronJobObject) -> Option<Arc<Calendar>> {
-        let key = cronjob.calendar()?;
+        cronjob.calendar()?;
         self.prepare(cronjob);
         if let Some(until) = self.0.expected_until(FIRST_LIST) {
             _ = Box::pin(timeout_at(until, self.0.status().settled())).await;
         }
+        self.cached(cronjob)
+    }
+
+    /// Like [`Self::of`], but does not wait for the first list.
+    pub(super) fn cached(&self, cronjob: &CronJobObject) -> Option<Arc<Calendar>> {
+        let key = cronjob.calendar()?;
         self.0.get(&key).or_else(|| {
             Some(Arc::new(if self.0.has_synced() { Calendar::missing(key) } else { Calendar::unreadable(key) }))
         })

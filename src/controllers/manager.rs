@@ -17,7 +17,7 @@ use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
 use crate::cluster::{
     ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
-    LeaderMetrics, Leadership, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
+    LeaderMetrics, Leadership, ReadLimit, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
 };
 use crate::model::Flavor;
 use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, RunMetrics, Scope};
@@ -51,6 +51,7 @@ pub struct Setup {
 
 /// Builds and runs the controllers of one process.
 pub struct Manager {
+    api: ApiClient,
     watches: kube::Client,
     clock: Clock,
     health: Health,
@@ -131,7 +132,7 @@ impl Manager {
         });
         let (watches, recorder, created_jobs) = (clients.watches, recorder.with_budget(), CreatedJobs::default());
         let needs = needs(controllers, &options, &run_options);
-        let read_permits = super::cronjob::ReadPermits::default();
+        let read_limit = Arc::new(ReadLimit::default());
         let log_rate = super::cronjob::LogRate::new(&clock);
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
             let (client, clock) = (watches.clone(), clock.clone());
@@ -150,7 +151,7 @@ impl Manager {
                 observer: observer.clone(),
                 leadership: leadership.clone(),
                 tables: tables.clone(),
-                read_permits: read_permits.clone(),
+                read_limit: read_limit.clone(),
                 log_rate: log_rate.clone(),
             }
         };
@@ -159,7 +160,19 @@ impl Manager {
         let controllers =
             controllers.iter().map(|registration| Arc::new(Instances::new(registration, &scopes, &options))).collect();
         let caches = scopes.into_iter().map(|deps| deps.caches).collect();
-        Self { watches, clock, health, options, run_options, caches, controllers, events, candidate, needs_managed_by }
+        Self {
+            api,
+            watches,
+            clock,
+            health,
+            options,
+            run_options,
+            caches,
+            controllers,
+            events,
+            candidate,
+            needs_managed_by,
+        }
     }
 
     /// Returns a function that reports what each controller holds in memory. It can be called while they run.
@@ -176,6 +189,7 @@ impl Manager {
     /// Runs the controllers until `stop` is cancelled, then shuts them down gracefully.
     pub async fn run(self, stop: CancellationToken) {
         let Self {
+            api,
             watches,
             clock,
             health,
@@ -187,6 +201,7 @@ impl Manager {
             candidate,
             needs_managed_by,
         } = self;
+        api.stop_with(stop.clone());
         let (background, watching) = (TaskTracker::new(), CancellationToken::new());
         // Dropping this future stops the background tasks too.
         let _stop_watches = watching.clone().drop_guard();

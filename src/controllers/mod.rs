@@ -43,7 +43,7 @@ pub use crate::model::role::{CronJobScope, Observe};
 
 use crate::cache::Caches;
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, EventRecorder, Leadership};
+use crate::cluster::{ApiClient, EventRecorder, Leadership, ReadLimit};
 use crate::engine;
 use crate::jobs::Mandate;
 use crate::jobs::names::MANAGED_BY_US;
@@ -71,7 +71,7 @@ struct Deps {
     /// `None` without leader election.
     leadership: Option<Leadership>,
     tables: cronjob::Tables,
-    read_permits: cronjob::ReadPermits,
+    read_limit: Arc<ReadLimit>,
     log_rate: cronjob::LogRate,
 }
 

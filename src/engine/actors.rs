@@ -12,6 +12,7 @@ use dashmap::DashMap;
 use dashmap::mapref::entry::Entry;
 use dashmap::mapref::one::Ref;
 use rustc_hash::FxBuildHasher;
+use tokio_util::sync::CancellationToken;
 
 use super::metrics::EngineMetrics;
 use super::reconciler::{Reconciler, Wake};
@@ -32,12 +33,12 @@ pub(super) struct Actor<K: Reconciler> {
     due: Option<WallTime>,
     /// Whether a message has arrived since the last reconcile began.
     has_new_message: bool,
-    /// True from the checkout until the state is put back.
-    is_reconciling: bool,
+    /// Set from the checkout until the state is put back. The next message cancels it.
+    reconciling: Option<CancellationToken>,
 }
 
-/// The input of a reconcile, and the actor's state if it has one.
-type CheckedOut<K> = (<K as Reconciler>::Mail, Option<Box<<K as Reconciler>::State>>);
+/// The input of a reconcile, the actor's state if it has one, and the token that the next message cancels.
+type CheckedOut<K> = (<K as Reconciler>::Mail, Option<Box<<K as Reconciler>::State>>, CancellationToken);
 
 /// All actors of a supervisor. They are boxed, so that the unused slots of the map are small.
 pub(super) struct Actors<K: Reconciler> {
@@ -80,12 +81,13 @@ impl<K: Reconciler> Actors<K> {
                 let (name, actor) = slot.pair_mut();
                 let wake = fold(name, &mut actor.mailbox);
                 actor.has_new_message = true;
+                actor.reconciling.as_ref().inspect(|next_message| next_message.cancel());
                 enqueue(name, wake);
             }
             Entry::Vacant(slot) => {
                 let mut mailbox = K::Mailbox::default();
                 let wake = fold(slot.key(), &mut mailbox);
-                let actor = Actor { mailbox, state: None, due: None, has_new_message: true, is_reconciling: false };
+                let actor = Actor { mailbox, state: None, due: None, has_new_message: true, reconciling: None };
                 let slot = slot.insert(Box::new(actor));
                 self.update_count(|count| count + 1);
                 enqueue(slot.key(), wake);
@@ -116,11 +118,12 @@ impl<K: Reconciler> Actors<K> {
         let mut actor = self.map.get_mut(key)?;
         let mail = reconciler.collect(key, &actor.mailbox);
         actor.has_new_message = false;
-        if std::mem::replace(&mut actor.is_reconciling, true) {
+        let next_message = CancellationToken::new();
+        if actor.reconciling.replace(next_message.clone()).is_some() {
             tracing::error!(%key, "concurrent reconciles of one object; this is a bug");
             self.metrics.as_ref().inspect(|metrics| metrics.on_overlap());
         }
-        Some((mail, actor.state.take()))
+        Some((mail, actor.state.take(), next_message))
     }
 
     /// Ends a reconcile and puts the state back. `due` maps the old due time to the new one, with which `requeue` is
@@ -134,7 +137,7 @@ impl<K: Reconciler> Actors<K> {
     ) {
         if let Some(mut actor) = self.map.get_mut(key) {
             actor.state = state;
-            actor.is_reconciling = false;
+            actor.reconciling = None;
             actor.due = due(actor.due);
             requeue(actor.due);
         }

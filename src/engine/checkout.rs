@@ -56,12 +56,12 @@ impl<K: Reconciler> Engine<K> {
 impl<K: Reconciler> Checkout<'_, K> {
     async fn reconcile(&mut self, permit: Permit) -> Option<Next> {
         let reconciler = &self.engine.reconciler;
-        let (mail, state) = self.engine.actors.check_out(reconciler, self.key)?;
+        let (mail, state, next_message) = self.engine.actors.check_out(reconciler, self.key)?;
         // Read the time after the mailbox, so that it is not earlier than any message in there.
         self.started = self.engine.clock.wall();
         self.state = state;
         let state = self.state.get_or_insert_with(|| Box::new(reconciler.new_state(self.key)));
-        let context = StepContext { now: self.started, permit };
+        let context = StepContext { now: self.started, permit, next_message };
         Some(reconciler.step(self.key, state, mail, &context).await)
     }
 

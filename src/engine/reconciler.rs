@@ -7,6 +7,8 @@ use std::future::Future;
 use std::hash::Hash;
 use std::time::Duration;
 
+use tokio_util::sync::CancellationToken;
+
 use super::permits::Permit;
 use crate::model::WallTime;
 
@@ -82,6 +84,7 @@ pub struct StepContext {
     /// The wall time at the start of the reconcile.
     pub now: WallTime,
     pub(super) permit: Permit,
+    pub(super) next_message: CancellationToken,
 }
 
 impl StepContext {
@@ -90,6 +93,11 @@ impl StepContext {
     /// reconciles that wait to write a status could keep the Jobs of other objects from being created.
     pub fn give_way(&self) {
         self.permit.move_to_background();
+    }
+
+    /// Waits until a message has arrived for this actor since the reconcile began.
+    pub(crate) async fn next_message(&self) {
+        self.next_message.cancelled().await;
     }
 }
 

@@ -232,7 +232,9 @@ impl Facts<'_> {
         if let Some(max_duration) = policy.max_duration {
             // This controller gets time to delete the Job at that limit. It does so unless a user created the Job.
             let allowed = if self.is_ours { max_duration + GRACE } else { max_duration };
-            let end = active.run.created().checked_add_signed(allowed)?;
+            // Nor does it count the time for which the first Pod has waited in its queue.
+            let started = job.start_time.filter(|_| self.is_ours).unwrap_or(active.run.created());
+            let end = started.max(active.run.created()).checked_add_signed(allowed)?;
             let why = format!("The run exceeds max-duration ({})", text::duration(max_duration.num_seconds()));
             return Some(Limit::at(end, why));
         }

@@ -80,6 +80,8 @@ pub struct Step<'a> {
     terminating: i32,
     /// The Pods that remain to be created.
     to_create: VecDeque<PodAdditions>,
+    /// When the first create of this reconcile was sent, if the caller has told.
+    first_sent: Option<WallTime>,
     /// The size of the next batch of creations.
     batch: usize,
     /// The uids of the Pods that have the tracking finalizer.
@@ -180,6 +182,7 @@ impl<'a> Step<'a> {
             ready: 0,
             terminating: 0,
             to_create: VecDeque::new(),
+            first_sent: None,
             batch: 1,
             tracked: BTreeSet::new(),
             recorded: Recorded::default(),
@@ -215,6 +218,15 @@ impl<'a> Step<'a> {
     pub fn answer(&mut self, index: usize, answer: Answer) {
         if let Some(task) = self.in_flight.get_mut(index).and_then(Option::take) {
             self.on_answer(task, answer);
+        }
+    }
+
+    /// Tells that the create of a Pod has left the client's queue at `time`. The first starts the Job's clock, so that
+    /// the wait in that queue does not use up `activeDeadlineSeconds` (rule `starts-when-sent`).
+    pub(crate) fn on_create_sent(&mut self, time: WallTime) {
+        let first_sent = *self.first_sent.get_or_insert(time.trunc_subsecs(0).max(self.now));
+        if self.base.status.start_time.is_none() {
+            self.job.status.start_time = Some(first_sent);
         }
     }
 
@@ -296,6 +308,11 @@ impl<'a> Step<'a> {
     }
 
     fn on_answer(&mut self, task: Task, answer: Answer) {
+        if matches!(&answer, Answer::Pod(Err(failure)) if failure.is_withdrawn()) {
+            // The status would describe a decision that no longer stands. The next reconcile writes it.
+            self.todo.clear();
+            return self.requeue_in(TimeDelta::zero());
+        }
         if let (Task::WriteInterimCondition | Task::Record | Task::UpdateCounters { .. }, Answer::Job(Err(failure))) =
             (&task, &answer)
             && let Some(status) = fallback(&self.base.status, &self.job.status, failure, self.now)

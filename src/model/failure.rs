@@ -7,7 +7,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ApiFailure {
     /// The HTTP status code, or 0 if there was no usable response. With 0, a write may or may not have been applied,
-    /// unless it was [withheld](Self::withheld).
+    /// unless it was [withheld](Self::withheld) or withdrawn.
     pub code: u16,
     /// `reason` of the Status, for example `NotFound`, `AlreadyExists`, `Conflict`; empty when the server gave none.
     pub reason: Box<str>,
@@ -22,6 +22,9 @@ pub struct ApiFailure {
 
 /// The `reason` of a request that was not sent.
 const WITHHELD: &str = "NotLeading";
+
+/// The `reason` of a request that the controller no longer wants.
+const WITHDRAWN: &str = "Withdrawn";
 
 /// The `reason` of a response that cannot be decoded.
 const UNREADABLE: &str = "UnreadableAnswer";
@@ -41,6 +44,16 @@ impl ApiFailure {
             retry_after: Some(WITHHELD_FOR),
             ..Self::default()
         }
+    }
+
+    /// A request whose decision no longer stands, or that has made way for a run. That is no error: the object is
+    /// reconciled again. Only a request that is safe to repeat is withdrawn after it was sent, and never a create.
+    pub(crate) fn withdrawn() -> Self {
+        Self { reason: WITHDRAWN.into(), message: "the request was withdrawn".into(), ..Self::default() }
+    }
+
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.code == 0 && &*self.reason == WITHDRAWN
     }
 
     /// The delay for a `Retry-After` of `seconds`, capped at one minute.
@@ -125,7 +138,7 @@ impl ApiFailure {
 
     /// Whether there was no usable response, so that a write may have been applied nevertheless.
     pub fn is_ambiguous(&self) -> bool {
-        self.code == 0 && !self.is_withheld()
+        self.code == 0 && !self.is_withheld() && !self.is_withdrawn()
     }
 
     /// Whether a create request may have succeeded nevertheless: there was no response, or the API server or a proxy

@@ -215,11 +215,6 @@ impl PendingRuns {
         self.freezes().is_some_and(|freezes| freezes.contains(time, self.zone()))
     }
 
-    /// When the first change freeze after `time` begins.
-    pub(crate) fn next_freeze(&self, time: WallTime) -> Option<WallTime> {
-        self.freezes()?.next_start(time, self.zone())
-    }
-
     /// Whether the start time of the run scheduled at `at`, which jitter may have moved, lies in a change freeze.
     fn starts_in_freeze(&self, at: WallTime) -> bool {
         self.freezes().is_some() && self.is_frozen(self.start_time(at))

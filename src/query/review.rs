@@ -18,6 +18,9 @@ use crate::plan::PendingRuns;
 
 /// How long to wait for the other controller, and for our caches, before a run counts as skipped.
 const SETTLED_AFTER: TimeDelta = TimeDelta::seconds(10);
+/// The same for a run that nothing is known to have stopped. The other controller may have requested its Job at the
+/// last moment, and the API server gives admission 34 s.
+const CREATED_WITHIN: TimeDelta = TimeDelta::seconds(35);
 
 /// What the controller knows from its continuous watch of Jobs, and a one-time read would not show.
 pub(crate) struct Watch {
@@ -241,7 +244,8 @@ impl Analysis<'_> {
             }
 
             let closes_at = self.closes_at(pending_runs, at);
-            let final_at = closes_at.map(|end| end + SETTLED_AFTER);
+            let may_be_in_flight = matches!(run.skip_reason(), None | Some(Reason::Deadline));
+            let final_at = closes_at.map(|end| end + if may_be_in_flight { CREATED_WITHIN } else { SETTLED_AFTER });
             if final_at.is_none_or(|final_at| final_at > self.now) {
                 review.is_ahead |= run.is_problem();
                 review.blocked = self.blocked_state(&run, at);

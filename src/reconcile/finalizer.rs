@@ -3,7 +3,7 @@
 //! The CronJob controller puts this finalizer on Jobs that could otherwise be deleted before the CronJob's status
 //! records their run, for example because of a short `ttlSecondsAfterFinished` (rule `short-ttl-held`).
 
-use crate::model::{CronJob, Job, JobObject, ObjectKey};
+use crate::model::{CronJob, FinishedRun, Job, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
 
 /// The key of the CronJob that controls `job`.
@@ -28,6 +28,13 @@ pub(crate) fn can_release(job: &Job, owner: Option<&CronJob>) -> bool {
             && (!job.succeeded || status.last_successful_time >= job.completion_time)
     };
     status.last_schedule_time >= job.scheduled_time && (job.finish.is_none() || end_is_recorded())
+}
+
+/// Whether `job` is a finished scheduled run of `owner` whose result the stored run history has yet to get.
+pub(crate) fn result_is_unstored(job: &Job, owner: &CronJobObject) -> bool {
+    let Some(run) = job.run_of(&owner.key.name).and_then(|at| FinishedRun::of(at, job)) else { return false };
+    let history = owner.history.get();
+    owns(owner, job) && !owner.deleting && history.lacks(&run) && history.was_never_trimmed(&run)
 }
 
 /// Like [`can_release`], but the Job of a manual run or a backfill also keeps the finalizer until the run history

@@ -26,6 +26,10 @@ pub struct Memory {
     /// A hash of the cached `resourceVersion` at the last 409 Conflict. If the cache still has that version, the next
     /// reconcile begins with a GET.
     pub(super) conflicted: Option<NonZeroU32>,
+    /// Since when writes of this actor have made way for runs without catching up, in seconds of Unix time.
+    pub(super) behind_since_s: Option<NonZeroU32>,
+    /// The last reconcile's run was withdrawn when its turn came, so it does not queue again.
+    pub(super) keeps_place: bool,
     /// True once this actor has checked what the previous leader left behind.
     pub(super) recovered: bool,
     /// True if no open run request (a manual run or backfill) can have a Job that this actor does not know of.

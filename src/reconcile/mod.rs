@@ -57,11 +57,11 @@ pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
 pub use memory::Memory;
 pub(crate) use request::{
-    Context, CronJobValidity, Expiry, Failover, Notice, Priority, Protection, ReconcileProgress, ReconcileReport,
+    Context, CronJobValidity, Expiry, Failover, Notice, Priority, Protection, Rank, ReconcileProgress, ReconcileReport,
     ReconcileRequest, ReconcileResponse,
 };
 pub use rules::Rule;
-pub(crate) use step::{HistoryHandle, Reconcile};
+pub(crate) use step::{HistoryHandle, Present, Reconcile};
 pub use step::{PORTION, Settings};
 pub use watch::{
     Operation, Owners, Reaction, on_cronjob_added, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated,

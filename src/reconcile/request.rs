@@ -42,6 +42,8 @@ pub(crate) struct Context {
     pub(crate) ended_jobs: Box<[Uid]>,
     /// When the Job controller queued the oldest of its unfinished reconciles for this CronJob's Jobs.
     pub(crate) backlog_since: Option<WallTime>,
+    /// For `max-duration`: the Jobs whose first Pod had to wait in this controller's queue, and when that wait ended.
+    pub(crate) queued_until: Box<[(Uid, WallTime)]>,
 }
 
 /// This replica became the leader after another one.
@@ -154,27 +156,50 @@ impl ReconcileRequest {
     }
 }
 
-/// When a request is cancelled, even if it has been sent.
+/// When a request is withdrawn, even if it has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Expiry {
-    /// It then fails like a request without a response.
     At(WallTime),
+    /// Shortly after the actor has got a message, which may let a run start, and at the latest at this time.
+    NextMessage(Option<WallTime>),
     /// Once the watch has delivered another version of the CronJob. It then fails like a conflict.
     NewVersion,
 }
 
-/// How urgent a request is.
+/// The position of a request among the creates of its namespace.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Rank {
+    First,
+    /// With the run that should start by this time.
+    Run(WallTime),
+    /// After all runs and their Pods.
+    #[default]
+    Upkeep,
+}
+
+/// How urgent a request is, and when it is no longer wanted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Priority {
-    /// The request is as urgent as the creation of a Job with this scheduled time.
-    pub(crate) run: Option<WallTime>,
-    /// From this time on the next run waits for the response.
+    /// From this time on it competes with the creates. The client sets a time for a request that has none.
     pub(crate) needed_at: Option<WallTime>,
-    /// The request can be repeated later, and must not wait in the client's queue beyond this time.
-    pub(crate) give_up_at: Option<WallTime>,
+    pub(crate) rank: Rank,
+    /// It is withdrawn if it is still queued at this time.
+    pub(crate) send_by: Option<WallTime>,
     pub(crate) expiry: Option<Expiry>,
-    /// The built-in controller would otherwise send it, within the rate limit that its own CronJobs share.
-    pub(crate) relieves_built_in: bool,
+}
+
+impl Priority {
+    /// A time in the past of every clock.
+    pub(super) const AT_ONCE: Option<WallTime> = Some(WallTime::UNIX_EPOCH);
+
+    pub(crate) fn at_once(rank: Rank) -> Self {
+        Self { needed_at: Self::AT_ONCE, rank, ..Self::default() }
+    }
+
+    /// Whether a run is waiting for the response.
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.needed_at == Self::AT_ONCE && self.rank != Rank::Upkeep
+    }
 }
 
 #[derive(Clone, Debug)]

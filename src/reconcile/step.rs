@@ -26,7 +26,9 @@ mod observed;
 mod outcomes;
 mod persist;
 mod preconditions;
+mod priority;
 mod problems;
+mod recheck;
 mod recover;
 mod requested;
 mod skips;
@@ -44,6 +46,7 @@ use self::deletion_budget::DeletionBudget;
 pub use self::deletion_budget::PORTION;
 pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::observed::GateState;
+pub(crate) use self::recheck::Present;
 use self::tasks::Task;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
@@ -54,8 +57,8 @@ use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{
-    Context, CronJobValidity, Expiry, Failover, HistorySize, Notice, Priority, Protection, ReconcileProgress,
-    ReconcileReport, ReconcileRequest, ReconcileResponse,
+    Context, CronJobValidity, Failover, HistorySize, Notice, Protection, ReconcileProgress, ReconcileReport,
+    ReconcileRequest, ReconcileResponse,
 };
 use crate::model::{
     ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job, Reason, Role,
@@ -91,6 +94,7 @@ pub(crate) struct Reconcile<'a> {
     requested: Box<[RunId]>,
     failover: Option<Failover>,
     ended_jobs: Box<[Uid]>,
+    queued_until: Box<[(Uid, WallTime)]>,
     selector: CronJobSelector,
     unknown_receivers: Box<[String]>,
     history_size: Option<HistorySize>,
@@ -122,6 +126,10 @@ pub(crate) struct Reconcile<'a> {
     deletion_budget: DeletionBudget,
     /// Whether an active Job was deleted to make way for the run, under Replace.
     has_replaced: bool,
+    /// Whether the run was withdrawn by the last reconcile, and goes first.
+    keeps_place: bool,
+    /// Whether a write was left to a later reconcile.
+    has_put_off: bool,
     todo: VecDeque<Task>,
     /// The task whose request is in flight.
     awaiting: Option<Task>,
@@ -155,6 +163,7 @@ impl<'a> Reconcile<'a> {
             protection,
             ended_jobs,
             backlog_since,
+            queued_until,
         } = context;
         let newest = memory.newest(&cached, now);
         let mut todo = VecDeque::new();
@@ -174,6 +183,7 @@ impl<'a> Reconcile<'a> {
             requested: Box::default(),
             failover,
             ended_jobs,
+            queued_until,
             selector,
             unknown_receivers,
             history_size,
@@ -192,6 +202,8 @@ impl<'a> Reconcile<'a> {
             live: None,
             deletion_budget: DeletionBudget::new(now),
             has_replaced: false,
+            keeps_place: std::mem::take(&mut memory.keeps_place),
+            has_put_off: false,
             todo,
             awaiting: None,
             upstream_requeues: false,
@@ -339,51 +351,9 @@ impl<'a> Reconcile<'a> {
         None
     }
 
-    /// The priority of the request that [`Self::advance`] returned last.
-    pub(crate) fn priority(&self) -> Priority {
-        let soon = self.time.checked_add_signed(TOLERATED_DELAY);
-        let records_start = self.status.last_schedule_time > self.base.status.last_schedule_time;
-        let (run, give_up_at) = match self.awaiting {
-            Some(Task::WriteStatus(_)) if records_start && self.protection == Protection::RecordAtOnce => {
-                (Some(WallTime::UNIX_EPOCH), None)
-            }
-            Some(Task::RecordLost(_)) => (Some(WallTime::UNIX_EPOCH), None),
-            Some(Task::WriteHistory) => (None, soon),
-            Some(Task::DeleteOld(_)) => (self.pending_run(), self.end_of_deletion_wait()),
-            _ => (self.pending_run(), None),
-        };
-        let is_last_deletion = || !matches!(self.todo.front(), Some(Task::DeleteOld(_)));
-        let relieves_built_in = self.is_beside_built_in()
-            && match self.awaiting {
-                Some(Task::WriteStatus(_)) => true,
-                Some(Task::DeleteOld(_)) => is_last_deletion(),
-                _ => false,
-            };
-        let expiry = match self.awaiting {
-            Some(Task::WriteHistory) if self.role() == Role::Observes => {
-                Some(Expiry::At(self.time + observed::HORIZON))
-            }
-            Some(Task::Refresh) => Some(Expiry::NewVersion),
-            Some(Task::Create(RunId::Scheduled(_))) => self.next_freeze().map(Expiry::At),
-            Some(Task::WriteStatus(_)) if run.is_none() => self.status_write_expiry().map(Expiry::At),
-            _ => None,
-        };
-        let needed_at = match self.awaiting {
-            Some(Task::WriteStatus(_)) => self.first_due(),
-            // Without this write, nothing shows why the run waits.
-            Some(Task::WriteHistory) if self.backlog.awaited().is_some() => Some(self.now),
-            _ => None,
-        };
-        Priority { run, needed_at, give_up_at, expiry, relieves_built_in }
-    }
-
-    /// When the next change freeze begins. A request to create a Job must not stay queued beyond that.
-    fn next_freeze(&self) -> Option<WallTime> {
-        self.plan.pending_runs().ok()?.next_freeze(self.now)
-    }
-
     /// Returns the result, including when to reconcile again.
     pub(crate) fn finish(&mut self) -> ReconcileReport {
+        self.note_if_caught_up();
         let mut outcome = std::mem::take(&mut *self.outcome);
         let pending_runs = self.valid_pending_runs();
         outcome.next_due = pending_runs.as_ref().and_then(PendingRuns::next_due);

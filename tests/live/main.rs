@@ -14,3 +14,4 @@ mod support;
 mod twins;
 mod versions;
 mod volcano;
+mod webhook;

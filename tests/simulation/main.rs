@@ -15,6 +15,7 @@ mod notifications;
 mod oracle;
 mod people;
 mod policies;
+mod queues;
 #[path = "../support/setup.rs"]
 mod setup;
 #[path = "../support/transport.rs"]

@@ -71,7 +71,7 @@ fn job_spec() -> Value {
     json!({"template": {"metadata": metadata, "spec": pod}})
 }
 
-async fn post(client: &Client, path: &str, object: Value) {
+pub(crate) async fn post(client: &Client, path: &str, object: Value) {
     let request = http::Request::post(path).header("content-type", "application/json");
     client.request_text(request.body(object.to_string().into_bytes()).unwrap()).await.unwrap();
 }

@@ -166,7 +166,7 @@ async fn cancelled_writes_leave_no_permit_or_flow_behind() {
     sleep(SLOW_FOR).await;
     let mut state = window.lock();
     state.sweep(window.clock.mono());
-    let Flows { flows, waiting, credits } = &state.kinds[&JOBS];
-    assert_eq!((state.probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
+    let Flows { flows, waiting, credits, probes } = &state.kinds[&JOBS];
+    assert_eq!((*probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
     assert_eq!(window.metrics.queued(Lane::Create).get(), 0);
 }

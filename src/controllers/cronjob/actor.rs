@@ -79,6 +79,8 @@ impl CronJobs {
             options.history && (settings.flavor == Flavor::Kubernetes || permissions.allows(Patch::CronJobs).await);
         let calendar = self.shared.calendars.of(cronjob).await;
         let failover = self.failover.describe(&self.shared, cache_is_current);
+        let backlog_since = self.shared.backlogs.as_ref().and_then(|backlogs| backlogs.since(&cronjob.key));
+        let still_queued = backlog_since.map(|_| self.shared.clock.wall());
         Context {
             edit,
             calendar,
@@ -91,7 +93,8 @@ impl CronJobs {
             writes_history,
             protection,
             ended_jobs: self.shared.jobs.ended(cronjob),
-            backlog_since: self.shared.backlogs.as_ref().and_then(|backlogs| backlogs.since(&cronjob.key)),
+            backlog_since,
+            queued_until: self.shared.jobs.queued_until(cronjob, &self.shared.job_scope, still_queued),
         }
     }
 
@@ -121,18 +124,7 @@ impl CronJobs {
                         shared.notify(monitor, &reconcile.history_handle(), notified);
                     }
                     self.check(request, reconcile, engine.now, started);
-                    let priority = reconcile.priority();
-                    if priority.run.is_none() {
-                        // No run waits for this request, so another reconcile may take the worker.
-                        engine.give_way();
-                    }
-                    let received = response.insert(match priority.expiry {
-                        None => shared.calls.perform(&priority, request).await,
-                        // Boxed, so that the timer does not enlarge the future of every reconcile.
-                        Some(expiry) => {
-                            Box::pin(shared.perform_until(expiry, reconcile.cached(), &priority, request)).await
-                        }
-                    });
+                    let received = response.insert(shared.send(reconcile, request, engine).await);
                     match (request, &*received) {
                         (ReconcileRequest::CreateJob(new), ReconcileResponse::Job(Ok(job))) => {
                             self.on_created(reconcile, new, job)
@@ -280,6 +272,7 @@ impl Reconciler for CronJobs {
             actor.recount(shared.reporter.metrics(), None, false);
             shared.reporter.set_health(key, None);
             shared.resolve(key);
+            shared.without_history.remove(key);
             // The heartbeat's probe is the only key with an empty name.
             shared.probed.fetch_or(key.name.is_empty(), Ordering::Relaxed);
             return Next::gone();
@@ -302,6 +295,11 @@ impl Reconciler for CronJobs {
         let mut monitor = Monitor::begin(shared, &mut actor.reported.monitor, reconcile.base());
         shared.apply(&cronjob, monitor.request_logs(&cronjob, engine.now));
         self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, engine).await;
+        if reconcile.can_store_history() {
+            shared.without_history.remove(key);
+        } else if shared.options.history {
+            shared.without_history.insert(key.clone());
+        }
         let report = reconcile.finish();
         let summary = shared.export(&monitor, &mut reconcile.history_handle());
         self.conclude(&cronjob, actor, report, summary)
@@ -334,7 +332,7 @@ mod tests {
         }
         type Arguments = (&'static CronJobs, &'static ObjectKey, &'static mut Actor, &'static StepContext);
         let bytes = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
-        assert!(bytes <= 1312, "{bytes} bytes");
+        assert!(bytes <= 1504, "{bytes} bytes");
     }
 
     #[test]

@@ -9,13 +9,22 @@ use crate::api::{
     new_job_body, status_and_history_patch, wire,
 };
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, Lane, Objects, Patch, Received, due};
+use crate::cluster::{ApiClient, Check, Lane, Objects, Patch, ReadLimit, Received, due};
 use crate::model::{ApiFailure, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, StoredEvent};
 use crate::plan::CronJobObject;
-use crate::reconcile::{Priority, ReconcileRequest, ReconcileResponse};
+use crate::reconcile::{Priority, Rank, ReconcileRequest, ReconcileResponse};
 
 /// A request is never given up sooner than this. It is in real time, because the sandbox's clock can run much faster.
 pub(super) const SHORTEST_WAIT: Duration = Duration::from_millis(100);
+
+/// How a request of a reconcile waits in the client's queue.
+#[derive(Default)]
+pub(in crate::controllers) struct Terms<'a> {
+    pub(super) priority: Priority,
+    pub(super) check: Option<Check<'a>>,
+    /// The request deletes a Job whose replacement must follow without another wait.
+    pub(super) precedes_create: bool,
+}
 
 /// The API client of one CronJob controller.
 #[derive(Clone)]
@@ -44,45 +53,51 @@ impl Calls {
         self.api.objects(ResourceKind::Jobs(self.flavor), lane)
     }
 
-    /// A client that queues its request according to `priority`. A request that a run waits for goes into the lane of
-    /// Job creations, and others go into `lane`.
-    fn queued(&self, resource: fn(Flavor) -> ResourceKind, lane: Lane, priority: &Priority) -> Objects<'_> {
-        let (lane, due) = match priority.run {
-            Some(run) => (Lane::Create, Some(run)),
-            None if priority.relieves_built_in => (Lane::Create, Some(due::CRONJOB_STATUS)),
-            None if priority.needed_at.is_some() => (lane, Some(due::CRONJOB_STATUS)),
-            None => (lane, None),
+    pub(super) fn is_stopping(&self) -> bool {
+        self.api.is_stopping()
+    }
+
+    /// A client that queues its request on these `terms`. It waits in `lane` until it is needed.
+    fn queued<'a>(&'a self, resource: fn(Flavor) -> ResourceKind, lane: Lane, terms: &Terms<'a>) -> Objects<'a> {
+        let Priority { needed_at, rank, send_by, .. } = terms.priority;
+        let due = match rank {
+            Rank::First => due::FIRST,
+            Rank::Run(time) => time,
+            Rank::Upkeep if matches!(resource(self.flavor), ResourceKind::Jobs(_)) => due::CLEANUP,
+            Rank::Upkeep => due::CRONJOB_STATUS,
         };
-        let max_wait = priority.give_up_at.map(|at| self.clock.until(at).max(SHORTEST_WAIT));
-        self.api.objects(resource(self.flavor), lane).due(due).needed_at(priority.needed_at).giving_up_after(max_wait)
+        let max_wait = send_by.map(|at| self.clock.until(at).max(SHORTEST_WAIT));
+        let objects = self.api.objects(resource(self.flavor), lane).due(Some(due)).needed_at(needed_at);
+        let objects = objects.giving_up_after(max_wait).checked_by(terms.check);
+        if terms.precedes_create { objects.in_place_of_create(self.flavor) } else { objects }
     }
 
     pub(in crate::controllers) async fn perform(
         &self,
-        priority: &Priority,
+        terms: &Terms<'_>,
         request: &ReconcileRequest,
     ) -> ReconcileResponse {
         use ResourceKind::{CronJobs, Jobs};
         match request {
             ReconcileRequest::GetCronJob { key } => {
-                ReconcileResponse::CronJob(cronjob(self.queued(CronJobs, Lane::Read, priority).get(key).await))
+                ReconcileResponse::CronJob(cronjob(self.queued(CronJobs, Lane::Read, terms).get(key).await))
             }
             ReconcileRequest::GetJob { key } => {
-                ReconcileResponse::Job(self.job(self.queued(Jobs, Lane::Read, priority).get(key).await))
+                ReconcileResponse::Job(self.job(self.queued(Jobs, Lane::Read, terms).get(key).await))
             }
             ReconcileRequest::CreateJob(new) => {
                 let body = move || Ok(new_job_body(self.flavor, new, self.managed_by.of(new)));
-                let created = self.queued(Jobs, Lane::Create, priority).create(&new.cronjob.key.namespace, body).await;
+                let created = self.queued(Jobs, Lane::Create, terms).create(&new.cronjob.key.namespace, body).await;
                 ReconcileResponse::Job(self.job(created).and_then(|job| created_for(new, job)))
             }
             ReconcileRequest::DeleteJob { key, uid, foreground } => {
                 let propagation = move || if *foreground { Some("Foreground") } else { wire(self.flavor).propagation };
                 let body = move || delete_body(uid.as_str(), propagation());
-                ReconcileResponse::Deleted(self.queued(Jobs, Lane::Delete, priority).delete(key, body).await)
+                ReconcileResponse::Deleted(self.queued(Jobs, Lane::Delete, terms).delete(key, body).await)
             }
             ReconcileRequest::PatchStatus { base, status, history } => {
                 let body = move || status_and_history_patch(base, status, history.as_deref());
-                let patched = self.queued(CronJobs, Lane::Status, priority).patch(&base.key, Patch::Status, body).await;
+                let patched = self.queued(CronJobs, Lane::Status, terms).patch(&base.key, Patch::Status, body).await;
                 ReconcileResponse::CronJob(cronjob(patched))
             }
             ReconcileRequest::PatchHistory { base, history } => {
@@ -90,7 +105,7 @@ impl Calls {
                 let patch = if self.flavor == Flavor::Kubernetes { Patch::Status } else { Patch::Merge };
                 let body = move || history_patch(base, history);
                 ReconcileResponse::CronJob(cronjob(
-                    self.queued(CronJobs, Lane::Delete, priority).patch(&base.key, patch, body).await,
+                    self.queued(CronJobs, Lane::Delete, terms).patch(&base.key, patch, body).await,
                 ))
             }
         }
@@ -104,11 +119,25 @@ impl Calls {
         self.jobs(Lane::Read).get(key).await?.decode(|text| decode_job_object(self.flavor, text))
     }
 
+    /// Reads a CronJob for a report, within `limit`.
+    pub(super) async fn confirm_cronjob(
+        &self,
+        key: &ObjectKey,
+        limit: &ReadLimit,
+    ) -> Result<Arc<CronJobObject>, ApiFailure> {
+        cronjob(self.cronjobs(Lane::Read).limited_by(limit).get(key).await)
+    }
+
+    /// Reads a Job for a report, within `limit`.
+    pub(super) async fn confirm_job(&self, key: &ObjectKey, limit: &ReadLimit) -> Result<Arc<Job>, ApiFailure> {
+        self.job(self.jobs(Lane::Read).limited_by(limit).get(key).await)
+    }
+
     /// Deletes the Job with foreground propagation, so that the garbage collector deletes its Pods although a finalizer
     /// keeps the Job itself.
     pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
-        let jobs =
-            self.queued(ResourceKind::Jobs, Lane::Delete, &Priority { run: job.scheduled_time, ..Priority::default() });
+        let lane = if job.scheduled_time.is_some() { Lane::Create } else { Lane::Delete };
+        let jobs = self.jobs(lane).due(job.scheduled_time);
         match jobs.delete(&job.key, || delete_body(job.uid.as_str(), Some("Foreground"))).await {
             Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
             _ => Ok(()),
@@ -132,13 +161,17 @@ impl Calls {
         Ok(jobs)
     }
 
-    pub(super) async fn list_pod_group_events(&self, job: &Job) -> Result<Vec<StoredEvent>, ApiFailure> {
+    pub(super) async fn list_pod_group_events(
+        &self,
+        job: &Job,
+        limit: &ReadLimit,
+    ) -> Result<Vec<StoredEvent>, ApiFailure> {
         let mut events = Vec::new();
         let visit = |text: &str| {
             events.extend(StoredEvent::decode(text));
             Ok(())
         };
-        let objects = self.api.objects(ResourceKind::Events, Lane::Read);
+        let objects = self.api.objects(ResourceKind::Events, Lane::Read).limited_by(limit);
         objects.list(Some(&job.key.namespace), &StoredEvent::about_pod_group_of(job), visit).await?;
         Ok(events)
     }

@@ -12,11 +12,16 @@ use super::shared::Shared;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Uid, WallTime};
-use crate::reconcile::finalizer::{can_release_run, owner_of, owns};
+use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Role, Uid, WallTime};
+use crate::reconcile::finalizer::{can_release_run, owner_of, owns, result_is_unstored};
 
 /// Events expire after an hour, so a persistent rejection is reported again after this time.
 const REPORT_AGAIN_AFTER: TimeDelta = TimeDelta::minutes(40);
+
+/// A Job that waits for its result to be stored is checked this often. No watch event tells that the write has failed.
+const CHECK_HISTORY_EVERY: TimeDelta = TimeDelta::seconds(10);
+/// The longest such wait, so that writes of the history that keep failing cannot keep Jobs for ever.
+const LONGEST_HISTORY_WAIT: TimeDelta = TimeDelta::hours(1);
 
 /// The reconciler of the finalizer queue.
 pub(super) struct Finalizers(pub(super) Arc<Shared>);
@@ -31,6 +36,8 @@ pub(super) struct ReleaseProgress {
     /// The uid of the Job if it was already deleted in the foreground. The object does not show that once the garbage
     /// collector is done.
     stopped: Option<Uid>,
+    /// Since when the Job has waited only for its result to be stored.
+    unstored_since: Option<WallTime>,
 }
 
 /// Whether the caches show that `job` no longer needs its finalizer, or that the finalizer may keep its Pods running.
@@ -41,6 +48,16 @@ pub(super) fn needs_work(shared: &Shared, job: &JobObject) -> bool {
 }
 
 impl Finalizers {
+    /// Whether the run history is going to get the result of `job`, and does not have it yet. The status does not tell,
+    /// because the built-in controller may write that first.
+    fn awaits_history(&self, job: &JobObject) -> bool {
+        let shared = &*self.0;
+        let Some(owner) = shared.owner(job) else { return false };
+        let is_stored_by_us =
+            shared.options.history && shared.role(&owner) == Role::Runs && !shared.without_history.contains(&owner.key);
+        is_stored_by_us && result_is_unstored(job, &owner)
+    }
+
     /// Removes the finalizer, and returns whether it is gone. It stays if the CronJob still needs it or the cached Job
     /// is stale.
     async fn release(&self, job: &JobObject, progress: &mut ReleaseProgress) -> Result<bool, ApiFailure> {
@@ -143,10 +160,16 @@ impl Reconciler for Finalizers {
         ReleaseProgress::default()
     }
 
-    async fn step(&self, key: &ObjectKey, progress: &mut ReleaseProgress, _mail: (), _context: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, progress: &mut ReleaseProgress, _mail: (), context: &StepContext) -> Next {
         let Some(job) = self.0.jobs.store.get(key).filter(|job| needs_work(&self.0, job)) else {
             return Next::gone();
         };
+        if self.awaits_history(&job) {
+            let since = *progress.unstored_since.get_or_insert(context.now);
+            if context.now - since < LONGEST_HISTORY_WAIT {
+                return Next::done(Some(context.now + CHECK_HISTORY_EVERY));
+            }
+        }
         let is_running = |progress: &ReleaseProgress| {
             job.deletion == Some(Deletion::PodsRunning) && progress.stopped.as_ref() != Some(&job.uid)
         };

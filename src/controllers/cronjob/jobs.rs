@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use crate::cache::Cache;
+use crate::jobs::Mandate;
+use crate::jobs::names::condition;
 use crate::model::{CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
@@ -44,6 +46,28 @@ impl Jobs {
     pub(super) fn ended(&self, cronjob: &CronJob) -> Box<[Uid]> {
         let jobs = self.store.children(&cronjob.uid);
         jobs.iter().filter(|job| job.deletion == Some(Deletion::PodsEnded)).map(|job| job.uid.clone()).collect()
+    }
+
+    /// For a CronJob with `max-duration`: when the first Pod of each Job in `job_scope` was requested. `still_queued`
+    /// is the current time if the Job controller has work for this CronJob. The start time of a Job that has been
+    /// suspended tells nothing about that wait.
+    pub(super) fn queued_until(
+        &self,
+        cronjob: &CronJobObject,
+        job_scope: &Mandate,
+        still_queued: Option<WallTime>,
+    ) -> Box<[(Uid, WallTime)]> {
+        if cronjob.policy().max_duration.is_none() {
+            return Box::default();
+        }
+        let mut ends = Vec::new();
+        for job in self.store.children(&cronjob.uid).iter().filter_map(|job| job.batch.as_deref()) {
+            let was_suspended = job.spec.suspend || job.status.condition(condition::SUSPENDED).is_some();
+            if job_scope.covers(job) && !was_suspended {
+                ends.extend(job.status.start_time.or(still_queued).map(|end| (job.uid.clone(), end)));
+            }
+        }
+        ends.into()
     }
 
     /// Remembers a deleted Job. `unrecorded` is its scheduled time if the status of its CronJob does not cover that

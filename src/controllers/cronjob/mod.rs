@@ -15,7 +15,6 @@ mod actor;
 mod calls;
 mod checks;
 mod coordination;
-mod expiry;
 mod failover;
 mod finalizers;
 mod handlers;
@@ -25,23 +24,25 @@ mod monitoring;
 mod permissions;
 mod reporter;
 mod scheduler;
+mod sending;
 mod shared;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use dashmap::DashSet;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
 use self::actor::{CronJobs, Message};
-pub(super) use self::calls::Calls;
+pub(super) use self::calls::{Calls, Terms};
 pub(super) use self::coordination::Tables;
 use self::failover::FailoverState;
 use self::finalizers::Finalizers;
 use self::handlers::WatchHandler;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
-pub(super) use self::monitoring::{LogRate, ReadPermits};
+pub(super) use self::monitoring::LogRate;
 use self::monitoring::{Monitoring, Reads};
 use self::permissions::Permissions;
 use self::reporter::Reporter;
@@ -88,6 +89,8 @@ impl CronJobController {
             calendars: Calendars(deps.caches.calendars.clone()),
             table: deps.tables.of(&deps.namespace),
             leadership: deps.leadership.clone(),
+            job_scope: options.mandate.clone(),
+            without_history: DashSet::new(),
         });
         shared.table.add_api(&shared);
         let mut engine = EngineSetup::new(registration, deps, options);

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use dashmap::DashSet;
+
 use super::calls::Calls;
 use super::coordination::Table;
 use super::jobs::Jobs;
@@ -16,7 +18,8 @@ use crate::controllers::RunOptions;
 use crate::controllers::backlogs::Backlogs;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::created_jobs::CreatedJobs;
-use crate::model::{Job, Role};
+use crate::jobs::Mandate;
+use crate::model::{Job, ObjectKey, Role};
 use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
 use crate::reconcile::finalizer::owner_of;
@@ -44,6 +47,10 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     /// `None` without leader election.
     pub(super) leadership: Option<Leadership>,
+    /// Which Jobs this installation's Job controller runs.
+    pub(super) job_scope: Mandate,
+    /// The CronJobs whose run history cannot be stored, so that no finalizer waits for it.
+    pub(super) without_history: DashSet<ObjectKey>,
 }
 
 impl Shared {

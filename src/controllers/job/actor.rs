@@ -9,6 +9,7 @@ use futures::stream::FuturesUnordered;
 use super::calls::Calls;
 use super::shared::Shared;
 use crate::api::decode_batch_job;
+use crate::cluster::Check;
 use crate::controllers::backlogs::PendingReconcile;
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
@@ -49,7 +50,7 @@ impl BatchJobs {
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
                         context.give_way();
                     }
-                    self.perform_all(api, &calls, &mut reconcile).await;
+                    self.perform_all(api, job, &calls, &mut reconcile).await;
                 }
                 jobs::Next::Done(mut outcome) => {
                     self.shared.reporter.report_events(job, std::mem::take(&mut outcome.events));
@@ -61,17 +62,36 @@ impl BatchJobs {
 
     /// Sends all calls of a batch concurrently. Each response is passed to the reconcile as it arrives, so that the
     /// actor's memory has the completed calls even if the reconcile is aborted here.
-    async fn perform_all(&self, api: &Calls, calls: &[Call], reconcile: &mut Step<'_>) {
-        let sent = |(index, call)| async move { (index, self.perform(api, call).await) };
+    async fn perform_all(&self, api: &Calls, cached: &BatchJob, calls: &[Call], reconcile: &mut Step<'_>) {
+        let (generation, deadline) = (reconcile.base().generation, deadline(reconcile.base()));
+        let last_checked = Mutex::new(None);
+        let stands = || {
+            let now = self.shared.clock.wall();
+            *last_checked.lock() = Some(now);
+            !api.is_stopping() && deadline.is_none_or(|end| now < end) && self.is_unchanged(cached, generation)
+        };
+        let stands: Check<'_> = &stands;
+        let sent = |(index, call)| async move { (index, self.perform(api, call, stands).await) };
         let mut responses: FuturesUnordered<_> = calls.iter().enumerate().map(sent).collect();
         while let Some((index, response)) = responses.next().await {
+            // A request is checked at the moment when it is sent, and the first batch has only one create.
+            if let (Call::CreatePod { .. }, Some(sent_at)) = (&calls[index], *last_checked.lock()) {
+                reconcile.on_create_sent(sent_at);
+            }
             reconcile.answer(index, response);
         }
     }
 
+    /// Whether the Job that was `cached` is still unfinished and not being deleted, and its spec is not newer than
+    /// `generation`.
+    fn is_unchanged(&self, cached: &BatchJob, generation: i64) -> bool {
+        let current = self.shared.jobs.get(&cached.key).filter(|job| job.uid == cached.uid);
+        current.is_some_and(|job| job.generation <= generation && !job.deleting() && !job.finished())
+    }
+
     /// Sends one call. The cache holds only the fields that this controller implements, so the response to a Job's
     /// first status write is checked for others (rule `unsupported-field-warns` in `docs/parity.md`).
-    async fn perform(&self, api: &Calls, call: &Call) -> Answer {
+    async fn perform(&self, api: &Calls, call: &Call, stands: Check<'_>) -> Answer {
         match call {
             Call::PatchStatus { base, status } if base.status.uncounted.is_none() => {
                 let status = || with_ready_pods(status, &self.shared.pods.children(&base.uid));
@@ -82,7 +102,7 @@ impl BatchJobs {
                 };
                 Answer::Job(api.write_status(base, status).await.and_then(|received| received.decode(decode)))
             }
-            _ => api.perform(call).await,
+            _ => api.perform(call, Some(stands)).await,
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::api::{
     job_status_patch, pod_body, query_text, release_patch, untrack_patch,
 };
 use crate::cache::CachedPod;
-use crate::cluster::{ApiClient, Cached, Lane, Objects, Patch, Received, due};
+use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, due};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
 use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, WallTime};
 
@@ -42,16 +42,26 @@ impl Calls {
         self.api.objects(resource, lane).due(due).needed_at(self.needed_at)
     }
 
+    pub(super) fn is_stopping(&self) -> bool {
+        self.api.is_stopping()
+    }
+
     /// Sends one call. Reads use the lane of creates, because the creation of Pods waits for them.
-    pub(super) async fn perform(&self, call: &Call) -> Answer {
+    ///
+    /// `check` is asked before a Pod is created, and before a surplus Pod loses its finalizer, which commits to its
+    /// deletion. Every other deletion follows from an outcome of the Job that is final.
+    pub(super) async fn perform(&self, call: &Call, check: Option<Check<'_>>) -> Answer {
         match call {
             Call::GetJob { key } => Answer::Job(self.read(Lane::Create, key).await),
             Call::ListPods { namespace, selector } => Answer::Pods(self.list_pods(namespace, selector).await),
             Call::CreatePod { job, additions } => {
-                pod(self.pods(Lane::Create).create(&job.key.namespace, || new_pod(job, additions)).await)
+                let pods = self.pods(Lane::Create).checked_by(check);
+                pod(pods.create(&job.key.namespace, || new_pod(job, additions)).await)
             }
             Call::PatchPod { key, patch } => {
-                pod(self.pods(Lane::Status).patch(key, Patch::Strategic, || pod_patch(patch)).await)
+                let is_surplus = matches!(patch, PodPatch::Untrack { version: Some(_), .. });
+                let pods = self.pods(Lane::Status).checked_by(check.filter(|_| is_surplus));
+                pod(pods.patch(key, Patch::Strategic, || pod_patch(patch)).await)
             }
             Call::DeletePod { key, uid } => Answer::Deleted(
                 self.pods(Lane::Delete).delete(key, || delete_body(uid.as_str(), Some("Background"))).await,
@@ -150,11 +160,14 @@ mod tests {
         let job = Arc::new(decode_batch_job(unusable).unwrap());
         let calls = calls();
         let create = Call::CreatePod { job: job.clone(), additions: PodAdditions::new(&job, None) };
-        let response = calls.perform(&create).now_or_never();
+        let response = calls.perform(&create, None).now_or_never();
         assert!(matches!(response, Some(Answer::Pod(Err(_)))), "no body can be built from this template: {response:?}");
         let get = Call::GetJob { key: job.key.clone() };
-        let mut holds_the_slot = pin!(calls.perform(&get));
+        let mut holds_the_slot = pin!(calls.perform(&get, None));
         assert!(holds_the_slot.as_mut().now_or_never().is_none());
-        assert!(calls.perform(&create).now_or_never().is_none(), "a body was built while the only slot was taken");
+        assert!(
+            calls.perform(&create, None).now_or_never().is_none(),
+            "a body was built while the only slot was taken"
+        );
     }
 }

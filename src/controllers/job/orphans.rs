@@ -125,7 +125,8 @@ impl Orphans {
         }
         let mut result = Ok(());
         for batch in lost_pods.chunks(MAX_PODS_PER_STEP) {
-            let responses = join_all(batch.iter().map(async |pod| self.shared.calls.perform(&free(pod)).await)).await;
+            let responses =
+                join_all(batch.iter().map(async |pod| self.shared.calls.perform(&free(pod), None).await)).await;
             let warning = batch.iter().zip(&responses).find_map(|(pod, response)| match response {
                 Answer::Pod(Err(failure)) if !target_is_gone(failure) => Some((pod, kept_finalizer(pod, failure)?)),
                 _ => None,

@@ -10,7 +10,7 @@ use super::super::job_outcome::{JobOutcome, is_complete};
 use super::super::manage::{MAX_PODS_PER_STEP, PodPlan, plan};
 use super::super::names::{condition, reason};
 use super::{BATCH_PERIOD, Stage, Step, Task, deleted_of, patched_of, pod_of};
-use crate::model::{ApiFailure, ConditionStatus, EventType, Pod};
+use crate::model::{ApiFailure, ConditionStatus, EventType, Pod, WallTime};
 
 impl Step<'_> {
     /// Plans which Pods to create or delete. If there are none, it retries the deletion of surplus Pods that have
@@ -198,7 +198,7 @@ impl Step<'_> {
         } else if self.managed
             && self.set_suspended(ConditionStatus::False, reason::JOB_RESUMED, "Resumed", "Job resumed")
         {
-            self.job.status.start_time = Some(self.now);
+            self.job.status.start_time = Some(self.decided_at());
         }
         self.write_numbers();
         Vec::new()
@@ -211,13 +211,18 @@ impl Step<'_> {
         let was_suspended = self.job.status.is_true(condition::SUSPENDED);
         let transitions = was_suspended || status == ConditionStatus::True;
         // The deadline counts from the time of a resume, so rewording the condition must not look like one.
-        let since = self.job.status.start_time.filter(|_| !transitions).unwrap_or(self.now);
+        let since = self.job.status.start_time.filter(|_| !transitions).unwrap_or(self.decided_at());
         let conditions = &mut self.job.status.conditions;
         let changed = conditions::set(conditions, condition::SUSPENDED, status, reason, message, since) && transitions;
         if changed {
             self.emit(EventType::Normal, event, message.to_owned());
         }
         changed
+    }
+
+    /// When this reconcile's decision took effect.
+    fn decided_at(&self) -> WallTime {
+        self.first_sent.unwrap_or(self.now)
     }
 
     fn write_numbers(&mut self) {

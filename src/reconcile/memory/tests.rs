@@ -243,6 +243,6 @@ fn a_cutoff_from_a_clock_that_was_ahead_does_not_come_back() {
 }
 
 #[test]
-fn memory_is_at_most_280_bytes() {
-    assert!(size_of::<Memory>() <= 280, "{}", size_of::<Memory>());
+fn memory_is_at_most_288_bytes() {
+    assert!(size_of::<Memory>() <= 288, "{}", size_of::<Memory>());
 }

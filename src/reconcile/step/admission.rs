@@ -1,6 +1,7 @@
 //! Decides whether a CronJob's pending scheduled run starts now, given the policy annotations, the starting deadline
 //! and the concurrency policy. A run that does not start is recorded as blocked or skipped.
 
+use super::backlog::LASTING_OVERLOAD;
 use super::{Reconcile, TOLERATED_DELAY, Task};
 use crate::model::{EventType, ObjectReference, Policy, Reason, SkipCause, WallTime, job_name};
 use crate::plan::{Budget, MissedRuns, PendingRuns, RunId};
@@ -45,7 +46,8 @@ impl Reconcile<'_> {
         let blocker = self.at_capacity();
         // A blocked run waits anyway, unless `missed-runs: skip` would skip it at once. In that case the Job that
         // blocks it may already have ended, with its status write still queued in the Job controller.
-        if (blocker.is_none() || missed_runs == MissedRuns::Skip) && self.waits_for_backlog(pending_runs, at) {
+        let age = if blocker.is_none() { LASTING_OVERLOAD } else { TOLERATED_DELAY };
+        if (blocker.is_none() || missed_runs == MissedRuns::Skip) && self.waits_for_backlog(pending_runs, at, age) {
             return None;
         }
         if let Some(cause) = blocker {

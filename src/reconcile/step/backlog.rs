@@ -1,8 +1,10 @@
-//! Backpressure for a CronJob under overload: a scheduled run waits for the requests that its own CronJob had queued
-//! when the run became due (rule `own-backlog-first`).
+//! Backpressure for a CronJob under lasting overload (rule `own-backlog-first`).
 //!
-//! These are the Job controller's requests for earlier runs, and the requests that hold up the CronJob's own actor: its
-//! status write, and the deletion of a Job beyond the history limits.
+//! A run goes ahead of the writes for its CronJob's earlier runs, until those have waited for [`LASTING_OVERLOAD`].
+//! From then on the run waits for them. They are the Job controller's requests, the CronJob's status write, and the
+//! deletion of a Job beyond the history limits.
+
+use std::num::NonZeroU32;
 
 use chrono::TimeDelta;
 
@@ -10,6 +12,9 @@ use super::{Reconcile, TOLERATED_DELAY};
 use crate::model::{Reason, WallTime};
 use crate::plan::PendingRuns;
 use crate::reconcile::ledger::Observation;
+
+/// An outage that is shorter than this costs no run.
+pub(super) const LASTING_OVERLOAD: TimeDelta = TimeDelta::minutes(5);
 
 /// A run stops waiting this long before its starting deadline, so that its reconcile begins in time.
 const BEFORE_DEADLINE: TimeDelta = TimeDelta::seconds(5);
@@ -34,11 +39,11 @@ impl Backlog {
 }
 
 impl Reconcile<'_> {
-    /// Returns whether the run at `at` waits for the Job controller, and records that.
-    pub(super) fn waits_for_backlog(&mut self, pending_runs: &PendingRuns, at: WallTime) -> bool {
+    /// Returns whether the run at `at` waits for a reconcile of the Job controller that was queued for `age` when the
+    /// run became due, and records that.
+    pub(super) fn waits_for_backlog(&mut self, pending_runs: &PendingRuns, at: WallTime, age: TimeDelta) -> bool {
         let Backlog::Since(since) = self.backlog else { return false };
-        // A reconcile that has only just been queued is no sign of a backlog.
-        let queued_before = shifted(pending_runs.start_time(at), -TOLERATED_DELAY);
+        let queued_before = shifted(pending_runs.start_time(at), -age);
         let end = end_of_wait(pending_runs, at);
         if since >= queued_before || end.is_some_and(|end| end <= self.now) {
             return false;
@@ -49,26 +54,39 @@ impl Reconcile<'_> {
         true
     }
 
-    /// When to cancel the status write, so that the next run starts within its deadline. The status write for that run
-    /// then records both runs.
-    pub(super) fn status_write_expiry(&self) -> Option<WallTime> {
-        let pending_runs = self.valid_pending_runs().filter(|_| !self.base.spec.suspend)?;
-        let end = end_of_wait(&pending_runs, pending_runs.next_scheduled()?)?;
-        Some(end.max(shifted(self.time, TOLERATED_DELAY)))
+    /// Records that a write was withdrawn, and is left to a later reconcile.
+    pub(super) fn fall_behind(&mut self) {
+        let now_s = u32::try_from(self.time.timestamp()).ok().and_then(NonZeroU32::new);
+        self.memory.behind_since_s = self.memory.behind_since_s.into_iter().chain(now_s).min();
+        self.has_put_off = true;
     }
 
-    /// Until when the deletion of an old Job may stay in the client's queue. If no run is due yet, the deletion is
-    /// abandoned when one becomes due, and the next reconcile sends it in the run's lane. A due run waits for the
-    /// deletion, because Jobs would otherwise pile up under overload.
-    pub(super) fn end_of_deletion_wait(&self) -> Option<WallTime> {
-        let end = match self.pending_run() {
-            None => self.first_due()?,
-            Some(at) => {
-                let longest = shifted(self.now, LONGEST_DELETION_WAIT);
-                end_of_wait(&self.pending_runs()?, at).map_or(longest, |end| end.min(longest))
-            }
-        };
-        Some(end.max(shifted(self.time, TOLERATED_DELAY)))
+    pub(super) fn note_if_caught_up(&mut self) {
+        let has_failed = self.outcome.error.is_some() || self.memory.runs.journal.retry_at().is_some();
+        if !self.has_put_off && !has_failed {
+            self.memory.behind_since_s = None;
+        }
+    }
+
+    /// Whether the actor's own writes have made way for runs for [`LASTING_OVERLOAD`].
+    pub(super) fn is_far_behind(&self) -> bool {
+        let behind_s = |since_s: NonZeroU32| self.time.timestamp() - i64::from(since_s.get());
+        self.memory.behind_since_s.is_some_and(|since_s| behind_s(since_s) >= LASTING_OVERLOAD.num_seconds())
+    }
+
+    /// When to withdraw the status write for the next run. The status write for that run then records both.
+    pub(super) fn status_write_expiry(&self) -> Option<WallTime> {
+        let pending_runs = self.valid_pending_runs().filter(|_| !self.base.spec.suspend)?;
+        let next = pending_runs.next_scheduled()?;
+        let end = if self.is_far_behind() { end_of_wait(&pending_runs, next)? } else { pending_runs.start_time(next) };
+        Some(self.not_at_once(end))
+    }
+
+    /// Until when the run scheduled at `at` waits for the deletion of an old Job to be sent.
+    pub(super) fn end_of_deletion_wait(&self, at: WallTime) -> WallTime {
+        let longest = shifted(self.now, LONGEST_DELETION_WAIT);
+        let end = self.pending_runs().and_then(|pending_runs| end_of_wait(&pending_runs, at));
+        self.not_at_once(end.map_or(longest, |end| end.min(longest)))
     }
 
     /// Returns whether the next run has waited for the status write that has just succeeded, and records that.
@@ -95,6 +113,6 @@ fn end_of_wait(pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
 }
 
 /// Adds `by` to `time`, or returns `time` unchanged on overflow.
-fn shifted(time: WallTime, by: TimeDelta) -> WallTime {
+pub(super) fn shifted(time: WallTime, by: TimeDelta) -> WallTime {
     time.checked_add_signed(by).unwrap_or(time)
 }

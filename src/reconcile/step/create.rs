@@ -53,6 +53,11 @@ impl Reconcile<'_> {
                 self.has_replaced = true;
                 self.observe_deleted(job, JobResult::Replaced);
             }
+            Err(failure) if failure.is_withdrawn() => {
+                if let Some(run) = self.starting_run().cloned() {
+                    self.decide_again(&run);
+                }
+            }
             Err(failure) => {
                 let text = format!("could not replace job {}", job.key).into();
                 self.fail(StepError { text, ..StepError::of(&failure) });
@@ -100,6 +105,7 @@ impl Reconcile<'_> {
             // The request was not sent, because this replica is not the leader. The run has not failed: the next leader
             // starts it.
             (Err(failure), _) if failure.is_withheld() => return self.fail(StepError::of(&failure)),
+            (Err(failure), _) if failure.is_withdrawn() => return self.decide_again(&run),
             (Err(failure), _) => failure,
         };
         // After `AlreadyExists`, the Job may be this run's own until a GET shows otherwise: an earlier create request

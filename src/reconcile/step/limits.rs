@@ -23,8 +23,10 @@ impl Reconcile<'_> {
             if self.is_stopping(&job) {
                 continue;
             }
-            // creationTimestamp is rounded down to a second.
-            let end = job.creation_time.and_then(|created| created.checked_add_signed(limit + TimeDelta::seconds(1)));
+            let queued_until = self.queued_until.iter().find(|(uid, _)| *uid == job.uid).map(|(_, until)| *until);
+            let begin = job.creation_time.max(queued_until);
+            // Timestamps are rounded down to a second.
+            let end = begin.and_then(|begin| begin.checked_add_signed(limit + TimeDelta::seconds(1)));
             match end.map(|end| self.job_status_stale_until().map_or(end, |until| until.max(end))) {
                 Some(end) if end <= self.now => self.todo.push_front(Task::CheckOverdue(job)),
                 end => self.requeue_by(end),
@@ -57,9 +59,13 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
-        if let Err(failure) = self.report_deletion(job, response) {
-            self.outcome.left_over = Some(StepError::of(&failure));
-            return;
+        match self.report_deletion(job, response) {
+            Ok(()) => {}
+            Err(failure) if failure.is_withdrawn() => return self.requeue_by(Some(self.time)),
+            Err(failure) => {
+                self.outcome.left_over = Some(StepError::of(&failure));
+                return;
+            }
         }
         self.observe_deleted(job, JobResult::TimedOut);
         self.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);

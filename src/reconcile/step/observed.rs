@@ -23,8 +23,9 @@ pub(super) const HORIZON: TimeDelta = TimeDelta::seconds(10);
 const UPKEEP_WITHIN: TimeDelta = TimeDelta::minutes(1);
 /// When to check a closed gate again. It can open without a watch event, such as at a starting deadline.
 const TRY_AGAIN_AFTER: TimeDelta = TimeDelta::minutes(1);
-/// How long the other controller gets to record its Job. `creationTimestamp` is rounded down, so two to three seconds.
-const RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(3);
+/// How long the other controller gets to record a Job that the watch has shown. `creationTimestamp` is no measure of
+/// that, because it precedes admission.
+const RECORDED_WITHIN: TimeDelta = TimeDelta::seconds(2);
 
 /// What the gate of one CronJob keeps between reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +34,10 @@ pub(in crate::reconcile) struct GateState {
     upkeep_since: Option<WallTime>,
     /// When the run history was last sent.
     sent_at: Option<WallTime>,
+    /// The newest scheduled run that had a Job then.
+    newest_run: Option<WallTime>,
+    /// Since when a Job that has appeared after that write has been unrecorded.
+    unrecorded_since: Option<WallTime>,
 }
 
 impl Reconcile<'_> {
@@ -71,6 +76,7 @@ impl Reconcile<'_> {
     pub(super) fn pass_write_gate(&mut self) -> bool {
         let (settings, now) = (Settings { flavor: self.profile.flavor, local_zone: self.local }, self.time);
         let expected = upstream_write(settings, &self.base.cronjob, self.cache, now, now + HORIZON);
+        let newest_run = self.scheduled_children().map(|(at, _)| at).max();
         let gate = self.memory.gate.get_or_insert_default();
         let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
         let closed_until = match expected {
@@ -84,26 +90,38 @@ impl Reconcile<'_> {
         };
         if closed_until.is_none() {
             gate.sent_at = Some(now);
+            if gate.unrecorded_since.is_none() {
+                gate.newest_run = newest_run;
+            }
         }
         self.requeue_by(closed_until);
         closed_until.is_none()
     }
 
-    /// A scheduled Job that was created around our last write, and that the other controller has failed to record.
+    /// The Jobs of the scheduled runs, each with its scheduled time.
+    fn scheduled_children(&self) -> impl Iterator<Item = (WallTime, Arc<Job>)> {
+        let jobs = self.cache.children(&self.base.uid).into_iter();
+        let children = jobs.filter(|job| is_child(job, &self.base, self.profile));
+        children.filter_map(|job| Some((scheduled_run(&self.base, &job)?, job)))
+    }
+
+    /// A scheduled Job that has appeared after our last write, and that the other controller has failed to record.
     fn lost_job(&mut self) -> Option<Arc<Job>> {
-        let sent_at = self.memory.gate.as_ref()?.sent_at?;
-        let around_write = sent_at - HORIZON..=sent_at + HORIZON * 2;
-        for job in self.cache.children(&self.base.uid) {
-            let is_unrecorded = scheduled_run(&self.base, &job) > self.base.status.last_schedule_time;
-            let Some(created) = job.creation_time else { continue };
-            if !is_unrecorded || !around_write.contains(&created) || !is_child(&job, &self.base, self.profile) {
-                continue;
-            }
-            if self.now >= created + RECORDED_WITHIN {
-                return Some(job);
-            }
-            self.requeue_by(Some(created + RECORDED_WITHIN));
+        let gate = self.memory.gate.as_ref()?;
+        // A create that began later was decided on a version of the CronJob that includes our write.
+        let latest_creation = Some(gate.sent_at? + HORIZON * 2);
+        let known_through = gate.newest_run.max(self.base.status.last_schedule_time);
+        let is_lost =
+            |(at, job): &(WallTime, Arc<Job>)| Some(*at) > known_through && job.creation_time <= latest_creation;
+        let lost = self.scheduled_children().find(is_lost);
+        let gate = self.memory.gate.as_mut()?;
+        let since = gate.unrecorded_since.take().unwrap_or(self.now).min(self.now);
+        let (_, job) = lost?;
+        gate.unrecorded_since = Some(since);
+        if self.now >= since + RECORDED_WITHIN {
+            return Some(job);
         }
+        self.requeue_by(Some(since + RECORDED_WITHIN));
         None
     }
 

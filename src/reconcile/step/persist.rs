@@ -72,6 +72,9 @@ impl Reconcile<'_> {
                     self.memory.conflicted = self.cached_version();
                 }
                 self.memory.writes.on_unwritten_success(self.status.last_successful_time);
+                if failure.is_withdrawn() {
+                    return self.requeue_by(Some(self.time));
+                }
                 let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
                 self.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
             }
@@ -143,6 +146,9 @@ impl Reconcile<'_> {
     }
 
     fn on_patch_failed(&mut self, failure: &ApiFailure) {
+        if failure.is_withdrawn() {
+            self.fall_behind();
+        }
         if failure.is_not_found() {
             self.memory.on_gone(&self.base, self.now);
         } else if !failure.is_conflict() {

@@ -127,7 +127,7 @@ impl Reconcile<'_> {
         self.memory.runs.journal.history().requests.iter().all(is_stored)
     }
 
-    pub(super) fn can_store_history(&self) -> bool {
+    pub(crate) fn can_store_history(&self) -> bool {
         self.writes_history && self.base.history != StoredHistory::Newer && !self.memory.runs.journal.is_rejected()
     }
 

@@ -91,7 +91,7 @@ impl Reconcile<'_> {
             Task::RecordLost(job) => return self.record_lost(job),
             Task::Assess => self.store_cutoff(),
             Task::ScheduledRun => self.decide_scheduled_run(),
-            Task::DeleteOld(_) if !self.deletion_budget.take_one() => {}
+            Task::DeleteOld(_) if !self.deletion_budget.take_one() => self.has_put_off = true,
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::DeleteOverdue(job) | Task::DeleteUnowned(job) => {
                 let foreground = matches!(task, Task::DeleteOverdue(_))
                     || matches!(task, Task::DeleteReplaced(_)) && self.base.policy().pool.is_some();

@@ -112,6 +112,11 @@ impl Reconcile<'_> {
         let result = self.on_deleted(job, response);
         self.changed &= !is_unchanged;
         let Err(failure) = result else { return };
+        if failure.is_withdrawn() {
+            self.todo.retain(|task| !matches!(task, Task::DeleteOld(_)));
+            self.fall_behind();
+            return self.requeue_by(Some(self.not_at_once(self.time)));
+        }
         self.deletion_budget.on_failure();
         if failure.is_retriable() {
             self.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));
@@ -152,8 +157,8 @@ impl Reconcile<'_> {
             Err(failure) if failure.is_not_found() => false,
             // The uid precondition failed: the Job is gone, and another has its name (rule `only-own-deleted`).
             Err(failure) if failure.is_other_uid() => false,
-            // The request was not sent, because this replica is not the leader. The leader will delete the Job.
-            Err(failure) if failure.is_withheld() => return Err(failure),
+            // Nothing has failed: a later reconcile, or the leader, decides again.
+            Err(failure) if failure.is_withheld() || failure.is_withdrawn() => return Err(failure),
             Err(failure) => {
                 let message = (texts.failed_delete)(&job.key.name, &failure.message);
                 self.emit(EventType::Warning, "FailedDelete", message);

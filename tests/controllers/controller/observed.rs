@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use cronjob_controller::controllers::{CronJobScope, Observe};
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::{Action, Fault};
 use serde_json::{Value, json};
 
 use crate::controller::apis::{APIS, Api, HISTORY, today};
@@ -41,7 +43,7 @@ async fn only_the_history_of_a_selected_cronjob_is_written() {
         let get = |world: &World| world.sandbox.get(api.cronjobs(), "default", "c").unwrap();
         let before = get(&world);
         world.start();
-        world.pass_until(&today("08:02:30")).await;
+        world.pass_until(&today("08:02:40")).await;
         let after = get(&world);
         assert_eq!((after != before, after["metadata"]["annotations"][HISTORY].is_string()), (is_written, is_written));
         assert_eq!(
@@ -94,11 +96,11 @@ async fn skipped_and_replaced_runs_are_told_apart() {
 #[tokio::test(start_paused = true)]
 async fn an_outage_of_the_other_controller_is_missed_and_one_of_ours_is_not() {
     let api = APIS[0];
-    let mut world = observing(api, "5s", json!({"successfulJobsHistoryLimit": 1, "startingDeadlineSeconds": 20})).await;
+    let mut world = observing(api, "5s", json!({"successfulJobsHistoryLimit": 1, "startingDeadlineSeconds": 5})).await;
     let built_in = world.start_built_in();
     world.pass_until(&today("08:00:30")).await;
     built_in.cancel();
-    world.pass_until(&today("08:02:40")).await;
+    world.pass_until(&today("08:02:45")).await;
     world.start_built_in();
     world.kill().await;
     world.pass_until(&today("08:05:30")).await;
@@ -108,6 +110,20 @@ async fn an_outage_of_the_other_controller_is_missed_and_one_of_ours_is_not() {
         api.outcomes(&world),
         ["08:00 succeeded", "08:01-08:02 x2 Deadline", "08:05 succeeded", "08:06 succeeded"]
     );
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_whose_job_is_still_being_admitted_after_its_deadline_is_not_missed() {
+    let api = APIS[0];
+    let world = observing(api, "5s", json!({"startingDeadlineSeconds": 10})).await;
+    world.start_built_in();
+    let webhook = Fault::new(Action::Delay(Duration::from_secs(28))).on(Verb::Create).resource("batch", "jobs");
+    world.sandbox.faults().install(webhook);
+    world.pass_until(&today("08:00:27")).await;
+    assert_eq!((api.outcomes(&world).len(), api.counted(&world, "skipped", "Deadline")), (0, 0.0));
+    world.pass_until(&today("08:00:45")).await;
+    assert_eq!(api.outcomes(&world), ["08:00 succeeded"]);
     world.end().await;
 }
 

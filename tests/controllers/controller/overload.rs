@@ -5,11 +5,19 @@ use std::time::Duration;
 use cronjob_controller::cluster::Concurrency;
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::{Action, Fault};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::controller::world::{World, cronjob, cronjobs, jobs};
+use crate::controller::world::{World, at, cronjob, cronjobs, jobs};
 
 const COUNT: usize = 100;
+
+/// For how long the status of its CronJob has lacked the end of `job`.
+fn unrecorded_for_s(world: &World, job: &Value) -> Option<i64> {
+    let status = world.status(cronjobs(), "default", job["metadata"]["ownerReferences"][0]["name"].as_str().unwrap());
+    let ended = job["status"]["completionTime"].as_str().map(at)?;
+    let is_recorded = status["lastSuccessfulTime"].as_str().map(at) >= Some(ended);
+    (!is_recorded).then(|| (world.clock.wall() - ended).num_seconds())
+}
 
 #[tokio::test(start_paused = true)]
 async fn under_overload_runs_are_skipped_but_statuses_and_deletions_keep_up() {
@@ -28,26 +36,22 @@ async fn under_overload_runs_are_skipped_but_statuses_and_deletions_keep_up() {
     for verb in [Verb::Create, Verb::Patch, Verb::Delete] {
         world.sandbox.faults().install(Fault::new(Action::DelayAnswer(Duration::from_secs(1))).on(verb));
     }
-    for minute in 4..10 {
-        world.pass_until(&format!("2026-03-01T08:0{minute}:00Z")).await;
+    for minute in 4..25 {
+        world.pass_until(&format!("2026-03-01T08:{minute:02}:00Z")).await;
         let stored = world.list(jobs()).await;
-        let is_listed = |job: &&serde_json::Value| {
-            let owner = job["metadata"]["ownerReferences"][0]["name"].as_str().unwrap();
-            world.status(cronjobs(), "default", owner)["active"]
-                .to_string()
-                .contains(job["metadata"]["uid"].as_str().unwrap())
-        };
-        let stale = stored.iter().filter(|job| job["status"]["succeeded"] == 1).filter(is_listed).count();
-        // Each CronJob may have the writes of one run queued.
-        assert!(stale <= COUNT && stored.len() <= 2 * COUNT, "minute {minute}: {stale} of {}", stored.len());
+        let age_s = stored.iter().filter_map(|job| unrecorded_for_s(&world, job)).max().unwrap_or(0);
+        // At first the writes make way for five minutes of runs, and then they all queue at once.
+        let oldest_s = if minute < 20 { 11 * 60 } else { 5 * 60 };
+        assert!(age_s <= oldest_s, "minute {minute}: the status of a CronJob is {age_s} s behind");
+        assert!(stored.len() <= 7 * COUNT, "minute {minute}: {} Jobs", stored.len());
     }
     assert!(world.created("batch") > 2 * COUNT as u64, "{}", world.created("batch"));
     assert!(world.metric(r#"cron_missed_runs_total{controller="kubernetes-cronjob"}"#) > COUNT as f64);
 
     world.sandbox.heal();
-    world.pass_until("2026-03-01T08:10:30Z").await;
+    world.pass_until("2026-03-01T08:25:30Z").await;
     let before = world.created("batch");
-    world.pass_until("2026-03-01T08:11:10Z").await;
+    world.pass_until("2026-03-01T08:26:10Z").await;
     assert_eq!(world.created("batch") - before, COUNT as u64);
     world.end().await;
 }

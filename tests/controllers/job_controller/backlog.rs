@@ -12,16 +12,16 @@ use crate::job_controller::world::*;
 
 /// The minute at which the world begins, as the names of Jobs have it.
 const START_MINUTE: u64 = 29_540_760;
-const MISSED: &str = r#"cron_missed_runs_total{controller="kubernetes-cronjob"}"#;
+pub(super) const MISSED: &str = r#"cron_missed_runs_total{controller="kubernetes-cronjob"}"#;
 const SKIPPED: &str = r#"cron_run_outcomes_total{controller="kubernetes-cronjob",outcome="skipped",reason="Backlog"}"#;
 
-async fn restart_with_all_controllers(world: &mut World) {
+pub(super) async fn restart_with_all_controllers(world: &mut World) {
     world.kill().await;
     world.start_these(&Vec::from_iter(&REGISTRY));
 }
 
 /// It is due every minute unless `spec` says otherwise, and its Pods run for 15 s.
-async fn create_cronjob(world: &World, name: &str, spec: Value) {
+pub(super) async fn create_cronjob(world: &World, name: &str, spec: Value) {
     let pod = json!({
         "metadata": {"annotations": {"sandbox.cronjob-controller.dev/duration": "15s"}},
         "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]},
@@ -32,67 +32,72 @@ async fn create_cronjob(world: &World, name: &str, spec: Value) {
     world.request(Method::POST, "/apis/batch/v1/namespaces/default/cronjobs", &cronjob).await.unwrap();
 }
 
-fn job_name(cronjob: &str, minute: u64) -> String {
+pub(super) fn job_name(cronjob: &str, minute: u64) -> String {
     format!("{cronjob}-{}", START_MINUTE + minute)
 }
 
-fn has_started(world: &World, cronjob: &str, minute: u64) -> bool {
+pub(super) fn has_started(world: &World, cronjob: &str, minute: u64) -> bool {
     world.sandbox.get(jobs(), "default", &job_name(cronjob, minute)).is_some()
 }
 
-fn history(world: &World, name: &str) -> Value {
+pub(super) fn history(world: &World, name: &str) -> Value {
     let cronjob = world.sandbox.get(find("batch", "v1", "cronjobs").unwrap(), "default", name).unwrap();
     serde_json::from_str(cronjob["metadata"]["annotations"]["cronjob-controller.dev/history"].as_str().unwrap())
         .unwrap()
 }
 
-fn delay_next_status_write(world: &World, name: &str, delay_s: u64) {
+pub(super) fn delay_next_status_write(world: &World, name: &str, delay_s: u64) {
     let delay = Fault::new(Action::Delay(seconds(delay_s))).on(Verb::Patch).subresource(Subresource::Status);
     world.sandbox.faults().install(delay.name(name).times(1));
 }
 
-/// Returns at 10:02:01. The Pod of the first run of `slow` has ended at 10:01:50, and its Job's status arrives at 10:02:20.
-async fn with_slow_job_status(spec: Value) -> World {
+/// Returns at 10:07:01. The Pod of the first run of `slow` has ended at 10:01:50. The status write for that
+/// returns at 10:07:20.
+async fn with_queued_job_status(spec: Value) -> World {
     let mut world = World::new();
+    world.client_options.deadline = seconds(600);
     restart_with_all_controllers(&mut world).await;
     create_cronjob(&world, "slow", spec.clone()).await;
     create_cronjob(&world, "control", spec).await;
     world.pass(110).await;
-    delay_next_status_write(&world, &job_name("slow", 1), 30);
+    delay_next_status_write(&world, &job_name("slow", 1), 330);
     for cronjob in ["slow", "control"] {
         world.succeed(&world.active(&job_name(cronjob, 1)).await[0]).await;
     }
     world.pass(11).await;
     assert_eq!(world.sandbox.faults().hits(), 1);
-    assert_eq!(["slow", "control"].map(|name| has_started(&world, name, 2)), [false, true]);
+    for minute in 2..7 {
+        assert!(has_started(&world, "slow", minute), "minute {minute}");
+        world.pass(60).await;
+    }
+    assert_eq!(["slow", "control"].map(|name| has_started(&world, name, 7)), [false, true]);
     world
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_waits_for_the_writes_of_its_earlier_run_and_says_so() {
-    for policy in ["Allow", "Replace"] {
-        let world = with_slow_job_status(json!({"concurrencyPolicy": policy})).await;
-        assert_eq!(history(&world, "slow")["blocked"]["reason"], "Backlog");
-        let metrics = world.registry.encode(cronjob_controller::telemetry::Exposition::PrometheusText).unwrap();
-        let is_shown = |line: &str| line.starts_with("cron_blocked") && line.contains(r#"reason="Backlog""#);
-        assert!(metrics.lines().any(|line| is_shown(line) && line.contains(r#""slow""#)), "{metrics}");
-        world.pass(18).await;
-        assert!(!has_started(&world, "slow", 2));
-        world.pass(2).await;
-        assert!(has_started(&world, "slow", 2));
-        let history = history(&world, "slow");
-        assert_eq!((&history["blocked"], &history["runs"][0]["result"]), (&Value::Null, &json!("succeeded")));
-        world.end().await;
-    }
+async fn a_run_waits_for_writes_that_have_been_queued_for_five_minutes_and_says_so() {
+    let world = with_queued_job_status(json!({})).await;
+    assert_eq!(history(&world, "slow")["blocked"]["reason"], "Backlog");
+    let metrics = world.registry.encode(cronjob_controller::telemetry::Exposition::PrometheusText).unwrap();
+    let is_shown = |line: &str| line.starts_with("cron_blocked") && line.contains(r#"reason="Backlog""#);
+    assert!(metrics.lines().any(|line| is_shown(line) && line.contains(r#""slow""#)), "{metrics}");
+    world.pass(18).await;
+    assert!(!has_started(&world, "slow", 7));
+    world.pass(2).await;
+    assert!(has_started(&world, "slow", 7));
+    world.pass(5).await;
+    let history = history(&world, "slow");
+    assert_eq!((&history["blocked"], &history["runs"][0]["result"]), (&Value::Null, &json!("succeeded")));
+    world.end().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_run_stops_waiting_shortly_before_its_deadline() {
-    let world = with_slow_job_status(json!({"startingDeadlineSeconds": 12})).await;
+    let world = with_queued_job_status(json!({"startingDeadlineSeconds": 12})).await;
     world.pass(5).await;
-    assert!(!has_started(&world, "slow", 2));
+    assert!(!has_started(&world, "slow", 7));
     world.pass(2).await;
-    assert!(has_started(&world, "slow", 2));
+    assert!(has_started(&world, "slow", 7));
     assert_eq!(world.metric(MISSED), 0.0);
     world.end().await;
 }
@@ -127,18 +132,19 @@ async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_ar
     let started = || world.sandbox.requests().of(Verb::Create, "batch", "jobs");
     world.pass(5 * 60).await;
     let before = started();
-    for minute in 6..=15 {
-        world.pass(15).await;
+    for minute in 6..=20 {
+        world.pass(45).await;
         if minute == 10 {
             assert_eq!(world.pods_of(&job_name("daily", 9)).await.len(), 1, "the daily run is late");
         }
-        world.pass(45).await;
+        world.pass(15).await;
         let jobs = world.request(Method::GET, "/apis/batch/v1/jobs", &Value::Null).await.unwrap();
         let stored = (jobs["items"].as_array().unwrap().len(), world.all_pods().await.len());
-        assert!(stored.0 <= 3 * COUNT && stored.1 <= 3 * COUNT, "minute {minute}: {stored:?} Jobs and Pods");
+        // Five minutes of runs may be queued, besides the one within the history limit and the newest.
+        assert!(stored.0 <= 8 * COUNT && stored.1 <= 8 * COUNT, "minute {minute}: {stored:?} Jobs and Pods");
     }
     let runs = started() - before;
-    assert!(runs >= 500, "{runs} runs in ten minutes");
+    assert!(runs >= 750, "{runs} runs in 15 minutes");
     // Missed runs are counted when their reconcile ends.
     world.sandbox.heal();
     world.pass(30).await;

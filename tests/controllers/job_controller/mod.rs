@@ -9,5 +9,6 @@ mod indexed;
 mod lifecycle;
 mod nodes;
 mod policies;
+mod queues;
 mod with_cronjobs;
 mod world;

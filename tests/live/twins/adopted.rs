@@ -1,4 +1,4 @@
-//! Adopted CronJobs, and the same with everything that reports on them while the API server's reads are slow.
+//! Adopted CronJobs, and the same with everything that reports on them while the reads and writes for that are slow.
 
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ fn adopt_and_report(cronjob: &mut Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reporting_delays_no_run_while_reads_are_slow() {
+async fn reporting_delays_no_run_while_its_requests_are_slow() {
     const TEST: &str = "twins::adopted";
     let Some(seed) = seed(TEST) else { return };
     let Some(mut plane) = ControlPlane::start(TEST, Options::default()).await else { return };
@@ -48,7 +48,7 @@ async fn reporting_delays_no_run_while_reads_are_slow() {
 
     let jobs = worlds[0].created_jobs();
     println!(
-        "adopted, seed {seed}: {} of {PAIRS} pairs differ; {jobs} Jobs without reports; {} GETs held; {} notifications",
+        "adopted, seed {seed}: {} of {PAIRS} pairs differ; {jobs} Jobs without reports; {} requests held; {} notifications",
         differences.len(),
         proxy.count(),
         receiver.count(),

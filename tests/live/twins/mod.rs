@@ -8,6 +8,7 @@ mod conflicts;
 mod kind;
 mod observed;
 mod pods;
+mod queues;
 mod script;
 mod servers;
 mod world;

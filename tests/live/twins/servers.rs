@@ -11,7 +11,7 @@ use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use http::{Method, header};
 use kube::Client;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
@@ -45,19 +45,21 @@ impl Server {
         Self::start(Router::new().fallback(accept), count).await
     }
 
-    /// Forwards to the API server of `client`. It holds and counts each GET of one CronJob or Job.
+    /// Forwards to the API server of `client`. It holds and counts each GET of one CronJob or Job, and each write of
+    /// nothing but a run history.
     pub(super) async fn slow_proxy(client: Client) -> Self {
         let count = Arc::new(AtomicUsize::new(0));
         let counted = count.clone();
         let forward = move |request: Request| async move {
             let (mut head, body) = request.into_parts();
-            let path = head.uri.path();
-            if head.method == Method::GET && (path.contains("/cronjobs/") || path.contains("/jobs/")) {
+            let (path, body) = (head.uri.path(), to_bytes(body, usize::MAX).await.unwrap());
+            let is_read = head.method == Method::GET && (path.contains("/cronjobs/") || path.contains("/jobs/"));
+            let lacks_status = || serde_json::from_slice::<Value>(&body).unwrap()["status"].is_null();
+            if is_read || head.method == Method::PATCH && path.contains("/cronjobs/") && lacks_status() {
                 counted.fetch_add(1, Ordering::Relaxed);
                 tokio::time::sleep(HELD_FOR).await;
             }
             head.headers.remove(header::HOST);
-            let body = to_bytes(body, usize::MAX).await.unwrap();
             client.send(Request::from_parts(head, body.into())).await.unwrap().map(Body::new)
         };
         Self::start(Router::new().fallback(forward), count).await

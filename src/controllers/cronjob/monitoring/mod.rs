@@ -21,9 +21,9 @@ use tokio::time::Instant;
 pub(in crate::controllers) use self::logs::LogRate;
 use self::pods::Pods;
 use self::reads::Read;
-pub(in crate::controllers) use self::reads::ReadPermits;
 pub(super) use self::reads::Reads;
 use super::shared::Shared;
+use crate::cluster::ReadLimit;
 use crate::controllers::Deps;
 use crate::controllers::term::WeakTermQueue;
 use crate::model::{CronJob, Flavor, ObjectKey};
@@ -35,7 +35,7 @@ use crate::util::lock::Mutex;
 /// The state that only reporting needs. No scheduling decision reads it.
 pub(super) struct Monitoring {
     pub(super) pods: Pods,
-    permits: ReadPermits,
+    read_limit: Arc<ReadLimit>,
     log_rate: LogRate,
     /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
     awaited_admissions: DashMap<ObjectKey, Instant>,
@@ -54,7 +54,7 @@ impl Monitoring {
     pub(super) fn new(deps: &Deps, flavor: Flavor) -> Self {
         Self {
             pods: Pods::new(&deps.caches, flavor),
-            permits: deps.read_permits.clone(),
+            read_limit: deps.read_limit.clone(),
             log_rate: deps.log_rate.clone(),
             awaited_admissions: DashMap::new(),
             slow_failover: Mutex::default(),

@@ -4,7 +4,6 @@
 use std::sync::{Arc, Weak};
 
 use futures::future::join3;
-use tokio::sync::Semaphore;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::controllers::term::TermReconciler;
@@ -12,33 +11,12 @@ use crate::engine::{Next, Reconciler, StepContext, Wake, stable_hash};
 use crate::model::{JobObject, ObjectKey, WallTime};
 use crate::monitor::{Confirmation, LiveObjects, LogRead};
 
-/// The limit for the whole process. It is low, so that hanging reads leave request slots for the runs even when the
-/// client's concurrency is at its minimum.
-const MOST_IN_FLIGHT: usize = 4;
-
-/// Limits the reads of all controllers and namespaces together.
-#[derive(Clone)]
-pub(in crate::controllers) struct ReadPermits(Arc<Semaphore>);
-
-impl Default for ReadPermits {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(MOST_IN_FLIGHT)))
-    }
-}
-
-impl ReadPermits {
-    pub(super) async fn during<T>(&self, read: impl Future<Output = T>) -> T {
-        let _permit = self.0.acquire().await;
-        read.await
-    }
-}
-
 /// The reconciler of the read queue, which is keyed by CronJob.
 pub(in crate::controllers::cronjob) struct Reads(pub(in crate::controllers::cronjob) Arc<Shared>);
 
 impl Reads {
-    /// Further keys wait in the queue, where namespaces take turns.
-    pub(in crate::controllers::cronjob) const CONCURRENCY: usize = MOST_IN_FLIGHT;
+    /// Limits the reads of logs. Further keys wait in the queue, where namespaces take turns.
+    pub(in crate::controllers::cronjob) const CONCURRENCY: usize = 4;
 }
 
 /// A request for a read.
@@ -64,13 +42,12 @@ impl Reads {
     async fn confirm(&self, key: &ObjectKey, confirmation: &Weak<Confirmation>) {
         let Shared { calls, monitoring, .. } = &*self.0;
         let Some(confirmation) = confirmation.upgrade().filter(|confirmation| !confirmation.is_read()) else { return };
-        let cronjob = monitoring.permits.during(calls.read_cronjob(key)).await;
+        let cronjob = calls.confirm_cronjob(key, &monitoring.read_limit).await;
         let mut live_objects =
             LiveObjects { version: cronjob.map(|live| live.resource_version.clone()), jobs: Vec::new() };
         if live_objects.version.is_ok() {
             for key in &confirmation.jobs {
-                let job = monitoring.permits.during(calls.read_job(key)).await;
-                live_objects.jobs.push(job.map(|live| live.job));
+                live_objects.jobs.push(calls.confirm_job(key, &monitoring.read_limit).await);
             }
         }
         confirmation.store(live_objects);
@@ -118,9 +95,14 @@ impl Reconciler for Reads {
 
     fn new_state(&self, _key: &ObjectKey) {}
 
-    async fn step(&self, key: &ObjectKey, _state: &mut (), requested: RequestedReads, _context: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, _state: &mut (), requested: RequestedReads, context: &StepContext) -> Next {
         let admissions = self.0.read_admissions(key, &requested.admissions);
-        join3(admissions, self.confirm(key, &requested.confirmation), self.0.read_logs(key, &requested.logs)).await;
+        let logs = async {
+            self.0.read_logs(key, &requested.logs).await;
+            // The other reads may queue behind their namespace's backlog, and must not keep a worker meanwhile.
+            context.give_way();
+        };
+        join3(admissions, self.confirm(key, &requested.confirmation), logs).await;
         Next::gone()
     }
 }

@@ -1,10 +1,8 @@
 //! Runs that are due before a change freeze, and would start during it.
 
-use std::time::Duration;
-
 use cronjob_controller::cli::Listing;
 use cronjob_controller::sandbox::call::Verb;
-use cronjob_controller::sandbox::faults::{Action, Fault};
+use cronjob_controller::sandbox::faults::Fault;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -154,13 +152,13 @@ async fn jitter_moves_no_run_into_a_freeze() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_create_request_that_is_still_on_its_way_is_cancelled_when_a_freeze_begins() {
+async fn a_create_request_that_is_still_waiting_is_withdrawn_when_a_freeze_begins() {
     let crowd = Crowd::new(APIS[0]);
     crowd.add_freeze("0801", "P2D").await;
     crowd.add("deploy", DAILY, "1m", json!({"calendar": "days"})).await;
     crowd.edit("deploy", json!({"spec": {"suspend": true}})).await;
     crowd.until("08:00:50").await;
-    let slow = Fault::new(Action::Delay(Duration::from_secs(20))).on(Verb::Create).resource("batch", "jobs");
+    let slow = Fault::refuse(429, Some(20)).on(Verb::Create).resource("batch", "jobs").times(1);
     crowd.sandbox.faults().install(slow);
     crowd.edit("deploy", json!({"spec": {"suspend": false}})).await;
     crowd.until("08:05:00").await;

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::installed::{PREFIX, adopted, install, task};
-use super::webhook::LABEL;
 use crate::managed::cluster::assert_has;
 use crate::support::controlplane::ControlPlane;
+use crate::webhook::LABEL;
 
 fn is_built_in(request: &Value) -> bool {
     request["userInfo"]["username"].as_str().unwrap().starts_with("system:serviceaccount:kube-system:")

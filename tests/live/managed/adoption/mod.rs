@@ -7,4 +7,3 @@ mod outage;
 mod owners;
 mod status_writer;
 mod stopping;
-mod webhook;

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::installed::{PREFIX, adopted, install, task};
-use super::webhook::LABEL;
 use crate::managed::cluster::assert_has;
 use crate::support::controlplane::ControlPlane;
 use crate::support::kubelet::OUTCOME;
+use crate::webhook::LABEL;
 
 /// Stands in for a grace period: a deleted Pod stays until the test removes it.
 const GRACE: &str = "example.com/grace";

@@ -21,15 +21,15 @@ use tokio_util::task::TaskTracker;
 use crate::support::controlplane::ControlPlane;
 
 /// The operations of a JSON patch, or the message of a denial.
-pub(super) type Decision = Result<Value, &'static str>;
+pub(crate) type Decision = Result<Value, &'static str>;
 
 /// The label that selects a namespace for the webhook of that name.
-pub(super) const LABEL: &str = "webhook";
+pub(crate) const LABEL: &str = "webhook";
 
 impl ControlPlane {
     /// Calls `admit` with each create and update of `resource` in the namespaces labelled with `name`, and waits until the
     /// API server does so. A timeout admits the request unchanged.
-    pub(super) async fn add_webhook<F>(
+    pub(crate) async fn add_webhook<F>(
         &self,
         name: &str,
         resource: &str,

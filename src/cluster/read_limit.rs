@@ -1,0 +1,53 @@
+//! [`ReadLimit`], which keeps reads that no run needs from taking many request slots.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use dashmap::DashMap;
+use tokio::sync::Semaphore;
+
+use super::lanes::due;
+use super::{ApiClient, ApiRequest, Lane, Urgency};
+use crate::model::ApiFailure;
+
+/// The limit for the whole process. It is low, so that hanging reads leave request slots for the runs even when the
+/// client's concurrency is at its minimum.
+const MOST_IN_FLIGHT: usize = 4;
+/// The reads of one namespace that may be queued in the client or in flight. They leave a permit for the others.
+const MOST_PER_NAMESPACE: usize = MOST_IN_FLIGHT - 1;
+
+/// Limits some reads of all namespaces together. A read takes a shared permit only when its turn has come, so that the
+/// backlog of one namespace does not hold up the reads of another.
+pub(crate) struct ReadLimit {
+    in_flight: Semaphore,
+    namespaces: DashMap<Arc<str>, Arc<Semaphore>>,
+}
+
+impl Default for ReadLimit {
+    fn default() -> Self {
+        Self { in_flight: Semaphore::new(MOST_IN_FLIGHT), namespaces: DashMap::new() }
+    }
+}
+
+impl ReadLimit {
+    pub(super) async fn send(&self, api: &ApiClient, urgency: &Urgency, read: ApiRequest) -> Result<Bytes, ApiFailure> {
+        let new = || Arc::new(Semaphore::new(MOST_PER_NAMESPACE));
+        let namespace = self.namespaces.entry(urgency.tenant.clone()).or_insert_with(new).clone();
+        let own_permit = namespace.acquire_owned().await;
+        let response = self.send_in_turn(api, urgency, read).await;
+        drop(own_permit);
+        self.namespaces.remove_if(&urgency.tenant, |_, namespace| Arc::strong_count(namespace) == 1);
+        response
+    }
+
+    async fn send_in_turn(&self, api: &ApiClient, urgency: &Urgency, read: ApiRequest) -> Result<Bytes, ApiFailure> {
+        let turn = api.turn(urgency, false).await?;
+        if let Ok(_permit) = self.in_flight.try_acquire() {
+            return turn.send(read).await;
+        }
+        // The read has had its turn, so it does not queue again behind its namespace while it holds the permit.
+        drop(turn);
+        let _permit = self.in_flight.acquire().await;
+        api.send(Urgency { lane: Lane::Create, due: Some(due::FIRST), ..urgency.clone() }, read).await
+    }
+}
