@@ -94,7 +94,7 @@ fn command_bytes(candidate: &str) -> Option<usize> {
     let rest_start = candidate[last_option..].find(' ').map_or(candidate.len(), |space| last_option + space);
     let Some(word) = first_error_word(&candidate[rest_start..]) else { return Some(candidate.len()) };
     let before_word = &candidate[..rest_start + word];
-    let is_own_word = before_word.ends_with(' ') && before_word.matches(['\'', '"']).count() % 2 == 0;
+    let is_own_word = before_word.ends_with(' ') && before_word.matches(['\'', '"']).count().is_multiple_of(2);
     if !is_own_word {
         return Some(candidate.len());
     }

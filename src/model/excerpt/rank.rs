@@ -70,7 +70,7 @@ fn without_numbers(line: &str) -> String {
     static ERROR_STATUS: Pattern = Pattern::new(r"(?i) (?:http|status|code)[\w/.\x22]*[\x20:=]+[45]\d\d\b");
     let mut shape = String::from(if ERROR_STATUS.is_match(line) { "!" } else { "" });
     let mut end = 0;
-    for number in NUMBER.find_all(line).chain([line.len()..line.len()]) {
+    for number in NUMBER.find_all(line).chain(std::iter::once(line.len()..line.len())) {
         shape.extend(line[end..number.start].chars().filter(|c| c.is_alphabetic()));
         end = number.end;
     }
