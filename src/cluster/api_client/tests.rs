@@ -7,6 +7,7 @@ use futures::FutureExt;
 use futures::future::join_all;
 
 use super::*;
+use crate::cluster::ReadLimit;
 use crate::cluster::lanes::Lane;
 use crate::cluster::testing::{
     Reply, Server, channel_body, connection_reset, fixed_body, no_response, rejection, reply, settle,
@@ -26,7 +27,11 @@ fn slow(takes: Duration) -> Reply {
 }
 
 fn urgency(lane: Lane) -> Urgency {
-    Urgency { lane, due: None, tenant: "ns".into() }
+    urgency_in("ns", lane)
+}
+
+fn urgency_in(namespace: &str, lane: Lane) -> Urgency {
+    Urgency { lane, due: None, tenant: namespace.into() }
 }
 
 fn request(method: Method) -> ApiRequest {
@@ -274,7 +279,6 @@ async fn under_a_rate_limit_bursts_in_two_namespaces_delay_a_third_by_less_than_
     server.respond_by_default(|_| slow(Duration::from_millis(20)));
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 20.0, burst: 30 }), ..Default::default() };
     let client = client(&server, options);
-    let urgency_in = |tenant: &str, lane: Lane| Urgency { tenant: tenant.into(), ..urgency(lane) };
     let burst = join_all(
         (0..2_000).map(|i| client.send(urgency_in(["burst", "other"][i % 2], Lane::Create), request(Method::POST))),
     );
@@ -304,4 +308,38 @@ async fn a_slow_server_still_gets_the_full_request_rate() {
     let took = Clock::system().mono() - begun;
     // 30 requests in the initial burst, 370 at 20 per second, and 3 s for the last response.
     assert!((21..25).contains(&took.as_secs()), "{took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn limited_reads_that_wait_behind_their_namespace_delay_no_read_of_another() {
+    let server = Server::default();
+    server.respond_by_default(|_| slow(Duration::from_millis(10)));
+    let options = ApiClientOptions { rate: Some(RateLimit { qps: 3.0, burst: 8 }), ..Default::default() };
+    let (client, limit) = (client(&server, options), ReadLimit::default());
+    let read = async |namespace: &str| {
+        limit.send(&client, &urgency_in(namespace, Lane::Read), request(Method::GET)).await.unwrap();
+    };
+    let creates = join_all((0..300).map(|_| client.send(urgency_in("busy", Lane::Create), request(Method::POST))));
+    let busy_reads = async {
+        sleep(Duration::from_secs(1)).await;
+        join_all((0..10).map(|_| read("busy"))).await;
+    };
+    let quiet_read = async {
+        sleep(Duration::from_secs(5)).await;
+        timeout(Duration::from_secs(3), read("quiet")).await.is_ok()
+    };
+    let (_, (), is_prompt) = tokio::join!(creates, busy_reads, quiet_read);
+    assert!(is_prompt);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_four_limited_reads_are_in_flight() {
+    let server = Server::default();
+    server.respond_by_default(|_| slow(Duration::from_secs(10)));
+    let (client, limit) = (client(&server, ApiClientOptions::default()), ReadLimit::default());
+    let urgencies: Vec<Urgency> = (0..12).map(|number| urgency_in(&number.to_string(), Lane::Read)).collect();
+    let begun = Clock::system().mono();
+    let responses = join_all(urgencies.iter().map(|urgency| limit.send(&client, urgency, request(Method::GET)))).await;
+    assert!(responses.iter().all(Result::is_ok));
+    assert_eq!((Clock::system().mono() - begun).as_secs(), 30);
 }

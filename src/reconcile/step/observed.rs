@@ -151,3 +151,39 @@ impl Reconcile<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{CronJobSelector, Flavor};
+    use crate::plan::CronJobObject;
+    use crate::reconcile::Memory;
+    use crate::reconcile::fixtures::{Scenario, at, run};
+    use crate::reconcile::request::Context;
+    use crate::schedule::Zone;
+
+    /// The first request of a reconcile, `after_s` seconds after the run was due.
+    fn first_request(scenario: &Scenario, memory: &mut Memory, after_s: i64) -> Option<ReconcileRequest> {
+        let settings = Settings { flavor: scenario.flavor, local_zone: Zone::UTC };
+        let context = Context { selector: CronJobSelector::MANAGED, writes_history: true, ..Context::default() };
+        let cronjob = Arc::new(CronJobObject::plain(Arc::new(scenario.cronjob.clone())));
+        let now = at(0) + TimeDelta::seconds(after_s);
+        Reconcile::begin(settings, context, cronjob, scenario, memory, now).next_request(None)
+    }
+
+    #[test]
+    fn a_job_that_was_in_admission_during_our_write_is_recorded_two_seconds_after_it_appears() {
+        let (mut scenario, mut memory) = (Scenario::new(Flavor::Kubernetes, 0), Memory::default());
+        scenario.cronjob.spec.starting_deadline_s = Some(10);
+        let write = first_request(&scenario, &mut memory, 20);
+        assert!(matches!(write, Some(ReconcileRequest::PatchHistory { .. })), "{write:?}");
+
+        scenario.jobs = vec![Job { creation_time: Some(at(0)), ..run(Flavor::Kubernetes, 0) }];
+        let recorded = |request| match request {
+            Some(ReconcileRequest::PatchStatus { status, .. }) => status.last_schedule_time,
+            _ => None,
+        };
+        assert_eq!(recorded(first_request(&scenario, &mut memory, 28)), None);
+        assert_eq!(recorded(first_request(&scenario, &mut memory, 30)), Some(at(0)));
+    }
+}
