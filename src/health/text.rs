@@ -69,7 +69,7 @@ pub(crate) fn cause(cause: &SkipCause, is_current: bool) -> String {
         Reason::Dependency => format!("The run {is} waiting for CronJob {upstream} to succeed"),
         Reason::UpstreamSkipped => format!("A policy or a clock change skipped the run of its upstream {upstream}"),
         Reason::Backlog => {
-            format!("The run {is} waiting for the API server to take the writes of this CronJob's earlier runs")
+            format!("The run {is} waiting for the API server to take the requests that were queued before it")
         }
         Reason::MaxActive => format!("{job} {is} still active, and max-active {is} reached"),
         Reason::Suspended => format!("The CronJob {is} suspended"),

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use chrono::TimeDelta;
+
 /// A request that did not succeed: either the API server returned a `metav1.Status`, or there was no usable response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ApiFailure {
@@ -19,6 +21,9 @@ pub struct ApiFailure {
     /// [`ApiFailure::wait_of`].
     pub retry_after: Option<Duration>,
 }
+
+/// A create can take effect this long after it was sent, because the API server gives its admission 34 s.
+pub(crate) const LONGEST_ADMISSION: TimeDelta = TimeDelta::seconds(35);
 
 /// The `reason` of a request that was not sent.
 const WITHHELD: &str = "NotLeading";

@@ -8,7 +8,7 @@ use chrono::{DateTime, TimeDelta};
 
 use super::analysis::Analysis;
 use super::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, text};
-use crate::model::{Reason, SkipCause, WallTime, earlier_of, later_of};
+use crate::model::{LONGEST_ADMISSION, Reason, SkipCause, WallTime, earlier_of, later_of};
 use crate::plan::{PendingRuns, RunHold};
 
 /// How many scheduled times are examined between two recorded runs.
@@ -132,7 +132,9 @@ impl Analysis<'_> {
         } else {
             let can_start = self.can_still_start(pending_runs, at);
             let no_start = self.recent_no_start(pending_runs, at, can_start);
-            if !can_start {
+            if !can_start && no_start.is_none() && self.may_be_in_admission(pending_runs, at) {
+                (RunOutcome::Waiting, None)
+            } else if !can_start {
                 (RunOutcome::Skipped, no_start)
             } else if no_start.is_none() && pending_runs.is_frozen(self.now) {
                 (RunOutcome::Skipped, Some(NoStart::new(Reason::Calendar, None, RunSource::Inferred)))
@@ -152,6 +154,15 @@ impl Analysis<'_> {
     /// Whether the run history has dropped its entries up to the time `at`.
     fn has_left_history(&self, at: WallTime) -> bool {
         Some(at) <= self.history().trimmed_through
+    }
+
+    /// Whether the deadline has only just passed, so that a create which another controller sent in time may still
+    /// succeed.
+    fn may_be_in_admission(&self, pending_runs: &PendingRuns, at: WallTime) -> bool {
+        let since_deadline = pending_runs.deadline_of(at).map(|deadline| self.now - deadline);
+        self.snapshot.cronjob.controller != Controller::Ours
+            && pending_runs.newest() == Some(at)
+            && since_deadline.is_some_and(|time| (TimeDelta::zero()..LONGEST_ADMISSION).contains(&time))
     }
 
     fn can_still_start(&self, pending_runs: &PendingRuns, at: WallTime) -> bool {

@@ -11,16 +11,13 @@ use super::inferred::LONGEST_GAP;
 use super::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, recorded};
 use crate::health::{Assessment, Facts, GRACE, assess};
 use crate::model::{
-    Blocked, CreateError, FinishedRun, Job, JobObject, JobResult, Policy, Reason, SkipCause, SkippedRuns, WallTime,
-    earlier_of, unix_minutes,
+    Blocked, CreateError, FinishedRun, Job, JobObject, JobResult, LONGEST_ADMISSION, Policy, Reason, SkipCause,
+    SkippedRuns, WallTime, earlier_of, unix_minutes,
 };
 use crate::plan::PendingRuns;
 
 /// How long to wait for the other controller, and for our caches, before a run counts as skipped.
 const SETTLED_AFTER: TimeDelta = TimeDelta::seconds(10);
-/// The same for a run that nothing is known to have stopped. The other controller may have requested its Job at the
-/// last moment, and the API server gives admission 34 s.
-const CREATED_WITHIN: TimeDelta = TimeDelta::seconds(35);
 
 /// What the controller knows from its continuous watch of Jobs, and a one-time read would not show.
 pub(crate) struct Watch {
@@ -244,8 +241,9 @@ impl Analysis<'_> {
             }
 
             let closes_at = self.closes_at(pending_runs, at);
+            // The other controller may have requested the Job at the last moment.
             let may_be_in_flight = matches!(run.skip_reason(), None | Some(Reason::Deadline));
-            let final_at = closes_at.map(|end| end + if may_be_in_flight { CREATED_WITHIN } else { SETTLED_AFTER });
+            let final_at = closes_at.map(|end| end + if may_be_in_flight { LONGEST_ADMISSION } else { SETTLED_AFTER });
             if final_at.is_none_or(|final_at| final_at > self.now) {
                 review.is_ahead |= run.is_problem();
                 review.blocked = self.blocked_state(&run, at);

@@ -44,6 +44,8 @@ pub(crate) struct Context {
     pub(crate) backlog_since: Option<WallTime>,
     /// For `max-duration`: the Jobs whose first Pod had to wait in this controller's queue, and when that wait ended.
     pub(crate) queued_until: Box<[(Uid, WallTime)]>,
+    /// For a CronJob that has been released: a Job of ours that its status lacks.
+    pub(crate) left_behind: Option<Arc<Job>>,
 }
 
 /// This replica became the leader after another one.

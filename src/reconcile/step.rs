@@ -95,6 +95,7 @@ pub(crate) struct Reconcile<'a> {
     failover: Option<Failover>,
     ended_jobs: Box<[Uid]>,
     queued_until: Box<[(Uid, WallTime)]>,
+    left_behind: Option<Arc<Job>>,
     selector: CronJobSelector,
     unknown_receivers: Box<[String]>,
     history_size: Option<HistorySize>,
@@ -164,6 +165,7 @@ impl<'a> Reconcile<'a> {
             ended_jobs,
             backlog_since,
             queued_until,
+            left_behind,
         } = context;
         let newest = memory.newest(&cached, now);
         let mut todo = VecDeque::new();
@@ -184,6 +186,7 @@ impl<'a> Reconcile<'a> {
             failover,
             ended_jobs,
             queued_until,
+            left_behind,
             selector,
             unknown_receivers,
             history_size,
@@ -219,13 +222,20 @@ impl<'a> Reconcile<'a> {
         reconcile
     }
 
-    /// Collects the CronJob's Jobs, applies the writes that the caches do not show yet, and queues the remaining tasks.
+    /// Queues the tasks for this controller's role.
     fn prepare(&mut self) {
         match self.role() {
-            Role::Runs => {}
-            Role::Observes => return self.observe_only(),
-            Role::Ignores => return self.ignore_cronjob(),
+            Role::Runs => return self.prepare_runs(),
+            Role::Observes => self.observe_only(),
+            Role::Ignores => self.ignore_cronjob(),
         }
+        if let Some(job) = self.left_behind.take() {
+            self.todo.push_front(Task::RecordLost(job));
+        }
+    }
+
+    /// Collects the CronJob's Jobs, applies the writes that the caches do not show yet, and queues the remaining tasks.
+    fn prepare_runs(&mut self) {
         self.memory.accept_reset(self.base.status.last_schedule_time, self.now);
         if self.base.deleting && !self.profile.upkeep_while_deleting {
             return;

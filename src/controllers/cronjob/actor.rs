@@ -17,7 +17,7 @@ use crate::api::history_size;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
-use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, WallTime};
+use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, Role, WallTime};
 use crate::monitor::{Monitor, MonitorSummary};
 use crate::plan::{CronJobObject, PendingRuns, Plan};
 use crate::reconcile::{
@@ -80,6 +80,7 @@ impl CronJobs {
         let calendar = self.shared.calendars.of(cronjob).await;
         let failover = self.failover.describe(&self.shared, cache_is_current);
         let backlog_since = self.shared.backlogs.as_ref().and_then(|backlogs| backlogs.since(&cronjob.key));
+        let may_be_released = creates && self.shared.role(cronjob) != Role::Runs;
         let still_queued = backlog_since.map(|_| self.shared.clock.wall());
         Context {
             edit,
@@ -94,6 +95,7 @@ impl CronJobs {
             protection,
             ended_jobs: self.shared.jobs.ended(cronjob),
             backlog_since,
+            left_behind: if may_be_released { self.shared.jobs.left_behind(cronjob) } else { None },
             queued_until: self.shared.jobs.queued_until(cronjob, &self.shared.job_scope, still_queued),
         }
     }
@@ -332,7 +334,7 @@ mod tests {
         }
         type Arguments = (&'static CronJobs, &'static ObjectKey, &'static mut Actor, &'static StepContext);
         let bytes = size(|(cronjobs, key, actor, context): Arguments| cronjobs.step(key, actor, None, context));
-        assert!(bytes <= 1504, "{bytes} bytes");
+        assert!(bytes <= 1520, "{bytes} bytes");
     }
 
     #[test]

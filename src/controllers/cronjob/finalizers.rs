@@ -12,7 +12,7 @@ use super::shared::Shared;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
-use crate::model::{ApiFailure, Deletion, JobObject, ObjectKey, RUN_FINALIZER, Role, Uid, WallTime};
+use crate::model::{ApiFailure, Deletion, JobObject, LONGEST_ADMISSION, ObjectKey, RUN_FINALIZER, Role, Uid, WallTime};
 use crate::reconcile::finalizer::{can_release_run, owner_of, owns, result_is_unstored};
 
 /// Events expire after an hour, so a persistent rejection is reported again after this time.
@@ -36,8 +36,8 @@ pub(super) struct ReleaseProgress {
     /// The uid of the Job if it was already deleted in the foreground. The object does not show that once the garbage
     /// collector is done.
     stopped: Option<Uid>,
-    /// Since when the Job has waited only for its result to be stored.
-    unstored_since: Option<WallTime>,
+    /// When the wait of [`Finalizers::longest_wait`] began.
+    waiting_since: Option<WallTime>,
 }
 
 /// Whether the caches show that `job` no longer needs its finalizer, or that the finalizer may keep its Pods running.
@@ -48,14 +48,21 @@ pub(super) fn needs_work(shared: &Shared, job: &JobObject) -> bool {
 }
 
 impl Finalizers {
-    /// Whether the run history is going to get the result of `job`, and does not have it yet. The status does not tell,
-    /// because the built-in controller may write that first.
-    fn awaits_history(&self, job: &JobObject) -> bool {
+    /// For how long at most `job` keeps its finalizer although the status of its CronJob has the run.
+    fn longest_wait(&self, job: &JobObject) -> TimeDelta {
         let shared = &*self.0;
-        let Some(owner) = shared.owner(job) else { return false };
-        let is_stored_by_us =
-            shared.options.history && shared.role(&owner) == Role::Runs && !shared.without_history.contains(&owner.key);
-        is_stored_by_us && result_is_unstored(job, &owner)
+        let Some(owner) = shared.owner(job).filter(|owner| owns(owner, job) && !owner.deleting) else {
+            return TimeDelta::zero();
+        };
+        let stores_history = shared.options.history && !shared.without_history.contains(&owner.key);
+        match shared.role(&owner) {
+            // The status does not tell that the result is stored: the built-in controller may have written it.
+            Role::Runs if stores_history && result_is_unstored(job, &owner) => LONGEST_HISTORY_WAIT,
+            // The built-in controller may have requested the same Job before the status had it. Only the name keeps
+            // that request from repeating the run.
+            Role::Observes | Role::Ignores if job.finish.is_some() && job.scheduled_time.is_some() => LONGEST_ADMISSION,
+            _ => TimeDelta::zero(),
+        }
     }
 
     /// Removes the finalizer, and returns whether it is gone. It stays if the CronJob still needs it or the cached Job
@@ -164,10 +171,11 @@ impl Reconciler for Finalizers {
         let Some(job) = self.0.jobs.store.get(key).filter(|job| needs_work(&self.0, job)) else {
             return Next::gone();
         };
-        if self.awaits_history(&job) {
-            let since = *progress.unstored_since.get_or_insert(context.now);
-            if context.now - since < LONGEST_HISTORY_WAIT {
-                return Next::done(Some(context.now + CHECK_HISTORY_EVERY));
+        let longest_wait = self.longest_wait(&job);
+        if !longest_wait.is_zero() {
+            let end = *progress.waiting_since.get_or_insert(context.now) + longest_wait;
+            if context.now < end {
+                return Next::done(Some(end.min(context.now + CHECK_HISTORY_EVERY)));
             }
         }
         let is_running = |progress: &ReleaseProgress| {

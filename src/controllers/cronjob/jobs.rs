@@ -8,6 +8,7 @@ use crate::jobs::names::condition;
 use crate::model::{CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
+use crate::reconcile::unrecorded::scheduled_run;
 use crate::util::lock::Mutex;
 use crate::util::lru::Lru;
 
@@ -68,6 +69,15 @@ impl Jobs {
             }
         }
         ends.into()
+    }
+
+    /// A scheduled Job of ours that is unfinished or has our finalizer, and that the status of `cronjob` lacks. That
+    /// happens if the CronJob is released while the create is in flight.
+    pub(super) fn left_behind(&self, cronjob: &CronJob) -> Option<Arc<Job>> {
+        let mut jobs = self.store.children(&cronjob.uid);
+        jobs.retain(|job| job.is_ours && (job.finish.is_none() || job.finalizer.is_some()));
+        let unrecorded = jobs.iter().find(|job| scheduled_run(cronjob, job) > cronjob.status.last_schedule_time);
+        unrecorded.map(|job| job.job.clone())
     }
 
     /// Remembers a deleted Job. `unrecorded` is its scheduled time if the status of its CronJob does not cover that

@@ -129,13 +129,13 @@ impl Reconcile<'_> {
     /// `job`.
     pub(super) fn record_lost(&self, job: &Job) -> Option<ReconcileRequest> {
         let mut status = self.base.status.clone();
-        record_run(&mut status, self.profile.flavor, job, scheduled_run(&self.base, job)?);
+        let at = scheduled_run(&self.base, job).filter(|at| Some(*at) > status.last_schedule_time)?;
+        record_run(&mut status, self.profile.flavor, job, at);
         Some(ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history: None })
     }
 
     pub(super) fn on_lost_recorded(&mut self, job: &Job, response: ReconcileResponse) {
-        let lost =
-            format!("Job {}, which its controller did not record after a write of the run history", job.key.name);
+        let lost = format!("Job {}, which its controller did not record", job.key.name);
         match cronjob_of(response) {
             Ok(cronjob) => {
                 self.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));

@@ -165,7 +165,7 @@ impl Reconcile<'_> {
     /// Records the outcome of a run. If `job` has finished, that is its outcome. Otherwise it is `deleted_as` if this
     /// reconcile has deleted the Job, and else unknown.
     pub(super) fn end_run(&mut self, id: &RunId, at: WallTime, job: Option<&Job>, deleted_as: Option<JobResult>) {
-        let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.now));
+        let (result, ended) = (deleted_as.unwrap_or(JobResult::Unknown), deleted_as.map(|_| self.time));
         let unfinished = || FinishedRun::new(at, result, job.and_then(|job| job.creation_time), ended);
         let run = job.and_then(|job| FinishedRun::of(at, job)).unwrap_or_else(unfinished);
         let name = id.request().and(job).map(|job| job.key.name.clone());

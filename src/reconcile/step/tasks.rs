@@ -53,7 +53,7 @@ pub(super) enum Task {
     GetExisting(RunId),
     /// Delete a Job that was created without our owner reference.
     DeleteUnowned(Arc<Job>),
-    /// Add a Job to the status of an observed CronJob, whose own controller has failed to record it.
+    /// Add a Job to the status of a CronJob that another controller runs, and that lacks the Job because of us.
     RecordLost(Arc<Job>),
     /// Return to the caller, so that its monitor can add to the run history.
     Assess,

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use cronjob_controller::controllers::CronJobScope;
+use cronjob_controller::controllers::{CronJobScope, Observe};
 use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::{Action, Fault};
+use http::Method;
 use serde_json::{Value, json};
 
 use crate::controller::apis::{APIS, today};
@@ -102,4 +104,38 @@ async fn no_empty_status() {
     let requests = [(Verb::Delete, "jobs"), (Verb::Patch, "cronjobs")];
     assert_eq!(requests.map(|(verb, plural)| world.sandbox.requests().of(verb, "batch", plural)), [3, 6]);
     world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_was_in_admission_when_its_cronjob_was_released_is_recorded_and_outlasts_a_second_create() {
+    for (observe, restarts) in [(Observe::All, false), (Observe::None, false), (Observe::None, true)] {
+        let (api, job) = (APIS[0], run_of("c", &today("08:00:00")));
+        let mut cronjob = api.cronjob("0 8 * * *", "1s", json!({}));
+        cronjob["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = 0.into();
+        let mut world = world_with(cronjob, "true", Some(0)).await;
+        world.run_options.observe = observe;
+        world.start();
+        let webhook = Fault::new(Action::Delay(Duration::from_secs(6))).on(Verb::Create).resource("batch", "jobs");
+        world.sandbox.faults().install(webhook);
+        world.pass_until(&today("08:00:02")).await;
+        api.patch(&world, json!({"metadata": {"labels": {LABEL: null}}, "spec": {"startingDeadlineSeconds": null}}))
+            .await;
+        if restarts {
+            world.stop().await;
+            world.start();
+        }
+        world.pass_until(&today("08:00:10")).await;
+        assert_eq!(world.status(api.cronjobs(), "default", "c")["lastScheduleTime"], today("08:00:00"));
+
+        // The built-in controller removes the finished Job from the status.
+        let done = json!({"status": {"active": null, "lastSuccessfulTime": today("08:00:10")}});
+        world.request(Method::PATCH, "/apis/batch/v1/namespaces/default/cronjobs/c/status", &done).await.unwrap();
+        let finalizers =
+            |world: &World| Some(world.sandbox.get(api.jobs(), "default", &job)?["metadata"]["finalizers"].take());
+        world.pass_until(&today("08:00:40")).await;
+        assert_eq!(finalizers(&world), Some(json!(["cronjob-controller.dev/record-run"])));
+        world.pass_until(&today("08:01:00")).await;
+        assert!(finalizers(&world).is_none_or(|finalizers| finalizers[0].is_null()));
+        world.end().await;
+    }
 }
