@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::dashboard::cluster::{Cluster, MARKUP};
 
-pub(crate) const LAST_WORDS: &str = "password=last-words";
+pub(crate) const LAST_WORDS: &str = "no address for customer 7";
 
 pub(crate) fn running() -> Value {
     json!({"running": {"startedAt": "2026-03-01T02:00:05Z"}})

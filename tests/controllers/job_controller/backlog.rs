@@ -129,9 +129,7 @@ async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_ar
     create_cronjob(&world, "daily", json!({"schedule": "9 10 * * *"})).await;
     let slow = Fault::new(Action::DelayAnswer(seconds(1)));
     world.sandbox.faults().install(slow.on(Verb::Create).on(Verb::Patch).on(Verb::Delete));
-    let started = || world.sandbox.requests().of(Verb::Create, "batch", "jobs");
     world.pass(5 * 60).await;
-    let before = started();
     for minute in 6..=20 {
         world.pass(45).await;
         if minute == 10 {
@@ -143,8 +141,8 @@ async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_ar
         // Five minutes of runs may be queued, besides the one within the history limit and the newest.
         assert!(stored.0 <= 8 * COUNT && stored.1 <= 8 * COUNT, "minute {minute}: {stored:?} Jobs and Pods");
     }
-    let runs = started() - before;
-    assert!(runs >= 750, "{runs} runs in 15 minutes");
+    let runs = world.sandbox.requests().of(Verb::Create, "batch", "jobs");
+    assert!(runs >= 1000, "{runs} runs in 20 minutes");
     // Missed runs are counted when their reconcile ends.
     world.sandbox.heal();
     world.pass(30).await;
