@@ -61,6 +61,7 @@ pub use list::decode_list_version;
 pub(crate) use meta::Meta;
 pub(crate) use metadata_patch::{finalizer_patch, history_patch};
 pub use pod::{PodPage, decode_pod, decode_pod_list};
+pub(crate) use pod_body::scheduler_name;
 pub use pod_body::{NewPod, adopt_patch, pod_body, release_patch, untrack_patch};
 pub(crate) use selector::query_text;
 pub use time::rfc3339;

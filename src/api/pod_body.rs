@@ -2,8 +2,10 @@
 //! finalizer (`batch.kubernetes.io/job-tracking`).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
@@ -63,6 +65,30 @@ pub fn pod_body(new: &NewPod<'_>) -> Result<Vec<u8>, serde_json::Error> {
         "spec": spec(template.spec, new)?,
     });
     serde_json::to_vec(&body)
+}
+
+/// The scheduler in whose queue a new Pod of this template waits. There is none if the template names a node, has a
+/// scheduling gate or cannot be read.
+pub(crate) fn scheduler_name(template_json: &str) -> Option<Arc<str>> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Placement {
+        scheduler_name: Option<String>,
+        node_name: Option<String>,
+        scheduling_gates: Option<Vec<IgnoredAny>>,
+    }
+    #[derive(Deserialize)]
+    struct Placed {
+        spec: Placement,
+    }
+    let Placed { spec } = serde_json::from_str(template_json).ok()?;
+    let has_node = spec.node_name.is_some_and(|node| !node.is_empty());
+    let is_gated = spec.scheduling_gates.is_some_and(|gates| !gates.is_empty());
+    if has_node || is_gated {
+        return None;
+    }
+    let name = spec.scheduler_name.as_deref().filter(|name| !name.is_empty());
+    Some(name.unwrap_or("default-scheduler").into())
 }
 
 #[derive(Deserialize)]

@@ -83,6 +83,11 @@ impl Caches {
         }
     }
 
+    /// Which Jobs the Job controller manages, or `None` if it is disabled.
+    pub(crate) fn job_scope(&self) -> Option<&Mandate> {
+        self.needs.job_scope.as_ref()
+    }
+
     pub(crate) fn batch_jobs(&self) -> JobView {
         CacheView::new(&self.jobs[Flavor::Kubernetes as usize], |job| job.batch.as_ref())
     }

@@ -35,6 +35,12 @@ pub(crate) struct RunFlags {
     #[arg(long, value_name = "WHICH", value_enum, default_value = "labelled", help_heading = "Controllers")]
     observe: Observed,
 
+    /// Let the Job controller create Pods only as fast as their scheduler takes them, and at least 20 a second, so that
+    /// a burst delays no other Pod.
+    #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
+    #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Controllers")]
+    wait_for_scheduler: bool,
+
     /// Watch Pods and Warning events for the causes of failures, where RBAC permits it.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
     #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Runs")]
@@ -155,6 +161,7 @@ impl RunFlags {
             },
             diagnose: self.diagnose,
             read_logs: self.read_logs,
+            wait_for_scheduler: self.wait_for_scheduler,
             termination_messages: self.store_termination_messages,
             namespaces: self.namespaces.clone().map(|namespaces| namespaces.0).unwrap_or_default(),
             history: self.run_history,

@@ -75,8 +75,8 @@ pub(crate) mod due {
     use crate::model::WallTime;
 
     pub(crate) const FIRST: WallTime = WallTime::UNIX_EPOCH;
-    /// Creating a Pod, and the reads that precede it. These go after Job creates, because only a Job can miss
-    /// `startingDeadlineSeconds`.
+    /// Creating a Pod without waiting for its scheduler, and the reads that precede it. These go after Job creates,
+    /// because only a Job can miss `startingDeadlineSeconds`.
     pub(crate) const PODS: WallTime = after_all_runs(0);
     /// A deletion or a finalizer patch that has waited for a long time. It holds one of the few permits of the write
     /// window. Status writes need no permit, so if they went first, its backlog would keep growing.

@@ -12,6 +12,7 @@ use super::created_jobs::CreatedJobs;
 use super::leader_loop::LeaderLoop;
 use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
+use super::scheduler_queue::SchedulerQueue;
 use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by};
 use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
@@ -134,6 +135,8 @@ impl Manager {
         let needs = needs(controllers, &options, &run_options);
         let read_limit = Arc::new(ReadLimit::default());
         let log_rate = super::cronjob::LogRate::new(&clock);
+        let scheduler_queue =
+            run_options.wait_for_scheduler.then(|| Arc::new(SchedulerQueue::new(clock.clone(), metrics.jobs.clone())));
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
             let (client, clock) = (watches.clone(), clock.clone());
             let source = CacheSource { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
@@ -144,6 +147,7 @@ impl Manager {
                 recorder: recorder.clone(),
                 created_jobs: created_jobs.clone(),
                 backlogs: Arc::default(),
+                scheduler_queue: scheduler_queue.clone(),
                 seed,
                 run_options: run_options.clone(),
                 namespace,

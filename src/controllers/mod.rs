@@ -29,6 +29,7 @@ mod object_recorder;
 mod readiness;
 mod registry;
 mod run_options;
+mod scheduler_queue;
 pub mod shadow;
 mod term;
 
@@ -61,6 +62,8 @@ struct Deps {
     recorder: EventRecorder,
     created_jobs: created_jobs::CreatedJobs,
     backlogs: Arc<backlogs::Backlogs>,
+    /// `None` with `--wait-for-scheduler=false`.
+    scheduler_queue: Option<Arc<scheduler_queue::SchedulerQueue>>,
     clock: Clock,
     seed: u64,
     run_options: RunOptions,

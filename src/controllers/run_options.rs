@@ -1,4 +1,4 @@
-//! Options for how the CronJob controllers record and report runs.
+//! Options for how the controllers start, record and report runs.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::model::role::{CronJobScope, CronJobSelector, Observe};
 use crate::notify::Notifier;
 
-/// How runs are recorded and reported.
+/// How runs are started, recorded and reported.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RunOptions {
@@ -31,6 +31,8 @@ pub struct RunOptions {
     pub termination_messages: bool,
     /// Whether the end of a failed container's log is read, and sent to every receiver (`--read-logs`).
     pub read_logs: bool,
+    /// Whether the Job controller creates Pods only as fast as their scheduler takes them (`--wait-for-scheduler`).
+    pub wait_for_scheduler: bool,
     /// Sends notifications and the heartbeat. The default has no receivers.
     pub notifier: Notifier,
     /// The namespace of the controller's Pod. Deleting it stops the controller, so objects there get no finalizer.
@@ -51,6 +53,7 @@ impl Default for RunOptions {
             diagnose: true,
             termination_messages: false,
             read_logs: false,
+            wait_for_scheduler: true,
             notifier: Notifier::default(),
             own_namespace: None,
         }

@@ -28,7 +28,7 @@ use chrono::TimeDelta;
 use self::assessment::ConditionState;
 pub(crate) use self::assessment::{Assessment, HealthReason};
 pub(crate) use self::incident::{IncidentChange, advance};
-pub(crate) use self::progress::Active;
+pub(crate) use self::progress::{Active, Queued, STARTUP};
 pub(crate) use self::run::{Run, RunOutcome, RunSource, display_as_serialized};
 use self::stop::Stop;
 use crate::model::{Health, History, WallTime, earlier_of};

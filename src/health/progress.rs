@@ -15,7 +15,7 @@ use crate::model::{FailureKind, Health, JobObject, JobState, WallTime, later_of}
 /// The limit for an obstacle that usually needs a user to act. It is not zero, because many clear within seconds.
 const PERSON_NEEDED_AFTER: TimeDelta = TimeDelta::seconds(45);
 /// The limit for any other delay in starting a Pod. It covers adding a node and pulling an image.
-const STARTUP: TimeDelta = TimeDelta::minutes(5);
+pub(crate) const STARTUP: TimeDelta = TimeDelta::minutes(5);
 /// How long a failed Job may wait for its Pods, and a Pod may outlast its grace period.
 const SHUTDOWN: TimeDelta = TimeDelta::minutes(2);
 /// A run counts as hung once it has taken this long, and also [`HUNG_FACTOR`] times as long as the longest recent
@@ -37,6 +37,14 @@ pub(crate) struct Active<'a> {
     pub(crate) held_since: Option<WallTime>,
     /// When that obstacle expires, unless its Warning is repeated.
     pub(crate) expiry: Option<WallTime>,
+    pub(crate) queued: Option<Queued>,
+}
+
+/// The wait of a Job in its Job controller's queue, during which none of its limits applies.
+#[derive(Clone, Copy)]
+pub(crate) struct Queued {
+    pub(crate) shown_from: WallTime,
+    pub(crate) until: WallTime,
 }
 
 /// Several scheduled runs that are active at once.
@@ -76,6 +84,12 @@ impl Active<'_> {
         self.pods.into_iter().flatten()
     }
 
+    /// When the Job controller started the Job. Its first Pod shows that before its status does.
+    fn started(&self) -> Option<WallTime> {
+        let first_pod = || self.pods().filter_map(|pod| pod.created).min();
+        self.job?.start_time.or_else(first_pod)
+    }
+
     /// Whether the run has a cause other than a deleted Pod, and no Pod that is running.
     fn waits_after_failure(&self) -> bool {
         self.run.cause.as_ref().is_some_and(|cause| cause.kind != FailureKind::PodDeleted)
@@ -97,7 +111,7 @@ impl Active<'_> {
 
     /// Whether this is a scheduled run whose Job is neither suspended nor queued.
     fn can_pile_up(&self) -> bool {
-        self.run.request.is_none() && self.state().is_some_and(|state| state != JobState::Held)
+        self.run.request.is_none() && self.queued.is_none() && self.state().is_some_and(|state| state != JobState::Held)
     }
 }
 
@@ -130,6 +144,11 @@ impl Facts<'_> {
         if let Some(expiry) = active.expiry {
             // This only sets the timer.
             timer.has_passed(expiry);
+        }
+        if let Some(queued) = active.queued {
+            // This only sets the timer.
+            timer.has_passed(queued.until);
+            return None;
         }
         let limits = [self.start_limit(active), Self::stop_limit(active), self.run_limit(active)];
         limits.into_iter().flatten().find(|limit| self.is_stuck_after(limit.end, timer))
@@ -233,7 +252,7 @@ impl Facts<'_> {
             // This controller gets time to delete the Job at that limit. It does so unless a user created the Job.
             let allowed = if self.is_ours { max_duration + GRACE } else { max_duration };
             // Nor does it count the time for which the first Pod has waited in its queue.
-            let started = job.start_time.filter(|_| self.is_ours).unwrap_or(active.run.created());
+            let started = active.started().filter(|_| self.is_ours).unwrap_or(active.run.created());
             let end = started.max(active.run.created()).checked_add_signed(allowed)?;
             let why = format!("The run exceeds max-duration ({})", text::duration(max_duration.num_seconds()));
             return Some(Limit::at(end, why));
@@ -247,10 +266,13 @@ impl Facts<'_> {
         Some(Limit::at(end, format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()))))
     }
 
-    /// The reason `Waiting`, if a Pod waits for a node or for its volumes.
+    /// The reason `Waiting`, if a Job waits for its turn, or a Pod for a node or for its volumes.
     pub(super) fn starting(&self) -> Option<HealthReason> {
-        let is_waiting = |run: &Run| run.cause.as_ref().is_some_and(|cause| cause.kind.usually_heals());
-        let active = self.active.iter().find(|active| is_waiting(active.run))?;
+        let is_waiting = |active: &&Active<'_>| {
+            active.queued.is_some_and(|queued| queued.shown_from <= self.now)
+                || active.run.cause.as_ref().is_some_and(|cause| cause.kind.usually_heals())
+        };
+        let active = self.active.iter().find(is_waiting)?;
         self.about_active(active.run, Health::Waiting, None)
     }
 
@@ -275,7 +297,8 @@ impl Facts<'_> {
     /// The active runs, if there are [`PILE`] or more and no run after the oldest has ended.
     pub(crate) fn pile(&self) -> Option<Pile<'_>> {
         let mut piling = self.active.iter().filter(|active| active.can_pile_up());
-        let oldest = piling.next()?.run;
+        let first = piling.next()?;
+        let oldest = first.run;
         let count = 1 + piling.count();
         let is_later_and_ended = |run: &Run| {
             run.scheduled_time > oldest.scheduled_time && run.job.is_some() && run.outcome != RunOutcome::Running
@@ -285,7 +308,8 @@ impl Facts<'_> {
         }
         // Runs may overlap by design, so the oldest is stuck only once it takes far longer than recent runs did.
         let allowed = self.longest_success().map_or(HUNG_AFTER, |usual| usual * 2);
-        Some(Pile { oldest, count, limit: oldest.created() + allowed })
+        let started = first.started().filter(|_| self.is_ours);
+        Some(Pile { oldest, count, limit: later_of(oldest.created(), started) + allowed })
     }
 
     /// The reason `Blocked`, if runs pile up and the oldest has passed its limit.

@@ -103,6 +103,7 @@ impl Case {
             pods: None,
             held_since: *held_since,
             expiry: None,
+            queued: None,
         });
         assess(&Facts {
             cronjob: &cronjob,

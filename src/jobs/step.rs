@@ -19,6 +19,7 @@
 mod claiming;
 mod counting;
 mod managing;
+mod responses;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -26,8 +27,9 @@ use std::time::Duration;
 
 use chrono::{SubsecRound, TimeDelta};
 
+use self::responses::{deleted_of, job_of, list_of, patched_of, pod_of};
 use super::accounting::Recorded;
-use super::call::{Action, Answer, Call, Next, Outcome, PodList, PodPatch, StepError, target_is_gone};
+use super::call::{Action, Answer, Call, Next, Outcome, PodList, PodPatch, StepError};
 use super::classify::{count, is_active};
 use super::delay::BackOff;
 use super::fallback::fallback;
@@ -51,6 +53,8 @@ pub struct Step<'a> {
     now: WallTime,
     cache: &'a dyn PodCache,
     memory: &'a mut Memory,
+    /// Given the number of missing Pods, returns how many may be created now. `None` allows all.
+    allow_pods: Option<&'a (dyn Fn(usize) -> usize + Sync)>,
     /// The copy of the Job that the next write is based on.
     base: Arc<BatchJob>,
     /// `base` with the status as edited so far.
@@ -166,6 +170,7 @@ impl<'a> Step<'a> {
             now: now.trunc_subsecs(0),
             cache,
             memory,
+            allow_pods: None,
             job: (*base).clone(),
             base,
             cache_version: None,
@@ -194,6 +199,12 @@ impl<'a> Step<'a> {
         };
         step.open();
         step
+    }
+
+    /// Limits the Pods that this reconcile creates (rule `pods-wait-for-scheduler`). The caller must reconcile the Job
+    /// again when it may have more.
+    pub(crate) fn limited_by(self, allow_pods: &'a (dyn Fn(usize) -> usize + Sync)) -> Self {
+        Self { allow_pods: Some(allow_pods), ..self }
     }
 
     /// Returns the next batch of requests, or the outcome. A request of the previous batch that got no response counts
@@ -350,7 +361,19 @@ impl<'a> Step<'a> {
         self.job_outcome = decide_outcome(&self.job, &self.pods, &self.pod_counts, self.now);
         self.back_off = self.memory.back_off_with(&self.job, &self.pods, &self.pod_counts, self.now);
         let managed = self.job_outcome.is_none() && self.expectations_met && !self.job.deleting();
-        let plan = managed.then(|| self.plan());
+        let mut plan = managed.then(|| self.plan());
+        if let Some(PodPlan::Create { pods, wait }) = &mut plan
+            && let Some(allow_pods) = self.allow_pods
+        {
+            pods.truncate(allow_pods(pods.len()));
+            if pods.is_empty() {
+                // A status would start the clock of `activeDeadlineSeconds`.
+                if !self.has_started() {
+                    return Vec::new();
+                }
+                plan = Some(PodPlan::Keep { wait: *wait });
+            }
+        }
         if (self.memory.is_outdated(&self.base) || self.depends_on_cache(plan.as_ref())) && self.needs_live_read() {
             return self.read_live();
         }
@@ -361,6 +384,11 @@ impl<'a> Step<'a> {
         self.tracked = self.pods.iter().filter(|pod| pod.tracked).map(|pod| pod.uid.clone()).collect();
         self.queue_stages(plan);
         Vec::new()
+    }
+
+    /// Whether the stored status shows that the Job has been started, or resumed after its last suspension.
+    fn has_started(&self) -> bool {
+        self.base.status.start_time.is_some() && !self.base.status.is_true(condition::SUSPENDED)
     }
 
     /// Queues the stages that stop the Pods if the Job's outcome is decided, and otherwise those of `plan`. The status
@@ -443,57 +471,5 @@ impl<'a> Step<'a> {
 
     fn emit(&mut self, event_type: EventType, reason: &'static str, message: String) {
         self.outcome.events.push(EventContent { event_type, reason, message, due_minutes: None });
-    }
-}
-
-/// The failure in a response of any type. A successful response of the wrong type counts as no response.
-fn failure_of(answer: Answer) -> ApiFailure {
-    match answer {
-        Answer::Job(Err(failure))
-        | Answer::Pod(Err(failure))
-        | Answer::Pods(Err(failure))
-        | Answer::Deleted(Err(failure)) => failure,
-        _ => ApiFailure::no_answer(),
-    }
-}
-
-fn job_of(answer: Answer) -> Result<Arc<BatchJob>, ApiFailure> {
-    match answer {
-        Answer::Job(Ok(job)) => Ok(job),
-        other => Err(failure_of(other)),
-    }
-}
-
-fn pod_of(answer: Answer) -> Result<Arc<Pod>, ApiFailure> {
-    match answer {
-        Answer::Pod(Ok(pod)) => Ok(pod),
-        other => Err(failure_of(other)),
-    }
-}
-
-/// The Pod after a patch. `None` if it no longer exists, which is not an error.
-fn patched_of(answer: Answer) -> Result<Option<Arc<Pod>>, ApiFailure> {
-    match pod_of(answer) {
-        Ok(pod) => Ok(Some(pod)),
-        Err(failure) if target_is_gone(&failure) => Ok(None),
-        Err(failure) => Err(failure),
-    }
-}
-
-fn list_of(answer: Answer) -> Result<PodList, ApiFailure> {
-    match answer {
-        Answer::Pods(Ok(list)) => Ok(list),
-        other => Err(failure_of(other)),
-    }
-}
-
-/// Whether the Pod existed when it was deleted. A Pod that was already gone is not an error.
-fn deleted_of(answer: Answer) -> Result<bool, ApiFailure> {
-    match answer {
-        Answer::Deleted(Ok(())) => Ok(true),
-        other => {
-            let failure = failure_of(other);
-            if target_is_gone(&failure) { Ok(false) } else { Err(failure) }
-        }
     }
 }

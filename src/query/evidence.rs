@@ -9,7 +9,7 @@ use chrono::TimeDelta;
 use futures::{StreamExt, stream};
 use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::details::OutdatedJobs;
 use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, pods};
@@ -39,6 +39,8 @@ pub(crate) struct Evidence {
     /// At most one for each Job.
     pub(crate) logs: Vec<LogEnd>,
     pub(super) outdated_jobs: Option<OutdatedJobs>,
+    /// The Jobs that this process's Job controller runs. It is `None` in a command, which cannot know.
+    pub(crate) jobs_run_by_us: Option<FxHashSet<Uid>>,
     /// Messages about what could not be read.
     pub(crate) failures: Vec<String>,
 }

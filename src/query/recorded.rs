@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{CronJobRecord, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, text};
+use super::{CronJobRecord, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, job_queue, text};
 use crate::diagnosis::{JobFindings, PodStage};
 use crate::model::{
     Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, RunKey, SkippedRuns, WallTime, job_name,
@@ -125,7 +125,10 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
         RunOutcome::Running => (cause_of_unfinished(history, job, live_cause, evidence), None),
         _ => (best_cause(stored_cause, live_cause), None),
     };
-    let (mut reason, state) = state_of(job, evidence).unzip();
+    let (mut reason, mut state) = state_of(job, evidence).unzip();
+    if cause.is_none() && job_queue::queued(cronjob, job, evidence, now).is_some_and(|wait| wait.shown_from <= now) {
+        (reason, state) = (Some("Queued".to_owned()), Some(job_queue::MESSAGE.to_owned()));
+    }
     let description = match &cause {
         Some(cause) => Some(cause.to_string()),
         None => state.or(survived_failure.map(despite)),

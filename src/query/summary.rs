@@ -4,7 +4,7 @@
 use rustc_hash::FxHashMap;
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, Run, recorded};
+use super::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, Run, job_queue, recorded};
 use crate::api::wire;
 use crate::health::{Active, Assessment, Facts, assess};
 use crate::model::{JobObject, WallTime, best_line};
@@ -98,7 +98,7 @@ impl Analysis<'_> {
 
     /// Adds what the evidence shows about the unfinished `job` of `run`.
     fn active_run<'a>(&'a self, run: &'a Run, job: Option<&'a JobObject>) -> Active<'a> {
-        let mut active = Active { run, job, pods: None, held_since: None, expiry: None };
+        let mut active = Active { run, job, pods: None, held_since: None, expiry: None, queued: None };
         let Some(job) = job else { return active };
         if self.evidence.knows_pods_of(job) {
             active.pods = Some(self.evidence.attempts(job));
@@ -107,6 +107,8 @@ impl Analysis<'_> {
             let findings = self.evidence.findings(job, self.now);
             active.held_since = findings.held_since;
             active.expiry = findings.expiry;
+        } else {
+            active.queued = job_queue::queued(&self.snapshot.cronjob, job, self.evidence, self.now);
         }
         active
     }

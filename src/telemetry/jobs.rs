@@ -49,6 +49,7 @@ pub struct JobMetrics {
     failures_by_policy: Counters<1>,
     tracking: Counters<1>,
     held_pods: Gauge,
+    waiting_for_scheduler: Gauge,
     finished_indexes: Counters<2>,
     pods_creation: Counters<2>,
     external: Family<[(&'static str, String); 1], Counter>,
@@ -75,6 +76,7 @@ impl JobMetrics {
             failures_by_policy: Family::default(),
             tracking: Family::default(),
             held_pods: Gauge::default(),
+            waiting_for_scheduler: Gauge::default(),
             finished_indexes: Family::default(),
             pods_creation: Family::default(),
             external: Family::default(),
@@ -117,6 +119,11 @@ impl JobMetrics {
             "cronjob_controller_held_pods",
             "Pods that ended at least two minutes ago and still have the tracking finalizer",
             metrics.held_pods,
+        );
+        to.register(
+            "cronjob_controller_jobs_waiting_for_scheduler",
+            "Jobs whose next Pods are not created until their scheduler has room",
+            metrics.waiting_for_scheduler,
         );
         to.register(
             "job_controller_job_finished_indexes",
@@ -168,6 +175,10 @@ impl JobMetrics {
     pub(crate) fn recount_held_pods(&self, before: usize, now: usize) {
         let [before, now] = [before, now].map(|count| i64::try_from(count).unwrap_or(i64::MAX));
         self.held_pods.inc_by(now - before);
+    }
+
+    pub(crate) fn set_jobs_waiting_for_scheduler(&self, jobs: usize) {
+        self.waiting_for_scheduler.set(i64::try_from(jobs).unwrap_or(i64::MAX));
     }
 
     /// Records one reconcile: the Job's completion mode, whether it succeeded (`well`), its action and its duration.

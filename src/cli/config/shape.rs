@@ -83,6 +83,8 @@ struct Controllers {
     job_controller_name: Option<String>,
     #[schemars(extend("x-flag" = "job-managed-by"))]
     job_managed_by: Option<String>,
+    #[schemars(extend("x-flag" = "wait-for-scheduler"))]
+    wait_for_scheduler: Option<bool>,
     #[schemars(extend("x-flag" = "namespaces"))]
     namespaces: Option<Vec<String>>,
     #[schemars(extend("x-flag" = "observe"))]

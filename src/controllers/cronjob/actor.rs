@@ -96,7 +96,7 @@ impl CronJobs {
             ended_jobs: self.shared.jobs.ended(cronjob),
             backlog_since,
             left_behind: if may_be_released { self.shared.jobs.left_behind(cronjob) } else { None },
-            queued_until: self.shared.jobs.queued_until(cronjob, &self.shared.job_scope, still_queued),
+            queued_until: self.shared.jobs.queued_until(cronjob, self.shared.job_scope.as_ref(), still_queued),
         }
     }
 

@@ -55,7 +55,7 @@ impl Jobs {
     pub(super) fn queued_until(
         &self,
         cronjob: &CronJobObject,
-        job_scope: &Mandate,
+        job_scope: Option<&Mandate>,
         still_queued: Option<WallTime>,
     ) -> Box<[(Uid, WallTime)]> {
         if cronjob.policy().max_duration.is_none() {
@@ -64,7 +64,7 @@ impl Jobs {
         let mut ends = Vec::new();
         for job in self.store.children(&cronjob.uid).iter().filter_map(|job| job.batch.as_deref()) {
             let was_suspended = job.spec.suspend || job.status.condition(condition::SUSPENDED).is_some();
-            if job_scope.covers(job) && !was_suspended {
+            if job_scope.is_some_and(|job_scope| job_scope.covers(job)) && !was_suspended {
                 ends.extend(job.status.start_time.or(still_queued).map(|end| (job.uid.clone(), end)));
             }
         }

@@ -89,7 +89,7 @@ impl CronJobController {
             calendars: Calendars(deps.caches.calendars.clone()),
             table: deps.tables.of(&deps.namespace),
             leadership: deps.leadership.clone(),
-            job_scope: options.mandate.clone(),
+            job_scope: deps.caches.job_scope().cloned(),
             without_history: DashSet::new(),
         });
         shared.table.add_api(&shared);

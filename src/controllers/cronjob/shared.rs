@@ -47,8 +47,8 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     /// `None` without leader election.
     pub(super) leadership: Option<Leadership>,
-    /// Which Jobs this installation's Job controller runs.
-    pub(super) job_scope: Mandate,
+    /// Which Jobs this process's Job controller runs, or `None` if it is disabled.
+    pub(super) job_scope: Option<Mandate>,
     /// The CronJobs whose run history cannot be stored, so that no finalizer waits for it.
     pub(super) without_history: DashSet<ObjectKey>,
 }

@@ -11,6 +11,7 @@ use super::shared::Shared;
 use crate::api::decode_batch_job;
 use crate::cluster::Check;
 use crate::controllers::backlogs::PendingReconcile;
+use crate::controllers::scheduler_queue::Visit;
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::jobs::{self, Answer, BATCH_PERIOD, Call, Memory, Outcome, Step, StepError, deadline, with_ready_pods};
@@ -37,10 +38,32 @@ impl From<Wake> for Message {
     }
 }
 
+/// What the actor of a Job keeps between reconciles.
+#[derive(Default)]
+pub(super) struct JobState {
+    memory: Memory,
+    /// The Job's entry in the backlog of its CronJob, while it waits for its turn at the scheduler.
+    waiting: Option<Box<PendingReconcile>>,
+}
+
+/// What one reconcile sends its requests through.
+struct Sender<'a> {
+    api: Calls,
+    visit: Option<&'a Visit<'a>>,
+}
+
 impl BatchJobs {
     /// Runs one reconcile of `job` to its end, and emits its events as they arise.
-    async fn drive(&self, job: &Arc<BatchJob>, memory: &mut Memory, api: &Calls, context: &StepContext) -> Outcome {
-        let mut reconcile = Step::begin(&self.shared.job_scope, job.clone(), &self.shared.pods, memory, context.now);
+    async fn drive(
+        &self,
+        job: &Arc<BatchJob>,
+        memory: &mut Memory,
+        sender: &Sender<'_>,
+        context: &StepContext,
+    ) -> Outcome {
+        let allow_pods = |wanted| sender.visit.map_or(wanted, |visit| visit.allow(job, wanted));
+        let reconcile = Step::begin(&self.shared.job_scope, job.clone(), &self.shared.pods, memory, context.now);
+        let mut reconcile = reconcile.limited_by(&allow_pods);
         loop {
             match reconcile.advance() {
                 jobs::Next::Calls(calls) => {
@@ -50,7 +73,7 @@ impl BatchJobs {
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
                         context.give_way();
                     }
-                    self.perform_all(api, job, &calls, &mut reconcile).await;
+                    self.perform_all(sender, job, &calls, &mut reconcile).await;
                 }
                 jobs::Next::Done(mut outcome) => {
                     self.shared.reporter.report_events(job, std::mem::take(&mut outcome.events));
@@ -62,7 +85,8 @@ impl BatchJobs {
 
     /// Sends all calls of a batch concurrently. Each response is passed to the reconcile as it arrives, so that the
     /// actor's memory has the completed calls even if the reconcile is aborted here.
-    async fn perform_all(&self, api: &Calls, cached: &BatchJob, calls: &[Call], reconcile: &mut Step<'_>) {
+    async fn perform_all(&self, sender: &Sender<'_>, cached: &BatchJob, calls: &[Call], reconcile: &mut Step<'_>) {
+        let api = &sender.api;
         let (generation, deadline) = (reconcile.base().generation, deadline(reconcile.base()));
         let last_checked = Mutex::new(None);
         let stands = || {
@@ -77,6 +101,11 @@ impl BatchJobs {
             // A request is checked at the moment when it is sent, and the first batch has only one create.
             if let (Call::CreatePod { .. }, Some(sent_at)) = (&calls[index], *last_checked.lock()) {
                 reconcile.on_create_sent(sent_at);
+            }
+            if let (Call::CreatePod { .. }, Answer::Pod(Ok(pod)), Some(visit)) =
+                (&calls[index], &response, sender.visit)
+            {
+                visit.on_created(pod, &self.shared.pods);
             }
             reconcile.answer(index, response);
         }
@@ -133,7 +162,7 @@ impl Reconciler for BatchJobs {
     /// The backlog entry of the next reconcile, which takes it out of the mailbox.
     type Mailbox = Mutex<Option<Box<PendingReconcile>>>;
     type Mail = Option<Box<PendingReconcile>>;
-    type State = Memory;
+    type State = JobState;
 
     fn tenant(key: &ObjectKey) -> u64 {
         stable_hash(&*key.namespace)
@@ -155,11 +184,13 @@ impl Reconciler for BatchJobs {
         self.shared.jobs.get(key).filter(|job| !job.finished()).and_then(|job| deadline(&job))
     }
 
-    fn new_state(&self, _key: &ObjectKey) -> Memory {
-        Memory::default()
+    fn new_state(&self, _key: &ObjectKey) -> JobState {
+        JobState::default()
     }
 
-    async fn step(&self, key: &ObjectKey, memory: &mut Memory, pending: Self::Mail, context: &StepContext) -> Next {
+    async fn step(&self, key: &ObjectKey, state: &mut JobState, pending: Self::Mail, context: &StepContext) -> Next {
+        let visit = self.shared.scheduler_queue.as_ref().map(|queue| queue.visit(key));
+        let (memory, pending) = (&mut state.memory, state.waiting.take().or(pending));
         // The name may by now belong to a Job that another controller manages.
         let Some(job) = self.shared.jobs.get(key).filter(|job| self.shared.job_scope.covers(job)) else {
             return Next::gone();
@@ -180,8 +211,17 @@ impl Reconciler for BatchJobs {
         }
         let begun = self.shared.clock.mono();
         let pending = pending.or_else(|| self.shared.add_to_backlog(key));
-        let api = self.shared.calls.needed_at(pending.as_ref().and_then(|pending| pending.needed_at()));
-        let outcome = self.drive(&job, memory, &api, context).await;
+        let mut api = self.shared.calls.needed_at(pending.as_ref().and_then(|pending| pending.needed_at()));
+        if visit.is_some() {
+            api = api.with_turn_at(context.now);
+        }
+        let outcome = self.drive(&job, memory, &Sender { api, visit: visit.as_ref() }, context).await;
+        // The next runs of the CronJob wait for a Job that has had no turn for minutes, as for a queued request.
+        match &visit {
+            Some(visit) if visit.is_turned_away() => state.waiting = pending,
+            Some(visit) if visit.lacks_pods() => state.waiting = self.shared.add_to_backlog(key),
+            _ => {}
+        }
         self.shared.reporter.report(&job, &outcome, self.shared.clock.mono().saturating_duration_since(begun));
         next_of(&outcome, context.now)
     }

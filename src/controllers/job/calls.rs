@@ -3,6 +3,8 @@
 use std::borrow::Borrow;
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use crate::api::{
     NewPod, ResourceKind, adopt_patch, decode_batch_job, decode_pod, delete_body, delete_unchanged_body,
     job_status_patch, pod_body, query_text, release_patch, untrack_patch,
@@ -12,21 +14,32 @@ use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, d
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
 use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, WallTime};
 
+/// The create of a Job that must start within this time goes ahead of those of Pods.
+const NEAR_DEADLINE: TimeDelta = TimeDelta::minutes(1);
+
 /// The API client of the Job controller and the TTL controller.
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
     /// When the next run of the Job's CronJob is due. From then on, that run waits for these requests.
     needed_at: Option<WallTime>,
+    /// The position of a Pod's create among the creates of its namespace. See [`crate::cluster::Urgency::due`].
+    pods_due: WallTime,
 }
 
 impl Calls {
     pub(in crate::controllers) fn new(api: ApiClient) -> Self {
-        Self { api, needed_at: None }
+        Self { api, needed_at: None, pods_due: due::PODS }
     }
 
     pub(super) fn needed_at(&self, needed_at: Option<WallTime>) -> Self {
-        Self { api: self.api.clone(), needed_at }
+        Self { needed_at, ..self.clone() }
+    }
+
+    /// For Pods that have waited for their turn. They go ahead of the Jobs whose deadline is not near, so that the
+    /// scheduler works from the first second of a burst. Only few have a turn at a time, so they cannot keep Jobs out.
+    pub(super) fn with_turn_at(self, now: WallTime) -> Self {
+        Self { pods_due: now + NEAR_DEADLINE, ..self }
     }
 
     pub(in crate::controllers) fn jobs(&self, lane: Lane) -> Objects<'_> {
@@ -38,7 +51,7 @@ impl Calls {
     }
 
     fn objects(&self, resource: ResourceKind, lane: Lane) -> Objects<'_> {
-        let due = (lane == Lane::Create).then_some(due::PODS);
+        let due = (lane == Lane::Create).then_some(self.pods_due);
         self.api.objects(resource, lane).due(due).needed_at(self.needed_at)
     }
 

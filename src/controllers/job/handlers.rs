@@ -83,6 +83,9 @@ impl WatchHandler {
     }
 
     pub(super) fn on_pod(&self, change: Change<Pod>) {
+        if let Some(scheduler_queue) = &self.shared.scheduler_queue {
+            scheduler_queue.on_pod(&change);
+        }
         if let Change::Applied { new, .. } = &change {
             self.shrink_pod(new);
         }

@@ -21,7 +21,7 @@ mod shared;
 use std::sync::{Arc, OnceLock};
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 
 use self::actor::BatchJobs;
 pub(super) use self::calls::Calls;
@@ -33,6 +33,7 @@ use super::controller::Controller;
 use super::term::{EngineSetup, Queue, TermQueue};
 use super::{Counts, Deps, Options, Registration};
 use crate::cache::CacheStatus;
+use crate::engine::Wake;
 use crate::workqueue::RateLimiterConfig;
 
 /// The name of the orphan queue in metrics. Upstream calls its queue `job_orphan_pod`.
@@ -57,10 +58,15 @@ impl JobController {
             clock: deps.clock.clone(),
             created: deps.created_jobs.clone(),
             backlogs: deps.backlogs.clone(),
+            scheduler_queue: deps.scheduler_queue.clone(),
         });
         let mut engine = EngineSetup::new(registration, deps, options);
         (engine.rate_limiter, engine.concurrency) = (RateLimiterConfig::Job, options.concurrent_job_syncs);
         let queue = TermQueue::new(BatchJobs { shared: shared.clone(), failover_at: OnceLock::new() }, engine.clone());
+        if let Some(scheduler_queue) = &shared.scheduler_queue {
+            let queue = queue.downgrade();
+            scheduler_queue.connect(deps.namespace.clone(), move |key| queue.send(key, Wake::Now.into()));
+        }
         engine.name = ORPHANS;
         let orphans = TermQueue::new(Orphans { shared: shared.clone(), deleted_jobs: DeletedJobs::default() }, engine);
         Self { name, handler: WatchHandler { shared, queue, orphans } }
@@ -92,9 +98,17 @@ impl Controller for JobController {
             if is_failover {
                 self.handler.enqueue_tracked_pods(self.handler.shared.pods.list());
             }
-            self.handler.shared.export_held_pods().await;
+            let shared = &self.handler.shared;
+            let turns = OptionFuture::from(shared.scheduler_queue.as_ref().map(|queue| queue.run()));
+            tokio::join!(shared.export_held_pods(), turns);
         };
         lead.boxed()
+    }
+
+    fn end_term(&self) {
+        if let Some(scheduler_queue) = &self.handler.shared.scheduler_queue {
+            scheduler_queue.end_term();
+        }
     }
 
     fn counts(&self) -> Counts {

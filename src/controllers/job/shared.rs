@@ -8,6 +8,7 @@ use crate::cache::{JobView, PodView};
 use crate::clock::Clock;
 use crate::controllers::backlogs::{Backlogs, PendingReconcile};
 use crate::controllers::created_jobs::CreatedJobs;
+use crate::controllers::scheduler_queue::SchedulerQueue;
 use crate::jobs::Mandate;
 use crate::model::ObjectKey;
 
@@ -22,6 +23,7 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     pub(super) created: CreatedJobs,
     pub(super) backlogs: Arc<Backlogs>,
+    pub(super) scheduler_queue: Option<Arc<SchedulerQueue>>,
 }
 
 impl Shared {

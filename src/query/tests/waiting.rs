@@ -1,5 +1,6 @@
 //! Tests of the messages and the health of runs that wait: for an upstream CronJob (annotation `after`), for a slot in
-//! a pool (annotation `pool`), or for the API server. The CronJobs are hourly, and the current time is 09:30.
+//! a pool (annotation `pool`), for the API server, or for a turn at the scheduler. The CronJobs are hourly, and the
+//! current time is 09:30.
 
 use super::*;
 use crate::model::{Announcement, NotificationKind};
@@ -141,4 +142,34 @@ fn a_run_that_waits_for_the_api_server_is_blocked_and_one_skipped_for_that_is_mi
     let skip = json!({"at": at("09:00"), "result": "skipped", "reason": "Superseded", "waited": "Backlog"});
     let (health, message) = summary(&[named("load", json!({"runs": [skip]}))]);
     assert!(health == Health::Missed && message.contains("was waiting for the API server"), "{health}: {message}");
+}
+
+/// A CronJob whose Job of 09:00 has no status yet.
+fn with_unstarted_job(mut case: Case) -> Case {
+    case = case.job("09:00", None);
+    case.cronjob["status"]["lastScheduleTime"] = json!(at("09:00"));
+    case.jobs.last_mut().unwrap()["status"] = json!({});
+    case
+}
+
+#[test]
+fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_stuck() {
+    let health = |case: &Case, now: &str, jobs_run_by_us: Option<&[&str]>| {
+        let jobs_run_by_us = jobs_run_by_us.map(|uids| uids.iter().map(|uid| (*uid).into()).collect());
+        let mut evidence = Evidence::default();
+        evidence.jobs_run_by_us = jobs_run_by_us;
+        case.snapshot().summary(as_of(now), &evidence).health
+    };
+    let ours = with_unstarted_job(Case::ours().spec("schedule", "0 8,9 * * *").annotated("max-duration", "2m"));
+    let run = ours.explain("09:30", "09:00").run.unwrap();
+    assert_eq!((run.reason.as_deref(), run.message.as_deref()), (Some("Queued"), Some(job_queue::MESSAGE)));
+    assert_eq!(health(&ours, "09:30", None), Health::Waiting);
+    assert_eq!(health(&ours, "09:30", Some(&["09:00"])), Health::Waiting);
+    assert_eq!(health(&ours, "10:00", Some(&["09:00"])), Health::Blocked);
+    assert_eq!(health(&ours, "09:05", Some(&[])), Health::Blocked);
+    assert_eq!(health(&with_unstarted_job(Case::built_in()), "09:05", None), Health::Blocked);
+
+    let mut started = ours;
+    started.jobs.last_mut().unwrap()["status"] = json!({"startTime": at("09:01")});
+    assert_eq!(health(&started, "09:06", None), Health::Blocked);
 }

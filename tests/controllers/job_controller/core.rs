@@ -107,7 +107,7 @@ async fn a_work_queue_that_had_a_success_is_complete_when_it_is_suspended() {
 /// More than may be created or recorded in one step.
 #[tokio::test(start_paused = true)]
 async fn more_pods_than_one_step_may_take_converge() {
-    let world = World::new();
+    let world = World::without_wait_for_scheduler().await;
     world.create("many", json!({"parallelism": 700, "completions": 700, "backoffLimit": 100})).await;
     world.pass(20).await;
     let pods = world.active("many").await;
@@ -149,7 +149,7 @@ impl Tap for Pages {
 /// The Pods of a Job can be more than a process has memory for as the server tells them.
 #[tokio::test(start_paused = true)]
 async fn who_takes_over_lists_many_pods_page_by_page() {
-    let mut world = World::new();
+    let mut world = World::without_wait_for_scheduler().await;
     world.create("many", json!({"parallelism": 600, "completions": 600})).await;
     world.pass(20).await;
     world.kill().await;

@@ -10,5 +10,6 @@ mod lifecycle;
 mod nodes;
 mod policies;
 mod queues;
+mod scheduler;
 mod with_cronjobs;
 mod world;

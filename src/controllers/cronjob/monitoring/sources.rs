@@ -18,6 +18,12 @@ impl Shared {
         jobs.extend(deleted.filter(|job| job.finish.is_some()));
         jobs
     }
+
+    /// Whether this process's Job controller reconciles `job`.
+    fn runs_job(&self, job: &JobObject) -> bool {
+        let (Some(job_scope), Some(batch)) = (&self.job_scope, &job.batch) else { return false };
+        job_scope.covers(batch)
+    }
 }
 
 impl Sources for Shared {
@@ -28,7 +34,9 @@ impl Sources for Shared {
     fn snapshot(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (CronJobSnapshot, Evidence) {
         let jobs = self.jobs_of(&cronjob);
         let unsuccessful = jobs.iter().filter(|job| !job.succeeded).map(|job| &**job);
-        let evidence = self.monitoring.pods.evidence(Some(&cronjob.uid), unsuccessful);
+        let mut evidence = self.monitoring.pods.evidence(Some(&cronjob.uid), unsuccessful);
+        let run_by_us = jobs.iter().filter(|job| job.finish.is_none() && self.runs_job(job));
+        evidence.jobs_run_by_us = Some(run_by_us.map(|job| job.uid.clone()).collect());
         let (controller, neighbours) = (self.role(&cronjob).into(), self.neighbours(&cronjob));
         let cronjob = Arc::new(CronJobRecord::of(self.settings.flavor, cronjob, controller));
         (CronJobSnapshot { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)

@@ -1,0 +1,242 @@
+//! Which Jobs wait, which have a turn, and which of their Pods a scheduler has yet to handle. It does no I/O and reads
+//! no clock. Every change ends by handing out the turns for which there is room.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use tokio::time::Instant;
+
+use super::room::{Room, STALLED_AFTER};
+use super::rotation::{Rotation, Ticket};
+use crate::model::{ObjectKey, Uid};
+
+/// How long an unhandled Pod counts. Pods that their scheduler never handles thus slow the others only briefly.
+const COUNTED_FOR: Duration = Duration::from_secs(10);
+/// A namespace with this many stalled turns gets no more. Behind a webhook that hangs, its Jobs would otherwise collect
+/// turns, and flood the scheduler afterwards. The write window sends no more creates than this to such a webhook.
+const MOST_STALLED: usize = 4;
+
+/// What the watch shows of a Pod.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PodState {
+    Unhandled,
+    Handled,
+    Gone,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    /// By `schedulerName`.
+    schedulers: BTreeMap<Arc<str>, Scheduler>,
+    /// The scheduler of each Job that waits or has a turn.
+    jobs: FxHashMap<ObjectKey, Arc<str>>,
+    pods: FxHashMap<Uid, UnhandledPod>,
+    /// When each Pod stops counting, oldest first. Most have left `pods` by then.
+    expiries: VecDeque<(Instant, Uid)>,
+    /// The Jobs whose turn has come since [`Self::take_called`].
+    called: Vec<ObjectKey>,
+    /// The number of Jobs in `jobs` that have a turn.
+    turns: usize,
+    next_sweep: Option<Instant>,
+}
+
+#[derive(Default)]
+struct Scheduler {
+    room: Room,
+    rotation: Rotation,
+    tickets: FxHashMap<ObjectKey, Ticket>,
+    turns: FxHashMap<ObjectKey, Turn>,
+    unhandled_pods: usize,
+}
+
+struct Turn {
+    began: Instant,
+    /// The Pods that the Job may still create.
+    pods: usize,
+}
+
+struct UnhandledPod {
+    scheduler: Arc<str>,
+    /// When its turn began, until the watch shows the Pod.
+    unseen_since: Option<Instant>,
+}
+
+/// The turns of one scheduler, summed up at one time.
+struct Load {
+    /// The Pods that are unhandled, or whose turn is not stalled.
+    counted: usize,
+    stalled_turns: FxHashMap<Arc<str>, usize>,
+}
+
+impl Load {
+    fn serves(&self, namespace: &str) -> bool {
+        self.stalled_turns.get(namespace).is_none_or(|turns| *turns < MOST_STALLED)
+    }
+}
+
+impl State {
+    /// The number of Jobs that wait for a turn.
+    pub(super) fn waiting(&self) -> usize {
+        self.jobs.len() - self.turns
+    }
+
+    pub(super) fn take_called(&mut self) -> Vec<ObjectKey> {
+        std::mem::take(&mut self.called)
+    }
+
+    /// Returns the number of Pods in the Job's turn, or 0 if it has none. A Job that does not wait yet gets a turn at
+    /// once if there is room. A turn lasts until the Job [leaves](Self::leave).
+    pub(super) fn take_turn(&mut self, key: &ObjectKey, name: &Arc<str>, wanted: usize, now: Instant) -> usize {
+        // The Job may have been recreated with another template.
+        if self.jobs.get(key).is_some_and(|known| known != name) {
+            self.leave(key, now);
+        }
+        self.call_jobs(name, now);
+        let scheduler = self.schedulers.entry(name.clone()).or_default();
+        if self.jobs.contains_key(key) {
+            return scheduler.turns.get(key).map_or(0, |turn| turn.pods);
+        }
+        let load = scheduler.load(now);
+        let pods = scheduler.room.for_next_turn(load.counted, now).min(wanted);
+        if pods == 0 || !load.serves(&key.namespace) {
+            return 0;
+        }
+        scheduler.begin_turn(key, pods, now);
+        self.jobs.insert(key.clone(), name.clone());
+        self.turns += 1;
+        pods
+    }
+
+    /// Makes the Job wait for a turn. If it does so already, or its turn has come, it keeps its place.
+    pub(super) fn wait(&mut self, key: &ObjectKey, name: &Arc<str>, wanted: usize, now: Instant) {
+        if self.jobs.contains_key(key) {
+            return;
+        }
+        let scheduler = self.schedulers.entry(name.clone()).or_default();
+        scheduler.tickets.insert(key.clone(), scheduler.rotation.push(key, wanted));
+        self.jobs.insert(key.clone(), name.clone());
+        self.call_jobs(name, now);
+    }
+
+    /// Ends the Job's wait or its turn.
+    pub(super) fn leave(&mut self, key: &ObjectKey, now: Instant) {
+        let Some(name) = self.jobs.remove(key) else { return };
+        let Some(scheduler) = self.schedulers.get_mut(&name) else { return };
+        if let Some(ticket) = scheduler.tickets.remove(key) {
+            scheduler.rotation.remove(key, ticket);
+        }
+        if let Some(turn) = scheduler.turns.remove(key) {
+            scheduler.room.on_unused(turn.pods);
+            self.turns -= 1;
+        }
+        self.call_jobs(&name, now);
+    }
+
+    /// Counts a new Pod in place of one of its Job's turn.
+    pub(super) fn on_created(&mut self, job: &ObjectKey, pod: &Uid, now: Instant) {
+        let Some(name) = self.jobs.get(job) else { return };
+        let Some(scheduler) = self.schedulers.get_mut(name) else { return };
+        let Some(turn) = scheduler.turns.get_mut(job) else { return };
+        turn.pods = turn.pods.saturating_sub(1);
+        let unhandled = UnhandledPod { scheduler: name.clone(), unseen_since: Some(turn.began) };
+        if self.pods.insert(pod.clone(), unhandled).is_none() {
+            scheduler.unhandled_pods += 1;
+        }
+        self.expiries.push_back((now + COUNTED_FOR, pod.clone()));
+    }
+
+    pub(super) fn on_pod(&mut self, uid: &Uid, shown: PodState, now: Instant) {
+        let Some(pod) = self.pods.get_mut(uid) else { return };
+        let name = pod.scheduler.clone();
+        let Some(scheduler) = self.schedulers.get_mut(&name) else { return };
+        if let Some(since) = pod.unseen_since.take() {
+            scheduler.room.on_seen(now.saturating_duration_since(since));
+        }
+        if shown == PodState::Handled {
+            scheduler.room.on_handled(now);
+        }
+        if shown != PodState::Unhandled {
+            self.forget_pod(uid);
+            self.call_jobs(&name, now);
+        }
+    }
+
+    /// Hands out the turns for which time alone has made room.
+    pub(super) fn advance(&mut self, now: Instant) {
+        let busy = self.schedulers.iter().filter(|(_, scheduler)| !scheduler.rotation.is_empty());
+        for name in Vec::from_iter(busy.map(|(name, _)| name.clone())) {
+            self.call_jobs(&name, now);
+        }
+    }
+
+    fn call_jobs(&mut self, name: &str, now: Instant) {
+        self.expire(now);
+        let Some(scheduler) = self.schedulers.get_mut(name).filter(|found| !found.rotation.is_empty()) else { return };
+        let mut load = scheduler.load(now);
+        loop {
+            let most_pods = scheduler.room.for_next_turn(load.counted, now);
+            if most_pods == 0 {
+                return;
+            }
+            let Some((key, pods)) = scheduler.rotation.pop(most_pods, |namespace| load.serves(namespace)) else {
+                return;
+            };
+            scheduler.tickets.remove(&key);
+            scheduler.begin_turn(&key, pods, now);
+            load.counted += pods;
+            self.turns += 1;
+            self.called.push(key);
+        }
+    }
+
+    /// Stops counting old Pods, and from time to time forgets the schedulers and namespaces that are idle.
+    fn expire(&mut self, now: Instant) {
+        while self.expiries.front().is_some_and(|(at, _)| *at <= now) {
+            if let Some((_, uid)) = self.expiries.pop_front() {
+                self.forget_pod(&uid);
+            }
+        }
+        if self.next_sweep <= Some(now) {
+            self.next_sweep = Some(now + COUNTED_FOR);
+            self.schedulers.values_mut().for_each(|scheduler| scheduler.rotation.forget_idle_namespaces());
+            self.schedulers.retain(|_, scheduler| !scheduler.is_idle(now));
+        }
+    }
+
+    fn forget_pod(&mut self, uid: &Uid) {
+        let Some(pod) = self.pods.remove(uid) else { return };
+        if let Some(scheduler) = self.schedulers.get_mut(&pod.scheduler) {
+            scheduler.unhandled_pods -= 1;
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn remembered(&self) -> usize {
+        self.schedulers.len() + self.jobs.len() + self.pods.len() + self.expiries.len()
+    }
+}
+
+impl Scheduler {
+    fn load(&self, now: Instant) -> Load {
+        let mut load = Load { counted: self.unhandled_pods, stalled_turns: FxHashMap::default() };
+        for (key, turn) in self.turns.iter().filter(|(_, turn)| turn.pods > 0) {
+            if now < turn.began + STALLED_AFTER {
+                load.counted += turn.pods;
+            } else {
+                *load.stalled_turns.entry(key.namespace.clone()).or_default() += 1;
+            }
+        }
+        load
+    }
+
+    fn begin_turn(&mut self, key: &ObjectKey, pods: usize, now: Instant) {
+        self.room.on_turn(pods, now);
+        self.turns.insert(key.clone(), Turn { began: now, pods });
+    }
+
+    fn is_idle(&self, now: Instant) -> bool {
+        self.tickets.is_empty() && self.turns.is_empty() && self.unhandled_pods == 0 && self.room.is_at_rest(now)
+    }
+}

@@ -1,0 +1,176 @@
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::state::{PodState, State};
+use crate::api::scheduler_name;
+use crate::clock::Clock;
+use crate::model::{ObjectKey, Uid};
+
+/// The queue with Jobs that create their Pods at once, and one scheduler. It advances in steps of a millisecond.
+struct Model {
+    state: State,
+    start: Instant,
+    now_ms: u64,
+    scheduler: Arc<str>,
+    /// The scheduler handles one Pod in this time.
+    period_ms: u64,
+    watch_delay_ms: u64,
+    missing: BTreeMap<ObjectKey, usize>,
+    at_scheduler: VecDeque<Uid>,
+    longest_queue: usize,
+    watch_events: VecDeque<(u64, Uid, PodState)>,
+    /// The namespace of each Pod, in the order of creation.
+    created: Vec<Arc<str>>,
+}
+
+impl Model {
+    fn new(period_ms: u64, watch_delay_ms: u64) -> Self {
+        Self {
+            state: State::default(),
+            start: Clock::system().mono(),
+            now_ms: 0,
+            scheduler: "default-scheduler".into(),
+            period_ms,
+            watch_delay_ms,
+            missing: BTreeMap::new(),
+            at_scheduler: VecDeque::new(),
+            longest_queue: 0,
+            watch_events: VecDeque::new(),
+            created: Vec::new(),
+        }
+    }
+
+    fn now(&self) -> Instant {
+        self.start + Duration::from_millis(self.now_ms)
+    }
+
+    fn add_jobs(&mut self, namespace: &str, jobs: usize, pods: usize) {
+        for number in 0..jobs {
+            let key = ObjectKey::new(namespace, format!("job-{number}"));
+            self.missing.insert(key.clone(), pods);
+            self.reconcile(&key);
+        }
+    }
+
+    fn reconcile(&mut self, key: &ObjectKey) {
+        let (now, wanted) = (self.now(), self.missing[key]);
+        let allowed = self.state.take_turn(key, &self.scheduler, wanted, now);
+        for _ in 0..allowed {
+            let uid = Uid::from(self.created.len().to_string().as_str());
+            self.state.on_created(key, &uid, now);
+            self.created.push(key.namespace.clone());
+            self.watch_events.push_back((self.now_ms + self.watch_delay_ms, uid.clone(), PodState::Unhandled));
+            self.at_scheduler.push_back(uid);
+        }
+        if allowed > 0 {
+            self.state.leave(key, now);
+        }
+        if allowed < wanted {
+            self.state.wait(key, &self.scheduler, wanted - allowed, now);
+        }
+        self.missing.insert(key.clone(), wanted - allowed);
+    }
+
+    /// Returns the number of Pods that were created meanwhile.
+    fn pass(&mut self, seconds: u64) -> usize {
+        let before = self.created.len();
+        self.longest_queue = 0;
+        for _ in 0..seconds * 1000 {
+            self.now_ms += 1;
+            if self.now_ms.is_multiple_of(self.period_ms)
+                && let Some(uid) = self.at_scheduler.pop_front()
+            {
+                self.watch_events.push_back((self.now_ms + self.watch_delay_ms, uid, PodState::Handled));
+            }
+            while self.watch_events.front().is_some_and(|(at_ms, ..)| *at_ms <= self.now_ms) {
+                let (_, uid, shown) = self.watch_events.pop_front().unwrap();
+                self.state.on_pod(&uid, shown, self.now());
+            }
+            if self.now_ms.is_multiple_of(50) {
+                self.state.advance(self.now());
+            }
+            for key in self.state.take_called() {
+                self.reconcile(&key);
+            }
+            self.longest_queue = self.longest_queue.max(self.at_scheduler.len());
+        }
+        self.created.len() - before
+    }
+}
+
+#[test]
+fn a_scheduler_of_any_speed_is_kept_busy_with_a_short_queue_also_behind_a_slow_watch() {
+    for (per_second, watch_delay_ms) in [(50, 5), (50, 1000), (500, 5), (500, 200), (500, 1000)] {
+        let mut model = Model::new(1000 / per_second, watch_delay_ms);
+        model.add_jobs("busy", 12_000, 1);
+        model.pass(if watch_delay_ms < 1000 { 3 } else { 20 });
+        let created = model.pass(4) as u64;
+        let case = format!("{per_second} a second, {watch_delay_ms} ms: {created}, {}", model.longest_queue);
+        assert!(created >= per_second * 4 * 95 / 100, "{case}");
+        assert!(model.longest_queue as u64 <= per_second * 6 / 10, "{case}");
+    }
+}
+
+#[test]
+fn a_scheduler_that_handles_nothing_gets_twenty_pods_a_second() {
+    for (jobs, pods) in [(2000, 1), (1, 5000)] {
+        let mut model = Model::new(u64::MAX, 5);
+        model.add_jobs("busy", jobs, pods);
+        assert_eq!(model.created.len(), 50);
+        let created = model.pass(60);
+        assert!((1200..=1225).contains(&created), "{jobs} Jobs: {created}");
+    }
+}
+
+#[test]
+fn namespaces_get_equally_many_pods_however_wide_their_jobs_are() {
+    let mut model = Model::new(20, 5);
+    model.add_jobs("narrow", 1000, 1);
+    model.add_jobs("wide", 1, 1000);
+    model.add_jobs("several", 200, 5);
+    model.pass(18);
+    for namespace in ["narrow", "wide", "several"] {
+        let pods = model.created[50..].iter().filter(|name| ***name == *namespace).count();
+        assert!((270..=330).contains(&pods), "{namespace}: {pods}");
+    }
+}
+
+#[test]
+fn pods_that_the_scheduler_never_handles_slow_the_others_for_ten_seconds() {
+    let mut model = Model::new(20, 5);
+    model.add_jobs("gang", 40, 1);
+    model.at_scheduler.clear();
+    model.add_jobs("busy", 2000, 1);
+    assert!((180..=200).contains(&model.pass(9)));
+    model.pass(2);
+    assert!(model.pass(4) >= 195);
+}
+
+#[test]
+fn nothing_is_remembered_after_a_burst() {
+    let mut model = Model::new(20, 5);
+    model.add_jobs("busy", 200, 2);
+    assert!(model.state.waiting() > 100);
+    model.pass(30);
+    assert_eq!((model.created.len(), model.state.waiting()), (400, 0));
+    let key = ObjectKey::new("later", "job");
+    assert_eq!(model.state.take_turn(&key, &"other".into(), 1, model.now()), 1);
+    model.state.leave(&key, model.now());
+    assert_eq!(model.state.remembered(), 1, "only the scheduler of the last Job");
+}
+
+#[test]
+fn only_a_pod_without_a_node_or_a_gate_waits_for_a_scheduler() {
+    for (spec, expected) in [
+        ("{}", Some("default-scheduler")),
+        (r#"{"schedulerName":"volcano","nodeName":"","schedulingGates":[]}"#, Some("volcano")),
+        (r#"{"nodeName":"n"}"#, None),
+        (r#"{"schedulingGates":[{"name":"kueue"}]}"#, None),
+        ("7", None),
+    ] {
+        assert_eq!(scheduler_name(&format!(r#"{{"spec":{spec}}}"#)).as_deref(), expected, "{spec}");
+    }
+}
