@@ -15,8 +15,6 @@ use super::sustained;
 pub(crate) enum Scenario {
     /// Many CronJobs due at one instant.
     Herd,
-    /// The same with the Job controller, until each Pod exists.
-    Pods,
     /// Resident memory: base, steady, at the start and while everything is listed anew.
     Memory,
     /// Every-minute CronJobs for many minutes on a real control plane, with the garbage collector and other CronJobs beside.
@@ -41,7 +39,7 @@ pub(crate) enum Choice {
     Real,
 }
 
-/// Load benchmark of the controller, side by side with a bare client, another build or kube-controller-manager.
+/// Load benchmark of the controller, side by side with another build or kube-controller-manager.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "herd")]
 pub(crate) struct Args {
@@ -49,7 +47,7 @@ pub(crate) struct Args {
     #[arg(value_enum, default_value_t = Scenario::Herd)]
     pub(crate) scenario: Scenario,
 
-    /// CronJobs. Default: 5000 in `herd`, 100000 in `memory`, 2000 in `pods`, 8000 in `burst`.
+    /// CronJobs. Default: 5000 in `herd`, 100000 in `memory`, 8000 in `burst`.
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) cronjobs: Option<usize>,
 
@@ -67,10 +65,6 @@ pub(crate) struct Args {
     #[arg(default_value_ifs(ON_CONTROL_PLANE.map(|name| ("scenario", name, "real"))))]
     pub(crate) server: Choice,
 
-    /// In `pods --marked`: kube-controller-manager, to run beside this controller and to measure alone; needs a real server.
-    #[arg(long, value_name = "PATH", value_parser = program, requires = "marked")]
-    pub(crate) peer: Option<PathBuf>,
-
     /// Our binary. Default: the one built with the benchmark, which has the sandbox as well; `deploy/static-build` builds the one in the image.
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) binary: Option<PathBuf>,
@@ -78,10 +72,6 @@ pub(crate) struct Args {
     /// In `herd`: compare with another build of this controller.
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) against: Option<PathBuf>,
-
-    /// In `pods`: run in marked mode beside kube-controller-manager, which keeps its default limits.
-    #[arg(long, requires = "peer")]
-    pub(crate) marked: bool,
 
     /// In `memory`: give each CronJob a full run history annotation.
     #[arg(long)]
@@ -99,7 +89,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "R", default_value_t = 2, value_parser = at_least_one)]
     pub(crate) replicas: usize,
 
-    /// In `herd` and `pods`: how often everything is measured; figures are medians.
+    /// In `herd`: how often everything is measured; figures are medians.
     #[arg(long, value_name = "P", default_value_t = 5, value_parser = at_least_one)]
     pub(crate) pairs: usize,
 
@@ -119,7 +109,7 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// In `pods`: where to draw the arrivals over time, as SVG. In `sustained`: stored Jobs and lateness.
+    /// In `burst`: where to draw the waits for a node, as SVG. In `sustained`: stored Jobs and lateness.
     #[arg(long, value_name = "FILE")]
     pub(crate) plot: Option<PathBuf>,
 
@@ -133,31 +123,29 @@ pub(crate) struct Args {
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 22] = {
-    use Scenario::{Burst, Completion, Herd, Memory, Pods, Sustained, WideJob};
+const HEEDED: [(&str, &[Scenario]); 20] = {
+    use Scenario::{Burst, Completion, Herd, Memory, Sustained, WideJob};
     [
-        ("cronjobs", &[Burst, Herd, Pods, Memory]),
-        ("namespaces", &[Sustained, Herd, Pods, Memory]),
+        ("cronjobs", &[Burst, Herd, Memory]),
+        ("namespaces", &[Sustained, Herd, Memory]),
         ("history", &[Herd, Memory]),
         ("against", &[Herd]),
-        ("marked", &[Pods]),
         ("run_history", &[Memory]),
         ("running_pods", &[Memory]),
         ("job_controller", &[Memory]),
-        ("server", &[Herd, Memory, Pods]),
-        ("peer", &[Pods]),
+        ("server", &[Herd, Memory]),
         ("replicas", &[Sustained, Burst, Completion]),
-        ("pairs", &[Herd, Pods]),
+        ("pairs", &[Herd]),
         ("length", &[Memory, Completion, WideJob]),
         ("every", &[Herd]),
-        ("plot", &[Pods, Sustained]),
+        ("plot", &[Burst, Sustained]),
         ("subjects", &[Sustained, Burst, Completion]),
         ("rates", &[Sustained]),
         ("minutes", &[Sustained, Burst]),
-        ("scheduler", &[Sustained]),
+        ("scheduler_qps", &[Sustained, Burst]),
         ("manifest", &[Sustained, Burst, Completion]),
-        ("save", &[Sustained]),
-        ("from", &[Sustained]),
+        ("save", &[Sustained, Burst]),
+        ("from", &[Sustained, Burst]),
     ]
 };
 
@@ -180,17 +168,13 @@ impl Args {
 
     /// Why the options do not fit together, before minutes are spent on them.
     fn contradiction(&self) -> Option<&'static str> {
-        let contradictions = [
-            (self.peer.is_some() && self.server == Choice::Sandbox, "--peer needs --server real"),
-            (self.scenario == Scenario::Memory && self.history() == 0, "`memory` needs a --history of at least 1"),
-        ];
-        contradictions.into_iter().find_map(|(wrong, why)| wrong.then_some(why))
+        let lacks_history = self.scenario == Scenario::Memory && self.history() == 0;
+        lacks_history.then_some("`memory` needs a --history of at least 1")
     }
 
     pub(crate) fn cronjobs(&self) -> usize {
         self.cronjobs.unwrap_or(match self.scenario {
             Scenario::Herd => 5_000,
-            Scenario::Pods => 2_000,
             Scenario::Memory => 100_000,
             Scenario::Burst => 8_000,
             Scenario::WideJob => 1,

@@ -14,7 +14,7 @@ use super::figures::{median, quantile, ratio, sorted};
 use super::observer::Observer;
 use super::process::Usage;
 use super::progress::{bar, spinner, tell};
-use super::report::{Curve, Report, Table, strings, title};
+use super::report::{Report, Table, strings, title};
 use super::server::Server;
 use super::subject::Subject;
 use super::target::{Bound, Target, with_spread};
@@ -37,12 +37,8 @@ const ATTEMPTS: i32 = 4;
 pub(crate) struct Run {
     /// Seconds from the instant (and the delta) until each Job was seen, sorted.
     pub(crate) lags_s: Vec<f64>,
-    /// Until the last was seen.
-    pub(crate) span_s: f64,
     /// Requests, from just before the instant until nothing happened any more.
     pub(crate) requests: Counts,
-    /// In `pods`: the requests that had a response when the last Pod was seen.
-    pub(crate) requests_by_then: Counts,
     /// Of the subject in the same time.
     pub(crate) cpu_s: f64,
     /// Of the server in the same time.
@@ -51,8 +47,6 @@ pub(crate) struct Run {
     pub(crate) peak_mib: f64,
     /// Of the subject before the instant.
     pub(crate) steady_mib: f64,
-    /// `UnexpectedJob` events of the built-in controller, in marked mode.
-    pub(crate) false_warnings: usize,
 }
 
 /// Who was measured, and each of its runs.
@@ -84,14 +78,6 @@ impl Row {
         let columns = strings(&["p50 s", "p99 s", "max s", "lowest p99", "highest p99"]);
         Table { title, columns, rows: rows.iter().map(|row| (row.name.clone(), cells(row))).collect() }
     }
-
-    pub(crate) fn curve(&self) -> Curve {
-        // The run in the middle stands for all.
-        let typical = self.median(|run| run.span_s);
-        let off = |run: &Run| (run.span_s - typical).abs();
-        let run = self.runs.iter().min_by(|a, b| off(a).total_cmp(&off(b)));
-        Curve { name: self.name.clone(), at_s: run.map(|run| run.lags_s.clone()).unwrap_or_default() }
-    }
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
@@ -105,7 +91,6 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
         title: title(args, &what),
         tables: vec![lags, cost_table(&rows), request_table(&rows)],
         targets: with_spread(&rows, targets),
-        curves: Vec::new(),
     })
 }
 
@@ -258,7 +243,6 @@ impl Tally {
         let (subject, served) = (super::process::usage(&self.pids)?, server.usage()?);
         let lags_s = sorted(lags_s);
         Ok(Run {
-            span_s: lags_s.last().copied().unwrap_or_default(),
             lags_s,
             requests: requests.since(&self.requests),
             cpu_s: subject.cpu_s - self.subject.cpu_s,

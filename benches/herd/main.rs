@@ -1,8 +1,8 @@
 //! The load benchmark: the release binary against a server in another process, watched from outside.
 //! `docs/development/benchmarks.md` says what the numbers mean.
 //!
-//! [`args`] selects a scenario: [`herd`], [`memory`], [`pods`], [`wide_job`] or one of [`sustained`]. It starts a [`server`], fills it
-//! with a [`world`], starts a [`subject`] (this controller or kube-controller-manager) and watches with an [`observer`]. [`report`]
+//! [`args`] selects a scenario: [`herd`], [`memory`], [`wide_job`] or one of [`sustained`]. It starts a [`server`], fills it
+//! with a [`world`], starts a [`subject`] and watches with an [`observer`]. [`report`]
 //! prints the resulting [`figures`], and [`plot`] draws them.
 //!
 //! Invariants
@@ -21,7 +21,6 @@ mod herd;
 mod memory;
 mod observer;
 pub(crate) mod plot;
-mod pods;
 mod process;
 mod progress;
 pub(crate) mod report;
@@ -52,9 +51,6 @@ fn main() -> anyhow::Result<()> {
     } else {
         println!("{report}");
     }
-    if let (Some(path), false) = (&args.plot, report.curves.is_empty()) {
-        std::fs::write(path, plot::svg(&report.title, &report.curves))?;
-    }
     Ok(())
 }
 
@@ -80,7 +76,6 @@ pub(crate) fn measure(args: &Args) -> anyhow::Result<Report> {
     runtime.block_on(async {
         match args.scenario {
             Scenario::Herd => herd::run(args).await,
-            Scenario::Pods => pods::run(args).await,
             Scenario::Sustained => sustained::run(args).await,
             Scenario::Burst => sustained::burst::run(args).await,
             Scenario::Completion => sustained::completion::run(args).await,

@@ -15,13 +15,12 @@ use serde_json::{Value, json};
 use super::args::{Args, Choice};
 use super::counts::Counts;
 use super::gate::Gate;
-use super::pods::create_job_and_pod;
 use super::progress::{bar, spinner};
 use super::report::{Report, memory_report};
 use super::server::{Server, WATCH_HISTORY};
 use super::subject::Subject;
 use super::template::pod_status;
-use super::world::{Extras, MERGE, Schedule, World, each, send, start};
+use super::world::{Extras, MERGE, Schedule, World, create_job_and_pod, each, send, start};
 
 /// Memory in MiB, times in seconds.
 #[derive(Debug, Default)]

@@ -113,11 +113,6 @@ impl Observer {
         }
     }
 
-    /// How many were seen so far.
-    pub(crate) fn count(&self) -> usize {
-        *self.count.borrow()
-    }
-
     /// All that were seen, in order.
     pub(crate) fn arrivals(&self) -> anyhow::Result<Vec<Arrival>> {
         let frames = self.frames.lock().unwrap_or_else(PoisonError::into_inner);

@@ -17,24 +17,14 @@ pub(crate) struct Table {
     pub(crate) rows: Vec<(String, Vec<Option<f64>>)>,
 }
 
-/// Things that come one after the other.
-#[derive(Clone, Debug)]
-pub(crate) struct Curve {
-    pub(crate) name: String,
-    /// When each came, in seconds, sorted.
-    pub(crate) at_s: Vec<f64>,
-}
-
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Report {
     pub(crate) title: String,
     pub(crate) tables: Vec<Table>,
     pub(crate) targets: Vec<Target>,
-    pub(crate) curves: Vec<Curve>,
 }
 
 impl Report {
-    /// Everything but the curves.
     pub(crate) fn json(&self) -> Value {
         let table = |table: &Table| {
             let row = |cells: &Vec<Option<f64>>| -> Map<String, Value> {
@@ -86,8 +76,7 @@ pub(crate) fn title(args: &Args, what: &str) -> String {
     let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load = load.split(' ').next().unwrap_or_default().to_owned();
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    let peer = if args.peer.is_some() { "; upstream at its default limits" } else { "" };
-    format!("{what}; {server}{peer}; {cores} cores, load {load} at the end")
+    format!("{what}; {server}; {cores} cores, load {load} at the end")
 }
 
 pub(crate) fn strings(columns: &[&str]) -> Vec<String> {
@@ -131,5 +120,5 @@ pub(crate) fn memory_report(args: &Args, found: &Found) -> Report {
     }
     let what = format!("memory: {} CronJobs with {} finished Jobs each", found.cronjobs, found.history);
     let tables = vec![Table { title: "idle", columns: strings(&["measured"]), rows }];
-    Report { title: title(args, &what), tables, targets, curves: Vec::new() }
+    Report { title: title(args, &what), tables, targets }
 }

@@ -1,4 +1,4 @@
-//! Who is measured: the release binary of ours, or kube-controller-manager, each with nothing but the controller in question.
+//! The process that is measured: our release binary, with only the controllers that the scenario needs.
 
 use std::path::Path;
 use std::pin::pin;
@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::ensure;
 use cronjob_controller::clock::Clock;
 
-use super::args::{Args, Scenario};
+use super::args::Args;
 use super::process::{Process, Usage, calm, usage};
-use super::server::{BINARY, Server, free_port};
+use super::server::{BINARY, free_port};
 use super::support::web::get_plain;
 
 /// Longest time that caches may take to fill.
@@ -18,20 +18,16 @@ const PATIENCE: Duration = Duration::from_secs(600);
 
 pub(crate) struct Subject {
     process: Process,
-    /// The port of its health probes; the peer has none.
-    probes: Option<u16>,
+    /// The port of its health probes.
+    probes: u16,
 }
 
 /// Selects our controllers for the scenario.
 fn our_flags(args: &Args) -> &'static [&'static str] {
-    const BOTH: &str = "--controllers=kubernetes-cronjob,kubernetes-job";
-    match args.scenario {
-        Scenario::Pods if args.marked => {
-            &[BOTH, "--cronjob-controller=marked", "--job-managed-by=cronjob-controller.dev/job-controller"]
-        }
-        Scenario::Pods => &[BOTH, "--job-controller=all"],
-        _ if args.job_controller => &[BOTH, "--job-controller=all"],
-        _ => &["--controllers=kubernetes-cronjob"],
+    if args.job_controller {
+        &["--controllers=kubernetes-cronjob,kubernetes-job", "--job-controller=all"]
+    } else {
+        &["--controllers=kubernetes-cronjob"]
     }
 }
 
@@ -45,19 +41,7 @@ impl Subject {
         command.arg("--leader-elect=false");
         command.arg(format!("--health-probe-bind-address=127.0.0.1:{port}"));
         command.arg("--kubeconfig").arg(kubeconfig).stdout(Stdio::null());
-        Ok(Self { process: Process::start("ours", &mut command)?, probes: Some(port) })
-    }
-
-    /// Starts the CronJob and Job controllers of kube-controller-manager, with their default limits.
-    pub(crate) fn peer(program: &Path, server: &Server) -> anyhow::Result<Self> {
-        let kubeconfig = server.kubeconfig().display();
-        let mut command = Command::new(program);
-        command.arg("--controllers=cronjob-controller,job-controller");
-        command.args(["--secure-port=0", "--leader-elect=false"]);
-        command.args(["--use-service-account-credentials=false".to_owned(), format!("--kubeconfig={kubeconfig}")]);
-        command.arg(format!("--authentication-kubeconfig={kubeconfig}"));
-        command.arg(format!("--authorization-kubeconfig={kubeconfig}"));
-        Ok(Self { process: Process::start("peer", command.stdout(Stdio::null()))?, probes: None })
+        Ok(Self { process: Process::start("ours", &mut command)?, probes: port })
     }
 
     pub(crate) fn pids(&self) -> Vec<u32> {
@@ -88,12 +72,11 @@ impl Subject {
         Ok(())
     }
 
-    /// Waits until `/readyz` succeeds. Returns at once for the peer.
+    /// Waits until `/readyz` succeeds.
     pub(crate) async fn ready(&mut self) -> anyhow::Result<()> {
-        let Some(port) = self.probes else { return Ok(()) };
         let clock = Clock::system();
         let until = clock.mono() + PATIENCE;
-        while !matches!(get_plain(port, "/readyz").await, Ok((200, _))) {
+        while !matches!(get_plain(self.probes, "/readyz").await, Ok((200, _))) {
             self.check()?;
             ensure!(clock.mono() < until, "not ready after {PATIENCE:?}");
             tokio::time::sleep(Duration::from_millis(5)).await;

@@ -21,7 +21,6 @@ pub(crate) struct Target {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Bound {
     AtMost(f64),
-    AtLeast(f64),
     /// Nothing is promised.
     Open,
 }
@@ -48,7 +47,6 @@ impl Target {
         let value = self.value?;
         match self.bound {
             Bound::AtMost(bound) => Some(value <= bound),
-            Bound::AtLeast(bound) => Some(value >= bound),
             Bound::Open => None,
         }
     }
@@ -87,7 +85,6 @@ impl fmt::Display for Target {
         }
         let bound = match self.bound {
             Bound::AtMost(bound) => format!("at most {}", number(bound)),
-            Bound::AtLeast(bound) => format!("at least {}", number(bound)),
             Bound::Open => "no target".to_owned(),
         };
         write!(f, " ({bound}")?;

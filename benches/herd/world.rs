@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::Context;
 use bytes::Bytes;
 use chrono::TimeDelta;
-use cronjob_controller::api::{self, rfc3339};
+use cronjob_controller::api::{self, NewPod, decode_batch_job, pod_body, pods_path, rfc3339};
+use cronjob_controller::jobs::PodAdditions;
 use cronjob_controller::model::{CronJob, Flavor, PodPhase, WallTime, job_name};
 use http::Method;
 use http_body_util::BodyExt;
@@ -18,7 +19,6 @@ use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
 
 use super::args::{Args, Scenario};
-use super::pods::create_job_and_pod;
 use super::progress::bar;
 use super::template::{pod, pod_status, realistic_pod};
 
@@ -49,13 +49,13 @@ pub(crate) struct Extras {
 
 impl Extras {
     pub(crate) fn of(args: &Args) -> Self {
-        let realistic_template = matches!(args.scenario, Scenario::Pods | Scenario::Sustained | Scenario::Burst);
-        Self {
-            realistic_template,
-            marked: args.marked,
-            run_history: args.run_history,
-            finished_pods: args.job_controller,
-        }
+        let realistic_template = matches!(args.scenario, Scenario::Sustained | Scenario::Burst);
+        Self { realistic_template, marked: false, run_history: args.run_history, finished_pods: args.job_controller }
+    }
+
+    /// With the marks of adoption, if `marked`.
+    pub(crate) fn adopted_if(self, marked: bool) -> Self {
+        Self { marked, ..self }
     }
 }
 
@@ -207,6 +207,23 @@ struct List<'a> {
 pub(crate) fn start(cronjob: &CronJob, at: WallTime) -> (String, Bytes) {
     let path = api::wire(Flavor::Kubernetes).jobs_path(Some(&cronjob.key.namespace));
     (path, api::job_body(Flavor::Kubernetes, cronjob, at, 0, None).into())
+}
+
+/// Returns the Pod.
+pub(crate) async fn create_job_and_pod(client: Client, (path, body): (String, Bytes)) -> anyhow::Result<Bytes> {
+    let job = send(&client, Method::POST, &path, JSON, body).await?;
+    let job = decode_batch_job(std::str::from_utf8(&job)?)?;
+    let PodAdditions { generate_name, owner, .. } = PodAdditions::new(&job, None);
+    let pod = pod_body(&NewPod {
+        template_json: &job.spec.template.json,
+        generate_name: &generate_name,
+        owner: &owner,
+        labels: Vec::new(),
+        annotations: Vec::new(),
+        hostname: None,
+        variable: None,
+    })?;
+    send(&client, Method::POST, &pods_path(&job.key.namespace), JSON, pod).await
 }
 
 /// A Job that ended well at `at`.

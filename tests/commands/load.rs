@@ -3,12 +3,11 @@
 #[path = "../../benches/herd/main.rs"]
 pub(crate) mod bench;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 fn measure(arguments: &[&str]) -> Value {
     let args = bench::args::Args::read(["herd"].iter().chain(arguments)).unwrap();
     let report = bench::measure(&args).unwrap_or_else(|error| panic!("{error:?}"));
-    assert!(report.curves.iter().all(|curve| !curve.at_s.is_empty()), "{report}");
     report.json()
 }
 
@@ -23,15 +22,6 @@ fn a_herd_is_counted_by_the_server() {
     let arrivals = &report["tables"]["Job seen after scheduled time + 100 ms"];
     assert_eq!(arrivals.as_object().unwrap().len(), 1, "{report:#}");
     assert!(arrivals["ours"]["p99 s"].as_f64().unwrap() > 0.0, "{report:#}");
-}
-
-#[test]
-fn the_controller_and_the_bare_client_create_the_same_jobs_and_pods() {
-    let report = measure(&["pods", "--cronjobs=12", "--namespaces=3", "--pairs=1"]);
-    for name in ["bare client", "cronjob-controller"] {
-        assert_eq!(report["tables"]["requests until the last Pod"][name]["POST jobs"], 12.0, "{report:#}");
-        assert!(report["tables"]["time to Pod"][name]["p50 s"].as_f64().unwrap() > 0.0, "{report:#}");
-    }
 }
 
 #[test]
@@ -67,7 +57,6 @@ fn sustained(minutes: &[(usize, usize)]) -> bench::sustained::record::Record {
     Record {
         subject: bench::sustained::Subject::Ours,
         rate: 100,
-        scheduler: false,
         setup: String::new(),
         planned_minutes: minutes.len(),
         minutes: minutes.iter().map(minute).collect(),
@@ -80,6 +69,9 @@ fn a_rate_holds_if_all_runs_start_and_stored_objects_level_off() {
     assert_eq!((level.failure(), level.is_hopeless()), (None, false));
     let growing = sustained(&[105, 125, 145, 165].map(|jobs| (100, jobs)));
     assert_eq!((growing.failure().unwrap().as_str(), growing.is_hopeless()), ("Jobs grow by 20 a minute", true));
+    let mut alarmed = level;
+    alarmed.minutes[1].alarms = 2;
+    assert_eq!(alarmed.failure().unwrap(), "2 alarms");
     let late = sustained(&[(100, 105), (99, 105)]);
     assert!(late.failure().is_some() && !late.is_hopeless());
     assert!(sustained(&[(99, 105), (100, 105)]).is_hopeless());
@@ -99,10 +91,20 @@ fn saved_sustained_runs_are_reported_and_plotted_together() {
 }
 
 #[test]
-fn curves_are_drawn_within_the_frame() {
-    let curve = bench::report::Curve { name: "ours".into(), at_s: vec![0.1, 0.2, 0.4] };
-    let svg = bench::plot::svg("a herd", &[curve]);
-    assert!(svg.contains("840.0,60.0") && svg.ends_with("</svg>\n"), "{svg}");
+fn a_saved_burst_is_reported_by_its_waits_for_a_node_and_plotted() {
+    let folder = tempfile::tempdir().unwrap();
+    let [saved, plot] = ["burst.json", "plot.svg"].map(|name| folder.path().join(name).display().to_string());
+    let wait = |node_s: f64, is_skipped: bool| json!({"job_s": 1.0, "node_s": node_s, "is_skipped": is_skipped});
+    let record = json!({"subject": "ours", "quiet": [wait(61.0, true)], "burst": [wait(2.0, false), wait(50.0, false)],
+        "plain_pods": [[0.0, 0.5], [50.0, 5.0]], "alarms": 3});
+    std::fs::write(&saved, json!([record]).to_string()).unwrap();
+    let tables = &measure(&["burst", "--plot", &plot, "--from", &saved])["tables"];
+    assert_eq!(tables["the burst"]["ours"]["node max s"], 50.0);
+    assert_eq!(tables["the quiet namespace"]["ours"]["lost"], 1.0);
+    assert_eq!(tables["plain Pods"]["ours"]["node max s"], 5.0);
+    assert_eq!(tables["the receiver"]["ours"]["alarms"], 3.0);
+    let svg = std::fs::read_to_string(plot).unwrap();
+    assert!(svg.contains("840.0,353.0"), "the last plain Pod is in the corner of its panel: {svg}");
 }
 
 #[test]
@@ -126,9 +128,9 @@ fn options_without_effect_are_refused() {
         ["herd", "--cronjobs=0"],
         ["memory", "--history=0"],
         ["herd", "--binary=/no"],
-        ["pods", "--marked"],
-        ["pods", "--every=5"],
-        ["pods", "--rates=5"],
+        ["herd", "--scheduler-qps=5"],
+        ["burst", "--every=5"],
+        ["burst", "--rates=5"],
         ["sustained", "--cronjobs=5"],
         ["sustained", "--minutes=0"],
     ] {

@@ -10,6 +10,7 @@ pub(crate) mod kubelet;
 pub(crate) mod pattern;
 pub(crate) mod process;
 pub(crate) mod request;
+pub(crate) mod scheduler;
 pub(crate) mod setup;
 pub(crate) mod skip;
 pub(crate) mod turns;

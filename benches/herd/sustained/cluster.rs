@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use cronjob_controller::cluster::{Clients, Protocol, Timing, clients, load_config};
+use futures::FutureExt;
 use http::Method;
 use kube::Client;
 use serde_json::{Value, json};
@@ -15,12 +16,13 @@ use super::super::args::Args;
 use super::super::counts::{Counts, allocated_bytes, server_metrics};
 use super::super::process::{Usage, usage};
 use super::super::server::{ACCOUNT, BINARY, SYSTEM};
-use super::super::support::binaries::find;
 use super::super::support::controlplane::{ControlPlane, Options, free_ports};
+use super::super::support::scheduler::create_node;
 use super::super::support::web::get_plain;
-use super::super::world::{JSON, MERGE, each, send};
+use super::super::world::{JSON, each, send};
 use super::Subject;
 use super::ledger::Observer;
+use super::receiver::Receiver;
 use super::record::{Minute, OTHERS, OURS};
 
 const WHO: &str = "the benchmark";
@@ -43,6 +45,7 @@ pub(super) struct Cluster {
     admin: Client,
     /// By the name of the log.
     processes: Vec<(String, u32)>,
+    receiver: Receiver,
 }
 
 /// Totals since the start.
@@ -62,10 +65,12 @@ impl Cluster {
         plane.start_controller_manager(WHO, CONTROLLERS, flags).context("`sustained` needs kube-controller-manager")?;
         let names = ["etcd", "kube-apiserver", "kube-controller-manager"].map(str::to_owned);
         let processes = names.into_iter().zip(plane.pids()).collect();
-        let mut this = Self { admin: plane.client().await, plane, processes };
-        if args.sustained.scheduler {
-            this.start_scheduler((rate + OTHERS).div_ceil(RUNS_PER_NODE)).await?;
-        }
+        let mut this = Self { admin: plane.client().await, plane, processes, receiver: Receiver::start().await? };
+        this.plane.start_scheduler(WHO, args.sustained.scheduler_qps).context("`sustained` needs kube-scheduler")?;
+        this.processes.extend(this.plane.pids().last().map(|pid| ("kube-scheduler".to_owned(), *pid)));
+        let nodes = 1 + (rate + OTHERS).div_ceil(RUNS_PER_NODE);
+        let create = |number| create_node(this.admin.clone(), format!("node-{number}")).map(Ok);
+        each(nodes, 16, create).await?;
         if subject == Subject::Ours {
             this.install(args).await?;
         }
@@ -82,15 +87,6 @@ impl Cluster {
         self.processes.push((name.to_owned(), self.plane.spawn(name, command)));
     }
 
-    async fn start_scheduler(&mut self, nodes: usize) -> anyhow::Result<()> {
-        let mut command = Command::new(find(WHO, "kube-scheduler").context("--scheduler needs kube-scheduler")?);
-        command.args(["--leader-elect=false", "--secure-port=0", "--kubeconfig"]);
-        command.arg(self.plane.kubeconfig("scheduler", "system:kube-scheduler", None));
-        self.spawn("kube-scheduler", &mut command);
-        let client = self.admin.clone();
-        each(nodes, 16, |number| create_node(client.clone(), format!("node-{number}"))).await
-    }
-
     /// Applies the manifest, and runs the container of its Deployment as processes with its service account.
     async fn install(&mut self, args: &Args) -> anyhow::Result<()> {
         let manifest = args.sustained.manifest.display().to_string();
@@ -100,10 +96,13 @@ impl Cluster {
         let flags = deployment["spec"]["template"]["spec"]["containers"][0]["args"].clone();
         let flags: Vec<String> = serde_json::from_value(flags).context("the Deployment has no args")?;
         let kubeconfig = self.plane.service_account_kubeconfig("account", SYSTEM, ACCOUNT);
+        let configuration = self.plane.path("configuration.json");
+        std::fs::write(&configuration, self.receiver.configuration(&self.plane.path("url"))?.to_string())?;
         for replica in 0..args.replicas {
             let [probes, metrics] = free_ports();
             let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
             command.args(&flags).arg("--kubeconfig").arg(&kubeconfig).args([
+                format!("--config={}", configuration.display()),
                 format!("--leader-elect-resource-namespace={SYSTEM}"),
                 format!("--health-probe-bind-address=127.0.0.1:{probes}"),
                 format!("--metrics-bind-address=127.0.0.1:{metrics}"),
@@ -153,6 +152,11 @@ impl Cluster {
         Ok(())
     }
 
+    /// The number of notifications since the last call.
+    pub(super) fn take_alarms(&self) -> usize {
+        self.receiver.take()
+    }
+
     pub(super) async fn sample(&self, observer: &Observer) -> anyhow::Result<Sample> {
         let processes = self.processes.iter().cloned().chain([("benchmark".to_owned(), std::process::id())]);
         let usage = processes.map(|(name, pid)| Ok((name, usage(&[pid])?))).collect::<anyhow::Result<_>>()?;
@@ -186,15 +190,4 @@ impl Sample {
 
 async fn get(client: &Client, path: &str) -> anyhow::Result<Value> {
     Ok(serde_json::from_slice(&send(client, Method::GET, path, JSON, "").await?)?)
-}
-
-async fn create_node(client: Client, name: String) -> anyhow::Result<()> {
-    let resources = json!({"cpu": "64", "memory": "256Gi", "pods": "110"});
-    let node = json!({
-        "metadata": {"name": name, "labels": {"kubernetes.io/os": "linux", "kubernetes.io/hostname": name}},
-        "status": {"capacity": resources, "allocatable": resources, "conditions": [{"type": "Ready", "status": "True"}]},
-    });
-    send(&client, Method::POST, "/api/v1/nodes", JSON, node.to_string()).await?;
-    // Admission taints a new Node as not ready, and no node controller runs.
-    send(&client, Method::PATCH, &format!("/api/v1/nodes/{name}"), MERGE, r#"{"spec":{"taints":null}}"#).await.map(drop)
 }

@@ -1,14 +1,15 @@
-//! What the benchmark's watches show of Jobs, Pods and Warning events. The watch of Pods also drives the fake kubelet.
+//! What the benchmark's watches show of Jobs, Pods and Warning events. The watch of Pods also drives the fake kubelets.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::Context;
 use bytes::Bytes;
+use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::Clients;
 use cronjob_controller::model::WallTime;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
@@ -16,6 +17,8 @@ use super::super::counts::Counts;
 use super::super::figures::{quantile, sorted};
 use super::super::support::kubelet::Kubelet;
 use super::super::watch::{METADATA, WHOLE, watch};
+use super::super::world::create_namespace;
+use super::plain_pods::{self, PlainPod, PlainPods};
 use super::record::{Minute, Starts, Stored};
 
 /// The beginning of the names of the CronJobs that are never adopted.
@@ -23,7 +26,7 @@ pub(super) const OTHER: &str = "other";
 /// The same for the every-minute CronJobs of the subject, and for those that are due once.
 pub(super) const LOAD: &str = "load";
 pub(super) const DAILY: &str = "daily";
-/// The same for a burst, whose Pods stay pending. The one kubelet would queue all other Pods behind them.
+/// The same for a burst.
 pub(super) const BURST: &str = "burst";
 
 pub(super) struct Observer {
@@ -34,7 +37,9 @@ pub(super) struct Observer {
 struct Shared {
     ledger: Mutex<Ledger>,
     kubelet: Kubelet,
-    scheduler: bool,
+    /// A real cluster has many kubelets, so the other Pods do not queue behind the writes for a burst.
+    burst_kubelet: Kubelet,
+    plain_pods: Arc<PlainPods>,
     clock: Clock,
     stop: CancellationToken,
 }
@@ -55,13 +60,17 @@ struct Ledger {
 }
 
 /// Seconds from the scheduled time.
+#[derive(Default)]
 struct Run {
-    pod_s: f64,
-    bound_s: Option<f64>,
+    job_s: Option<f64>,
+    node_s: Option<f64>,
 }
 
-pub(super) struct Wait {
-    pub(super) seconds: f64,
+/// Seconds from a scheduled time until the run, or the next one if it was skipped, had a Job and a Pod on a node.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Wait {
+    pub(super) job_s: f64,
+    pub(super) node_s: f64,
     pub(super) is_skipped: bool,
 }
 
@@ -107,14 +116,21 @@ struct Series {
 type Handler = fn(&Arc<Shared>, &mut Ledger, Frame) -> anyhow::Result<()>;
 
 impl Observer {
-    /// Must start before there are Jobs or Pods.
-    pub(super) async fn start(clients: &Clients, scheduler: bool) -> anyhow::Result<Self> {
-        let (kubelet, stop) = (Kubelet::new(clients.requests.clone()), CancellationToken::new());
+    /// Also starts the stream of plain Pods. Must start before there are Jobs or Pods.
+    pub(super) async fn start(clients: &Clients) -> anyhow::Result<Self> {
+        let stop = CancellationToken::new();
         let mut guards = vec![stop.clone().drop_guard()];
-        let shared = Arc::new(Shared { ledger: Mutex::default(), kubelet, scheduler, clock: Clock::system(), stop });
+        let shared = Arc::new(Shared {
+            ledger: Mutex::default(),
+            kubelet: Kubelet::new(clients.requests.clone()),
+            burst_kubelet: Kubelet::new(clients.watches.clone()),
+            plain_pods: Arc::new(PlainPods::new(clients.requests.clone())),
+            clock: Clock::system(),
+            stop,
+        });
         let watches: [(_, _, Handler); 3] = [
             ("/apis/batch/v1/jobs", METADATA, on_job),
-            ("/api/v1/pods", if scheduler { WHOLE } else { METADATA }, on_pod),
+            ("/api/v1/pods", WHOLE, on_pod),
             ("/api/v1/events?fieldSelector=type%3DWarning", WHOLE, on_warning),
         ];
         for (path, accept, handler) in watches {
@@ -129,6 +145,8 @@ impl Observer {
             };
             guards.push(watch(&clients.watches, path, accept, take).await?);
         }
+        create_namespace(&clients.requests, plain_pods::NAMESPACE).await?;
+        TaskTracker::new().spawn(shared.stop.clone().run_until_cancelled_owned(shared.plain_pods.clone().run()));
         Ok(Self { shared, _guards: guards })
     }
 
@@ -136,10 +154,10 @@ impl Observer {
         Counts(self.shared.kubelet.sent())
     }
 
-    /// The stored objects and the warnings since the last call. Fails if a watch or the kubelet did.
+    /// The stored objects and the warnings since the last call. Fails if a watch or a request did.
     pub(super) fn end_minute(&self) -> anyhow::Result<Minute> {
         let mut ledger = self.shared.ledger();
-        if let Some(error) = ledger.error.take() {
+        if let Some(error) = ledger.error.take().or(self.shared.plain_pods.take_error()) {
             return Err(error);
         }
         let warnings = std::mem::take(&mut ledger.warnings);
@@ -155,27 +173,29 @@ impl Observer {
             let starts = |prefix: &str| {
                 let runs = ledger.runs.get(&scheduled).into_iter().flatten();
                 let runs = runs.filter(|(name, _)| name.starts_with(prefix)).map(|(_, run)| run);
-                let pod_s = sorted(runs.clone().map(|run| run.pod_s));
-                let bound_s = sorted(runs.filter_map(|run| run.bound_s));
-                let at = |times: &[f64], q| (!times.is_empty()).then(|| quantile(times, q));
-                Starts {
-                    started: pod_s.len(),
-                    bound: bound_s.len(),
-                    pod_p50_s: at(&pod_s, 0.5),
-                    pod_p99_s: at(&pod_s, 0.99),
-                    bound_p99_s: at(&bound_s, 0.99),
-                }
+                let node_s = sorted(runs.filter_map(|run| run.node_s));
+                Starts { started: node_s.len(), node_p99_s: (!node_s.is_empty()).then(|| quantile(&node_s, 0.99)) }
             };
             (minute.load, minute.others, minute.daily) = (starts(LOAD), starts(OTHER), starts(DAILY));
+            let start = first + TimeDelta::minutes(scheduled - first.timestamp() / 60);
+            let plain_pods = self.plain_pods(start, start + TimeDelta::minutes(1));
+            let so_far = |pod: &PlainPod| (self.shared.clock.wall() - pod.requested).as_seconds_f64();
+            minute.plain_pod_s = plain_pods.iter().map(|pod| pod.node_s.unwrap_or(so_far(pod))).reduce(f64::max);
         }
     }
 
-    /// The time from `due` until `cronjob` had a Pod for that run or, if it skipped it, for a later one.
+    /// The wait of the run of `cronjob` at `due`, once that has ended.
     pub(super) fn wait(&self, cronjob: &str, due: WallTime) -> Option<Wait> {
         let (ledger, minute) = (self.shared.ledger(), due.timestamp() / 60);
         let mut later_minutes = ledger.runs.range(minute..);
         let (started, run) = later_minutes.find_map(|(started, runs)| Some((started, runs.get(cronjob)?)))?;
-        Some(Wait { seconds: ((started - minute) * 60) as f64 + run.pod_s, is_skipped: *started != minute })
+        let skipped_s = ((started - minute) * 60) as f64;
+        Some(Wait { job_s: skipped_s + run.job_s?, node_s: skipped_s + run.node_s?, is_skipped: *started != minute })
+    }
+
+    /// The plain Pods that were requested from `start` until before `end`.
+    pub(super) fn plain_pods(&self, start: WallTime, end: WallTime) -> Vec<PlainPod> {
+        self.shared.plain_pods.requested(start, end)
     }
 }
 
@@ -200,8 +220,18 @@ fn count(stored: &mut Stored, frame: &Frame) {
     stored.peak = stored.peak.max(stored.end);
 }
 
-fn on_job(_: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Result<()> {
+/// The run of the Job with this name, and the seconds since its scheduled time.
+fn run_of<'a>(shared: &Shared, ledger: &'a mut Ledger, job: &str) -> anyhow::Result<(&'a mut Run, f64)> {
+    let parts = job.rsplit_once('-').and_then(|(cronjob, minute)| Some((cronjob, minute.parse::<i64>().ok()?)));
+    let (cronjob, minute) = parts.with_context(|| format!("Job {job} is not named after a run"))?;
+    let late_s = (shared.clock.wall().timestamp_millis() - minute * 60_000) as f64 / 1e3;
+    Ok((ledger.runs.entry(minute).or_default().entry(cronjob.to_owned()).or_default(), late_s))
+}
+
+fn on_job(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Result<()> {
     count(&mut ledger.jobs, &frame);
+    let (run, late_s) = run_of(shared, ledger, &frame.object.metadata.name)?;
+    run.job_s.get_or_insert(late_s);
     Ok(())
 }
 
@@ -213,30 +243,28 @@ fn on_warning(_: &Arc<Shared>, ledger: &mut Ledger, Frame { object, .. }: Frame)
 }
 
 fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Result<()> {
+    if frame.object.metadata.namespace == plain_pods::NAMESPACE {
+        if !frame.object.spec.node_name.is_empty() {
+            shared.plain_pods.on_bound(&frame.object.metadata.name, shared.clock.wall());
+        }
+        return Ok(());
+    }
     count(&mut ledger.pods, &frame);
     let Object { metadata, spec, .. } = frame.object;
     if frame.r#type == "DELETED" {
         ledger.running.remove(&metadata.uid);
         return Ok(());
     }
-    let job = metadata.generate_name.trim_end_matches('-').rsplit_once('-');
-    let job = job.and_then(|(cronjob, minute)| Some((cronjob, minute.parse::<i64>().ok()?)));
-    let (cronjob, minute) = job.with_context(|| format!("Pod {} is not named after a run", metadata.name))?;
-    let late_s = (shared.clock.wall().timestamp_millis() - minute * 60_000) as f64 / 1e3;
-    let runs = ledger.runs.entry(minute).or_default();
-    let run = runs.entry(cronjob.to_owned()).or_insert(Run { pod_s: late_s, bound_s: None });
-    if !spec.node_name.is_empty() {
-        run.bound_s.get_or_insert(late_s);
-    } else if shared.scheduler {
+    if spec.node_name.is_empty() {
         return Ok(());
     }
-    if cronjob.starts_with(BURST) {
-        return Ok(());
-    }
+    let (run, late_s) = run_of(shared, ledger, metadata.generate_name.trim_end_matches('-'))?;
+    run.node_s.get_or_insert(late_s);
+    let is_burst = metadata.namespace.starts_with(BURST);
     let deleted = ledger.running.entry(metadata.uid).or_insert_with(|| {
         let path = format!("/api/v1/namespaces/{}/pods/{}", metadata.namespace, metadata.name);
         let deleted = CancellationToken::new();
-        TaskTracker::new().spawn(tend(shared.clone(), path, deleted.clone()));
+        TaskTracker::new().spawn(tend(shared.clone(), path, is_burst, deleted.clone()));
         deleted
     });
     if metadata.deletion_grace_period_seconds > 0 {
@@ -245,8 +273,9 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
     Ok(())
 }
 
-async fn tend(shared: Arc<Shared>, path: String, deleted: CancellationToken) {
-    let life = shared.kubelet.run_timed(&path, deleted);
+async fn tend(shared: Arc<Shared>, path: String, is_burst: bool, deleted: CancellationToken) {
+    let kubelet = if is_burst { &shared.burst_kubelet } else { &shared.kubelet };
+    let life = kubelet.run_timed(&path, deleted);
     if let Some(Err(error)) = shared.stop.run_until_cancelled(life).await {
         shared.ledger().error.get_or_insert(error.context("the fake kubelet"));
     }

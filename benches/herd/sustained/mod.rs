@@ -1,10 +1,12 @@
-//! `sustained`: every-minute CronJobs over the whole life of their runs, with the real garbage collector, beside five CronJobs
-//! that the built-in controllers run. Each subject and rate gets a new control plane.
+//! `sustained`: every-minute CronJobs over the whole life of their runs, with the real garbage collector and scheduler,
+//! beside five CronJobs that the built-in controllers run. Each subject and rate gets a new control plane.
 
 pub(crate) mod burst;
 mod cluster;
 pub(crate) mod completion;
 mod ledger;
+mod plain_pods;
+mod receiver;
 pub(crate) mod record;
 mod report;
 
@@ -16,6 +18,7 @@ use chrono::{DurationRound, TimeDelta};
 use clap::ValueEnum;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::model::WallTime;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use self::cluster::Cluster;
@@ -67,32 +70,28 @@ pub(crate) struct Options {
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=60))]
     minutes: u8,
 
-    /// In `sustained`: also run kube-scheduler at its default limits, with fake Nodes.
-    #[arg(long)]
-    scheduler: bool,
+    /// In `sustained` and `burst`: kube-scheduler's rate limit, with twice as much burst. The default is its own.
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = at_least_one)]
+    scheduler_qps: usize,
 
     /// In `sustained`, `burst` and `completion`: the install that gives our flags and permissions.
     #[arg(long, value_name = "FILE", default_value = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/install-managed.yaml"))]
     manifest: PathBuf,
 
-    /// In `sustained`: write all measurements so far to this JSON file after each minute.
+    /// In `sustained` and `burst`: keep all measurements so far in this JSON file.
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
 
-    /// In `sustained`: report and plot these files of --save instead of measuring.
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["subjects", "rates", "minutes", "scheduler", "manifest", "save", "binary"])]
+    /// In `sustained` and `burst`: report and plot these files of --save instead of measuring.
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["subjects", "rates", "minutes", "scheduler_qps", "manifest", "save", "binary"])]
     from: Vec<PathBuf>,
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
     let options = &args.sustained;
-    let mut records = Vec::new();
-    for path in &options.from {
-        let read = || anyhow::Ok(serde_json::from_slice::<Vec<Record>>(&std::fs::read(path)?)?);
-        records.extend(read().with_context(|| format!("--from {}", path.display()))?);
-    }
+    let mut records: Vec<Record> = load(options)?;
     if options.from.is_empty() {
-        save(options, &[])?;
+        save(options, &records)?;
         let rates: std::collections::BTreeSet<_> = options.rates.iter().copied().collect();
         for &subject in &options.subjects {
             for &rate in &rates {
@@ -112,7 +111,16 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
     Ok(report::report(&records))
 }
 
-fn save(options: &Options, records: &[&Record]) -> anyhow::Result<()> {
+fn load<T: DeserializeOwned>(options: &Options) -> anyhow::Result<Vec<T>> {
+    let mut records = Vec::new();
+    for path in &options.from {
+        let read = || anyhow::Ok(serde_json::from_slice::<Vec<T>>(&std::fs::read(path)?)?);
+        records.extend(read().with_context(|| format!("--from {}", path.display()))?);
+    }
+    Ok(records)
+}
+
+fn save(options: &Options, records: &[impl Serialize]) -> anyhow::Result<()> {
     let Some(path) = &options.save else { return Ok(()) };
     std::fs::write(path, serde_json::to_vec_pretty(records)?).with_context(|| format!("--save {}", path.display()))
 }
@@ -122,14 +130,13 @@ async fn measure(args: &Args, subject: Subject, rate: usize, earlier: &[Record])
     let mut record = Record {
         subject,
         rate,
-        scheduler: options.scheduler,
         setup: super::report::title(args, &format!("{} namespaces", args.namespaces)),
         planned_minutes: options.minutes.into(),
         minutes: Vec::new(),
     };
     eprintln!("{}: starting the control plane", record.name());
     let mut cluster = Cluster::start(args, subject, rate).await?;
-    let observer = Observer::start(&cluster.clients().await?, options.scheduler).await?;
+    let observer = Observer::start(&cluster.clients().await?).await?;
     let first = create_cronjobs(args, &cluster, subject, rate).await?;
     eprintln!("{}: the first runs are due at {first}", record.name());
     tokio::time::sleep(clock.until(first - MARGIN)).await;
@@ -145,6 +152,7 @@ async fn measure(args: &Args, subject: Subject, rate: usize, earlier: &[Record])
         let now = cluster.sample(&observer).await?;
         now.charge(&before, &mut minute);
         before = now;
+        minute.alarms = cluster.take_alarms();
         record.minutes.push(minute);
         observer.fill_in_starts(first, &mut record.minutes);
         eprintln!("{}", report::last_minute(&record));
@@ -176,7 +184,7 @@ async fn create_cronjobs(args: &Args, cluster: &Cluster, subject: Subject, rate:
         namespaces,
         history: 0,
         schedule: Schedule::EveryMinute,
-        extras: Extras::of(&Args { marked, ..args.clone() }),
+        extras: Extras::of(args).adopted_if(marked),
     };
     world(ledger::LOAD, rate, args.namespaces, subject == Subject::Ours).create(&client, "load").await?;
     world(ledger::OTHER, OTHERS, 1, false).create(&client, "others").await?;

@@ -20,7 +20,6 @@ const STEEP: f64 = 0.1;
 pub(crate) struct Record {
     pub(crate) subject: Subject,
     pub(crate) rate: usize,
-    pub(crate) scheduler: bool,
     pub(crate) setup: String,
     pub(crate) planned_minutes: usize,
     pub(crate) minutes: Vec<Minute>,
@@ -31,14 +30,16 @@ pub(crate) struct Minute {
     pub(crate) load: Starts,
     pub(crate) others: Starts,
     /// A CronJob in a namespace of the load that is due in this minute only.
-    #[serde(default)]
     pub(crate) daily: Starts,
+    /// The longest time until a plain Pod that was requested in this minute had a node.
+    pub(crate) plain_pod_s: Option<f64>,
+    /// The notifications that the receiver got.
+    pub(crate) alarms: usize,
     pub(crate) jobs: Stored,
     pub(crate) pods: Stored,
     /// Of all clients, the fake kubelet included, by `VERB resource code`.
     pub(crate) requests: BTreeMap<String, u64>,
     pub(crate) kubelet_requests: BTreeMap<String, u64>,
-    #[serde(default)]
     pub(crate) server_allocated_bytes: f64,
     /// By reason, with repeats.
     pub(crate) warnings: BTreeMap<String, u64>,
@@ -46,14 +47,11 @@ pub(crate) struct Minute {
     pub(crate) resident_mib: BTreeMap<String, f64>,
 }
 
-/// The runs scheduled for one minute that have a Pod. Times count from the scheduled time.
+/// The runs scheduled for one minute whose Pod has a node. Times count from the scheduled time.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Starts {
     pub(crate) started: usize,
-    pub(crate) bound: usize,
-    pub(crate) pod_p50_s: Option<f64>,
-    pub(crate) pod_p99_s: Option<f64>,
-    pub(crate) bound_p99_s: Option<f64>,
+    pub(crate) node_p99_s: Option<f64>,
 }
 
 /// Objects in the API server during one minute.
@@ -65,7 +63,7 @@ pub(crate) struct Stored {
 
 impl Record {
     pub(super) fn name(&self) -> String {
-        format!("{} {}{}", self.subject.name(), self.rate, if self.scheduler { " scheduled" } else { "" })
+        format!("{} {}", self.subject.name(), self.rate)
     }
 
     /// Why the rate did not hold.
@@ -74,6 +72,10 @@ impl Record {
         let (load, others) = self.missing(&self.minutes);
         if load + others > 0 {
             reasons.push(format!("{load} runs and {others} of the others' did not start"));
+        }
+        let alarms: usize = self.minutes.iter().map(|minute| minute.alarms).sum();
+        if alarms > 0 {
+            reasons.push(format!("{alarms} alarms"));
         }
         for (kind, ends) in self.stored() {
             let growth = growth(&ends);
@@ -96,9 +98,9 @@ impl Record {
         self.missing(earlier) != (0, 0) || self.stored().iter().any(|(_, ends)| is_steep(ends))
     }
 
-    /// Runs of the load and of the others that have no Pod or, with a scheduler, no Node.
+    /// Runs of the load and of the others that have no Pod on a node.
     fn missing(&self, minutes: &[Minute]) -> (usize, usize) {
-        let lack = |due: usize, of: Starts| due.saturating_sub(if self.scheduler { of.bound } else { of.started });
+        let lack = |due: usize, of: Starts| due.saturating_sub(of.started);
         let load = minutes.iter().map(|minute| lack(self.rate, minute.load)).sum();
         (load, minutes.iter().map(|minute| lack(OTHERS, minute.others)).sum())
     }

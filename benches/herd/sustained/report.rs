@@ -16,8 +16,8 @@ pub(super) fn report(records: &[Record]) -> Report {
     let summary = |record: &Record| {
         let held = ("held (1: yes)".to_owned(), Some(f64::from(u8::from(record.failure().is_none()))));
         let length = ("minutes".to_owned(), Some(record.minutes.len() as f64));
-        let p99s: Vec<_> = record.minutes.iter().filter_map(|minute| minute.load.pod_p99_s).collect();
-        let typical = ("Pod p99 s, median minute".to_owned(), (!p99s.is_empty()).then(|| median(p99s)));
+        let p99s: Vec<_> = record.minutes.iter().filter_map(|minute| minute.load.node_p99_s).collect();
+        let typical = ("node p99 s, median minute".to_owned(), (!p99s.is_empty()).then(|| median(p99s)));
         [held, length, typical].into_iter().chain(figures(record, &record.minutes)).collect()
     };
     let tables = vec![
@@ -55,13 +55,14 @@ fn figures(record: &Record, minutes: &[Minute]) -> Figures {
     let (requests, kubelet) = (sum(&|it| total(&it.requests)), sum(&|it| total(&it.kubelet_requests)));
     let figures = [
         ("started %", ratio(100.0 * sum(&|it| it.load.started as f64), (record.rate * minutes.len()) as f64)),
-        ("Pod p99 s", worst(|it| it.load.pod_p99_s)),
-        ("bound p99 s", worst(|it| it.load.bound_p99_s)),
+        ("node p99 s", worst(|it| it.load.node_p99_s)),
+        ("plain Pod max s", worst(|it| it.plain_pod_s)),
+        ("alarms", Some(sum(&|it| it.alarms as f64))),
         ("others started", Some(sum(&|it| it.others.started as f64))),
         // The p99 of five is their maximum.
-        ("others late s", worst(|it| it.others.pod_p99_s)),
+        ("others late s", worst(|it| it.others.node_p99_s)),
         ("daily started", Some(sum(&|it| it.daily.started as f64))),
-        ("daily late s", worst(|it| it.daily.pod_p99_s)),
+        ("daily late s", worst(|it| it.daily.node_p99_s)),
         ("Jobs peak", worst(|it| Some(it.jobs.peak as f64))),
         ("Jobs end", last.map(|it| it.jobs.end as f64)),
         ("Pods peak", worst(|it| Some(it.pods.peak as f64))),
@@ -73,6 +74,7 @@ fn figures(record: &Record, minutes: &[Minute]) -> Figures {
         ("our ms/run", cpu_ms(OURS)),
         ("built-in ms/run", cpu_ms("kube-controller-manager")),
         ("server ms/run", cpu_ms("kube-apiserver")),
+        ("scheduler ms/run", cpu_ms("kube-scheduler")),
         ("etcd ms/run", cpu_ms("etcd")),
         ("benchmark ms/run", cpu_ms("benchmark")),
         ("our MiB", last.and_then(|it| it.resident_mib.get(OURS).copied())),
@@ -153,15 +155,18 @@ pub(super) fn last_minute(record: &Record) -> String {
 pub(super) fn svg(records: &[Record]) -> String {
     let panel = |title, of: fn(&Minute) -> f64| Panel {
         title,
-        series: records.iter().map(|record| record.minutes.iter().map(of).collect()).collect(),
+        series: records
+            .iter()
+            .map(|record| (1..).map(f64::from).zip(record.minutes.iter().map(of)).collect())
+            .collect(),
     };
     let lateness = |minute: &Minute| {
-        let of_all = minute.others.pod_p99_s.filter(|_| minute.others.started >= OTHERS);
+        let of_all = minute.others.node_p99_s.filter(|_| minute.others.started >= OTHERS);
         of_all.map_or(60.0, |late_s| late_s.min(60.0))
     };
     let both = [
         panel("Jobs stored at the end of each minute", |minute| minute.jobs.end as f64),
-        panel("Five other CronJobs: seconds until the last has its Pod (60: a minute or more, or never)", lateness),
+        panel("Five other CronJobs: seconds until the last has a node (60: a minute or more, or never)", lateness),
     ];
-    panels(TITLE, &labels(records), &both)
+    panels(TITLE, "min", &labels(records), &both)
 }

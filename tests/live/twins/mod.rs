@@ -9,6 +9,7 @@ mod kind;
 mod observed;
 mod pods;
 mod queues;
+mod scheduler;
 mod script;
 mod servers;
 mod world;
