@@ -27,9 +27,8 @@ use tokio_util::sync::CancellationToken;
 /// be set at any time. The sandbox reads the same annotation, so a template means the same on both servers.
 pub(crate) const OUTCOME: &str = "sandbox.cronjob-controller.dev/outcome";
 
-/// In the timed lifecycle: the time until the container starts, how long it runs, and the time until the Pod's phase is final.
+/// In the timed lifecycle: the time until the container starts, and the time until the Pod's phase is final.
 const STARTUP: Duration = Duration::from_secs(2);
-const RUNTIME: Duration = Duration::from_secs(15);
 const TEARDOWN: Duration = Duration::from_millis(1500);
 
 const IN_FLIGHT: usize = 64;
@@ -98,8 +97,13 @@ impl Kubelet {
     }
 
     /// Writes the status of the Pod at `path` when the kubelet accepts it, when its container runs, when that has ended, and
-    /// when its sandbox is gone. The Pod succeeds, unless `deleted` is cancelled while it runs: then it fails and is removed.
-    pub(crate) async fn run_timed(&self, path: &str, deleted: CancellationToken) -> anyhow::Result<()> {
+    /// when its sandbox is gone. The Pod succeeds after `runtime`, unless `deleted` is cancelled while it runs: then it fails and is removed.
+    pub(crate) async fn run_timed(
+        &self,
+        path: &str,
+        runtime: Duration,
+        deleted: CancellationToken,
+    ) -> anyhow::Result<()> {
         let now = || rfc3339(Clock::system().wall(), 0);
         let condition = |kind: &str, holds: bool| json!({"type": kind, "status": if holds { "True" } else { "False" }, "lastTransitionTime": now()});
         let (sandbox, ready) = (|holds| condition("PodReadyToStartContainers", holds), ["Ready", "ContainersReady"]);
@@ -117,7 +121,7 @@ impl Kubelet {
             "containerStatuses": [container(&json!({"running": {"startedAt": started}}))]});
         self.write_status(path, status).await?;
 
-        let killed = deleted.run_until_cancelled(tokio::time::sleep(RUNTIME)).await.is_none();
+        let killed = deleted.run_until_cancelled(tokio::time::sleep(runtime)).await.is_none();
         let (phase, code, reason) = if killed { ("Failed", 143, "Error") } else { ("Succeeded", 0, "Completed") };
         let end =
             json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": started, "finishedAt": now()}});

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use anyhow::Context;
 use bytes::Bytes;
@@ -28,6 +29,10 @@ pub(super) const LOAD: &str = "load";
 pub(super) const DAILY: &str = "daily";
 /// The same for a burst.
 pub(super) const BURST: &str = "burst";
+
+/// How long a container runs, and how long one of a burst does.
+const RUNTIME: Duration = Duration::from_secs(15);
+const BURST_RUNTIME: Duration = Duration::from_secs(60);
 
 pub(super) struct Observer {
     shared: Arc<Shared>,
@@ -274,8 +279,8 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
 }
 
 async fn tend(shared: Arc<Shared>, path: String, is_burst: bool, deleted: CancellationToken) {
-    let kubelet = if is_burst { &shared.burst_kubelet } else { &shared.kubelet };
-    let life = kubelet.run_timed(&path, deleted);
+    let (kubelet, runtime) = if is_burst { (&shared.burst_kubelet, BURST_RUNTIME) } else { (&shared.kubelet, RUNTIME) };
+    let life = kubelet.run_timed(&path, runtime, deleted);
     if let Some(Err(error)) = shared.stop.run_until_cancelled(life).await {
         shared.ledger().error.get_or_insert(error.context("the fake kubelet"));
     }
