@@ -206,7 +206,8 @@ impl Reconciler for BatchJobs {
         // The previous leader may have worked on the Job, unless it was created in this term. That exemption is used
         // once: the first status write confirms the cached Job, and if it fails, the next reconcile reads from the API
         // server.
-        if let Some(at) = self.failover_at.get().filter(|_| !self.shared.created.take(&job.uid)) {
+        let is_new = self.shared.created.take(&job.uid);
+        if let Some(at) = self.failover_at.get().filter(|_| !is_new) {
             memory.on_taken_over(*at);
         }
         let begun = self.shared.clock.mono();
@@ -218,7 +219,13 @@ impl Reconciler for BatchJobs {
         let outcome = self.drive(&job, memory, &Sender { api, visit: visit.as_ref() }, context).await;
         // The next runs of the CronJob wait for a Job that has had no turn for minutes, as for a queued request.
         match &visit {
-            Some(visit) if visit.is_turned_away() => state.waiting = pending,
+            Some(visit) if visit.is_turned_away() => {
+                state.waiting = pending;
+                // Nothing has been sent, so the exemption holds for the Job's turn.
+                if is_new {
+                    self.shared.created.add(&job.uid);
+                }
+            }
             Some(visit) if visit.lacks_pods() => state.waiting = self.shared.add_to_backlog(key),
             _ => {}
         }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cronjob_controller::cluster::{Election, Timing};
 use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::telemetry::Exposition;
@@ -253,5 +254,22 @@ async fn a_run_that_waits_for_more_than_five_minutes_is_neither_stuck_nor_timed_
     world.pass(900).await;
     let history = history(&world, "nightly");
     assert_eq!((&history["runs"][0]["result"], &history["incident"]), (&json!("succeeded"), &Value::Null), "{history}");
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_reads_no_pods_for_its_own_runs_that_have_waited() {
+    let mut world = World::new();
+    let (namespace, name, identity) = ("default".into(), "lease".into(), "one".into());
+    world.election = Some(Election { namespace, name, identity, timing: Timing::default() });
+    world.pass(40).await;
+    restart_with_all_controllers(&mut world).await;
+    for number in 0..100 {
+        create_cronjob(&world, &format!("c{number}"), json!({})).await;
+    }
+    world.pass(15).await;
+    let lists = world.sandbox.requests().of(Verb::List, "", "pods");
+    world.pass(15).await;
+    assert_eq!((pod_creates(&world), world.sandbox.requests().of(Verb::List, "", "pods")), (100, lists));
     world.end().await;
 }
