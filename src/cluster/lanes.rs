@@ -78,8 +78,8 @@ pub(crate) mod due {
     /// Creating a Pod without waiting for its scheduler, and the reads that precede it. These go after Job creates,
     /// because only a Job can miss `startingDeadlineSeconds`.
     pub(crate) const PODS: WallTime = after_all_runs(0);
-    /// A deletion or a finalizer patch that has waited for a long time. It holds one of the few permits of the write
-    /// window. Status writes need no permit, so if they went first, its backlog would keep growing.
+    /// A deletion, a finalizer patch or a read for a report that has waited for a long time. It holds one of a few
+    /// permits. Status writes need no permit, so if they went first, its backlog would keep growing.
     pub(crate) const CLEANUP: WallTime = after_all_runs(1);
     /// The status write of a CronJob. It goes before the status writes of Jobs, each of which causes another one.
     pub(crate) const CRONJOB_STATUS: WallTime = after_all_runs(2);

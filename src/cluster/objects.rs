@@ -194,7 +194,7 @@ impl<'a> Objects<'a> {
         };
         async move {
             if let Some(limit) = read_limit {
-                let sending = Box::pin(limit.send(api, &urgency, verb.request(resource, Vec::new())?));
+                let sending = Box::pin(limit.send(api, &urgency, hints.needed_at, verb.request(resource, Vec::new())?));
                 return verb.check(resource, sending.await?);
             }
             let sending = match queue_timeout {

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use dashmap::DashMap;
 use tokio::sync::Semaphore;
 
+use super::api_client::QueueHints;
 use super::lanes::due;
 use super::{ApiClient, ApiRequest, Lane, Urgency};
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, WallTime};
 
 /// The limit for the whole process. It is low, so that hanging reads leave request slots for the runs even when the
 /// client's concurrency is at its minimum.
@@ -30,18 +31,32 @@ impl Default for ReadLimit {
 }
 
 impl ReadLimit {
-    pub(super) async fn send(&self, api: &ApiClient, urgency: &Urgency, read: ApiRequest) -> Result<Bytes, ApiFailure> {
+    /// From `needed_at` on, the read competes with the creates. That includes its wait for the namespace's permit, or
+    /// an overloaded namespace would get only a few reads a minute.
+    pub(super) async fn send(
+        &self,
+        api: &ApiClient,
+        urgency: &Urgency,
+        needed_at: Option<WallTime>,
+        read: ApiRequest,
+    ) -> Result<Bytes, ApiFailure> {
         let new = || Arc::new(Semaphore::new(MOST_PER_NAMESPACE));
         let namespace = self.namespaces.entry(urgency.tenant.clone()).or_insert_with(new).clone();
         let own_permit = namespace.acquire_owned().await;
-        let response = self.send_in_turn(api, urgency, read).await;
+        let response = self.send_in_turn(api, urgency, needed_at, read).await;
         drop(own_permit);
         self.namespaces.remove_if(&urgency.tenant, |_, namespace| Arc::strong_count(namespace) == 1);
         response
     }
 
-    async fn send_in_turn(&self, api: &ApiClient, urgency: &Urgency, read: ApiRequest) -> Result<Bytes, ApiFailure> {
-        let turn = api.turn(urgency, false).await?;
+    async fn send_in_turn(
+        &self,
+        api: &ApiClient,
+        urgency: &Urgency,
+        needed_at: Option<WallTime>,
+        read: ApiRequest,
+    ) -> Result<Bytes, ApiFailure> {
+        let turn = api.turn_with_hints(urgency, false, QueueHints { needed_at, ..QueueHints::default() }).await?;
         if let Ok(_permit) = self.in_flight.try_acquire() {
             return turn.send(read).await;
         }

@@ -317,7 +317,7 @@ async fn limited_reads_that_wait_behind_their_namespace_delay_no_read_of_another
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 3.0, burst: 8 }), ..Default::default() };
     let (client, limit) = (client(&server, options), ReadLimit::default());
     let read = async |namespace: &str| {
-        limit.send(&client, &urgency_in(namespace, Lane::Read), request(Method::GET)).await.unwrap();
+        limit.send(&client, &urgency_in(namespace, Lane::Read), None, request(Method::GET)).await.unwrap();
     };
     let creates = join_all((0..300).map(|_| client.send(urgency_in("busy", Lane::Create), request(Method::POST))));
     let busy_reads = async {
@@ -339,7 +339,8 @@ async fn only_four_limited_reads_are_in_flight() {
     let (client, limit) = (client(&server, ApiClientOptions::default()), ReadLimit::default());
     let urgencies: Vec<Urgency> = (0..12).map(|number| urgency_in(&number.to_string(), Lane::Read)).collect();
     let begun = Clock::system().mono();
-    let responses = join_all(urgencies.iter().map(|urgency| limit.send(&client, urgency, request(Method::GET)))).await;
+    let responses =
+        join_all(urgencies.iter().map(|urgency| limit.send(&client, urgency, None, request(Method::GET)))).await;
     assert!(responses.iter().all(Result::is_ok));
     assert_eq!((Clock::system().mono() - begun).as_secs(), 30);
 }

@@ -10,7 +10,7 @@ use crate::api::{
 };
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, Check, Lane, Objects, Patch, ReadLimit, Received, due};
-use crate::model::{ApiFailure, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, StoredEvent};
+use crate::model::{ApiFailure, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, StoredEvent, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::{Priority, Rank, ReconcileRequest, ReconcileResponse};
 
@@ -124,13 +124,19 @@ impl Calls {
         &self,
         key: &ObjectKey,
         limit: &ReadLimit,
+        needed_at: WallTime,
     ) -> Result<Arc<CronJobObject>, ApiFailure> {
-        cronjob(self.cronjobs(Lane::Read).limited_by(limit).get(key).await)
+        cronjob(for_report(self.cronjobs(Lane::Read), limit, needed_at).get(key).await)
     }
 
     /// Reads a Job for a report, within `limit`.
-    pub(super) async fn confirm_job(&self, key: &ObjectKey, limit: &ReadLimit) -> Result<Arc<Job>, ApiFailure> {
-        self.job(self.jobs(Lane::Read).limited_by(limit).get(key).await)
+    pub(super) async fn confirm_job(
+        &self,
+        key: &ObjectKey,
+        limit: &ReadLimit,
+        needed_at: WallTime,
+    ) -> Result<Arc<Job>, ApiFailure> {
+        self.job(for_report(self.jobs(Lane::Read), limit, needed_at).get(key).await)
     }
 
     /// Deletes the Job with foreground propagation, so that the garbage collector deletes its Pods although a finalizer
@@ -179,6 +185,12 @@ impl Calls {
     fn job(&self, received: Result<Received, ApiFailure>) -> Result<Arc<Job>, ApiFailure> {
         received?.decode(|text| decode_job(self.flavor, text)).map(Arc::new)
     }
+}
+
+/// A read that is needed goes after the creates of its namespace, but ahead of the status writes that pile up under
+/// overload.
+fn for_report<'a>(objects: Objects<'a>, limit: &'a ReadLimit, needed_at: WallTime) -> Objects<'a> {
+    objects.limited_by(limit).due(Some(due::CLEANUP)).needed_at(Some(needed_at))
 }
 
 fn cronjob(received: Result<Received, ApiFailure>) -> Result<Arc<CronJobObject>, ApiFailure> {

@@ -1,7 +1,11 @@
 //! Rule `own-backlog-first`, with the CronJob controller and the Job controller in one process.
 
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
 use cronjob_controller::cluster::Concurrency;
 use cronjob_controller::controllers::REGISTRY;
+use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault};
 use cronjob_controller::sandbox::resources::find;
@@ -9,6 +13,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::job_controller::world::*;
+use crate::transport::status_transport;
 
 /// The minute at which the world begins, as the names of Jobs have it.
 const START_MINUTE: u64 = 29_540_760;
@@ -152,5 +157,34 @@ async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_ar
     assert!(
         (0..COUNT).any(|number| history(&world, &format!("c{number}"))["runs"].as_array().unwrap().iter().any(is_lost))
     );
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn runs_that_an_overload_costs_are_announced_while_it_lasts() {
+    const COUNT: usize = 100;
+    let mut world = World::with_nodes();
+    world.client_options.concurrency = Concurrency { start: 4, min: 4, max: 4 };
+    let announced = Arc::new(Mutex::new(BTreeSet::new()));
+    let received = announced.clone();
+    let transport = status_transport(move |request| {
+        let event: Value = serde_json::from_str(&request.body).unwrap();
+        received.lock().unwrap().insert(event["subject"].to_string());
+        Some(200)
+    });
+    let config =
+        json!({"receivers": [{"name": "events", "type": "cloudevents", "urlFile": "unused", "default": true}]});
+    let config = serde_json::from_value(config).unwrap();
+    world.run_options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
+    restart_with_all_controllers(&mut world).await;
+    for number in 0..COUNT {
+        create_cronjob(&world, &format!("c{number}"), json!({"concurrencyPolicy": "Forbid"})).await;
+    }
+    let slow = Fault::new(Action::DelayAnswer(seconds(1)));
+    world.sandbox.faults().install(slow.on(Verb::Create).on(Verb::Patch).on(Verb::Delete));
+    world.pass(10 * 60).await;
+    let runs = world.sandbox.requests().of(Verb::Create, "batch", "jobs");
+    assert!(runs < 5 * COUNT as u64, "{runs} runs have started");
+    assert_eq!(announced.lock().unwrap().len(), COUNT);
     world.end().await;
 }
