@@ -296,7 +296,7 @@ impl EventMetrics {
         registry.register("events_recorded", "Events submitted to the recorder", metrics.recorded.clone());
         registry.register(
             "events_dropped_queue_full",
-            "Events dropped because the queue was full",
+            "Events dropped because the queue was full, or after ten minutes in it",
             metrics.dropped_full.clone(),
         );
         registry.register("events_dropped_spam", "Events dropped by the spam filter", metrics.dropped_spam.clone());

@@ -104,6 +104,12 @@ impl Backlog {
         Some(namespace)
     }
 
+    /// Removes and returns the oldest batch of `namespace`, if it began before `time`.
+    pub(crate) fn pop_older(&mut self, namespace: &str, time: WallTime) -> Option<Batch> {
+        let (_, oldest) = self.waiting.get(namespace)?.first_key_value()?;
+        if oldest.first < time { self.pop(namespace) } else { None }
+    }
+
     /// Removes and returns the oldest batch of `namespace`.
     pub(crate) fn pop(&mut self, namespace: &str) -> Option<Batch> {
         let waiting = self.waiting.get_mut(namespace)?;

@@ -9,7 +9,8 @@
 //! 4. `write.rs` creates or patches the Event, with retries.
 //!
 //! Invariants
-//! - [`EventRecorder::record`] never blocks or fails. If the queue is full, the event is dropped and counted.
+//! - [`EventRecorder::record`] never blocks or fails. An event is dropped and counted if the queue is full, or
+//!   once it has waited for ten minutes.
 //! - One task correlates all events of the process before they are written, those of each namespace in the order in
 //!   which they were recorded.
 //! - Events with the same object, type and reason are merged in the backlog only if they have to wait there.
@@ -28,6 +29,7 @@ mod write;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -47,6 +49,9 @@ use super::limit::Limit;
 use super::metrics::{EventMetrics, LaneMetrics};
 use crate::clock::Clock;
 use crate::model::{EventContent, EventType, LONGEST_MESSAGE_BYTES, ObjectReference, shortened};
+
+/// Under lasting overload no event gets its turn. Without this limit, they would take more memory than the caches.
+const LONGEST_WAIT: TimeDelta = TimeDelta::minutes(10);
 
 /// Options of the recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,7 +178,7 @@ impl EventTask {
                 }
                 recorded = self.queue.recv(), if has_capacity => match recorded {
                     Some(recorded) => {
-                        if let Some(namespace) = self.backlog.push(recorded) {
+                        if let Some(namespace) = self.enqueue(recorded) {
                             permit_requests.push(request_permit(permits.clone(), namespace));
                         }
                     }
@@ -185,6 +190,19 @@ impl EventTask {
         if timeout(flush, self.flush(&mut writer)).await.is_err() {
             tracing::warn!(left = writer.len(), "events lost at shutdown");
         }
+    }
+
+    /// Adds an event to the backlog, and drops those of its namespace that have waited for [`LONGEST_WAIT`]. Returns the
+    /// namespace if it had no backlog before.
+    fn enqueue(&mut self, recorded: RecordedEvent) -> Option<Arc<str>> {
+        let (namespace, oldest_kept) = (recorded.about.namespace.clone(), recorded.at - LONGEST_WAIT);
+        let new_namespace = self.backlog.push(recorded);
+        while let Some(batch) = self.backlog.pop_older(&namespace, oldest_kept) {
+            self.metrics.dropped_full.inc_by(batch.times.into());
+            let RecordedEvent { about, event: EventContent { reason, message, .. }, .. } = batch.recorded;
+            tracing::warn!(object = %about.name, reason, message, "event dropped: it has waited for ten minutes");
+        }
+        new_namespace
     }
 
     async fn flush(&mut self, writer: &mut Writer) {

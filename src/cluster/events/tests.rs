@@ -452,3 +452,13 @@ async fn recording_after_shutdown_is_harmless() {
     recorder.record("c", ObjectReference::default(), event);
     assert_eq!(metrics.dropped_full.get(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn events_that_get_no_turn_are_dropped_after_ten_minutes() {
+    let rig = Rig::new(EventOptions { under_way: 0, ..EventOptions::new(1) });
+    for minute in 0..30 {
+        rig.record("c", Some(minute));
+        sleep(Duration::from_secs(61)).await;
+    }
+    assert_eq!(rig.metrics.dropped_full.get(), 20);
+}
