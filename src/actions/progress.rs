@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use super::target::{POLL, Target};
 use crate::model::{Diagnosis, FailureKind, JobObject, JobState, WallTime};
 use crate::query::follow::is_transient;
-use crate::query::{Evidence, PodStage};
+use crate::query::{CronJobRecord, Evidence, PodStage, job_queue};
 
 /// For this many polls, the Pods and events are read every time. After that they are read once in [`SLOW_POLL_EVERY`]
 /// polls, and whenever the Job has changed.
@@ -31,7 +31,7 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
                     let found = evidence.findings(&job, now).cause;
                     cause =
                         found.filter(|cause| cause.is_specific() && cause.kind != FailureKind::PodDeleted).or(cause);
-                    describe_state(&evidence, &job, now)
+                    describe_state(&cronjob, &evidence, &job, now)
                         .into_iter()
                         .filter(|message| reported.insert(message.clone()))
                         .for_each(|message| report(&message));
@@ -53,7 +53,7 @@ pub(crate) async fn progress(target: &Target<'_>, name: &str, report: impl Fn(&s
 }
 
 /// Describes the current state of the Job and of each of its Pods, in one message per observation.
-fn describe_state(evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<String> {
+fn describe_state(cronjob: &CronJobRecord, evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<String> {
     let (events, mut messages) = (evidence.events_of(job), Vec::new());
     for attempt in evidence.attempts(job) {
         let pod = &attempt.pod.name;
@@ -70,6 +70,9 @@ fn describe_state(evidence: &Evidence, job: &JobObject, now: WallTime) -> Vec<St
     let findings = evidence.findings(job, now);
     let job_cause = findings.cause.filter(|cause| cause.kind.is_obstacle() && findings.pod.is_none());
     let is_held = job_cause.is_none() && job.state() == Some(JobState::Held);
+    if job_cause.is_none() && job_queue::is_shown_as_queued(cronjob, job, evidence, now) {
+        messages.push(job_queue::MESSAGE.to_owned());
+    }
     messages.extend(job_cause.map(|cause| cause.to_string()));
     messages.extend(is_held.then(|| "The Job is suspended or queued".to_owned()));
     messages

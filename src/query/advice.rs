@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
+use super::job_queue::is_shown_as_queued;
 use super::{Advice, Controller, Explanation, Health, Run, RunOutcome, text};
 use crate::api::{has_output_policy, names_value, wire};
 use crate::client::Invocation;
@@ -311,6 +312,11 @@ impl Analysis<'_> {
             }
             (RunOutcome::Failed | RunOutcome::Running, Some(job)) if self.evidence.has_started_pod(job) => {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
+            }
+            (RunOutcome::Running, Some(job))
+                if run.cause.is_none() && is_shown_as_queued(&self.snapshot.cronjob, job, self.evidence, self.now) =>
+            {
+                advise(format!("Wait for its turn. To shorten the queue, spread the runs with {PREFIX}jitter."))
             }
             (RunOutcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,
             (RunOutcome::Failed, Some(job)) if self.evidence.has_no_pods(job) => {

@@ -7,13 +7,18 @@ use super::{Controller, CronJobRecord, Evidence};
 use crate::health::{Queued, STARTUP};
 use crate::model::{Flavor, JobObject, JobState, WallTime};
 
-pub(super) const MESSAGE: &str =
+pub(crate) const MESSAGE: &str =
     "The Job waits in the Job controller's queue for its first Pod. In a burst, Jobs take turns at the scheduler";
 
 /// Every Job is without a Pod for a moment, so a shorter wait is not shown.
 const SHOWN_AFTER: TimeDelta = TimeDelta::seconds(10);
 /// Our Job controller creates at least 72,000 Pods in this time, so a longer wait means that something is wrong.
 const LONGEST_WAIT: TimeDelta = TimeDelta::hours(1);
+
+/// Whether users are told that `job` is queued.
+pub(crate) fn is_shown_as_queued(cronjob: &CronJobRecord, job: &JobObject, evidence: &Evidence, now: WallTime) -> bool {
+    queued(cronjob, job, evidence, now).is_some_and(|wait| wait.shown_from <= now)
+}
 
 /// The time during which `job` counts as queued, or `None` if it has been started or has waited too long.
 ///

@@ -17,7 +17,7 @@ mod explain;
 pub(crate) mod follow;
 mod forecast;
 mod inferred;
-mod job_queue;
+pub(crate) mod job_queue;
 mod links;
 mod log_end;
 pub(crate) mod logs;

@@ -126,7 +126,7 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
         _ => (best_cause(stored_cause, live_cause), None),
     };
     let (mut reason, mut state) = state_of(job, evidence).unzip();
-    if cause.is_none() && job_queue::queued(cronjob, job, evidence, now).is_some_and(|wait| wait.shown_from <= now) {
+    if cause.is_none() && job_queue::is_shown_as_queued(cronjob, job, evidence, now) {
         (reason, state) = (Some("Queued".to_owned()), Some(job_queue::MESSAGE.to_owned()));
     }
     let description = match &cause {

@@ -28,7 +28,7 @@ use crate::api::scheduler_name;
 use crate::cache::PodView;
 use crate::clock::Clock;
 use crate::cluster::Change;
-use crate::model::{BatchJob, ObjectKey, Pod};
+use crate::model::{BatchJob, ObjectKey, Pod, WallTime};
 use crate::telemetry::JobMetrics;
 use crate::util::lock::Mutex;
 
@@ -137,6 +137,8 @@ struct Request {
     wanted: usize,
     allowed: usize,
     created: usize,
+    /// The creation time of a Job that has had no turn yet, which keeps its place across a failover.
+    unstarted_since: Option<WallTime>,
 }
 
 impl Request {
@@ -153,7 +155,8 @@ impl Visit<'_> {
         if request.is_none() {
             let Some(scheduler) = scheduler_name(&job.spec.template.json) else { return wanted };
             let allowed = self.queue.change(|state, now| state.take_turn(self.key, &scheduler, wanted, now));
-            *request = Some(Request { scheduler, wanted, allowed, created: 0 });
+            let unstarted_since = job.creation_time.filter(|_| allowed == 0 && job.status.uncounted.is_none());
+            *request = Some(Request { scheduler, wanted, allowed, created: 0, unstarted_since });
         }
         let Some(request) = &mut *request else { return wanted };
         request.wanted = wanted;
@@ -194,7 +197,8 @@ impl Drop for Visit<'_> {
                 state.leave(self.key, now);
             }
             if request.left_over() > 0 {
-                state.wait(self.key, &request.scheduler, request.left_over(), now);
+                let since = request.unstarted_since.unwrap_or_else(|| self.queue.clock.wall());
+                state.wait(self.key, &request.scheduler, request.left_over(), since, now);
             }
         });
     }

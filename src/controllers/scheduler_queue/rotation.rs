@@ -1,13 +1,13 @@
-//! The order of the Jobs that wait for one scheduler. Namespaces take turns, and the Jobs of each are served in the
-//! order of their arrival. A namespace sits out one round for each Pod of its last turn, so all get equally many Pods.
+//! The order of the Jobs that wait for one scheduler. Namespaces take turns, and in each the Job that has waited
+//! longest goes first. A namespace sits out one round for each Pod of its last turn, so all get equally many Pods.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::model::ObjectKey;
+use crate::model::{ObjectKey, WallTime};
 
-/// Identifies a waiting Job by its arrival.
-pub(super) type Ticket = u64;
+/// Identifies a waiting Job: since when it waits, and a sequence number.
+pub(super) type Ticket = (WallTime, u64);
 
 #[derive(Default)]
 pub(super) struct Rotation {
@@ -16,7 +16,7 @@ pub(super) struct Rotation {
     order: BTreeMap<(u64, Ticket), Arc<str>>,
     /// The round of the last turn.
     round: u64,
-    last_ticket: Ticket,
+    arrivals: u64,
     len: usize,
 }
 
@@ -38,10 +38,10 @@ impl Rotation {
         self.len == 0
     }
 
-    pub(super) fn push(&mut self, key: &ObjectKey, wanted: usize) -> Ticket {
-        self.last_ticket += 1;
+    pub(super) fn push(&mut self, key: &ObjectKey, wanted: usize, since: WallTime) -> Ticket {
+        self.arrivals += 1;
         self.len += 1;
-        let (ticket, round) = (self.last_ticket, self.round);
+        let (ticket, round) = ((since, self.arrivals), self.round);
         self.update(&key.namespace, |namespace| {
             if namespace.jobs.is_empty() {
                 namespace.next_round = namespace.next_round.max(round);

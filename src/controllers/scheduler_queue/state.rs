@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::room::{Room, STALLED_AFTER};
 use super::rotation::{Rotation, Ticket};
-use crate::model::{ObjectKey, Uid};
+use crate::model::{ObjectKey, Uid, WallTime};
 
 /// How long an unhandled Pod counts. Pods that their scheduler never handles thus slow the others only briefly.
 const COUNTED_FOR: Duration = Duration::from_secs(10);
@@ -110,12 +110,12 @@ impl State {
     }
 
     /// Makes the Job wait for a turn. If it does so already, or its turn has come, it keeps its place.
-    pub(super) fn wait(&mut self, key: &ObjectKey, name: &Arc<str>, wanted: usize, now: Instant) {
+    pub(super) fn wait(&mut self, key: &ObjectKey, name: &Arc<str>, wanted: usize, since: WallTime, now: Instant) {
         if self.jobs.contains_key(key) {
             return;
         }
         let scheduler = self.schedulers.entry(name.clone()).or_default();
-        scheduler.tickets.insert(key.clone(), scheduler.rotation.push(key, wanted));
+        scheduler.tickets.insert(key.clone(), scheduler.rotation.push(key, wanted, since));
         self.jobs.insert(key.clone(), name.clone());
         self.call_jobs(name, now);
     }

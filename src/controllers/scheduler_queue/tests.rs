@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::state::{PodState, State};
 use crate::api::scheduler_name;
 use crate::clock::Clock;
-use crate::model::{ObjectKey, Uid};
+use crate::model::{ObjectKey, Uid, WallTime};
 
 /// The queue with Jobs that create their Pods at once, and one scheduler. It advances in steps of a millisecond.
 struct Model {
@@ -69,7 +69,7 @@ impl Model {
             self.state.leave(key, now);
         }
         if allowed < wanted {
-            self.state.wait(key, &self.scheduler, wanted - allowed, now);
+            self.state.wait(key, &self.scheduler, wanted - allowed, WallTime::UNIX_EPOCH, now);
         }
         self.missing.insert(key.clone(), wanted - allowed);
     }

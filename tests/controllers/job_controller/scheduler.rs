@@ -273,3 +273,19 @@ async fn a_new_leader_reads_no_pods_for_its_own_runs_that_have_waited() {
     assert_eq!((pod_creates(&world), world.sandbox.requests().of(Verb::List, "", "pods")), (100, lists));
     world.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_waits_keeps_its_place_across_a_restart() {
+    let mut world = World::new();
+    create_plain_jobs(&world, "default", 300).await;
+    world.pass(2).await;
+    let later = Vec::from_iter((0..20).map(|number| format!("j2{number:02}-later")));
+    for name in &later {
+        world.create(name, json!({})).await;
+    }
+    world.restart().await;
+    world.pass(6).await;
+    let pods = world.all_pods().await;
+    assert!(pods.len() > 240 && !pods.iter().any(|pod| name_of(pod).contains("later")), "{} Pods", pods.len());
+    world.end().await;
+}

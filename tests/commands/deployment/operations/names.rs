@@ -16,7 +16,7 @@ const EMITTERS: [&str; 6] =
     ["src/cluster/lease", "src/controllers", "src/jobs", "src/monitor", "src/plan/problem.rs", "src/reconcile"];
 const NOT_REASONS: &str = "AlreadyExists Background Complete CompletionsReached Conflict Count CronJob CronJobList CronJobs \
     CronVolcanoJobSupport FailIndex FailJob FailureTarget Foreground Ignore Indexed Instant Job JobList \
-    JobResumed JobSuspended Jobs Lease NonIndexed NotFound Pod PodList Pods Ready SelfSubjectAccessReview Shared Status \
+    JobResumed JobSuspended Jobs Lease NonIndexed NotFound Pod PodList PodScheduled Pods Ready SelfSubjectAccessReview Shared Status \
     SuccessCriteriaMet SuccessPolicy Summary VolcanoJobSupport";
 
 /// The text of a file or of all files below a directory, without tests and comments.
