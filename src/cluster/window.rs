@@ -17,6 +17,7 @@
 //!   other.
 //! - However many probes the writes to Pods hold, the writes to Jobs and CronJobs get one, or [`RESERVED`] for idle
 //!   flows, and the other way round. A webhook on Pods thus holds up no Job.
+//! - The flows of one namespace can hold all of those. An idle flow of another namespace then gets one more.
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
@@ -36,7 +37,7 @@ use crate::clock::Clock;
 use crate::model::{Flavor, WallTime};
 use crate::util::lock::Mutex;
 
-/// The number of concurrent writes without a credit. Together with twice [`RESERVED`] and [`LONGEST_CREDIT`], this
+/// The number of concurrent writes without a credit. Together with the other probes and [`LONGEST_CREDIT`], this
 /// keeps a webhook that handles one request at a time, in 1 s each, below the default timeout of 10 s.
 const PROBES: usize = 4;
 /// Additional probes, only for flows that have no request in flight and are not known to be slow.
@@ -109,6 +110,8 @@ pub(super) struct Window {
 #[derive(Default)]
 struct State {
     kinds: BTreeMap<WriteKind, Flows>,
+    /// The number of probes in flight, for each namespace that has any.
+    probes_by_namespace: BTreeMap<Arc<str>, usize>,
     last_turn: FlowTurn,
     next_sweep: Option<Instant>,
 }
@@ -251,8 +254,22 @@ impl State {
             return Some((kind, idle.clone(), Source::Kind));
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
-        let ((_, namespace), kind) = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min()?;
+        let next = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min();
+        let ((_, namespace), kind) = next.or_else(|| self.next_beside_sole_prober())?;
         Some((*kind, namespace.clone(), Source::Probe))
+    }
+
+    /// If one namespace holds all probes, the first idle flow of any other.
+    fn next_beside_sole_prober(&self) -> Option<((&Position, &Arc<str>), &WriteKind)> {
+        let (sole, probes) = self.probes_by_namespace.first_key_value()?;
+        if *probes < self.probes_in_use(|_| true) {
+            return None;
+        }
+        let first_of_others = self.kinds.iter().filter_map(|(kind, flows)| {
+            let (position, namespace) = flows.waiting.iter().find(|(_, namespace)| *namespace != sole)?;
+            position.is_idle().then_some(((position, namespace), kind))
+        });
+        first_of_others.min()
     }
 
     fn may_probe(&self, kind: WriteKind, position: &Position) -> bool {
@@ -285,10 +302,17 @@ impl State {
             Some((sender, flow.lowest_latency.is_none().then(|| shared.on_sent(now, turn.ticket))))
         })?;
         *flows.counter(source, namespace) += 1;
+        if matches!(source, Source::Probe) {
+            *self.probes_by_namespace.entry(namespace.clone()).or_default() += 1;
+        }
         Some(started)
     }
 
     fn release(&mut self, permit: &Permit, now: Instant) {
+        if let (Source::Probe, Some(probes)) = (permit.source, self.probes_by_namespace.get_mut(&permit.namespace)) {
+            *probes -= 1;
+            self.probes_by_namespace.retain(|_, probes| *probes > 0);
+        }
         let flows = self.kinds.entry(permit.kind).or_default();
         *flows.counter(permit.source, &permit.namespace) -= 1;
         flows.update(&permit.namespace, |flow, shared| {

@@ -209,12 +209,13 @@ fn draw(seed: u64) -> (Limit, Neighbour) {
     (limit, Neighbour { load, webhook })
 }
 
-/// Under a rate limit, up to nine requests wait for a token in turn. A run can need a deletion, its Job and its Pod.
+/// Under a rate limit, up to nine requests wait for a token in turn. While the neighbour holds the shared permits of the
+/// write window, the three Jobs are created one after the other, and then the last one's Pod.
 fn tolerance(limit: Limit) -> Duration {
     match limit {
         Limit::None => Duration::ZERO,
         Limit::SlowServer => Duration::from_secs(3),
-        Limit::Rate(qps) => Duration::from_secs_f64(3.0 * 9.0 / qps),
+        Limit::Rate(qps) => Duration::from_secs_f64(4.0 * 9.0 / qps),
     }
 }
 
