@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, timeout_failure};
-use super::lanes::{Lane, Lanes, LoadSignal, Slot, Urgency, due};
+use super::lanes::{Creating, Lane, Lanes, LoadSignal, Slot, Urgency, due};
 use super::limit::{Concurrency, Limit};
 use super::metrics::{LaneMetrics, RequestMetrics};
 use super::validity::Validity;
@@ -212,7 +212,12 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// What one attempt holds while it is in flight: its slot in the lanes and, if it needs one, its permit from the write
 /// window.
-type Admitted = (Slot, Option<Box<Permit>>);
+type Admitted = (Slot, Option<Box<WindowPass>>);
+
+struct WindowPass {
+    permit: Permit,
+    _creating: Option<Creating>,
+}
 
 impl<'a> Turn<'a> {
     /// Sends `request` and returns the response body.
@@ -276,11 +281,11 @@ impl Inner {
     async fn admit(&self, urgency: &Urgency, hints: &QueueHints<'_>) -> Admitted {
         // Boxed, because most requests need neither the window nor a rate limit.
         let permit = match hints.kind {
-            Some(kind) => Some(Box::new(Box::pin(self.window.enter(kind, urgency)).await)),
+            Some(kind) => Some(Box::pin(self.pass_window(kind, urgency)).await),
             None => None,
         };
         // Other namespaces may be waiting for a scarce permit, so its holder skips the backlog of its own namespace.
-        let is_scarce = permit.as_ref().is_some_and(|permit| permit.is_scarce());
+        let is_scarce = permit.as_ref().is_some_and(|pass| pass.permit.is_scarce());
         let first = is_scarce.then(|| Urgency { lane: Lane::Create, due: Some(due::FIRST), ..urgency.clone() });
         let urgency = first.as_ref().unwrap_or(urgency);
         let slot = self.lanes.enter(urgency).await;
@@ -289,6 +294,11 @@ impl Inner {
             Some(rate) if hints.stands() => (Box::pin(rate.throttle(urgency, slot)).await, permit),
             _ => (slot, permit),
         }
+    }
+
+    async fn pass_window(&self, kind: WriteKind, urgency: &Urgency) -> Box<WindowPass> {
+        let creating = kind.is_create().then(|| self.lanes.creating(&urgency.tenant));
+        Box::new(WindowPass { permit: self.window.enter(kind, urgency).await, _creating: creating })
     }
 
     /// Sends the request once. Then releases the slot and the permit, reporting what the response shows about the API
@@ -313,8 +323,8 @@ impl Inner {
         };
         slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
-        if let Some(permit) = permit.filter(|_| !hints.is_stand_in) {
-            permit.finish(code, took);
+        if let Some(pass) = permit.filter(|_| !hints.is_stand_in) {
+            pass.permit.finish(code, took);
         }
         self.metrics.on_attempt(code, &request.method, &self.options.host, took);
         response.unwrap_or_else(|_elapsed| Err(timeout_failure(self.options.deadline))).map(|(_, body)| body)

@@ -12,6 +12,8 @@
 //! - A reserved slot is granted in the same order, but only to a namespace that has fewer requests in flight than there
 //!   are free reserved slots. So a burst or hanging requests in one namespace never block the creates or status writes
 //!   of another. Only through these slots can a status write overtake a burst of creates.
+//! - While a namespace is [creating](Lanes::creating) Jobs or Pods, at most [`UPKEEP_BESIDE_CREATES`] of its requests
+//!   that no run waits for are in flight.
 //! - Choosing the next request does not scan the queue: each tenant is indexed by its first waiting request only.
 //! - A waiter can be dropped at any time without leaking a queue entry or a slot.
 
@@ -24,6 +26,10 @@ use super::limit::Limit;
 use super::metrics::LaneMetrics;
 use crate::model::WallTime;
 use crate::util::lock::Mutex;
+
+/// Creates also wait outside the lanes, for the write window and the scheduler. If status writes took all the slots
+/// meanwhile, the API server would become so slow that the window closes.
+const UPKEEP_BESIDE_CREATES: usize = 8;
 
 /// The priority class of a request, most urgent first. A request uses the lane of the most urgent request that its
 /// reconcile has yet to send. For example, a read or a deletion that must precede a create uses [`Lane::Create`].
@@ -96,6 +102,11 @@ pub(crate) mod due {
 /// The order of one tenant's requests: lane, scheduled time, arrival number. No two are equal.
 type Rank = (Lane, WallTime, u64);
 
+/// Whether a request of this rank goes after all creates.
+fn is_upkeep(&(lane, due, _): &Rank) -> bool {
+    (lane, due) >= (Lane::Create, due::CLEANUP)
+}
+
 /// The order of tenants: the lane of the tenant's first request, its number of requests in flight, and the rest of that
 /// request's [`Rank`].
 type QueueKey = (Lane, usize, WallTime, u64);
@@ -114,9 +125,9 @@ struct State {
     shared: usize,
     /// The number of reserved slots in use.
     reserved: usize,
-    /// Exactly the tenants that have a request in flight or waiting.
+    /// Exactly the tenants that are creating, or have a request in flight or waiting.
     tenants: BTreeMap<Arc<str>, Tenant>,
-    /// The tenants that have a waiting request, in the order in which they are served.
+    /// The tenants that have a request that may start, in the order in which they are served.
     queue: BTreeMap<QueueKey, Arc<str>>,
     /// The arrival number of the last request.
     arrivals: u64,
@@ -125,7 +136,16 @@ struct State {
 #[derive(Debug, Default)]
 struct Tenant {
     in_flight: usize,
+    upkeep_in_flight: usize,
+    /// The number of its [`Creating`] values.
+    creates: usize,
     waiting: BTreeMap<Rank, oneshot::Sender<Slot>>,
+}
+
+/// Stands for one create of a namespace, wherever it waits, until it has its response.
+pub(super) struct Creating {
+    lanes: Arc<Lanes>,
+    tenant: Arc<str>,
 }
 
 /// A permit to have one request in flight. Dropping it releases the slot.
@@ -136,6 +156,7 @@ pub(crate) struct Slot {
     tenant: Arc<str>,
     /// Whether this is a reserved slot.
     reserved: bool,
+    is_upkeep: bool,
     /// The [`Limit::epoch`] when the slot was granted. Any number of overload responses from one epoch lower the limit
     /// only once.
     epoch: u64,
@@ -176,6 +197,11 @@ impl Lanes {
         }
     }
 
+    pub(super) fn creating(self: &Arc<Self>, tenant: &Arc<str>) -> Creating {
+        self.lock().update_tenant(tenant, |tenant| tenant.creates += 1);
+        Creating { lanes: self.clone(), tenant: tenant.clone() }
+    }
+
     fn enqueue<'a>(&'a self, urgency: &'a Urgency, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
         let mut state = self.lock();
         state.arrivals += 1;
@@ -196,12 +222,15 @@ impl Lanes {
     fn take_next(self: &Arc<Self>) -> Option<(oneshot::Sender<Slot>, Slot)> {
         let mut state = self.lock();
         let (lane, tenant, reserved) = state.next()?;
-        let granted = state.update_tenant(&tenant, Tenant::start_first)?;
+        let (granted, is_upkeep) = state.update_tenant(&tenant, Tenant::start_first)?;
         *state.in_use(reserved) += 1;
         self.metrics.queued(lane).dec();
         self.metrics.in_flight(lane).inc();
         let epoch = state.limit.epoch();
-        Some((granted, Slot { lanes: self.clone(), lane, tenant, reserved, epoch, signal: LoadSignal::Unknown }))
+        Some((
+            granted,
+            Slot { lanes: self.clone(), lane, tenant, reserved, is_upkeep, epoch, signal: LoadSignal::Unknown },
+        ))
     }
 
     fn release(self: &Arc<Self>, slot: &Slot) {
@@ -215,7 +244,10 @@ impl Lanes {
             }
             let in_use = state.in_use(slot.reserved);
             *in_use = in_use.saturating_sub(1);
-            state.update_tenant(&slot.tenant, |tenant| tenant.in_flight = tenant.in_flight.saturating_sub(1));
+            state.update_tenant(&slot.tenant, |tenant| {
+                tenant.in_flight = tenant.in_flight.saturating_sub(1);
+                tenant.upkeep_in_flight -= usize::from(slot.is_upkeep);
+            });
             self.metrics.in_flight(slot.lane).dec();
             self.metrics.limit.set(state.limit.current().try_into().unwrap_or(i64::MAX));
         }
@@ -256,7 +288,7 @@ impl State {
         let result = change(tenant);
         if let Some(key) = tenant.queue_key() {
             self.queue.insert(key, name.clone());
-        } else if tenant.in_flight == 0 {
+        } else if tenant.in_flight == 0 && tenant.creates == 0 {
             self.tenants.remove(name);
         }
         result
@@ -264,16 +296,26 @@ impl State {
 }
 
 impl Tenant {
-    /// The tenant's key in `State::queue`, or `None` if it has no waiting request.
+    /// The tenant's key in `State::queue`, or `None` if it has no request that may start.
     fn queue_key(&self) -> Option<QueueKey> {
-        self.waiting.first_key_value().map(|(&(lane, due, arrival), _)| (lane, self.in_flight, due, arrival))
+        let (rank @ &(lane, due, arrival), _) = self.waiting.first_key_value()?;
+        let is_held_back = is_upkeep(rank) && self.creates > 0 && self.upkeep_in_flight >= UPKEEP_BESIDE_CREATES;
+        (!is_held_back).then_some((lane, self.in_flight, due, arrival))
     }
 
-    /// Removes the first waiting request and counts it as in flight.
-    fn start_first(&mut self) -> Option<oneshot::Sender<Slot>> {
-        let (_, granted) = self.waiting.pop_first()?;
+    /// Removes the first waiting request and counts it as in flight. Also returns whether it is upkeep.
+    fn start_first(&mut self) -> Option<(oneshot::Sender<Slot>, bool)> {
+        let (rank, granted) = self.waiting.pop_first()?;
         self.in_flight += 1;
-        Some(granted)
+        self.upkeep_in_flight += usize::from(is_upkeep(&rank));
+        Some((granted, is_upkeep(&rank)))
+    }
+}
+
+impl Drop for Creating {
+    fn drop(&mut self) {
+        self.lanes.lock().update_tenant(&self.tenant, |tenant| tenant.creates -= 1);
+        self.lanes.grant();
     }
 }
 

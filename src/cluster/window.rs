@@ -72,6 +72,10 @@ pub(crate) enum WriteKind {
 }
 
 impl WriteKind {
+    pub(super) fn is_create(self) -> bool {
+        matches!(self, Self::CreateJob(_) | Self::CreatePod)
+    }
+
     fn is_for_pods(self) -> bool {
         matches!(self, Self::CreatePod | Self::PatchPod | Self::DeletePod)
     }

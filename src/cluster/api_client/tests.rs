@@ -344,3 +344,29 @@ async fn only_four_limited_reads_are_in_flight() {
     assert!(responses.iter().all(Result::is_ok));
     assert_eq!((Clock::system().mono() - begun).as_secs(), 30);
 }
+
+#[tokio::test(start_paused = true)]
+async fn beside_its_creates_a_namespace_has_only_eight_status_writes_in_flight() {
+    let server = Server::default();
+    server.respond_by_default(|_| slow(Duration::from_secs(10)));
+    let client = client(&server, ApiClientOptions::default());
+    let create = async {
+        let hints = QueueHints { kind: Some(WriteKind::CreatePod), ..QueueHints::default() };
+        let urgency = Urgency { due: Some(due::PODS), ..urgency_in("busy", Lane::Create) };
+        client.turn_with_hints(&urgency, true, hints).await.unwrap().send(request(Method::POST)).await.unwrap();
+    };
+    let statuses = |namespace| {
+        join_all(
+            (0..20)
+                .map(|_| client.send(urgency_in(namespace, Lane::Status), request(Method::PATCH)))
+                .collect::<Vec<_>>(),
+        )
+    };
+    let check = async {
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(server.requests().len(), 1 + 8 + 20);
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(server.requests().len(), 1 + 20 + 20);
+    };
+    tokio::join!(biased; create, statuses("busy"), statuses("quiet"), check);
+}
