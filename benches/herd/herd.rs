@@ -249,7 +249,6 @@ impl Tally {
             server_cpu_s: served.cpu_s - self.server.cpu_s,
             peak_mib: subject.peak_mib,
             steady_mib: self.subject.resident_mib,
-            ..Run::default()
         })
     }
 }

@@ -53,7 +53,7 @@ async fn measure(args: &Args, subject: Subject) -> anyhow::Result<Record> {
     let clock = Clock::system();
     let mut cluster = Cluster::start(args, subject, args.cronjobs()).await?;
     let clients = cluster.clients().await?;
-    let observer = Observer::start(&clients).await?;
+    let observer = Observer::start(&cluster).await?;
     // The controllers have ten seconds to rest after the last CronJob is created.
     let setup = Duration::from_secs(10 + (args.cronjobs() / CREATE_RATE) as u64);
     let due = (clock.wall() + setup).duration_trunc(MINUTE)? + MINUTE;

@@ -8,7 +8,6 @@ use anyhow::Context;
 use bytes::Bytes;
 use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
-use cronjob_controller::cluster::Clients;
 use cronjob_controller::model::WallTime;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -19,6 +18,7 @@ use super::super::figures::{quantile, sorted};
 use super::super::support::kubelet::Kubelet;
 use super::super::watch::{METADATA, WHOLE, watch};
 use super::super::world::create_namespace;
+use super::cluster::Cluster;
 use super::plain_pods::{self, PlainPod, PlainPods};
 use super::record::{Minute, Starts, Stored};
 
@@ -122,13 +122,15 @@ type Handler = fn(&Arc<Shared>, &mut Ledger, Frame) -> anyhow::Result<()>;
 
 impl Observer {
     /// Also starts the stream of plain Pods. Must start before there are Jobs or Pods.
-    pub(super) async fn start(clients: &Clients) -> anyhow::Result<Self> {
+    pub(super) async fn start(cluster: &Cluster) -> anyhow::Result<Self> {
+        // A watch that shared its connection with a busy kubelet would lag.
+        let (clients, for_burst) = (cluster.clients().await?, cluster.clients().await?);
         let stop = CancellationToken::new();
         let mut guards = vec![stop.clone().drop_guard()];
         let shared = Arc::new(Shared {
             ledger: Mutex::default(),
             kubelet: Kubelet::new(clients.requests.clone()),
-            burst_kubelet: Kubelet::new(clients.watches.clone()),
+            burst_kubelet: Kubelet::new(for_burst.requests),
             plain_pods: Arc::new(PlainPods::new(clients.requests.clone())),
             clock: Clock::system(),
             stop,

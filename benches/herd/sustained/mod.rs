@@ -136,7 +136,7 @@ async fn measure(args: &Args, subject: Subject, rate: usize, earlier: &[Record])
     };
     eprintln!("{}: starting the control plane", record.name());
     let mut cluster = Cluster::start(args, subject, rate).await?;
-    let observer = Observer::start(&cluster.clients().await?).await?;
+    let observer = Observer::start(&cluster).await?;
     let first = create_cronjobs(args, &cluster, subject, rate).await?;
     eprintln!("{}: the first runs are due at {first}", record.name());
     tokio::time::sleep(clock.until(first - MARGIN)).await;
