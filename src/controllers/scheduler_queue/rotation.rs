@@ -17,7 +17,6 @@ pub(super) struct Rotation {
     /// The round of the last turn.
     round: u64,
     arrivals: u64,
-    len: usize,
 }
 
 #[derive(Default)]
@@ -35,12 +34,11 @@ impl Namespace {
 
 impl Rotation {
     pub(super) fn is_empty(&self) -> bool {
-        self.len == 0
+        self.order.is_empty()
     }
 
     pub(super) fn push(&mut self, key: &ObjectKey, wanted: usize, since: WallTime) -> Ticket {
         self.arrivals += 1;
-        self.len += 1;
         let (ticket, round) = ((since, self.arrivals), self.round);
         self.update(&key.namespace, |namespace| {
             if namespace.jobs.is_empty() {
@@ -52,9 +50,7 @@ impl Rotation {
     }
 
     pub(super) fn remove(&mut self, key: &ObjectKey, ticket: Ticket) {
-        if self.update(&key.namespace, |namespace| namespace.jobs.remove(&ticket)).is_some() {
-            self.len -= 1;
-        }
+        self.update(&key.namespace, |namespace| namespace.jobs.remove(&ticket));
     }
 
     /// Removes the next Job of a namespace that `is_served`, and returns it with the size of its turn, which is
@@ -63,7 +59,6 @@ impl Rotation {
         let (&(round, _), name) = self.order.iter().find(|(_, name)| is_served(name))?;
         let (name, round) = (name.clone(), round.max(self.round));
         self.round = round;
-        self.len -= 1;
         self.update(&name, |namespace| {
             let (_, (key, wanted)) = namespace.jobs.pop_first()?;
             let pods = wanted.min(most_pods);
